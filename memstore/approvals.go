@@ -70,8 +70,11 @@ func (s *Store) tooMany(step driver.Step, now time.Time) bool {
 // requests returns copies of the requests at a stage that match. The stage zero selects all.
 func (s *Store) requests(now time.Time, stage driver.Stage, match func(*driver.Request) bool) (found []driver.Known) {
 	for id, r := range s.rows {
+		if r.request == nil {
+			continue
+		}
 		at, _ := driver.Known{Operation: r.operation, Grant: r.grant, Request: r.request, Now: now, Epoch: s.epoch}.Stage()
-		if r.request != nil && (stage == 0 || at == stage) && match(r.request) {
+		if (stage == 0 || at == stage) && match(r.request) {
 			found = append(found, s.known(id, now))
 		}
 	}

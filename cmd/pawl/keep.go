@@ -58,8 +58,10 @@ func (c *eraseCommand) Run(ctx context.Context) error {
 	return c.with(ctx, func(s driver.Store) error {
 		session := access.Direct(ctx, s, "operator", nil, core.Config{})
 		h, err := c.history(ctx, session)
-		if r := c.request(ctx, session); driver.ClassOf(err) == driver.ErrNotFound && r.ID != "" {
-			h.Operation.ID, err = r.OperationID, nil
+		if driver.ClassOf(err) == driver.ErrNotFound {
+			if r := c.request(ctx, session); r.ID != "" {
+				h.Operation.ID, err = r.OperationID, nil
+			}
 		}
 		if err != nil {
 			return err

@@ -9,9 +9,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -45,7 +43,7 @@ type mcpCommand struct {
 
 // Run serves until the client leaves, or until a signal, and then waits for the tools that run.
 func (c *mcpCommand) Run(ctx context.Context) error {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the outcome must be recorded also if the client has left
+	outliveReaders() // the outcome must be recorded also if the client has left
 	target, err := c.target()
 	if err != nil {
 		return err
@@ -160,7 +158,7 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 func (c *mcpCommand) listen(ctx context.Context, holder *toolcall.Holder, t mcpproxy.Target) (err error) {
 	var tokens []string
 	if c.TokenFile != "" {
-		if tokens, err = server.Tokens(c.TokenFile, warn); err != nil || len(tokens) == 0 {
+		if tokens, err = server.TokensIn(c.TokenFile, warn); err != nil || len(tokens) == 0 {
 			return cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must have a token", c.TokenFile))
 		}
 	}

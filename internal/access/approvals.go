@@ -27,16 +27,15 @@ func (s *Session) atDesk(right string, named *api.Caller) (d *desk.Desk, by desk
 		Credential: cmp.Or(c.Name, "(unnamed)"), Holder: c.Caller.Principal, SignsIn: c.SignsPeopleIn,
 	}
 	switch {
+	case s.direct: // its user can write any row anyway
+		by.Credential, by.Holder = "", ""
+		by.Caller, err = s.caller(Execute, named)
 	case right == Audit && named != nil && named.Principal == "": // an auditor names only the tenant
 		by.Tenant, err = named.Tenant, s.Need(Audit)
 	case right == Audit && named == nil:
 		by.Caller, err = c.Caller, s.Need(Audit)
 	default:
 		by.Caller, err = s.caller(right, named)
-	}
-	if s.direct { // its user can write any row anyway
-		by.Credential, by.Holder = "", ""
-		by.Caller, err = s.caller(Execute, named)
 	}
 	if d = s.gates.desk; err == nil && d == nil {
 		d, err = desk.New(s.gates.gate, s.rules)

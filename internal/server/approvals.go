@@ -23,9 +23,7 @@ func (p *process) openDesk(ctx context.Context, gate *pawl.Gate) (*approvals.Des
 	if err != nil || p.checking {
 		return nil, err
 	}
-	var rules []approvals.Rule
-	for _, r := range p.started.Rules() {
-		rules = append(rules, approvals.Rule(r))
-	}
-	return approvals.New(ctx, gate, rules...)
+	var public approvals.Desk
+	core.SealInto(&public, d)
+	return &public, d.Guard(ctx)
 }

@@ -76,7 +76,7 @@ func providerOf(issuer string, p config.IdentityProvider) jwtauth.IdentityProvid
 func (a *callers) add(name string, c config.Credential, warn func(...string)) error {
 	hashes := slices.Clone(c.TokenHashes)
 	if c.TokenFile != "" {
-		tokens, err := tokensIn(c.TokenFile, warn)
+		tokens, err := TokensIn(c.TokenFile, warn)
 		if err != nil {
 			return err
 		}
@@ -96,8 +96,8 @@ func (a *callers) add(name string, c config.Credential, warn func(...string)) er
 	return nil
 }
 
-// tokensIn returns the tokens of a file. A token after a byte order mark counts with and without the mark.
-func tokensIn(path string, warn func(...string)) ([]string, error) {
+// TokensIn returns the tokens of a file. A token after a byte order mark counts with and without the mark.
+func TokensIn(path string, warn func(...string)) ([]string, error) {
 	const shortest = 16
 	l, err := secretsIn(path, warn)
 	tokens := l.Marked
@@ -110,9 +110,6 @@ func tokensIn(path string, warn func(...string)) ([]string, error) {
 	}
 	return tokens, err
 }
-
-// Tokens returns the bearer tokens in a file.
-func Tokens(path string, warn func(...string)) ([]string, error) { return tokensIn(path, warn) }
 
 // authenticate is a service.Authenticator.
 func (a *callers) authenticate(ctx context.Context, token string) (service.Credential, error) {

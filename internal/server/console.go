@@ -93,7 +93,7 @@ type people struct {
 // openPeople keeps the cached keys of last, if the provider is the same.
 func openPeople(c config.Config, last *callers, warn func(...string)) (p people, err error) {
 	if p.proxy = c.Console.Proxy; p.proxy.SecretFile != "" {
-		secrets, err := tokensIn(p.proxy.SecretFile, warn)
+		secrets, err := TokensIn(p.proxy.SecretFile, warn)
 		if err != nil {
 			return p, err
 		}
