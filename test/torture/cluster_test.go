@@ -23,7 +23,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/core"
@@ -238,13 +237,14 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 		defer running.Wait()
 		defer cancel()
 		admissions, writes := make(chan time.Time), make(chan time.Time, len(standbys))
+		var seen observations
 		running.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-				running.Go(func() { c.admit(ctx, admissions) })
+				running.Go(func() { seen.add(fmt.Sprint("the witness's error: ", c.admit(ctx, admissions))) })
 			}
 		})
 		for _, z := range standbys {
-			running.Go(func() { z.firstWrite(ctx, writes) })
+			running.Go(func() { z.firstWrite(ctx, writes, &seen) })
 		}
 		core.Sleep(ctx, 500*time.Millisecond) // so that the witness has connections to lose
 		begun := time.Now()
@@ -261,6 +261,9 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 				delay := max(0, admitted.Sub(written)).Round(time.Millisecond)
 				c.delays = append(c.delays, delay)
 				c.say("change %d: the new primary wrote after %.1fs, and Pawl admitted %v later", c.count(failovers, 1), written.Sub(begun).Seconds(), delay)
+				if delay > time.Second {
+					c.say("in between:%s", seen.since(written))
+				}
 			case <-ctx.Done():
 				c.Error("the new primary accepts writes, and Pawl admits nothing")
 			}
@@ -270,37 +273,71 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 }
 
 // admit issues and uses a grant. If anything listens, it sends the time of the provider call.
-func (c *cluster) admit(ctx context.Context, admissions chan<- time.Time) {
+func (c *cluster) admit(ctx context.Context, admissions chan<- time.Time) error {
 	t := ticket{Name: uuid.NewString(), Kind: forgotten}
 	grant, err := c.witness.Issue(ctx, pawl.Approval{ID: t.Name, By: "bob", For: alice, Intent: t.intent()})
 	if err != nil {
-		return
+		return err
 	}
-	_, _ = pawl.ExecuteFunc(ctx, c.witness, pawl.Request{Under: grant, Caller: alice}, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+	_, err = pawl.ExecuteFunc(ctx, c.witness, pawl.Request{Under: grant, Caller: alice}, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
 		select {
 		case admissions <- time.Now():
 		default:
 		}
 		return pawl.Succeeded(nil), nil
 	})
+	return err
 }
 
-// firstWrite sends the time at which a standby, now promoted, confirms its first commit. It doesn't use Pawl.
-func (m *machine) firstWrite(ctx context.Context, writes chan<- time.Time) {
+// firstWrite sends the time at which a standby, now promoted, replicates its first commit. It doesn't use Pawl.
+func (m *machine) firstWrite(ctx context.Context, writes chan<- time.Time, seen *observations) {
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		conn, err := pgx.Connect(ctx, dsn(m.address))
 		if err != nil {
 			continue
 		}
-		var tag pgconn.CommandTag
-		for err == nil && tag.RowsAffected() == 0 {
+		for written := false; err == nil && !written; written, err = replicatedWrite(ctx, conn) {
 			time.Sleep(25 * time.Millisecond)
-			tag, err = conn.Exec(ctx, "SELECT pg_logical_emit_message(true, 'probe', '') WHERE NOT pg_is_in_recovery()")
 		}
-		_ = conn.Close(ctx)
 		if err == nil {
 			writes <- time.Now()
-			return
+			for state := ""; conn.QueryRow(ctx, replicationState).Scan(&state) == nil; time.Sleep(200 * time.Millisecond) {
+				seen.add(m.name + ": " + state)
+			}
+			<-ctx.Done()
+		}
+		_ = conn.Close(ctx)
+	}
+}
+
+// replicatedWrite reports whether a commit reached a standby. Its confirmation doesn't prove that: a standby that is ahead on
+// the former timeline confirms a few commits that it never gets. All later ones wait until Patroni has rewound a standby.
+func replicatedWrite(ctx context.Context, conn *pgx.Conn) (sent bool, _ error) {
+	var position *string
+	err := conn.QueryRow(ctx, "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_logical_emit_message(true, 'probe', '')::text END").Scan(&position)
+	if err == nil && position != nil {
+		err = conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sent_lsn >= $1::text::pg_lsn)", position).Scan(&sent)
+	}
+	return sent, err
+}
+
+// replicationState writes nothing, because a write can end the wait of other commits.
+const replicationState = `SELECT format('synchronous_standby_names is %L; standbys: %s; sessions wait for: %s', current_setting('synchronous_standby_names'),
+	(SELECT string_agg(concat_ws(' ', application_name, state, sync_state), ', ') FROM pg_stat_replication),
+	(SELECT string_agg(DISTINCT wait_event, ', ') FROM pg_stat_activity WHERE state = 'active' AND application_name = 'pawl'))`
+
+// observations show whether the cluster or Pawl made a failover slow. They have the last time of each text.
+type observations struct{ last sync.Map }
+
+func (o *observations) add(text string) { o.last.Store(text, time.Now()) }
+
+func (o *observations) since(start time.Time) string {
+	var lines []string
+	for text, at := range o.last.Range {
+		if d := at.(time.Time).Sub(start); d >= 0 {
+			lines = append(lines, fmt.Sprintf("\n\tuntil %5.2fs, %s", d.Seconds(), text))
 		}
 	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
 }
