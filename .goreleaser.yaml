@@ -1,5 +1,4 @@
-# Archives for each platform in the Makefile, with checksums and a software bill of materials. Try it without a release:
-# CGO_ENABLED=0 go run github.com/goreleaser/goreleaser/v2@v2.17.0 release --snapshot --clean
+# Archives for each platform in the Makefile, with checksums and a software bill of materials. Try it with `make snapshot`.
 version: 2
 project_name: pawl
 dist: bin
