@@ -7,7 +7,7 @@
 //
 // To begin:
 //
-//  1. Open a store: package sqlitestore for one server, or package pgstore for several.
+//  1. Open a store: package sqlitestore for one server, or package pgstore or mongostore for several.
 //  2. Write a type for what is approved, with a Kind method, and a type with a Perform method that calls
 //     the provider.
 //  3. Create a gate with [New] and [Handle].

@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
@@ -32,6 +33,12 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return driver.Errorf(driver.ErrInvalid, "--adopt-timings: %w", err)
+	case a.Mongo() && replicated:
+		return driver.Errorf(driver.ErrInvalid, "--replicated needs a PostgreSQL store; on MongoDB, a majority always confirms each write")
+	case a.Mongo() && c.Print:
+		return driver.Errorf(driver.ErrInvalid, "--print shows SQL, and MongoDB has none; run pawl migrate without it")
+	case a.Mongo():
+		err = mongostore.Migrate(ctx, a.URL, &mongostore.Options{Collection: a.Schema, Timings: t, AdoptTimings: true})
 	case a.URL == "" && replicated:
 		return driver.Errorf(driver.ErrInvalid, "--replicated needs a PostgreSQL store, and this is an SQLite file")
 	case a.URL == "" && c.Print:

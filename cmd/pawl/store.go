@@ -16,8 +16,8 @@ import (
 
 // storeFlags name the store that a command works on.
 type storeFlags struct {
-	Store  string `placeholder:"URL" help:"The store: sqlite:PATH or postgres://… The default is PAWL_STORE."`
-	Schema string `env:"PAWL_SCHEMA" help:"PostgreSQL only: the schema with the store's tables. The default is pawl."`
+	Store  string `placeholder:"URL" help:"The store: sqlite:PATH, postgres://…, or mongodb://… The default is PAWL_STORE."`
+	Schema string `env:"PAWL_SCHEMA" help:"The schema with the store's tables in PostgreSQL, or its collection in MongoDB. The default is pawl."`
 	Config string `env:"PAWL_CONFIG" placeholder:"FILE" help:"The configuration of pawl serve. Other commands take the store from it."`
 	Dev    bool   `help:"Use the development store, in the user's data folder."`
 }

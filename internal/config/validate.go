@@ -17,7 +17,8 @@ import (
 )
 
 var (
-	storeName   = regexp.MustCompile(`^(sqlite:.|postgres(ql)?://)`)
+	mongoSecret = regexp.MustCompile(`(?i)^\w*password=|AWS_SESSION_TOKEN`)
+	storeName   = regexp.MustCompile(`^(sqlite:.|postgres(ql)?://|mongodb(\+srv)?://)`)
 	webhookName = regexp.MustCompile(`^[\w-]+$`)
 )
 
@@ -30,7 +31,7 @@ func (c Config) validate() error {
 		}
 	}
 	check(c.Store != "", "store is missing; name it here, in PAWL_STORE, or with --store")
-	check(c.Store == "" || storeName.MatchString(c.Store), "store must be sqlite:PATH or postgres://USER@HOST/DATABASE")
+	check(c.Store == "" || storeName.MatchString(c.Store), "store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE")
 	check((c.TLSCertificate == "") == (c.TLSKey == ""), "tls_certificate and tls_key belong together; set both")
 	check(c.TLSClientCA == "" || c.TLSCertificate != "", "tls_client_ca needs tls_certificate and tls_key")
 	local, err := Loopback(c.Listen)
@@ -118,7 +119,7 @@ func redacted(store string) (string, bool) {
 	_, has := u.User.Password()
 	query := u.Query()
 	for name := range query {
-		if strings.Contains(name, "password") {
+		if strings.Contains(name, "password") || strings.HasPrefix(store, "mongodb") && mongoSecret.MatchString(name+"="+query.Get(name)) {
 			query.Set(name, "xxxxx")
 			has = true
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -23,17 +24,17 @@ import (
 // Address says where a store is. Either Path or URL is set.
 type Address struct {
 	Path         string // of an SQLite file
-	URL, Schema  string // of a PostgreSQL database; the URL can hold a password
-	PasswordFile string // the source of that password, which an open store reads again for each new connection; optional
+	URL, Schema  string // of a PostgreSQL or MongoDB database; the URL can hold a password
+	PasswordFile string // the source of that password, which a PostgreSQL store reads again for each new connection; optional
 }
 
-// Parse reads sqlite:PATH or postgres://…. The default schema is pawl.
+// Parse reads sqlite:PATH, postgres://…, or mongodb://…. The default schema is pawl.
 func Parse(name, schema string) (Address, error) {
 	if path, ok := strings.CutPrefix(name, "sqlite:"); ok && path != "" {
 		return Address{Path: path}, nil
 	}
-	if !strings.HasPrefix(name, "postgres://") && !strings.HasPrefix(name, "postgresql://") {
-		return Address{}, driver.Errorf(driver.ErrInvalid, "--store must be sqlite:PATH or postgres://USER@HOST/DATABASE%s", spelling.Hint(name)) // it can hold a password
+	if !strings.HasPrefix(name, "postgres://") && !strings.HasPrefix(name, "postgresql://") && !(Address{URL: name}).Mongo() {
+		return Address{}, driver.Errorf(driver.ErrInvalid, "--store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE%s", spelling.Hint(name)) // it can hold a password
 	}
 	if before, _, _ := strings.Cut(name, "?"); strings.Count(before, "@") > 1 { // else the rest of the password would be a host's name
 		return Address{}, driver.Errorf(driver.ErrInvalid, "the URL of the store has more than one @; write those in the password as %%40")
@@ -42,13 +43,19 @@ func Parse(name, schema string) (Address, error) {
 }
 
 // Inspect reads the facts of a store that exists, without opening it.
-func (a Address) Inspect(ctx context.Context) (driver.Facts, error) {
+func (a Address) Inspect(ctx context.Context) (facts driver.Facts, err error) {
 	if a.URL == "" {
 		return sqlitestore.Inspect(ctx, a.Path)
 	}
-	facts, err := pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.Schema})
+	place := "schema"
+	if a.Mongo() {
+		place = "collection"
+		facts, err = mongostore.Inspect(ctx, a.URL, &mongostore.Options{Collection: a.Schema})
+	} else {
+		facts, err = pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.Schema})
+	}
 	if err == nil && facts.Guarantee == "" && facts.Problems == nil {
-		err = driver.Errorf(driver.ErrMisconfigured, "the schema %s has no store; check --store and --schema, or create the store with pawl migrate", a.Schema)
+		err = driver.Errorf(driver.ErrMisconfigured, "the %s %s has no store; check --store and --schema, or create the store with pawl migrate", place, a.Schema)
 	}
 	return facts, err
 }
@@ -68,9 +75,12 @@ func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
 // Create opens a store, or creates it, calls do, and closes it.
 func (a Address) Create(ctx context.Context, do func(driver.Store) error) (err error) {
 	var s driver.Store
-	if a.URL != "" {
+	switch {
+	case a.Mongo():
+		s, err = mongostore.Open(ctx, a.URL, &mongostore.Options{Collection: a.Schema})
+	case a.URL != "":
 		s, err = pgstore.Open(ctx, a.URL, a.options())
-	} else {
+	default:
 		s, err = sqlitestore.Open(ctx, a.Path, nil)
 	}
 	if err != nil {
@@ -100,6 +110,9 @@ func (a Address) Beside() (_ Address, remove func() (place string, err error), e
 		return Address{Path: filepath.Join(folder, "pawl.db")}, func() (string, error) { return "folder " + folder, os.RemoveAll(folder) }, nil
 	}
 	a.Schema = "pawl_bench_" + uuid.NewString()[:8]
+	if a.Mongo() {
+		return a, a.dropCollections, nil
+	}
 	return a, func() (string, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also after an interruption
 		defer cancel()

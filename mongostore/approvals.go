@@ -1,0 +1,101 @@
+package mongostore
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// Consider implements driver.Approver.
+func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (k driver.Known, decided error) {
+		var asker *driver.Caller // nil without a claim
+		mine := claim{Request: id, Call: bson.NewObjectID()}
+		_, err := s.edit(ctx, id, false, func(r *row, v *view) (bool, error) { // [Q4]
+			var step driver.Step
+			k = r.known(*v)
+			if step, decided = decide(k); decided != nil || step.Request == nil || step.StoreID != v.StoreID {
+				return false, nil
+			}
+			if step.MaxWaiting > 0 {
+				asker, mine.Until = &step.Request.For, v.now.Add(v.ahead+s.longestWrite())
+				if others, err := s.claim(ctx, *asker, mine, *v); err != nil || others >= step.MaxWaiting { // [Q10]
+					return false, err
+				}
+			}
+			k = k.After(step)
+			r.Operation, r.Grant, r.Request = k.Operation, k.Grant, k.Request
+			return true, nil
+		})
+		if err != nil { // the write can still arrive, so the claim stays until it expires
+			return driver.Known{}, err
+		}
+		if asker != nil { // if this fails, the claim expires
+			_ = run(ctx, s.db, doc("findAndModify", s.locks.Name(), "query", claimsOf(*asker), "fields", doc("_id", 1),
+				"update", doc("$pull", doc("claims", doc("call", mine.Call))), "writeConcern", doc("w", 1)), nil)
+		}
+		return k, theirs{decided}
+	})
+}
+
+// claim announces a request that is about to be written. An asker's requests are on many shards, so no write can count them.
+type claim struct {
+	Request driver.OperationID
+	Call    bson.ObjectID
+	Until   time.Time
+}
+
+func claimsOf(c driver.Caller) bson.D {
+	return doc("_id", sha256.Sum256(fmt.Appendf(nil, "%x %x %x", c.IdentityProvider, c.Tenant, c.Principal)))
+}
+
+// claim adds a claim, and returns how many other requests of the asker wait or have an earlier claim.
+func (s *Store) claim(ctx context.Context, asker driver.Caller, mine claim, v view) (int, error) {
+	active := doc("$filter", doc("input", doc("$ifNull", bson.A{"$claims", bson.A{}}), "cond", doc("$gt", bson.A{"$$this.until", v.now})))
+	add := doc("claims", doc("$concatArrays", bson.A{active, bson.A{mine}}), "until", doc("$max", bson.A{"$until", mine.Until}))
+	var response struct{ Value struct{ Claims []claim } }
+	err := run(ctx, s.db, doc("findAndModify", s.locks.Name(), "query", claimsOf(asker), "update", bson.A{doc("$set", add)},
+		"upsert", true, "new", true, "writeConcern", majority()), &response)
+	if err != nil {
+		return 0, err
+	}
+	claimed := []driver.OperationID{mine.Request}
+	for _, c := range response.Value.Claims {
+		if !slices.Contains(claimed, c.Request) {
+			claimed = append(claimed, c.Request)
+		}
+	}
+	written, _, err := s.tally(ctx, linearizable, v, askedAt, append(v.atStage(driver.StageWaiting), doc("_id", doc("$nin", claimed),
+		"request.for.principal", asker.Principal, "request.for.tenant", asker.Tenant, "request.for.identityprovider", asker.IdentityProvider)...))
+	return written + len(claimed) - 1, err
+}
+
+// CountWaiting implements driver.Approver.
+func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, err error) {
+	n, err = viewed(ctx, s, func(ctx context.Context, v view) (n int, err error) {
+		n, oldest, err = s.tally(ctx, local, v, askedAt, v.atStage(driver.StageWaiting))
+		return n, err
+	})
+	return n, oldest, err
+}
+
+// RequestNotices implements driver.Approver.
+func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
+	return viewed(ctx, s, func(ctx context.Context, v view) (found []driver.Known, _ error) {
+		filter := doc("request.noticeat", doc("$gt", 0, "$lte", v.now))
+		if failed {
+			filter = doc("request.noticeat", doc("$gt", 0), "request.problem", doc("$ne", ""))
+		}
+		rows, err := s.search(ctx, filter, doc("request.noticeat", 1), limit)
+		for _, r := range rows {
+			found = append(found, r.known(v))
+		}
+		return found, err
+	})
+}

@@ -1,0 +1,120 @@
+package mongostore
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// Change implements driver.Store.
+func (s *Store) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+	return s.do(ctx, func(ctx context.Context) error { return s.change(ctx, id, s.hold, decide) })
+}
+
+func (s *Store) change(ctx context.Context, id driver.OperationID, get func(context.Context, driver.OperationID) (*row, error), decide driver.Decision) error {
+	for {
+		r, err := get(ctx, id)
+		if err != nil {
+			return err
+		}
+		if r.Operation == nil {
+			return notFound(id)
+		}
+		var decided error
+		_, wrote, err := s.try(ctx, r, func(r *row, v *view) (bool, error) { // [M1, O4]
+			var c driver.Change
+			c, decided = decide(*r.Operation, v.now)
+			r.apply(c)
+			return true, nil // without a change too, to free the row and to confirm what was read [A13]
+		})
+		if err != nil {
+			return err
+		}
+		if wrote {
+			return theirs{decided}
+		}
+	}
+}
+
+// hold reads an operation, and makes other calls of Change wait for the row's next write. That only saves them attempts in
+// vain; the row's version keeps changes apart. So if a holder takes long, perhaps because it died, hold stops waiting.
+func (s *Store) hold(ctx context.Context, id driver.OperationID) (*row, error) {
+	for waited := time.Duration(0); ; {
+		var response struct{ Value *row }
+		err := run(ctx, s.db, doc("findAndModify", s.options.Collection, "hint", idIndex, "query", doc("_id", id, "phase", doc("$gte", phaseOpen)),
+			"update", doc("$set", doc("held", true)), "writeConcern", doc("w", 1, "j", false)), &response)
+		switch r := response.Value; {
+		case err != nil:
+			return nil, err
+		case r == nil:
+			return s.read(ctx, id) // a former primary can lack the operation
+		case !r.Held || waited > s.identity.Timings.StoreCallTimeout/4:
+			return r, nil
+		}
+		pause := backOff(waited)
+		if err := sleep(ctx, pause); err != nil {
+			return nil, err
+		}
+		waited += pause
+	}
+}
+
+// backOff returns the next pause of a call that waits for another one.
+func backOff(waited time.Duration) time.Duration {
+	return time.Millisecond + rand.N(min(waited, 100*time.Millisecond)+time.Millisecond)
+}
+
+func notFound(id driver.OperationID) error {
+	return driver.Errorf(driver.ErrNotFound, "operation %s doesn't exist", id)
+}
+
+// Report implements driver.Reporter.
+func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
+	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+		_, ok, err := s.report(ctx, r)
+		return ok, err
+	})
+}
+
+func (s *Store) report(ctx context.Context, r driver.Report) (at time.Time, ok bool, _ error) {
+	v, err := s.viewFor(ctx, &row{At: r.OwnedSince})
+	if err != nil {
+		return at, false, err
+	}
+	fields := []any{"at", v.now, "held", false, "operation.status", r.Status, "operation.result", r.Result, "operation.reason", r.Reason}
+	if next := v.now.Add(r.Pause); r.Status.Settled() {
+		fields = append(fields, "operation.fence", r.Fence+1, "operation.settledat", v.now, "operation.recoverat", nil, "phase", phaseSettled, "since", v.now) // [M2]
+	} else {
+		fields = append(fields, "operation.permitted", int64(0), "operation.recoverat", next, "since", next)
+	}
+	ok, err = s.write(ctx, doc("update", 0, "hint", idIndex,
+		"filter", doc("_id", r.ID, "operation.fence", r.Fence, "operation.ownedsince", r.OwnedSince, // [O1]
+			"operation.status", driver.Admitted, "operation.standing", doc("$lte", 1)), // [M3]
+		"updateMods", append(v.sealing(fields...), doc("$min", doc("operation.leaseuntil", v.now))...)))
+	return v.now, ok, err
+}
+
+// TakeOver implements driver.Store.
+func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
+	return viewed(ctx, s, func(ctx context.Context, v view) (changed []driver.Operation, decided error) {
+		due := append(doc("phase", phaseOpen, "since", doc("$lte", v.now)), operationsOf(q.Kinds, q.Tenants, q.Issuers)...)
+		rows, err := s.search(ctx, due, doc("since", 1), q.Limit)
+		if err != nil {
+			return nil, err
+		}
+		rows, err = s.swapAll(ctx, rows, func(r *row, v view) bool { // [O2]
+			var c driver.Change
+			if decided == nil && !v.now.Before(r.Since) { // a newer view can be from a slower clock
+				c, decided = decide(*r.Operation, v.now)
+			}
+			return r.apply(c)
+		})
+		for _, r := range rows {
+			changed = append(changed, *r.Operation)
+		}
+		return changed, cmp.Or[error](err, theirs{decided})
+	})
+}

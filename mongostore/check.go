@@ -1,0 +1,223 @@
+package mongostore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// deployment is what an examination found.
+type deployment struct {
+	driver.Facts
+	routed, exists, sharded bool
+	small                   bool // the secondaries alone can't form a majority
+}
+
+type hello struct {
+	Msg       string
+	SetName   string        `bson:"setName"`
+	LocalTime bson.DateTime `bson:"localTime"`
+	Primary   bool          `bson:"isWritablePrimary"`
+	Arbiters  []string
+}
+
+func note(list *[]string, is bool, format string, args ...any) {
+	if is {
+		*list = append(*list, fmt.Sprintf(format, args...))
+	}
+}
+
+// survey examines the deployment, and joins its store if it has one.
+func (s *Store) survey(ctx context.Context) (*deployment, *reading, error) {
+	d, err := s.examine(ctx)
+	if err != nil || d.Problems != nil || !d.exists {
+		return d, nil, err
+	}
+	rows, err := s.search(ctx, doc("_id", doc("$type", "binData")), doc(), 1) // first, because another instance can be creating the store
+	if err != nil {
+		return d, nil, err
+	}
+	r, err := s.readSettings(ctx)
+	if r != nil {
+		d.Problems = s.join(r.Settings)
+	}
+	note(&d.Problems, err == nil && r == nil && len(rows) > 0, "%s has rows, but lost its settings; restore a backup", s.namespace()) // [A2]
+	return d, r, err
+}
+
+// watch notices if the deployment becomes unsafe, or safe again [A11]. No write can check that.
+func (s *Store) watch() {
+	for sleep(s.life, 5*time.Second) == nil {
+		_, _ = s.examine(s.life) // calls report an outage
+	}
+}
+
+func (s *Store) examine(ctx context.Context) (*deployment, error) {
+	d := &deployment{}
+	err := s.examineServer(ctx, d)
+	if err == nil {
+		err = s.examineCollection(ctx, d)
+	}
+	if err == nil && d.exists {
+		err = s.examineIndexes(ctx, d)
+	}
+	if err == nil && d.exists && d.routed {
+		err = s.examineShardKey(ctx, d)
+	}
+	if err == nil {
+		s.examined.Store(new(*d))
+	}
+	return d, err
+}
+
+func (s *Store) examineServer(ctx context.Context, d *deployment) error {
+	var h hello
+	var build struct {
+		Version string
+		Numbers []int `bson:"versionArray"`
+	}
+	if err := run(ctx, s.db, doc("hello", 1), &h); err != nil {
+		return err
+	}
+	if err := run(ctx, s.db, doc("buildInfo", 1), &build); err != nil {
+		return err
+	}
+	d.Settings = []string{"version = " + build.Version, "collection = " + s.namespace(), "write concern = majority, with the journal", "read concern = linearizable"}
+	d.Declared = []string{"the clocks of all servers and routers differ by at most ClockStepBound"}
+	note(&d.Problems, slices.Compare(build.Numbers, []int{8}) < 0, "MongoDB %s lacks the command bulkWrite; upgrade to version 8", build.Version)
+	switch d.routed = h.Msg == "isdbgrid"; {
+	case d.routed:
+		d.Guarantee = "all instances share the store, and a used grant stays used after a crash or a failover of any shard, and when its row moves"
+		d.Declared = append(d.Declared, "each shard keeps its data on disk, and has writeConcernMajorityJournalDefault = true; a router doesn't show that")
+	case h.SetName == "":
+		d.Problems = append(d.Problems, "the server isn't in a replica set, so it has no transactions and no confirmed reads; start it with --replSet, and run rs.initiate()")
+	case !h.Primary:
+		return failure("the server isn't the primary; name all members in the connection string, without directConnection")
+	default:
+		return s.examineSet(ctx, d, h)
+	}
+	return nil
+}
+
+func (s *Store) examineSet(ctx context.Context, d *deployment, h hello) error {
+	var set struct {
+		Config struct {
+			Journal bool `bson:"writeConcernMajorityJournalDefault"`
+			Members []struct{ Votes int }
+		}
+	}
+	var shard struct{ Enabled bool }
+	admin := s.client.Database("admin")
+	if err := cmp.Or(run(ctx, admin, doc("replSetGetConfig", 1), &set), run(ctx, admin, doc("shardingState", 1), &shard)); err != nil {
+		return err
+	}
+	voters := -len(h.Arbiters)
+	for _, m := range set.Config.Members {
+		voters += m.Votes
+	}
+	d.Guarantee = "all instances share the store, and a used grant stays used after a crash or a failover"
+	if d.small = voters < 3; voters < 2 {
+		d.Guarantee = "all instances share the store, and a used grant stays used after a crash of the server, but not after the loss of its disk"
+	}
+	d.Settings = append(d.Settings, "replica set = "+h.SetName, fmt.Sprint("voting members with data = ", voters))
+	note(&d.Problems, !set.Config.Journal, "writeConcernMajorityJournalDefault is false, so a crash can undo what a read confirmed; set it to true with rs.reconfig()")
+	note(&d.Problems, shard.Enabled, "the replica set is part of a sharded cluster, and can lack rows; connect to the routers")
+	note(&d.Warnings, len(h.Arbiters) > 0, "the replica set has an arbiter, so the loss of one member can stop all admissions; replace it by a member with data")
+	return nil
+}
+
+func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
+	found, err := all[struct {
+		Type    string
+		Options struct {
+			Capped               bool
+			Validator, Collation bson.D
+			Level                string `bson:"validationLevel"`
+			Action               string `bson:"validationAction"`
+			Expires              any    `bson:"expireAfterSeconds"`
+		}
+	}](ctx, s.db, doc("listCollections", 1, "filter", doc("name", s.options.Collection)))
+	for _, c := range found {
+		o := c.Options
+		d.exists = c.Type == "collection"
+		note(&d.Problems, !d.exists || o.Capped || o.Collation != nil || o.Expires != nil,
+			"%s must be a plain collection: not capped, and without a collation or an expiry; name another one", s.namespace())
+		note(&d.Problems, !reflect.DeepEqual(o.Validator, validator()) || cmp.Or(o.Level, "strict") != "strict" || o.Action == "warn",
+			`%s lacks the validator that refuses late writes; if it is Pawl's collection, run db.runCommand({collMod: %q, validationLevel: "strict", validationAction: "error", validator: %v})`,
+			s.namespace(), s.options.Collection, validator())
+	}
+	return err
+}
+
+func (s *Store) examineIndexes(ctx context.Context, d *deployment) error {
+	found, err := all[struct {
+		Name    string
+		Unique  bool
+		Expires any `bson:"expireAfterSeconds"`
+	}](ctx, s.db, doc("listIndexes", s.options.Collection))
+	has := map[string]bool{}
+	for _, i := range found {
+		has[i.Name] = true
+		note(&d.Problems, i.Expires != nil, "%s is a TTL index, and only Pawl may delete rows; remove it with dropIndex", i.Name) // [P1]
+		note(&d.Problems, i.Unique && i.Name != "_id_", "%s is a unique index, which can refuse valid rows; remove it with dropIndex", i.Name)
+	}
+	for _, i := range indexes() {
+		note(&d.Warnings, !has[i.Name], "the index %s is missing, so some queries read all rows; run pawl migrate", i.Name)
+	}
+	return err
+}
+
+func (s *Store) examineShardKey(ctx context.Context, d *deployment) error {
+	found, err := all[struct {
+		Key          bson.D
+		Unsplittable bool
+	}](ctx, s.client.Database("config"), doc("find", "collections", "filter", doc("_id", s.namespace())))
+	if d.sharded = len(found) == 1 && !found[0].Unsplittable; d.sharded {
+		d.Settings = append(d.Settings, fmt.Sprint("shard key = ", found[0].Key))
+		note(&d.Problems, !reflect.DeepEqual(found[0].Key, doc("_id", "hashed")), // [A2]
+			`the shard key is %v, and must be {"_id":"hashed"}, so that one shard decides about each ID; change it with reshardCollection`, found[0].Key)
+	}
+	note(&d.Warnings, !d.sharded, "%s isn't sharded, so one shard has all rows; run pawl migrate", s.namespace())
+	return err
+}
+
+// Check implements driver.Store.
+func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
+	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (driver.Facts, error) {
+		d, err := s.examine(ctx)
+		if err != nil || d.Problems != nil {
+			d.Guarantee = ""
+			return d.Facts, err
+		}
+		v, err := s.view(ctx)
+		if err != nil {
+			return d.Facts, err
+		}
+		held, err := s.probe(ctx, v)
+		if note(&d.Problems, held != "", "%s", held); err == nil {
+			err = s.count(ctx, &d.Facts, v)
+		}
+		return d.Facts, err
+	})
+}
+
+// count adds the operations that need attention. Its first query also proves that each shard has a majority.
+func (s *Store) count(ctx context.Context, f *driver.Facts, v view) (err error) {
+	note(&f.Warnings, s.unbounded(v) != "", "%s", s.unbounded(v))
+	f.Settings = append(f.Settings, "realm = "+v.Realm)
+	f.Unsettled, f.Oldest, err = s.tally(ctx, linearizable, v, createdAt, unsettled())
+	if err == nil {
+		f.Waiting, f.OldestWaiting, err = s.tally(ctx, local, v, "since", doc("phase", phaseWaiting))
+	}
+	if err == nil {
+		f.Stalled, _, err = s.tally(ctx, local, v, "since", doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-10*s.identity.Timings.RecoveryInterval))))
+	}
+	return err
+}

@@ -1,0 +1,148 @@
+package mongostore
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// refused checks that Open and Inspect both say what to change.
+func refused(t *testing.T, uri string, o Options, advice string) {
+	t.Helper()
+	wantError(t, errorOf(Open(t.Context(), uri, &o)), driver.ErrMisconfigured, advice)
+	if f, err := Inspect(t.Context(), uri, &o); err != nil || f.Guarantee != "" || !strings.Contains(strings.Join(f.Problems, ""), advice) {
+		t.Errorf("Inspect returned %+v and the error %v, want a problem with %q", f, err, advice)
+	}
+}
+
+// stops waits until a running instance admits nothing.
+func stops(t *testing.T, s *Store) {
+	t.Helper()
+	mongotest.Lab{TB: t}.Await("the instance stops", func() error {
+		if _, _, err := s.Admit(t.Context(), keyed(s, "key")); !errors.Is(err, driver.ErrMisconfigured) {
+			return errors.Join(err, errors.New("it isn't refused"))
+		}
+		return nil
+	})
+}
+
+func unsafeCollections(t *testing.T, uri string) { // [A11, P2]
+	tests := map[string]func(*testing.T){}
+	for advice, command := range map[string]bson.D{
+		"TTL index":           doc("createIndexes", "a", "indexes", bson.A{doc("name", "ttl", "key", doc("at", 1), "expireAfterSeconds", 0)}),
+		"unique index":        doc("createIndexes", "b", "indexes", bson.A{doc("name", "one", "key", doc("_id", 1, "at", 1), "unique", true)}),
+		"collMod":             doc("collMod", "c", "validationAction", "warn"),
+		"lacks the validator": doc("collMod", "d", "validator", doc()),
+		"lost its settings":   doc("findAndModify", "e", "query", doc("_id", settingsID), "remove", true),
+		"upgrade Pawl":        doc("findAndModify", "f", "query", doc("_id", settingsID), "update", doc("$inc", doc("format", 1))),
+	} {
+		tests[advice] = func(t *testing.T) {
+			o := Options{Collection: command[0].Value.(string), Timings: timings.Timings{AdmissionBound: time.Minute}}
+			s, _ := openWired(t, uri, o)
+			admit(t, s, keyed(s, "key"))
+			must(t, run(t.Context(), s.db, command, nil))
+			if r, err := s.Purge(t.Context(), 1); command[0].Key == "collMod" && err == nil && r.Held == "" {
+				t.Error("purge isn't held")
+			}
+			refused(t, uri, o, advice)
+			stops(t, s)
+		}
+	}
+	together(t, tests)
+}
+
+func otherSettings(t *testing.T, uri string) { // [A1, P1]
+	ids := make(chan [16]byte, 3)
+	create := func(t *testing.T) { s, _ := openWired(t, uri, Options{}); ids <- s.identity.StoreID }
+	together(t, map[string]func(*testing.T){"a": create, "b": create, "c": create})
+	close(ids)
+	old, _ := openWired(t, uri, Options{})
+	for id := range ids {
+		if id != old.identity.StoreID {
+			t.Error("instances that started together created different stores")
+		}
+	}
+	longer := Options{Timings: timings.Timings{MaxGrantLifetime: 1000 * time.Hour}, now: func() time.Time { return time.Now().Add(time.Hour) }}
+	refused(t, uri, Options{Realm: "other"}, "Realm")
+	refused(t, uri, longer, "--adopt-timings")
+	longer.AdoptTimings = true
+	s, _ := openWired(t, uri, longer)
+	stops(t, old)
+	n := signed(t, s, "ticket", 1000*time.Hour)
+	if _, ok, err := s.Admit(t.Context(), n); ok || err != nil {
+		t.Errorf("a long grant from before the change: admitted = %v, error = %v", ok, err)
+	}
+	n.IssuedAt = longer.now()
+	admit(t, s, n)
+
+	must(t, run(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "phases"), nil))
+	for _, want := range []int{1, 0} {
+		if f, err := s.Check(t.Context()); err != nil || len(f.Warnings) != want {
+			t.Errorf("got the warnings %q and the error %v, want %d", f.Warnings, err, want)
+		}
+		must(t, Migrate(t.Context(), uri, nil))
+	}
+}
+
+func otherShardKey(t *testing.T, routers, shards []*mongotest.Server) { // [A2, A11]
+	routers[0].Insist(`{"shardCollection": "other.pawl", "key": {"operation.caller.tenant": 1}}`)
+	refused(t, "mongodb://"+routers[0].Address+"/other", Options{}, "reshardCollection")
+	refused(t, mongotest.URI(shards[0]), Options{}, "connect to the routers")
+}
+
+func TestStandalone(t *testing.T) {
+	t.Parallel()
+	server := mongotest.Lab{TB: t}.Mongod()
+	server.Insist(`{"ping": 1}`)
+	refused(t, mongotest.URI(server), Options{}, "--replSet")
+	server.Kill()
+	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=50", nil)), driver.ErrUnavailable, "reachable")
+}
+
+// TestRolesAndJournal runs a server that checks rights.
+func TestRolesAndJournal(t *testing.T) { // [A11]
+	t.Parallel()
+	lab, key := mongotest.Lab{TB: t}, filepath.Join(t.TempDir(), "key")
+	must(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
+	server := lab.Set("set", 1, "--keyFile="+key).Members[0]
+	as := func(user string) string { return "mongodb://" + user + "@" + server.Address + "/shop?authSource=admin" }
+	server.Insist(`{"createUser": "root", "pwd": "p", "roles": ["root"]}`)
+	server.Client = lab.Connect(as("root:p"))
+	server.Insist(`{"createUser": "pawl", "pwd": "p", "roles": [{"role": "readWrite", "db": "shop"}]}`)
+	wantError(t, errorOf(Open(t.Context(), as("pawl:wrong"), nil)), driver.ErrMisconfigured, "password")
+	wantError(t, errorOf(Open(t.Context(), as("pawl:p"), nil)), driver.ErrMisconfigured, "clusterMonitor")
+	server.Insist(`{"grantRolesToUser": "pawl", "roles": ["clusterMonitor"]}`)
+	transactions(t, as("pawl:p"))
+	server.Insist(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}], "writeConcernMajorityJournalDefault": false}}`, server.Address)
+	refused(t, as("pawl:p"), Options{}, "rs.reconfig")
+}
+
+func TestInvalidAddresses(t *testing.T) { // [S2]
+	for _, rest := range []string{"@127.0.0.1:1", "@127.0.0.1:1/local", "%zz@127.0.0.1:1/shop", "/x@127.0.0.1:1/shop", "@127.0.0.1:1/shop?tls=perhaps"} {
+		if _, err := Open(t.Context(), "mongodb://pawl:hunter2"+rest, nil); !errors.Is(err, driver.ErrMisconfigured) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got the error %v", rest, err)
+		}
+	}
+	wantError(t, errorOf(Open(t.Context(), "mongodb://127.0.0.1:1/shop", &Options{Collection: "pawl "})), driver.ErrMisconfigured, "name")
+}
+
+func TestNoOtherPackageLinksTheDriver(t *testing.T) {
+	out, err := exec.Command("go", "list", "-buildvcs=false", "-f", "{{.Name}} {{.ImportPath}} {{.Deps}}", "../...").Output()
+	must(t, err)
+	for line := range strings.Lines(string(out)) {
+		f := strings.Fields(line)
+		if links := strings.Contains(line, "go.mongodb.org"); !strings.Contains(f[1], "/internal/") && links != (f[0] == "mongostore" || strings.HasSuffix(f[1], "/cmd/pawl")) {
+			t.Errorf("%s links MongoDB's driver = %v", f[1], links)
+		}
+	}
+}

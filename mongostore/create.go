@@ -1,0 +1,84 @@
+package mongostore
+
+import (
+	"context"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+type index struct {
+	Name    string
+	Key     bson.D
+	Partial bson.D `bson:"partialFilterExpression,omitempty"`
+}
+
+// indexes returns the collection's indexes. An operation under a key is normally only in the first two.
+func indexes() []index {
+	partial := func(name string, key ...any) index { return index{name, doc(key...), doc(key[0], doc("$gt", 0))} }
+	return []index{
+		{Name: "phases", Key: doc("phase", 1, "since", 1)},
+		partial("operations", createdAt, 1, "_id", 1),
+		partial("grants", issuedAt, 1, "_id", 1),
+		partial("requests", askedAt, 1, "_id", 1),
+		partial("stages", "stage", 1, "stageuntil", 1, "request.for.principal", 1),
+		partial("marks", "operation.marks", 1),
+		partial("notices", "noticeat", 1),
+		partial("request_notices", "request.noticeat", 1),
+	}
+}
+
+// create adds what is missing. The settings come last, so another call can finish a creation that was interrupted.
+func (s *Store) create(ctx context.Context, d *deployment, withSettings bool) (err error) {
+	i, name := s.identity, s.options.Collection
+	if withSettings {
+		if i, err = driver.NewIdentity(s.options.Realm, s.options.Timings); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 24*time.Hour) // an index of a large store takes long
+	defer cancel()
+	wanted := indexes()
+	if d.routed {
+		wanted = append(wanted, index{Name: "_id_hashed", Key: doc("_id", "hashed")})
+	}
+	if !d.exists {
+		err = run(ctx, s.db, doc("create", name, "validator", validator(), "writeConcern", majority()), nil)
+	}
+	if err == nil {
+		err = run(ctx, s.db, doc("createIndexes", name, "indexes", wanted, "writeConcern", majority()), nil)
+	}
+	if err == nil && d.routed && !d.sharded {
+		err = run(ctx, s.client.Database("admin"), doc("shardCollection", s.namespace(), "key", doc("_id", "hashed")), nil)
+	}
+	if err != nil || !withSettings {
+		return err
+	}
+	return s.createSettings(ctx, i)
+}
+
+// createSettings writes the identity of a new store, unless another instance does so at the same time [A1].
+func (s *Store) createSettings(ctx context.Context, i driver.Identity) error {
+	var h hello
+	if err := run(ctx, s.db, doc("hello", 1), &h); err != nil {
+		return err
+	}
+	now := h.LocalTime.Time()
+	if s.options.now != nil {
+		now = s.options.now()
+	}
+	err := run(ctx, s.db, doc("insert", s.options.Collection, "writeConcern", majority(), "documents", bson.A{settings{
+		ID: settingsID, Seal: seal{Version: 1, From: bson.Timestamp{T: 1}, Until: bson.Timestamp{T: 1<<32 - 1}}, Format: format,
+		StoreID: i.StoreID, Realm: i.Realm, Secret: i.Secret, TokenKey: i.TokenKey, Timings: i.Timings.Agreed(),
+		Epoch: driver.Epoch{Since: now.Add(i.Timings.IssueSkew)}, // [A12]
+	}}), nil)
+	if hasCode(err, codeDuplicateKey) {
+		return nil
+	}
+	if err == nil {
+		s.options.Logger.InfoContext(ctx, "pawl: created a new store", "realm", i.Realm, "collection", s.namespace())
+	}
+	return err
+}

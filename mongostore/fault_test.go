@@ -1,0 +1,227 @@
+package mongostore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+func keyed(s *Store, key string) driver.NewOperation {
+	return driver.NewOperation{
+		StoreID: s.identity.StoreID, ID: uuid.NewSHA1(uuid.Nil, []byte(key)), Use: driver.Use{Name: key}, Intent: driver.Intent{Kind: "credit", Details: "{}"},
+		Terms: driver.TermsNone, Lease: time.Minute, CallWindow: time.Hour, Permission: true,
+	}
+}
+
+// signed returns a request under the earliest grant of another issuer that the store accepts.
+func signed(t *testing.T, s *Store, name string, lifetime time.Duration) driver.NewOperation {
+	n := keyed(s, name)
+	n.Use.Issuer, n.Terms, n.IssuedAt = "issuer", driver.TermsSigned, find(t, s, n).Epoch.Since
+	n.ExpiresAt = n.IssuedAt.Add(lifetime)
+	return n
+}
+
+func admit(t *testing.T, s driver.Writer, n driver.NewOperation) driver.Operation {
+	t.Helper()
+	o, ok, err := s.Admit(t.Context(), n)
+	if !ok {
+		t.Fatalf("%s wasn't admitted; error = %v", n.Use.Name, err)
+	}
+	return o
+}
+
+func find(t *testing.T, s *Store, n driver.NewOperation) driver.Known {
+	t.Helper()
+	k, err := s.Find(t.Context(), n.ID)
+	must(t, err)
+	return k
+}
+
+func success(o driver.Operation) driver.Report {
+	return driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: []byte("done")}
+}
+
+func wantError(t *testing.T, err error, class driver.Class, text string) {
+	t.Helper()
+	if !errors.Is(err, class) || !strings.Contains(err.Error(), text) {
+		t.Errorf("got the error %v, want the class %q with %q", err, class, text)
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// together runs subtests at the same time. They mostly wait, and t.Parallel would run only as many as there are cores.
+func together(t *testing.T, tests map[string]func(*testing.T)) {
+	var running sync.WaitGroup
+	for name, test := range tests {
+		running.Go(func() { t.Run(name, test) })
+	}
+	running.Wait()
+}
+
+// lateAdmissions lets an admission arrive after its caller has left, and after something else happened.
+func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
+	late := func(bound, lifetime time.Duration, arrives bool, meanwhile func(*Store) error) func(*testing.T) {
+		return func(t *testing.T) {
+			o := Options{Collection: uuid.NewString(), Timings: timings.Timings{AdmissionBound: bound, ClockStepBound: timings.None, AdmissionLeeway: timings.None}}
+			other, _ := openWired(t, uri, o)
+			s, w := openWired(t, uri, o)
+			n := signed(t, s, "ticket", 0)
+			n.ExpiresAt = find(t, s, n).Now.Add(lifetime)
+			w.keeping.Store(new("bulkWrite"))
+			_, _, err := s.Admit(t.Context(), n)
+			wantError(t, err, driver.ErrNotConfirmed, "")
+			must(t, meanwhile(other))
+			if w.deliver(t); (find(t, other, n).Operation != nil) != arrives {
+				t.Errorf("the operation exists = %v, want %v", !arrives, arrives)
+			}
+		}
+	}
+	ctx, kinds := t.Context(), []string{"credit"}
+	together(t, map[string]func(*testing.T){
+		"nothing":     late(time.Minute, time.Hour, true, func(*Store) error { return nil }),
+		"its expiry":  late(time.Minute, 4*time.Second, false, func(*Store) error { return sleep(ctx, 5100*time.Millisecond) }),
+		"a new epoch": late(3*time.Second, time.Hour, false, func(s *Store) error { return errorOf(s.RaiseEpoch(ctx)) }),
+		"a rule that was interrupted and repeated": late(3*time.Second, time.Hour, false, func(s *Store) error {
+			s.options.wait = func(context.Context, time.Duration) error { return context.Canceled }
+			wantError(t, s.Guard(ctx, kinds), driver.ErrUnavailable, "")
+			s.options.wait = sleep
+			return s.Guard(ctx, kinds)
+		}),
+	})
+}
+
+// wrongClock gives an instance the reading that a router with a wrong clock returns.
+func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
+	s, _ := openWired(t, uri, Options{})
+	ctx, n := t.Context(), keyed(s, "settled")
+	must(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
+	open := admit(t, s, keyed(s, "open"))
+	shift := func(d time.Duration) {
+		r, err := s.readSettings(ctx)
+		must(t, err)
+		r.Clock, r.sent = bson.NewDateTimeFromTime(r.Clock.Time().Add(d)), r.sent.Add(time.Hour) // so that it stays in use
+		s.latest.Store(r)
+	}
+	shift(100 * 24 * time.Hour)
+	_, _, err := s.Admit(ctx, keyed(s, "new"))
+	wantError(t, err, driver.ErrNotConfirmed, "ClockStepBound")
+	wantError(t, errorOf(s.Report(ctx, success(open))), driver.ErrUnavailable, "ClockStepBound")
+	wantError(t, errorOf(s.TakeOver(ctx, driver.Stalled{Limit: 1}, func(o driver.Operation, _ time.Time) (driver.Change, error) {
+		return driver.Change{Write: true, Next: o}, nil
+	})), driver.ErrUnavailable, "ClockStepBound")
+	wantError(t, errorOf(s.Purge(ctx, 10)), driver.ErrUnavailable, "ClockStepBound")
+
+	shift(-time.Hour)
+	admit(t, s, keyed(s, "new"))
+	wantError(t, s.drain(ctx), driver.ErrMisconfigured, "correct the clocks")
+	if r, err := s.Purge(ctx, 10); err != nil || r.Held == "" || find(t, s, n).Operation == nil {
+		t.Errorf("purge returned %+v and the error %v, want it to be held, and the operation to remain", r, err)
+	}
+}
+
+// openTransaction checks that a new rule waits for a transaction that has admitted an operation.
+func openTransaction(t *testing.T, uri string) { // [Q5]
+	o := Options{Timings: timings.Timings{AdmissionBound: time.Minute}, wait: func(context.Context, time.Duration) error { return nil }}
+	s, _ := openWired(t, uri, o)
+	for _, kind := range []string{"first", "after the seats were deleted"} {
+		must(t, s.InTx(t.Context(), func(ctx context.Context, _ *mongo.Database, in driver.Writer) error {
+			admit(t, in, keyed(s, kind))
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			wantError(t, s.Guard(ctx, []string{kind}), driver.ErrUnavailable, "")
+			return nil
+		}))
+		must(t, s.Guard(t.Context(), []string{kind}))
+	}
+}
+
+const failPoints = "--setParameter=enableTestCommands=1"
+
+func TestWithoutMajority(t *testing.T) {
+	t.Parallel()
+	set := mongotest.Lab{TB: t}.Set("set", 2, failPoints)
+	withoutMajority(t, set, set.Members)
+}
+
+func TestTortureWithoutMajority(t *testing.T) {
+	needTorture(t)
+	lab := mongotest.Lab{TB: t}
+	set, routers := lab.Set("shard", 2, failPoints, "--shardsvr"), lab.Routers(1)
+	routers[0].AddShard(set)
+	withoutMajority(t, set, routers)
+}
+
+// unconfirmedGroup checks that a loser's error doesn't hide that no majority has the winner.
+func unconfirmedGroup(t *testing.T, s *Store, primary *mongotest.Server) {
+	v, err := s.view(t.Context())
+	must(t, err)
+	w, err := s.encode(doc("insert", 0, "document", row{ID: uuid.New(), Seal: v.seal()}))
+	must(t, err)
+	primary.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+		"data": {"failCommands": ["bulkWrite", "insert"], "failInternalCommands": true, "writeConcernError": {"code": 64, "errmsg": "no majority"}}}`)
+	defer primary.Insist(`{"configureFailPoint": "failCommand", "mode": "off"}`)
+	if outcomes, err := s.writeAll(t.Context(), []write{w, w}); !hasCode(err, 64) {
+		t.Errorf("got the outcomes %v and the error %v, want the primary's error", outcomes, err)
+	}
+}
+
+// withoutMajority has a primary that no other member follows, like one that doesn't know yet that it was replaced.
+func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Server) { // [A3, A6, A11, A13]
+	primary := set.Whole()
+	s, _ := openWired(t, mongotest.URI(servers...)+"?w=1&journal=false&readConcernLevel=local&readPreference=nearest", Options{})
+	ctx, old, n := t.Context(), admit(t, s, keyed(s, "old")), keyed(s, "new")
+	book := func(key string) error {
+		_, _, err := s.PerformTx(ctx, keyed(s, key), func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
+		return err
+	}
+	must(t, book("for a seat"))
+	unconfirmedGroup(t, s, primary)
+	pinned := *s.latest.Load() // otherwise, each call would already fail to read the settings
+	pinned.sent, pinned.Cluster.T = pinned.sent.Add(time.Hour), pinned.Cluster.T+3600
+	s.latest.Store(&pinned)
+	for _, m := range set.Members {
+		if m != primary {
+			m.Insist(`{"configureFailPoint": "stopReplProducer", "mode": "alwaysOn"}`)
+		}
+	}
+	fails := func(class driver.Class, call func() error) func(*testing.T) {
+		return func(t *testing.T) { wantError(t, call(), class, "") }
+	}
+	admission := fails(driver.ErrNotConfirmed, func() error { _, _, err := s.Admit(ctx, n); return err })
+	change := func(id driver.OperationID) func(*testing.T) {
+		return fails(driver.ErrUnavailable, func() error {
+			return s.Change(ctx, id, func(driver.Operation, time.Time) (driver.Change, error) { return driver.Change{}, nil })
+		})
+	}
+	tests := map[string]func(*testing.T){
+		"an admission": admission, "its duplicate": admission, "no change": change(old.ID), "a change of nothing": change(uuid.Nil),
+		"a transaction": fails(driver.ErrNotConfirmed, func() error { return book("booked") }),
+		"the settings":  fails(driver.ErrUnavailable, func() error { return classify(errorOf(s.freshView(ctx)), driver.ErrUnavailable) }),
+	}
+	ids := []driver.OperationID{old.ID, n.ID, uuid.Nil}
+	tests["a group of reads"] = fails(driver.ErrUnavailable, func() error {
+		ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
+		defer cancel()
+		return classify(errorOf(s.readAll(ctx, ids)), driver.ErrUnavailable)
+	})
+	for i, id := range ids {
+		tests[fmt.Sprint("read ", i)] = fails(driver.ErrUnavailable, func() error { return errorOf(s.Find(ctx, id)) })
+	}
+	together(t, tests)
+	if page, err := s.Operations(ctx, driver.Filter{}); len(page.Items) < 3 {
+		t.Errorf("the primary has %d operations, want also one that no majority has; error = %v", len(page.Items), err)
+	}
+}

@@ -1,0 +1,108 @@
+package mongostore
+
+import (
+	"context"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// The fields by which lists are sorted.
+const (
+	createdAt = "operation.createdat"
+	issuedAt  = "grant.issuedat"
+	askedAt   = "request.askedat"
+)
+
+// list returns rows after a cursor, in the order of driver.Position.
+func list[T any](ctx context.Context, s *Store, by, cursor string, limit int, filter func(view) bson.D, item func(*row, view) T) ([]T, error) {
+	after, err := driver.ParseCursor(cursor)
+	if err != nil {
+		return nil, err
+	}
+	place := doc(by, doc("$gt", 0)) // as in the partial index
+	if cursor != "" {
+		place = doc(by, doc("$gt", 0, "$lte", after.At), "$nor", bson.A{doc(by, after.At, "_id", doc("$gte", after.ID))})
+	}
+	return viewed(ctx, s, func(ctx context.Context, v view) (items []T, _ error) {
+		rows, err := s.search(ctx, append(place, filter(v)...), doc(by, -1, "_id", -1), limit)
+		for _, r := range rows {
+			items = append(items, item(r, v))
+		}
+		return items, err
+	})
+}
+
+func operationsOf(kinds, tenants, issuers []string) bson.D {
+	return slices.Concat(among("operation.intent.kind", kinds), among("operation.caller.tenant", tenants), among("operation.use.issuer", issuers))
+}
+
+func grantsOf(kinds, tenants []string) bson.D {
+	return append(among("grant.intent.kind", kinds), among("grant.for.tenant", tenants)...)
+}
+
+// Operations implements driver.Store.
+func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[driver.Operation], error) {
+	found, err := list(ctx, s, createdAt, f.Cursor, driver.PageSize(f.Limit)+1, func(v view) bson.D {
+		filter := append(operationsOf(f.Kinds, f.Tenants, f.Issuers), among("operation.status", f.Statuses)...)
+		switch {
+		case f.StalledFor != 0:
+			return append(filter, doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-f.StalledFor)))...)
+		case f.Statuses != nil && !slices.ContainsFunc(f.Statuses, driver.Status.Settled):
+			return append(filter, unsettled()...) // for the index
+		}
+		return filter
+	}, func(r *row, _ view) driver.Operation { return *r.Operation })
+	return driver.PageOf(found, f.Limit, func(o driver.Operation) driver.Position { return driver.Position{At: o.CreatedAt, ID: o.ID} }), err
+}
+
+// Grants implements driver.Store.
+func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (driver.Page[driver.Known], error) {
+	found, err := list(ctx, s, issuedAt, f.Cursor, driver.PageSize(f.Limit)+1, func(view) bson.D { return grantsOf(f.Kinds, f.Tenants) }, func(r *row, v view) driver.Known {
+		r.Request = nil
+		return r.known(v)
+	})
+	return driver.PageOf(found, f.Limit, func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} }), err
+}
+
+// Requests implements driver.Approver.
+func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (driver.Page[driver.Known], error) {
+	found, err := list(ctx, s, askedAt, f.Cursor, driver.PageSize(f.Limit)+1, func(v view) bson.D {
+		return slices.Concat(v.atStage(f.Stage), among("request.intent.kind", f.Kinds), among("request.for.tenant", f.Tenants), among("request.for.principal", f.Principals))
+	}, (*row).known)
+	return driver.PageOf(found, f.Limit, func(k driver.Known) driver.Position { return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID} }), err
+}
+
+// atStage selects the requests at a stage. Zero selects all.
+func (v view) atStage(stage driver.Stage) bson.D {
+	if stage == 0 {
+		return nil
+	}
+	return doc("stage", stage, "stageuntil", doc("$gt", v.now), "request.epoch", v.Epoch.Number) // [Q8]
+}
+
+// Scan implements driver.Scanner.
+func (s *Store) Scan(ctx context.Context, q driver.Scan) ([]driver.Brief, error) {
+	if _, err := q.Start(); err != nil {
+		return nil, err
+	}
+	by, filter := createdAt, operationsOf(q.Kinds, q.Tenants, q.Issuers)
+	switch q.Of {
+	case driver.UnsettledOperations:
+		filter = append(filter, unsettled()...)
+	case driver.MarkedOperations:
+		filter = append(filter, marked()...)
+	case driver.AllGrants:
+		by, filter = issuedAt, append(grantsOf(q.Kinds, q.Tenants), among("grant.use.issuer", q.Issuers)...)
+	}
+	return list(ctx, s, by, q.Cursor, q.Limit, func(view) bson.D { return filter }, func(r *row, _ view) driver.Brief {
+		if q.Of != driver.AllGrants {
+			return r.Operation.Brief()
+		}
+		b := r.Grant.Brief()
+		b.Used = r.Operation != nil
+		return b
+	})
+}

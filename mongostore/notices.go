@@ -1,0 +1,175 @@
+package mongostore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// notice is the state of one event of an operation, from its first attempt on.
+type notice struct {
+	Event    string
+	Attempts int
+	Problem  string
+	DueAt    time.Time // zero after the receiver accepted it
+}
+
+func (r *row) notice(event string) *notice {
+	if i := slices.IndexFunc(r.Notices, func(n notice) bool { return n.Event == event }); i >= 0 {
+		return &r.Notices[i]
+	}
+	return nil
+}
+
+func (n notice) of(r *row) driver.Notice {
+	return driver.Notice{Operation: *r.Operation, Event: n.Event, Attempts: n.Attempts, Problem: n.Problem, DueAt: n.DueAt}
+}
+
+// TakeNotices implements driver.Notifier.
+func (s *Store) TakeNotices(ctx context.Context, events []string, limit int, lease time.Duration) ([]driver.Notice, error) {
+	return viewed(ctx, s, func(ctx context.Context, v view) (taken []driver.Notice, _ error) {
+		rows, due, err := s.dueNotices(ctx, v, events, limit)
+		if err != nil {
+			return nil, err
+		}
+		rows, err = s.swapAll(ctx, rows, func(r *row, v view) bool {
+			for _, event := range due[r.ID] {
+				if r.notice(event) == nil {
+					r.Notices = append(r.Notices, notice{Event: event})
+				}
+				n := r.notice(event)
+				n.Attempts, n.DueAt = n.Attempts+1, v.now.Add(lease)
+			}
+			return true
+		})
+		for _, r := range rows {
+			for _, event := range due[r.ID] {
+				taken = append(taken, r.notice(event).of(r))
+			}
+		}
+		return taken, err
+	})
+}
+
+// dueNotices returns up to limit events with their rows: first those with a notice that is due, and then new ones.
+func (s *Store) dueNotices(ctx context.Context, v view, events []string, limit int) (rows []*row, due map[driver.OperationID][]string, _ error) {
+	due = map[driver.OperationID][]string{}
+	add := func(r *row, event string) {
+		if due[r.ID] == nil { // if a later search saw another version, the write of this one fails
+			rows = append(rows, r)
+		}
+		due[r.ID], limit = append(due[r.ID], event), limit-1
+	}
+	if err := s.startNotices(ctx, &v, events); err != nil {
+		return nil, nil, err
+	}
+	found, err := s.search(ctx, doc("noticeat", doc("$gt", 0, "$lte", v.now),
+		"notices", doc("$elemMatch", doc("dueat", doc("$lte", v.now), "event", doc("$in", append([]string{}, events...))))), doc("noticeat", 1), limit)
+	for _, r := range found {
+		for _, n := range r.Notices {
+			if limit > 0 && !n.DueAt.IsZero() && !v.now.Before(n.DueAt) && slices.Contains(events, n.Event) {
+				add(r, n.Event)
+			}
+		}
+	}
+	for _, e := range []struct {
+		event  string
+		filter bson.D
+	}{
+		{driver.EventWaiting, doc("phase", phaseWaiting)},
+		{driver.EventDuplicateSuspected, marked()},
+		{driver.EventSettled, doc("phase", phaseSettled, "since", doc("$gte", v.NoticesSince))},
+	} {
+		if err == nil && slices.Contains(events, e.event) {
+			found, err = s.search(ctx, append(e.filter, doc("notices.event", doc("$ne", e.event))...), doc("since", 1), limit)
+			for _, r := range found {
+				add(r, e.event)
+			}
+		}
+	}
+	return rows, due, err
+}
+
+func marked() bson.D { return doc("operation.marks", doc("$gt", 0)) }
+
+// startNotices notes the first search for settlements.
+func (s *Store) startNotices(ctx context.Context, v *view, events []string) error {
+	if !v.NoticesSince.IsZero() || !slices.Contains(events, driver.EventSettled) {
+		return nil
+	}
+	m, err := s.set(ctx, func(m *settings, now time.Time) bool {
+		first := m.NoticesSince.IsZero()
+		if first {
+			m.NoticesSince = now.Add(-time.Minute) // the sender may have started a moment later than the gate
+		}
+		return first
+	})
+	v.settings = &m
+	return err
+}
+
+// AnswerNotice implements driver.Notifier.
+func (s *Store) AnswerNotice(ctx context.Context, taken driver.Notice, problem string, pause time.Duration) error {
+	return s.do(ctx, func(ctx context.Context) error {
+		_, err := s.edit(ctx, taken.Operation.ID, false, func(r *row, v *view) (bool, error) {
+			n := r.notice(taken.Event)
+			if n == nil || n.Attempts != taken.Attempts {
+				return false, nil
+			}
+			if n.Problem, n.DueAt = problem, v.now.Add(pause); problem == "" {
+				n.DueAt = time.Time{}
+			}
+			return true, nil
+		})
+		return err
+	})
+}
+
+// Notices implements driver.Notifier.
+func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error) {
+	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (found []driver.Notice, _ error) {
+		rows, err := s.search(ctx, doc("noticeat", doc("$gt", 0)), doc("noticeat", 1), limit)
+		for _, r := range rows {
+			for _, n := range r.Notices {
+				if !n.DueAt.IsZero() {
+					found = append(found, n.of(r))
+				}
+			}
+		}
+		slices.SortStableFunc(found, func(a, b driver.Notice) int { return a.DueAt.Compare(b.DueAt) })
+		return found[:min(max(limit, 0), len(found))], err
+	})
+}
+
+// RetryNotices implements driver.Notifier.
+func (s *Store) RetryNotices(ctx context.Context) (int, error) {
+	return viewed(ctx, s, func(ctx context.Context, start view) (retried int, _ error) {
+		for last := (driver.OperationID{}); ; { // in the order of IDs, because senders postpone notices again meanwhile
+			rows, err := s.search(ctx, doc("noticeat", doc("$gt", 0), "notices.dueat", doc("$gt", start.now), "_id", doc("$gt", last)), doc("_id", 1), 1000)
+			if err != nil || len(rows) == 0 {
+				return retried, err
+			}
+			last = rows[len(rows)-1].ID
+			changed := map[*row]int{}
+			rows, err = s.swapAll(ctx, rows, func(r *row, _ view) bool {
+				for i, n := range r.Notices {
+					if n.DueAt.After(start.now) {
+						r.Notices[i].DueAt = start.now
+						changed[r]++
+					}
+				}
+				return true
+			})
+			for _, r := range rows {
+				retried += changed[r]
+			}
+			if err != nil {
+				return retried, err
+			}
+		}
+	})
+}

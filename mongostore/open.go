@@ -1,0 +1,202 @@
+// Package mongostore is a store on MongoDB, for replica sets and sharded clusters. Use it if your own data is in MongoDB, or if
+// your operations outgrow one database machine.
+//
+//	store, err := mongostore.Open(ctx, "mongodb://db1,db2,db3/shop", nil)
+//
+// The type of its transactions, for pawl.ExecuteTx, is *mongo.Database. See [Store.InTx].
+package mongostore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"regexp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
+	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// Options are the options of a store. The zero value has the defaults.
+type Options struct {
+	// Collection holds the rows. The default is "pawl". The store also uses a collection with this name and ".locks".
+	Collection string
+	// Realm is the store's name, for signed grants. It is written when the store is created; the default is a
+	// random one. Later, leave it empty, or repeat it.
+	Realm string
+	// Timings are described in package timings. The store keeps the part that all instances must agree on.
+	Timings timings.Timings
+	// AdoptTimings replaces the timings that the store keeps by those that Timings sets. Stop all other instances first.
+	AdoptTimings bool
+	// Logger gets warnings, and a message when a store is created. The default is slog.Default().
+	Logger *slog.Logger
+
+	// Only tests set these.
+	client *options.ClientOptions
+	now    func() time.Time
+	wait   func(context.Context, time.Duration) error // for other instances
+}
+
+// Store is a store on MongoDB. Create it with [Open].
+type Store struct {
+	options  Options
+	identity driver.Identity
+	agreed   timings.Agreed
+
+	client *mongo.Client
+	db     *mongo.Database // with the store's registry
+	locks  *mongo.Collection
+
+	writes   queue[write, outcome]
+	reads    queue[driver.OperationID, bson.Raw]
+	readings queue[struct{}, *reading]
+	registry *bson.Registry
+	latest   atomic.Pointer[reading]
+	examined atomic.Pointer[deployment]
+	seats    chan bson.ObjectID // those without a transaction
+
+	mu      sync.Mutex
+	life    context.Context // ends when Close begins
+	end     func()
+	running sync.WaitGroup
+}
+
+var (
+	_ driver.TxStore[*mongo.Database]     = (*Store)(nil)
+	_ driver.TxPerformer[*mongo.Database] = (*Store)(nil)
+	_ driver.Reporter                     = (*Store)(nil)
+	_ driver.Notifier                     = (*Store)(nil)
+	_ driver.Approver                     = (*Store)(nil)
+	_ driver.Scanner                      = (*Store)(nil)
+)
+
+// Identity implements driver.Store.
+func (s *Store) Identity() driver.Identity { return s.identity }
+
+// Open connects to a store. If there is none, Open creates it, and on a sharded cluster, shards its collection.
+//
+// uri is a connection string that names a database, such as mongodb://db1,db2,db3/shop. The store ignores its write concern,
+// read concern, and read preference. A nil o has the defaults.
+//
+// If a guarantee wouldn't hold, for example with a TTL index, Open changes nothing. It returns ErrMisconfigured and says what
+// to change. If no primary responds, it returns ErrUnavailable.
+func Open(ctx context.Context, uri string, o *Options) (*Store, error) {
+	return open(ctx, uri, o, false)
+}
+
+// Migrate creates the store, or changes its timings if o has AdoptTimings. [Open] does the same. Use Migrate if instances have a
+// user that may not create or shard a collection.
+//
+// Migrate also adds missing indexes, and shards the collection if the deployment has become a sharded cluster.
+func Migrate(ctx context.Context, uri string, o *Options) error {
+	s, err := open(ctx, uri, o, true)
+	if err != nil {
+		return err
+	}
+	return s.Close()
+}
+
+// Inspect reports what [Open] would refuse, all of it in Facts.Problems, and changes nothing. If there is no store yet,
+// Facts.Guarantee is empty. If Inspect can't connect, the errors are those of Open.
+func Inspect(ctx context.Context, uri string, o *Options) (driver.Facts, error) {
+	s, err := connect(uri, o)
+	if err != nil {
+		return driver.Facts{}, err
+	}
+	defer s.Close()
+	s.options.AdoptTimings = false
+	d, r, err := s.survey(ctx)
+	if err == nil && r != nil && d.Problems == nil {
+		err = s.count(ctx, &d.Facts, s.viewOf(r))
+	} else {
+		d.Guarantee = ""
+	}
+	return d.Facts, classify(err, driver.ErrUnavailable)
+}
+
+func open(ctx context.Context, uri string, o *Options, migrate bool) (*Store, error) {
+	s, err := connect(uri, o)
+	if err != nil {
+		return nil, err
+	}
+	d, r, err := s.survey(ctx)
+	if err == nil && d.Problems == nil && (r == nil || migrate) {
+		if err = s.create(ctx, d, r == nil); err == nil {
+			d, _, err = s.survey(ctx)
+		}
+	}
+	if err = cmp.Or(err, refusal(d.Problems)); err == nil && s.options.AdoptTimings {
+		err = s.adopt(ctx)
+	}
+	if err != nil {
+		_ = s.Close()
+		return nil, classify(err, driver.ErrUnavailable)
+	}
+	for _, warning := range d.Warnings {
+		s.options.Logger.WarnContext(ctx, warning, "realm", s.identity.Realm)
+	}
+	s.running.Go(s.watch)
+	return s, nil
+}
+
+var (
+	databaseIn     = regexp.MustCompile(`^mongodb(?:\+srv)?://[^/?]+/([\w-]{1,63})(?:\?|$)`)
+	collectionName = regexp.MustCompile(`^[\w-]{1,63}$`)
+)
+
+func connect(uri string, o *Options) (*Store, error) {
+	s := &Store{options: *cmp.Or(o, &Options{}), registry: registry(), seats: make(chan bson.ObjectID, 256)}
+	o = &s.options
+	o.Collection, o.Logger = cmp.Or(o.Collection, "pawl"), cmp.Or(o.Logger, slog.Default())
+	if o.wait == nil {
+		o.wait = sleep
+	}
+	name := databaseIn.FindStringSubmatch(uri)
+	switch {
+	case name == nil || name[1] == "local" || name[1] == "admin" || name[1] == "config": // MongoDB doesn't replicate local
+		return nil, misconfigured("the connection string must name a database of your own, of letters, digits, _, and -; write mongodb://USER@HOST/DATABASE")
+	case !collectionName.MatchString(o.Collection):
+		return nil, misconfigured("the collection's name %q must be at most 63 letters, digits, _, and -", o.Collection)
+	}
+	config := options.Client().SetServerSelectionTimeout(10 * time.Second).ApplyURI(uri).
+		SetWriteConcern(&writeconcern.WriteConcern{W: "majority", Journal: new(true)}). // [A3, A11]
+		SetReadConcern(readconcern.Majority()).SetReadPreference(readpref.Primary())
+	config.Timeout = nil
+	var err error
+	if s.client, err = mongo.Connect(config, o.client); err != nil { // its text can quote the password
+		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
+			return nil, classify(dns, driver.ErrUnavailable)
+		}
+		return nil, misconfigured("MongoDB's driver can't use the connection string; check its hosts, options, and files, and percent-encode the password")
+	}
+	s.db = s.client.Database(name[1], options.Database().SetRegistry(s.registry))
+	s.locks = s.db.Collection(o.Collection + ".locks")
+	s.life, s.end = context.WithCancel(context.Background())
+	s.writes.store, s.writes.send = s, s.writeAll
+	s.reads.store, s.reads.send = s, s.readAll
+	s.readings.store, s.readings.send = s, s.readForAll
+	return s, nil
+}
+
+// Close implements driver.Store.
+func (s *Store) Close() error {
+	s.mu.Lock()
+	s.end()
+	s.mu.Unlock()
+	s.running.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = s.client.Disconnect(ctx) // it closes all connections in any case
+	return nil
+}

@@ -1,0 +1,188 @@
+package mongostore
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/timings"
+)
+
+const (
+	// format is that of all documents. An instance replaces whole documents, so a new field that must be kept needs a new format.
+	format = 1
+
+	// The settings are in the rows' collection, so that no store can have them without its rows.
+	settingsID = "settings"
+)
+
+// settings is the document with the store's identity, and with everything that all instances must obey.
+type settings struct {
+	ID               string `bson:"_id"`
+	Seal             seal   `bson:",inline"`
+	Format           int
+	StoreID          [16]byte
+	Realm            string
+	Secret, TokenKey [32]byte
+	Timings          timings.Agreed
+	RaisedAt         time.Time     // when MaxGrantLifetime was last raised
+	LifetimeBefore   time.Duration // of grants that were issued before RaisedAt
+	Epoch            driver.Epoch
+	Guarded          []string  // sorted
+	Guards           int       // how often kinds were added
+	GuardsInForce    int       // for how many of these no earlier admission can still arrive
+	NoticesSince     time.Time // earlier settlements have no notice
+}
+
+// join takes the store's identity, and returns what this instance doesn't agree with.
+func (s *Store) join(m settings) (problems []string) {
+	joined, differ := m.Timings.Join(s.options.Timings)
+	if s.options.AdoptTimings {
+		joined, differ = m.Timings.Adopt(s.options.Timings), nil
+	}
+	invalid := joined.Validate()
+	note(&problems, m.Format != format, "the store has format %d, and this version of Pawl knows format %d; upgrade Pawl", m.Format, format) // [Q6]
+	note(&problems, m.StoreID != driver.StoreIDOf(m.Realm, m.Secret), "realm or secret were changed in the store's settings; restore a backup")
+	note(&problems, s.options.Realm != "" && s.options.Realm != m.Realm, "Realm is %q, and the store's is %q; leave it out, or correct the connection string", s.options.Realm, m.Realm)
+	note(&problems, differ != nil, "%v", differ)
+	note(&problems, differ == nil && invalid != nil, "the timings don't fit together with those in the store: %v", invalid)
+	s.identity, s.agreed = driver.Identity{StoreID: m.StoreID, Realm: m.Realm, Secret: m.Secret, TokenKey: m.TokenKey, Timings: joined}, m.Timings
+	return problems
+}
+
+// set changes the settings atomically, and returns them. change reports whether to write them.
+func (s *Store) set(ctx context.Context, change func(m *settings, now time.Time) bool) (settings, error) {
+	defer s.latest.Store(nil)
+	for {
+		v, err := s.freshView(ctx)
+		if err != nil {
+			return settings{}, err
+		}
+		m := *v.settings
+		if m.Seal = v.seal(); !change(&m, v.now) {
+			return m, nil
+		}
+		if ok, err := s.write(ctx, doc("update", 0, "filter", doc("_id", settingsID, "version", v.Seal.Version), "updateMods", m)); ok || err != nil {
+			return m, err
+		}
+	}
+}
+
+// adopt replaces the timings that all instances agree on.
+func (s *Store) adopt(ctx context.Context) error {
+	next := s.identity.Timings.Agreed()
+	_, err := s.set(ctx, func(m *settings, now time.Time) bool {
+		// An earlier grant may have been revoked, and its row deleted, in the belief that it had expired [P1].
+		if old := m.Timings["MaxGrantLifetime"]; s.identity.Timings.MaxGrantLifetime > old {
+			m.RaisedAt, m.LifetimeBefore = now, min(old, cmp.Or(m.LifetimeBefore, old))
+		}
+		m.Timings = next
+		return !maps.Equal(next, s.agreed)
+	})
+	if err == nil {
+		s.agreed = next
+	}
+	return err
+}
+
+// drain waits until no write can take effect that was decided under earlier settings.
+func (s *Store) drain(ctx context.Context) error {
+	v, err := s.view(ctx)
+	if err != nil {
+		return err
+	}
+	if why := s.unbounded(v); why != "" {
+		return misconfigured("%s; then repeat the change", why)
+	}
+	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way", "for", s.longestWrite().String())
+	if err := s.options.wait(ctx, s.longestWrite()); err != nil {
+		return err
+	}
+	return s.unlock(ctx, doc("_id", doc("$type", "objectId"))) // waits for each transaction that has a seat
+}
+
+// Guard implements driver.Approver. If a kind is new, Guard waits as [Store.RaiseEpoch] does.
+func (s *Store) Guard(ctx context.Context, kinds []string) error {
+	return s.do(ctx, func(ctx context.Context) error {
+		guarded, err := s.set(ctx, func(m *settings, _ time.Time) bool {
+			next := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Guarded, kinds))))
+			if slices.Equal(next, m.Guarded) {
+				return false
+			}
+			m.Guarded, m.Guards = next, m.Guards+1
+			return true
+		})
+		if err != nil || guarded.GuardsInForce == guarded.Guards {
+			return err
+		}
+		if err := s.drain(ctx); err != nil { // [Q5]
+			return err
+		}
+		_, err = s.set(ctx, func(m *settings, _ time.Time) bool {
+			m.GuardsInForce = max(m.GuardsInForce, guarded.Guards)
+			return true
+		})
+		return err
+	})
+}
+
+// Release implements driver.Approver.
+func (s *Store) Release(ctx context.Context, kind string) error {
+	return s.do(ctx, func(ctx context.Context) error {
+		_, err := s.set(ctx, func(m *settings, _ time.Time) bool {
+			m.Guarded = slices.DeleteFunc(slices.Clone(m.Guarded), func(k string) bool { return k == kind })
+			return true
+		})
+		return cmp.Or(err, s.options.wait(ctx, oldestReading))
+	})
+}
+
+// Guarded implements driver.Approver.
+func (s *Store) Guarded(ctx context.Context) ([]string, error) {
+	return viewed(ctx, s, func(_ context.Context, v view) ([]string, error) { return slices.Clone(v.Guarded), nil })
+}
+
+// RaiseEpoch implements driver.Store. It waits for admissions that can be under way: 16 seconds with the default timings, and
+// until open transactions have ended. After an error, call it again.
+func (s *Store) RaiseEpoch(ctx context.Context) (driver.Epoch, error) {
+	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (driver.Epoch, error) {
+		m, err := s.set(ctx, func(m *settings, now time.Time) bool { // [A12]
+			m.Epoch = driver.Epoch{Number: m.Epoch.Number + 1, Since: now.Add(s.identity.Timings.IssueSkew)}
+			return true
+		})
+		if err == nil {
+			err = s.markUnsettled(ctx, m.Epoch.Number) // so that recovery can't use the wait
+		}
+		if err == nil {
+			err = s.drain(ctx)
+		}
+		if err == nil {
+			err = s.markUnsettled(ctx, m.Epoch.Number)
+		}
+		return m.Epoch, err
+	})
+}
+
+// markUnsettled marks each unsettled operation of an earlier epoch once.
+func (s *Store) markUnsettled(ctx context.Context, epoch int64) error {
+	for {
+		rows, err := aggregate[*row](ctx, s, linearizable, doc("$match", append(unsettled(), doc("epoch", doc("$lt", epoch))...)), doc("$limit", 1000))
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		_, err = s.swapAll(ctx, rows, func(r *row, v view) bool {
+			o := r.Operation
+			r.Epoch, o.Standing, o.Fence = epoch, o.Standing+driver.ManyStanding, o.Fence+1
+			if o.LeaseUntil.After(v.now) {
+				o.LeaseUntil = v.now
+			}
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package mongostore
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/storetest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+func TestReplicaSet(t *testing.T) {
+	t.Parallel()
+	servers := mongotest.Lab{TB: t}.Set("set", 1).Members
+	t.Run("indexes", func(t *testing.T) { usesIndexes(t, mongotest.URI(servers...)) })
+	suite(t, servers)
+}
+
+func needTorture(t *testing.T) {
+	if os.Getenv("PAWL_TORTURE") == "" {
+		t.Skip("make torture runs the tests on shards")
+	}
+}
+
+func TestTortureShards(t *testing.T) {
+	needTorture(t)
+	routers, shards := cluster(t)
+	t.Run("one shard admits and reports", func(t *testing.T) { oneShard(t, routers, shards) })
+	t.Run("another shard key", func(t *testing.T) { otherShardKey(t, routers, shards) })
+	suite(t, routers)
+}
+
+// cluster starts two routers and two shards.
+func cluster(t *testing.T) (routers, shards []*mongotest.Server) {
+	lab := mongotest.Lab{TB: t}
+	routers = lab.Routers(2)
+	for i := range 2 {
+		set := lab.Set(fmt.Sprint("shard", i), 1, "--shardsvr")
+		routers[0].AddShard(set)
+		shards = append(shards, set.Members...)
+	}
+	return routers, shards
+}
+
+func suite(t *testing.T, servers []*mongotest.Server) {
+	storetest.Run(t, harness(servers))
+	storetest.RunTx[*mongo.Database](t, harness(servers))
+	for name, test := range map[string]func(*testing.T, string){
+		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
+		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, mongotest.URI(servers...))
+		})
+	}
+}
+
+func harness(servers []*mongotest.Server) storetest.New {
+	return func(t *testing.T, tm timings.Timings) storetest.Data {
+		uri, clock, wires := mongotest.URI(servers...), &storetest.Clock{}, map[driver.Store]*wire{}
+		noWait := func(ctx context.Context, _ time.Duration) error { // lateAdmissions has the real wait
+			for s := range wires {
+				_, _ = s.(*Store).freshView(ctx) // it can be closed
+			}
+			return nil
+		}
+		return storetest.Data{
+			Durable: true,
+			Open: func(t *testing.T) driver.Store {
+				s, w := openWired(t, uri, Options{Timings: tm, now: clock.Now, wait: noWait})
+				wires[s] = w
+				return s
+			},
+			Advance: clock.Advance,
+			Crash: func() {
+				for _, w := range wires {
+					w.down.Store(true)
+				}
+			},
+			Lose: func(s driver.Store) { wires[s].lose.Store(true) },
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func openWired(t *testing.T, uri string, o Options) (*Store, *wire) {
+	t.Helper()
+	w := &wire{}
+	o.Logger, o.client = slog.New(slog.DiscardHandler), options.MergeClientOptions(o.client, options.Client().SetDialer(w))
+	s, err := Open(t.Context(), uri, &o)
+	must(t, err)
+	t.Cleanup(func() { _ = s.Close() })
+	return s, w
+}
+
+// wire is a store's way to MongoDB, which a test can disturb.
+type wire struct {
+	down, lose atomic.Bool
+	keeping    atomic.Pointer[string] // the command that doesn't arrive until deliver
+
+	mu      sync.Mutex
+	kept    []byte
+	address string
+}
+
+func (w *wire) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return wired{c, w}, nil
+}
+
+// deliver sends the command that was kept, and returns when the server responds.
+func (w *wire) deliver(t *testing.T) {
+	t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c, err := net.Dial("tcp", w.address)
+	must(t, err)
+	defer c.Close()
+	_, err = c.Write(w.kept)
+	must(t, err)
+	_, err = c.Read(make([]byte, 1))
+	must(t, err)
+}
+
+type wired struct {
+	net.Conn
+	*wire
+}
+
+func (c wired) Write(message []byte) (int, error) {
+	switch keep := c.keeping.Load(); {
+	case c.down.Load():
+	case keep != nil && bytes.Contains(message, []byte(*keep)):
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.kept, c.address = bytes.Clone(message), c.RemoteAddr().String()
+	case bytes.Contains(message, []byte("bulkWrite")) && c.lose.Swap(false):
+		_, _ = c.Conn.Write(message)
+		_, _ = c.Read(make([]byte, 1))
+	default:
+		return c.Conn.Write(message)
+	}
+	return 0, net.ErrClosed
+}
