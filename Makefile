@@ -7,8 +7,8 @@ TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 12m
 # The supported platforms. README.md names the same.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
 
-# The race detector makes SQLite tens of times slower, and PostgreSQL is another process.
-RACE = $(shell go list ./... | grep -vE '/(approvals|sqlitestore|pgstore|examples|cmd|test|internal/(archtest|pgtest))(/|$$)')
+# The race detector makes SQLite tens of times slower, and PostgreSQL and MongoDB are other processes.
+RACE = $(shell go list ./... | grep -vE '/(approvals|sqlitestore|pgstore|mongostore|examples|cmd|test|internal/(archtest|pgtest|mongotest))(/|$$)')
 
 # Where fetched test engines are kept.
 export PAWL_CACHE ?= $(CURDIR)/.cache
@@ -17,10 +17,10 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms snapshot demo examples race full routers short torture bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms snapshot demo examples race full routers short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 test: setup check platforms demo race full routers ## everything that must pass before a change lands; names the tests that this machine must skip
 
@@ -67,9 +67,15 @@ routers: ## the HTTP middleware under chi, gin, and echo, and along with other i
 short: ## all tests in short form; those that need more than Go are skipped
 	$(TEST) -short ./...
 
-torture: export PAWL_TORTURE ?= 3m
-torture: setup ## harm instances, databases, and a cluster for PAWL_TORTURE (default 3m), with PAWL_SEED; needs root
-	go test -count=1 -v -timeout 0 -run Torture ./test/torture
+torture-sql torture-mongodb: export PAWL_TORTURE ?= 3m
+torture: torture-sql torture-mongodb ## harm instances and databases; each part takes PAWL_TORTURE (default 3m), with PAWL_SEED; needs root
+
+torture-sql: setup ## only SQLite, PostgreSQL, and its cluster
+	go test -count=1 -v -timeout 0 -run Torture -skip Torture/MongoDB ./test/torture
+
+torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stores on shards
+	go test -count=1 -timeout 0 -run Torture ./mongostore
+	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
 bench: setup ## compare Pawl with other ways, and write docs/performance.md; with BENCH=Growth, measure large stores
 	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison)' -benchtime 1x .

@@ -21,11 +21,13 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
@@ -35,7 +37,7 @@ import (
 
 // job tells an instance what to do.
 type job struct {
-	Store    string // sqlite:PATH, postgres://…, or the URL of pawl serve
+	Store    string // sqlite:PATH, postgres://…, mongodb://…, or the URL of pawl serve
 	Mistakes bool
 	NoSync   bool
 }
@@ -65,6 +67,9 @@ var (
 func openStore(ctx context.Context, place string) (driver.Store, error) {
 	if path, ok := strings.CutPrefix(place, "sqlite:"); ok {
 		return sqlitestore.Open(ctx, path, &sqlitestore.Options{Timings: shortTimings(), Logger: quiet})
+	}
+	if strings.HasPrefix(place, "mongodb:") {
+		return mongostore.Open(ctx, place, &mongostore.Options{Timings: shardedTimings(), Logger: quiet})
 	}
 	return pgstore.Open(ctx, place, &pgstore.Options{Timings: shortTimings(), Logger: quiet})
 }
@@ -184,9 +189,12 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 		r.Under = pawl.Key(t.Name)
 	}
 	var op pawl.Operation
+	_, mongoDB := d.store.(*mongostore.Store)
 	switch _, sqlite := d.store.(*sqlitestore.Store); {
 	case t.Kind != ledger:
 		op, err = d.gate.Execute(ctx, r)
+	case mongoDB:
+		op, err = book[*mongo.Database](ctx, d.gate.(*pawl.Gate), r, t.Name)
 	case sqlite:
 		op, err = book[*sql.Tx](ctx, d.gate.(*pawl.Gate), r, t.Name)
 	default:
@@ -262,6 +270,8 @@ func query(ctx context.Context, store driver.Store, statement string, args ...an
 	switch s := store.(type) {
 	case *sqlitestore.Store:
 		err = s.InTx(ctx, func(ctx context.Context, tx *sql.Tx, _ driver.Writer) error { return do(ctx, tx) })
+	case *mongostore.Store:
+		err = do(ctx, s.Database())
 	case *pgstore.Store:
 		err = s.InTx(ctx, func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error { return do(ctx, tx) })
 	}
@@ -272,6 +282,8 @@ func queryIn(ctx context.Context, tx any, statement string, args ...any) (n int,
 	switch tx := tx.(type) {
 	case *sql.Tx:
 		err = tx.QueryRowContext(ctx, statement, args...).Scan(&n)
+	case *mongo.Database:
+		n, err = queryMongoDB(ctx, tx, statement, args...)
 	case pgx.Tx:
 		err = tx.QueryRow(ctx, statement, args...).Scan(&n)
 	}

@@ -28,11 +28,13 @@ type setUp struct {
 	outages []fault // They happen one at a time.
 	calm    time.Duration
 	clocks  []clock
+	callers int           // the default is mostCallers
+	lease   time.Duration // of recovery, if it isn't that of shortTimings
 }
 
 // disturb causes faults for a time, and until each kind has hit once.
 func (r *run) disturb(s setUp, length time.Duration) {
-	small := append(r.instanceFaults(), s.small...)
+	small := append(r.instanceFaults(max(s.lease, shortTimings().Filled().RecoveryLease)), s.small...)
 	small = append(small, r.clockFault(s.clocks))
 	await(r, "pawl serve admits", func() error { return unless(r.ctx.Err() != nil || r.count(served, 0) > 0) })
 	ctx, cancel := context.WithCancel(r.ctx)

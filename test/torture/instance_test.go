@@ -146,7 +146,7 @@ func (in *instance) strike(signal syscall.Signal) bool {
 	return p != nil && p.Signal(signal) == nil
 }
 
-func (r *run) instanceFaults() []fault {
+func (r *run) instanceFaults(lease time.Duration) []fault {
 	strike := func(do func(*instance) bool) func(*rand.Rand) bool {
 		return func(dice *rand.Rand) bool {
 			in := oneOf(dice, r.instances...)
@@ -166,7 +166,7 @@ func (r *run) instanceFaults() []fault {
 			return in.strike(syscall.SIGCONT) && stopped
 		})
 	}
-	long := pause(shortTimings().Filled().RecoveryLease + time.Second)
+	long := pause(lease + time.Second)
 	var alone sync.Mutex // Another instance must run, to take over.
 	return []fault{
 		{"instance killed", 20, strike(func(in *instance) bool { return in.strike(syscall.SIGKILL) })},

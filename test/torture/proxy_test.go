@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// proxy carries the instances' connections to PostgreSQL. A fault offers a harm, and the next fitting message takes it.
+// proxy carries the instances' connections to the database. A fault offers a harm, and the next fitting message takes it.
 type proxy struct {
 	requests, responses, commits chan harm
 	clients                      sync.Map
@@ -36,8 +36,8 @@ func (p *proxy) breakAll() {
 	}
 }
 
-// to returns an address on loopback that leads to a server.
-func (p *proxy) to(t *testing.T, server string) string {
+// to returns an address on loopback that leads to a server. The edits change its responses.
+func (p *proxy) to(t *testing.T, server string, edits ...func([]byte)) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	var running sync.WaitGroup
@@ -54,19 +54,22 @@ func (p *proxy) to(t *testing.T, server string) string {
 				}
 				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })()
 				running.Go(func() { carry(caller, conn, p.requests, nil) })
-				carry(conn, caller, p.responses, p.commits)
+				carry(conn, caller, p.responses, p.commits, edits...)
 			})
 		}
 	})
 	return l.Addr().String()
 }
 
-func carry(from, to net.Conn, harms, commits chan harm) {
+func carry(from, to net.Conn, harms, commits chan harm, edits ...func([]byte)) {
 	defer to.Close()
 	for buffer := make([]byte, 32<<10); ; {
 		n, err := from.Read(buffer)
 		if err != nil {
 			return
+		}
+		for _, edit := range edits {
+			edit(buffer[:n])
 		}
 		h, ifCommit := harm{deliver: true}, commits
 		if !confirmsCommit(buffer[:n]) {
@@ -92,6 +95,9 @@ func carry(from, to net.Conn, harms, commits chan harm) {
 
 // confirmsCommit reports whether a response has the tag of a write, and ends outside a transaction.
 func confirmsCommit(response []byte) bool {
+	if bytes.Contains(response, []byte("nInserted\x00")) { // MongoDB's bulkWrite
+		return true
+	}
 	return bytes.HasSuffix(response, []byte("Z\x00\x00\x00\x05I")) &&
 		slices.ContainsFunc([]string{"INSERT 0 ", "UPDATE ", "COMMIT\x00"}, func(tag string) bool { return bytes.Contains(response, []byte(tag)) })
 }

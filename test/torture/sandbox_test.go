@@ -38,7 +38,7 @@ func sandbox(t *testing.T, env []string, do func(folder string)) {
 		}()
 		syscall.Umask(0o022)
 		folder := os.Getenv(sandboxVariable)
-		shell(t, `mount -t proc proc /proc; mount -t tmpfs -o size=4g,mode=755 tmpfs "$1"; ip link set lo up`, folder)
+		shell(t, `mount -t proc proc /proc; mount -t tmpfs -o size=12g,mode=755 tmpfs "$1"; ip link set lo up`, folder)
 		do(folder)
 		return
 	}

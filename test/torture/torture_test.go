@@ -78,6 +78,9 @@ func TestTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13, E5, O2, O5, R1]
 	start("SQLite", needLoopDevices, newSQLiteOnDisk)
 	start("PostgreSQL", func(t *testing.T) { needMachines(t) }, newPostgreSQL)
 	start("cluster", needCluster, newCluster)
+	if length(t) > 0 { // Its ten servers take too long for the short form.
+		start("MongoDB", needMongoDB, newSharded)
+	}
 	if os.Geteuid() != 0 {
 		t.Run("SQLite_without_outages", func(t *testing.T) { torture(t, newSQLite, t.TempDir(), programs, seed) })
 	}
@@ -99,7 +102,7 @@ func torture(t *testing.T, create creator, folder, programs string, seed uint64)
 	r.addLibraries(filepath.Join(programs, "instance"), job{Store: store})
 	r.addServer(programs, store)
 	r.startInstances()
-	callers := mostCallers
+	callers := cmp.Or(s.callers, mostCallers)
 	if length(t) == 0 {
 		callers = 8
 	}

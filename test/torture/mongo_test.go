@@ -1,0 +1,156 @@
+//go:build linux
+
+package torture
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
+
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// sharded is a MongoDB cluster: two routers with their own clocks, two shards of three members, and a third shard that joins later.
+type sharded struct {
+	*run
+	routers []*mongotest.Server
+	shards  []mongotest.Set
+}
+
+func needMongoDB(t *testing.T) { mongotest.Programs(t) }
+
+// shardedTimings leave more time for the store than shortTimings, because ten servers share the machine.
+func shardedTimings() timings.Timings {
+	t := shortTimings()
+	t.AdmissionBound, t.StoreCallTimeout, t.LeaseMargin, t.FirstCallWithin, t.RecoveryInterval = 3*time.Second, 2*time.Second, 2*time.Second, time.Second, time.Second
+	return t
+}
+
+func newSharded(t *testing.T, folder string) (*run, string, setUp) {
+	c, p, lab := &sharded{}, newProxy(), mongotest.Lab{TB: t, Folder: folder}
+	s := setUp{small: p.faults(), callers: 96, calm: 10 * time.Second, lease: shardedTimings().Filled().RecoveryLease}
+	for i, members := range []int{3, 3, 1} {
+		c.shards = append(c.shards, lab.Set(fmt.Sprint("shard", i), members, "--shardsvr", "--syncdelay=15",
+			"--setParameter=transactionLifetimeLimitSeconds=3", "--setParameter=orphanCleanupDelaySecs=1"))
+	}
+	c.routers = lab.Routers(2)
+	var proxied []string
+	for i, router := range c.routers {
+		s.clocks = append(s.clocks, clock(filepath.Join(folder, fmt.Sprint("clock", i))))
+		proxied = append(proxied, p.to(t, router.Address, s.clocks[i].shift))
+	}
+	c.routers[0].AddShard(c.shards[0])
+	c.routers[0].AddShard(c.shards[1])
+	c.run = newRun(t, "mongodb://"+c.routers[0].Address+"/torture")
+	_, err := c.routers[0].Client.Database("torture").Collection("ledger").Indexes().CreateOne(c.ctx, mongo.IndexModel{Keys: bson.M{"account": 1}})
+	must(t, err)
+	s.outages = []fault{
+		{"shard's primary killed", 8, c.killPrimary},
+		{"shard's primary killed while rows move", 1, func(dice *rand.Rand) bool {
+			var moving sync.WaitGroup
+			defer moving.Wait()
+			own := rand.New(rand.NewPCG(dice.Uint64(), 0))
+			moving.Go(func() { c.moveRows(own) })
+			core.Sleep(c.ctx, time.Duration(dice.IntN(500))*time.Millisecond)
+			return c.killPrimary(dice)
+		}},
+		{"router killed", 1, func(dice *rand.Rand) bool {
+			router := oneOf(dice, c.routers...)
+			router.Kill()
+			router.Start()
+			router.Insist(`{"ping": 1}`)
+			return true
+		}},
+		{"rows moved", 2, c.moveRows},
+	}
+	return c.run, "mongodb://" + strings.Join(proxied, ",") + "/torture", s
+}
+
+// shift moves the time in a router's response to the store's query for it. MongoDB doesn't start with libfaketime.
+func (c clock) shift(response []byte) {
+	if _, date, _ := bytes.Cut(response, []byte("\x09clock\x00")); len(date) >= 8 {
+		seconds, _ := os.ReadFile(string(c))
+		ahead, _ := time.ParseDuration(string(seconds) + "s")
+		binary.LittleEndian.PutUint64(date, binary.LittleEndian.Uint64(date)+uint64(ahead.Milliseconds()))
+	}
+}
+
+// killPrimary starts the server again after the others have elected a primary.
+func (c *sharded) killPrimary(dice *rand.Rand) bool {
+	shard := c.shards[dice.IntN(2)]
+	primary := shard.Whole()
+	primary.Kill()
+	shard.Members = slices.DeleteFunc(slices.Clone(shard.Members), func(s *mongotest.Server) bool { return s == primary })
+	shard.Whole()
+	c.count("elections", 1)
+	primary.Start()
+	return true
+}
+
+// moveRows moves a range of IDs to another shard. The first range goes to a shard that it adds.
+func (c *sharded) moveRows(dice *rand.Rand) bool {
+	const added, moved = "shards added", "rows that moved to another shard"
+	router, to := c.routers[0], oneOf(dice, c.shards...)
+	if c.count(moved, 0) == 0 {
+		to = c.shards[2]
+	}
+	if c.count(added, 0) == 0 {
+		router.AddShard(to)
+		c.count(added, 1)
+	}
+	before := c.cloned()
+	_, err := router.Run(time.Minute, `{"moveRange": "torture.pawl", "min": {"_id": {"$numberLong": "%d"}}, "toShard": %q}`, int64(dice.Uint64()), to.Name)
+	if err != nil {
+		c.say("the rows didn't move: %v", err)
+		return false
+	}
+	n := max(0, c.cloned()-before)
+	c.count(moved, n)
+	return n > 0
+}
+
+// cloned returns how many documents all finished moves have copied.
+func (c *sharded) cloned() (n int) {
+	var moves []struct {
+		Details struct{ Counts struct{ Cloned int } }
+	}
+	await(c, "the cluster lists its moves", func() error {
+		cursor, err := c.routers[0].Client.Database("config").Collection("changelog").Find(c.Context(), bson.M{"what": "moveChunk.commit", "ns": "torture.pawl"})
+		if err != nil {
+			return err
+		}
+		return cursor.All(c.Context(), &moves)
+	})
+	for _, m := range moves {
+		n += m.Details.Counts.Cloned
+	}
+	return n
+}
+
+// queryMongoDB does what the ledger's statements do in SQL. newSharded creates the collection.
+func queryMongoDB(ctx context.Context, db *mongo.Database, statement string, args ...any) (_ int, err error) {
+	var n int64
+	switch verb, _, _ := strings.Cut(statement, " "); verb {
+	case "INSERT":
+		_, err = db.Collection("ledger").InsertOne(ctx, bson.M{"account": args[0]})
+	case "SELECT":
+		n, err = db.Collection("ledger", options.Collection().SetReadConcern(readconcern.Linearizable())).CountDocuments(ctx, bson.M{"account": args[0]})
+	}
+	return int(n), err
+}
