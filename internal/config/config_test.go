@@ -256,3 +256,30 @@ func TestInstalledConfigurations(t *testing.T) {
 		}
 	}
 }
+
+// TestLoad_MongoHosts has lists of hosts that MongoDB's driver accepts, although most aren't valid in a URL.
+func TestLoad_MongoHosts(t *testing.T) {
+	password := write(t, "p@ss")
+	for _, hosts := range []string{"a:1,b:2", "a:27018,b", "[::1]:1,[::1]:2", "a:1,[::1]:2", "%2Frun%2Fmongo.sock"} {
+		as := func(user string) string { return "mongodb://" + user + "@" + hosts + "/shop?authSource=admin" }
+		c, err := Load(write(t, strings.Replace(good, "sqlite:pawl.db", as("pawl")+"\nstore_password_file: "+password, 1)), nil)
+		if err != nil {
+			t.Errorf("%s: %v", hosts, err)
+			continue
+		}
+		if a, err := c.StoreAddress(func(...string) {}); err != nil || a.URL != as("pawl:p%40ss") {
+			t.Errorf("got the address %q and the error %v, want %q", a.URL, err, as("pawl:p%40ss"))
+		}
+	}
+}
+
+func TestRedacted_MongoPasswords(t *testing.T) { // [S2]
+	for _, rest := range []string{
+		"pawl:hunter2@a:1,b/shop", "pawl:hunter2/x@a/shop", "pawl:1/hunter2@a/shop", "pawl:1?hunter2@a/shop", "pawl:1#hunter2@a/shop",
+		"pawl:x@hunter2/y@a/shop", "pawl:hunter2/shop", "a/shop?tls=true;tlsCertificateKeyFilePassword=hunter2",
+	} {
+		if shown, has := redacted("mongodb://" + rest); !has || strings.Contains(shown, "hunter2") {
+			t.Errorf("%s is shown as %s; has a password = %v", rest, shown, has)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 )
 
 var (
+	mongoParts  = regexp.MustCompile(`^(mongodb(?:\+srv)?://(?:[^@/?#]*@)?)((?:(?:\[[\w:.%]+\]|[^@/?#:,]+)(?::\d+)?,?)+)([/?][^@#]*)?$`) // user, hosts, rest
 	mongoSecret = regexp.MustCompile(`(?i)^\w*password=|AWS_SESSION_TOKEN`)
 	storeName   = regexp.MustCompile(`^(sqlite:.|postgres(ql)?://|mongodb(\+srv)?://)`)
 	webhookName = regexp.MustCompile(`^[\w-]+$`)
@@ -107,12 +108,29 @@ func (k Kind) validateTimings() error {
 	return timings.Timings{}.Filled().For(k.Timings()).Validate()
 }
 
+// parseStore also reads MongoDB's connection strings, which aren't URLs: they have a list of hosts, a password ends only at an @,
+// and a semicolon separates options.
+func parseStore(store string) (*url.URL, error) {
+	if !strings.HasPrefix(store, "mongodb") {
+		return url.Parse(store)
+	}
+	parts := mongoParts.FindStringSubmatch(store)
+	if parts == nil {
+		return nil, errors.New("the connection string is invalid")
+	}
+	u, err := url.Parse(parts[1] + "hosts" + strings.ReplaceAll(parts[3], ";", "&"))
+	if err == nil {
+		u.Host, err = url.PathUnescape(parts[2])
+	}
+	return u, err
+}
+
 // redacted returns a store's name without its passwords, and whether there were any.
 func redacted(store string) (string, bool) {
 	if strings.HasPrefix(store, "sqlite:") {
 		return store, false
 	}
-	u, err := url.Parse(store)
+	u, err := parseStore(store)
 	if err != nil {
 		return "(invalid)", true // it can hold a password
 	}
