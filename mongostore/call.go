@@ -148,6 +148,8 @@ func classify(err error, lost driver.Class) error {
 		e.Text, e.Cause = fmt.Sprintf("MongoDB returned the error code %v; repeat the request", server.ErrorCodes()), nil
 	case strings.Contains(err.Error(), "x509: "): // the driver keeps only the text
 		e.Text = "cannot verify MongoDB's certificate; check the host's name and tlsCAFile"
+	case strings.Contains(err.Error(), "Type: RSGhost"): // a member that is starting looks the same
+		e.Text = "MongoDB has no primary, and a server hasn't joined its replica set; if the set is new, run rs.initiate(), and repeat the request"
 	}
 	return e
 }

@@ -109,6 +109,13 @@ func TestStandalone(t *testing.T) {
 	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=50", nil)), driver.ErrUnavailable, "reachable")
 }
 
+func TestSetThatIsNotInitiated(t *testing.T) {
+	t.Parallel()
+	server := mongotest.Lab{TB: t}.Mongod("--replSet=set")
+	server.Insist(`{"ping": 1}`)
+	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server), nil)), driver.ErrUnavailable, "rs.initiate()")
+}
+
 // TestRolesAndJournal runs a server that checks rights.
 func TestRolesAndJournal(t *testing.T) { // [A11]
 	t.Parallel()
