@@ -74,7 +74,7 @@ torture-sql: setup ## only SQLite, PostgreSQL, and its cluster
 	go test -count=1 -v -timeout 0 -run Torture -skip Torture/MongoDB ./test/torture
 
 torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stores on shards
-	go test -count=1 -timeout 0 -run Torture ./mongostore
+	go test -count=1 -timeout 0 -parallel 6 -run Torture ./mongostore
 	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
 bench: setup ## compare Pawl with other ways, and write docs/performance.md; with BENCH=Growth, measure large stores

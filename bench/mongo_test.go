@@ -15,21 +15,28 @@ import (
 	"github.com/pawl-go/pawl/mongostore"
 )
 
-// BenchmarkMongoDB measures on a replica set of three members.
+// BenchmarkMongoDB measures a primary alone, as BenchmarkComparison does for PostgreSQL, and then with two secondaries.
 func BenchmarkMongoDB(b *testing.B) {
+	b.Run("alone", func(b *testing.B) { replicaSet(b, 1, 15, 400*time.Millisecond) })
+	b.Run("three", func(b *testing.B) { replicaSet(b, 3, 6, time.Second) }) // a slice must be longer than an operation
+}
+
+func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
 	lab := mongotest.Lab{TB: b, Folder: onDisk(b)}
-	set := lab.Set("set", 3)
+	set := lab.Set("set", members)
 	uri := "mongodb://" + mongotest.Hosts(set.Members...) + "/bench"
 	db := lab.Connect(uri + "?w=majority&journal=true&retryWrites=false").Database("bench")
 	store, err := mongostore.Open(b.Context(), uri, &mongostore.Options{Logger: bench.Warnings()})
-	g := &group{title: "MongoDB", subjects: []*bench.Subject{insertAndUpdate(db.Collection("byhand")), on(b, store, err).Keyed()}}
-	g.measure(b, 12, 200*time.Millisecond)
-
+	g := &group{title: fmt.Sprint("mongodb ", members), subjects: []*bench.Subject{insertAndUpdate(db.Collection("byhand")), on(b, store, err).Keyed()}}
+	g.measure(b, passes, slice)
+	if write(b, g.title, g.table()...); members > 1 {
+		return
+	}
 	set.Whole().Insist(`{"fsync": 1}`)
 	var size struct{ Count, Size, StorageSize, TotalIndexSize int }
 	check(b, db.RunCommand(b.Context(), bson.M{"collStats": "pawl"}).Decode(&size))
-	write(b, "mongodb", append(g.table(), "", fmt.Sprintf("Each of %d operations takes %d bytes as a document. On disk, it takes %d, and %d in indexes.",
-		size.Count, size.Size/size.Count, size.StorageSize/size.Count, size.TotalIndexSize/size.Count))...)
+	write(b, "mongodb size", fmt.Sprintf("Each of %d operations takes %d bytes as a document. On disk, it takes %d, and %d in indexes.",
+		size.Count, size.Size/size.Count, size.StorageSize/size.Count, size.TotalIndexSize/size.Count))
 }
 
 func insertAndUpdate(c *mongo.Collection) *bench.Subject {

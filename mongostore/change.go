@@ -71,32 +71,6 @@ func notFound(id driver.OperationID) error {
 	return driver.Errorf(driver.ErrNotFound, "operation %s doesn't exist", id)
 }
 
-// Report implements driver.Reporter.
-func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
-		_, ok, err := s.report(ctx, r)
-		return ok, err
-	})
-}
-
-func (s *Store) report(ctx context.Context, r driver.Report) (at time.Time, ok bool, _ error) {
-	v, err := s.viewFor(ctx, &row{At: r.OwnedSince})
-	if err != nil {
-		return at, false, err
-	}
-	fields := []any{"at", v.now, "held", false, "operation.status", r.Status, "operation.result", r.Result, "operation.reason", r.Reason}
-	if next := v.now.Add(r.Pause); r.Status.Settled() {
-		fields = append(fields, "operation.fence", r.Fence+1, "operation.settledat", v.now, "operation.recoverat", nil, "phase", phaseSettled, "since", v.now) // [M2]
-	} else {
-		fields = append(fields, "operation.permitted", int64(0), "operation.recoverat", next, "since", next)
-	}
-	ok, err = s.write(ctx, doc("update", 0, "hint", idIndex,
-		"filter", doc("_id", r.ID, "operation.fence", r.Fence, "operation.ownedsince", r.OwnedSince, // [O1]
-			"operation.status", driver.Admitted, "operation.standing", doc("$lte", 1)), // [M3]
-		"updateMods", append(v.sealing(fields...), doc("$min", doc("operation.leaseuntil", v.now))...)))
-	return v.now, ok, err
-}
-
 // TakeOver implements driver.Store.
 func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
 	return viewed(ctx, s, func(ctx context.Context, v view) (changed []driver.Operation, decided error) {

@@ -17,7 +17,8 @@ import (
 type deployment struct {
 	driver.Facts
 	routed, exists, sharded bool
-	small                   bool // the secondaries alone can't form a majority
+	small                   bool        // the secondaries alone can't form a majority
+	collection              bson.Binary // its UUID
 }
 
 type hello struct {
@@ -60,7 +61,7 @@ func (s *Store) watch() {
 }
 
 func (s *Store) examine(ctx context.Context) (*deployment, error) {
-	d := &deployment{}
+	d := &deployment{collection: bson.Binary{Subtype: bson.TypeBinaryUUID, Data: make([]byte, 16)}}
 	err := s.examineServer(ctx, d)
 	if err == nil {
 		err = s.examineCollection(ctx, d)
@@ -70,6 +71,9 @@ func (s *Store) examine(ctx context.Context) (*deployment, error) {
 	}
 	if err == nil && d.exists && d.routed {
 		err = s.examineShardKey(ctx, d)
+	}
+	if old := s.examined.Load(); err == nil && old != nil && s.agreed != nil && !d.collection.Equal(old.collection) {
+		_, err = s.readForAll(ctx, nil) // resharding changes the UUID too, but keeps the store [A1]
 	}
 	if err == nil {
 		s.examined.Store(new(*d))
@@ -136,6 +140,7 @@ func (s *Store) examineSet(ctx context.Context, d *deployment, h hello) error {
 func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
 	found, err := all[struct {
 		Type    string
+		Info    struct{ UUID bson.Binary }
 		Options struct {
 			Capped               bool
 			Validator, Collation bson.D
@@ -146,7 +151,7 @@ func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
 	}](ctx, s.db, doc("listCollections", 1, "filter", doc("name", s.options.Collection)))
 	for _, c := range found {
 		o := c.Options
-		d.exists = c.Type == "collection"
+		d.exists, d.collection = c.Type == "collection", c.Info.UUID
 		note(&d.Problems, !d.exists || o.Capped || o.Collation != nil || o.Expires != nil,
 			"%s must be a plain collection: not capped, and without a collation or an expiry; name another one", s.namespace())
 		note(&d.Problems, !reflect.DeepEqual(o.Validator, validator()) || cmp.Or(o.Level, "strict") != "strict" || o.Action == "warn",

@@ -148,6 +148,43 @@ func openTransaction(t *testing.T, uri string) { // [Q5]
 	}
 }
 
+// pin keeps an instance's last reading in use. Otherwise, each call could already fail to read the settings.
+func pin(s *Store) {
+	r := *s.latest.Load()
+	r.sent, r.Cluster.T = r.sent.Add(time.Hour), r.Cluster.T+3600
+	s.latest.Store(&r)
+}
+
+// lostCollection repeats a used key before the instance has read the settings again.
+func lostCollection(t *testing.T, uri string) { // [A1, A2]
+	s, _ := openWired(t, uri, Options{})
+	ctx, n := t.Context(), keyed(s, "used")
+	admit(t, s, n)
+	pin(s)
+	for _, harm := range []func() error{
+		func() error { return s.db.Collection("pawl").Drop(ctx) },
+		func() error { return Migrate(ctx, uri, &Options{Logger: s.options.Logger}) },
+	} {
+		must(t, harm())
+		wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "deleted or replaced")
+		_, _, err := s.Admit(ctx, n)
+		wantError(t, err, driver.ErrNotConfirmed, "dropped")
+		_, _, err = s.PerformTx(ctx, n, func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
+		wantError(t, err, driver.ErrNotConfirmed, "")
+	}
+}
+
+// resharded checks that a running instance follows its rows into a new collection.
+func resharded(t *testing.T, routers []*mongotest.Server) { // [A2]
+	s, _ := openWired(t, mongotest.URI(routers...), Options{})
+	used, before := admit(t, s, keyed(s, "used")), s.examined.Load().collection
+	routers[0].Insist(`{"reshardCollection": %q, "key": {"_id": "hashed"}, "forceRedistribution": true, "demoMode": true, "numInitialChunks": 1}`, s.namespace())
+	must(t, errorOf(s.Check(t.Context())))
+	equal(t, "the collection is the same", s.examined.Load().collection.Equal(before), false)
+	admit(t, s, keyed(s, "new"))
+	equal(t, "the earlier operation", find(t, s, keyed(s, "used")).Operation, &used)
+}
+
 const failPoints = "--setParameter=enableTestCommands=1"
 
 func TestWithoutMajority(t *testing.T) {
@@ -189,9 +226,7 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 	}
 	must(t, book("for a seat"))
 	unconfirmedGroup(t, s, primary)
-	pinned := *s.latest.Load() // otherwise, each call would already fail to read the settings
-	pinned.sent, pinned.Cluster.T = pinned.sent.Add(time.Hour), pinned.Cluster.T+3600
-	s.latest.Store(&pinned)
+	pin(s)
 	for _, m := range set.Members {
 		if m != primary {
 			m.Insist(`{"configureFailPoint": "stopReplProducer", "mode": "alwaysOn"}`)

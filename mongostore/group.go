@@ -8,7 +8,13 @@ import (
 	"time"
 )
 
-const largestGroup = 256
+const (
+	largestGroup = 256
+
+	// MongoDB runs a command on one core. So if more than a crowd waits for each group that is under way, another group starts.
+	crowd       = 20
+	mostSenders = 4
+)
 
 // queue sends questions in groups. A question that finds no group under way is sent immediately. Those that arrive meanwhile
 // become the next group. Unlike in pgstore, a group isn't a transaction, so it needs no order and no second attempt.
@@ -17,7 +23,7 @@ type queue[Q, A any] struct {
 	send  func(context.Context, []Q) ([]A, error)
 
 	mu      sync.Mutex
-	busy    bool
+	senders int
 	waiting []*member[Q, A]
 }
 
@@ -43,9 +49,19 @@ func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
 	}
 	m := &member[Q, A]{question: question, since: time.Now(), done: make(chan struct{})}
 	q.mu.Lock()
-	if q.waiting = append(q.waiting, m); !q.busy {
-		q.busy = true
-		q.store.running.Go(q.serve)
+	if q.senders == 0 { // a lone caller needs no other goroutine
+		q.senders++
+		q.mu.Unlock()
+		if q.answer(ctx, []*member[Q, A]{m}) {
+			if group := q.next(); len(group) > 0 {
+				q.store.running.Go(func() { q.serve(group) })
+			}
+		}
+		return m.answer, m.err
+	}
+	if q.waiting = append(q.waiting, m); len(q.waiting) > q.senders*crowd && q.senders < mostSenders {
+		q.senders++
+		q.store.running.Go(func() { q.serve(q.next()) })
 	}
 	q.mu.Unlock()
 	select {
@@ -56,19 +72,9 @@ func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
 	}
 }
 
-// serve sends groups until no question waits, or until another goroutine took over because a group was slow.
-func (q *queue[Q, A]) serve() {
-	for group := q.next(); len(group) > 0; group = q.next() {
-		q.store.running.Add(1)
-		relief := time.AfterFunc(q.store.identity.Timings.StoreCallTimeout/4, func() { // the next group can be for another shard
-			defer q.store.running.Done()
-			q.serve()
-		})
-		q.answer(group)
-		if !relief.Stop() {
-			return
-		}
-		q.store.running.Done()
+// serve sends groups until no question waits.
+func (q *queue[Q, A]) serve(group []*member[Q, A]) {
+	for ; len(group) > 0 && q.answer(context.Background(), group); group = q.next() {
 		runtime.Gosched() // the members' next questions can be in the next group
 	}
 }
@@ -81,13 +87,22 @@ func (q *queue[Q, A]) next() []*member[Q, A] {
 		close(q.waiting[0].done)
 		q.waiting = q.waiting[1:]
 	}
-	group := q.waiting[:min(len(q.waiting), largestGroup)]
-	q.waiting, q.busy = slices.Clone(q.waiting[len(group):]), len(group) > 0
+	n := len(q.waiting)
+	group := q.waiting[:min(n, largestGroup, max(2*crowd, n/q.senders))]
+	if q.waiting = slices.Clone(q.waiting[len(group):]); n == 0 {
+		q.senders--
+	}
 	return group
 }
 
-func (q *queue[Q, A]) answer(group []*member[Q, A]) {
-	ctx, cancel := context.WithTimeout(context.Background(), q.store.identity.Timings.AdmissionBound)
+// answer sends a group. It returns false if that took so long that another goroutine has become the sender.
+func (q *queue[Q, A]) answer(ctx context.Context, group []*member[Q, A]) (sender bool) {
+	q.store.running.Add(1)
+	relief := time.AfterFunc(q.store.identity.Timings.StoreCallTimeout/4, func() { // the next group can be for another shard
+		defer q.store.running.Done()
+		q.serve(q.next())
+	})
+	ctx, cancel := context.WithTimeout(ctx, q.store.identity.Timings.AdmissionBound)
 	defer cancel()
 	questions := make([]Q, len(group))
 	for i, m := range group {
@@ -100,10 +115,14 @@ func (q *queue[Q, A]) answer(group []*member[Q, A]) {
 		}
 		close(m.done)
 	}
+	if sender = relief.Stop(); sender {
+		q.store.running.Done()
+	}
+	return sender
 }
 
 func (q *queue[Q, A]) idle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return !q.busy
+	return q.senders == 0
 }

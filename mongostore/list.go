@@ -46,7 +46,7 @@ func grantsOf(kinds, tenants []string) bson.D {
 // Operations implements driver.Store.
 func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[driver.Operation], error) {
 	found, err := list(ctx, s, createdAt, f.Cursor, driver.PageSize(f.Limit)+1, func(v view) bson.D {
-		filter := append(operationsOf(f.Kinds, f.Tenants, f.Issuers), among("operation.status", f.Statuses)...)
+		filter := append(operationsOf(f.Kinds, f.Tenants, f.Issuers), among("status", f.Statuses)...)
 		switch {
 		case f.StalledFor != 0:
 			return append(filter, doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-f.StalledFor)))...)

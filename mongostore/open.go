@@ -62,6 +62,7 @@ type Store struct {
 	reads    queue[driver.OperationID, bson.Raw]
 	readings queue[struct{}, *reading]
 	registry *bson.Registry
+	encoders sync.Pool
 	latest   atomic.Pointer[reading]
 	examined atomic.Pointer[deployment]
 	seats    chan bson.ObjectID // those without a transaction

@@ -19,13 +19,16 @@ type row struct {
 	Held bool               `bson:",omitempty"` // see Store.hold
 
 	Operation *driver.Operation `bson:",omitempty"`
+	Report    *report           `bson:",omitempty"` // newer than Operation; see takeReport
 	Epoch     int64             // in which the operation was admitted, or marked by RaiseEpoch
 	Entries   []driver.Entry    `bson:",omitempty"`
 	Notices   []notice          `bson:",omitempty"`
 	Grant     *driver.Grant     `bson:",omitempty"`
 	Request   *driver.Request   `bson:",omitempty"`
 
-	// file computes these for the indexes.
+	// file computes these for indexes and conditions.
+	Status     driver.Status `bson:",omitempty"`
+	Reporter   []byte        `bson:",omitempty"`
 	Phase      phase
 	Since      time.Time
 	Stage      driver.Stage `bson:",omitempty"`
@@ -47,9 +50,12 @@ const (
 
 func unsettled() bson.D { return doc("phase", doc("$in", []phase{phaseOpen, phaseWaiting})) }
 
-// file computes the fields for the indexes. An empty row has no phase.
+// file computes the fields for indexes and conditions. An empty row has no phase.
 func (r *row) file() {
 	r.Phase, r.Stage, r.StageUntil, r.NoticeAt = 0, 0, time.Time{}, time.Time{}
+	if o := r.Operation; o != nil {
+		r.Status, r.Reporter = o.Status, reporterOf(o)
+	}
 	for _, n := range r.Notices {
 		if r.NoticeAt.IsZero() || !n.DueAt.IsZero() && n.DueAt.Before(r.NoticeAt) {
 			r.NoticeAt = n.DueAt
@@ -114,15 +120,39 @@ func registry() *bson.Registry {
 		copy(v.Bytes(), id)
 		return err
 	}))
+	r.RegisterTypeDecoder(reflect.TypeFor[row](), bson.ValueDecoderFunc(decodeRow))
 	return r
 }
 
+func decodeRow(c bson.DecodeContext, from bson.ValueReader, v reflect.Value) error {
+	type plain row // without this decoder
+	fields, err := c.LookupDecoder(reflect.TypeFor[plain]())
+	if err != nil {
+		return err
+	}
+	r, _ := reflect.TypeAssert[*row](v.Addr())
+	defer r.takeReport()
+	return fields.DecodeValue(c, from, reflect.ValueOf((*plain)(r)).Elem())
+}
+
+// encoder keeps its buffers for the next document.
+type encoder struct {
+	*bson.Encoder
+	written bytes.Buffer
+}
+
 func (s *Store) encode(v any) (bson.Raw, error) {
-	var b bytes.Buffer
-	e := bson.NewEncoder(bson.NewDocumentWriter(&b))
-	e.SetRegistry(s.registry)
-	err := e.Encode(v)
-	return b.Bytes(), err
+	e, ok := s.encoders.Get().(*encoder)
+	if !ok {
+		e = &encoder{}
+		e.Encoder = bson.NewEncoder(bson.NewDocumentWriter(&e.written))
+		e.SetRegistry(s.registry)
+	}
+	if err := e.Encode(v); err != nil {
+		return nil, err
+	}
+	defer s.encoders.Put(e)
+	return bytes.Clone(e.written.Next(e.written.Len())), nil
 }
 
 func (s *Store) decode(raw bson.Raw, to any) error {

@@ -82,7 +82,7 @@ func groups(t *testing.T, uri string) { // [A2]
 		return doc("insert", 0, "document", row{ID: keyed(s, key).ID, Seal: seal, Entries: []driver.Entry{{Reason: strings.Repeat("x", 5<<20)}}})
 	}
 	update := func(fence int) bson.D {
-		return doc("update", 0, "filter", doc("_id", used.ID, "operation.fence", fence), "updateMods", v.sealing())
+		return doc("update", 0, "filter", doc("_id", used.ID, "operation.fence", fence), "updateMods", doc("$set", doc("held", true)))
 	}
 	var group []write
 	for _, operation := range []bson.D{update(7), insert("used", v.seal()), update(1), insert("a", v.seal()), insert("b", seal{Until: bson.Timestamp{T: 1}}), insert("a", v.seal())} {
@@ -127,7 +127,7 @@ func text(t *testing.T, uri string) {
 
 // format1 reads documents in which each field is set, and writes them again. Never change the file.
 func format1(t *testing.T, uri string) {
-	var stored struct{ Settings, Row bson.Raw }
+	var stored struct{ Settings, Row, Reported bson.Raw }
 	file, err := os.ReadFile("testdata/format-1.json")
 	must(t, errors.Join(err, bson.UnmarshalExtJSON(file, true, &stored)))
 	s, _ := openWired(t, uri, Options{})
@@ -137,6 +137,10 @@ func format1(t *testing.T, uri string) {
 		again, err := s.encode(to)
 		equal(t, "the document", []any{again.String(), err}, []any{raw.String(), nil})
 	}
+	var reported row
+	must(t, s.decode(stored.Reported, &reported))
+	equal(t, "the reported operation", reported.Operation, &driver.Operation{Status: driver.Succeeded, Fence: 2, Result: []byte("done"), Reason: "a reason", SettledAt: r.At})
+	equal(t, "the reporter", ownership(1, r.At), r.Reporter)
 	rows := s.db.Collection("pawl")
 	must(t, errors.Join(errorOf(rows.DeleteMany(t.Context(), doc())), errorOf(rows.InsertMany(t.Context(), []any{stored.Settings, stored.Row})))) // as a restore does
 	restored, _ := openWired(t, uri, Options{})

@@ -39,6 +39,7 @@ func TestTortureShards(t *testing.T) {
 	routers, shards := cluster(t)
 	t.Run("one shard admits and reports", func(t *testing.T) { oneShard(t, routers, shards) })
 	t.Run("another shard key", func(t *testing.T) { otherShardKey(t, routers, shards) })
+	t.Run("resharding", func(t *testing.T) { resharded(t, routers) })
 	suite(t, routers)
 }
 
@@ -47,7 +48,7 @@ func cluster(t *testing.T) (routers, shards []*mongotest.Server) {
 	lab := mongotest.Lab{TB: t}
 	routers = lab.Routers(2)
 	for i := range 2 {
-		set := lab.Set(fmt.Sprint("shard", i), 1, "--shardsvr")
+		set := lab.Set(fmt.Sprint("shard", i), 1, "--shardsvr", "--journalCommitInterval=5") // a lone member's reads wait for it
 		routers[0].AddShard(set)
 		shards = append(shards, set.Members...)
 	}
@@ -60,6 +61,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 	for name, test := range map[string]func(*testing.T, string){
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
 		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
+		"a lost collection": lostCollection,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -125,12 +125,6 @@ func (v view) seal() seal {
 	return seal{Version: rand.Int64() | 1, From: bson.Timestamp{T: uint32(v.from.Unix())}, Until: bson.Timestamp{T: uint32(v.until.Unix() + 1)}}
 }
 
-// sealing returns an update that sets fields and a new seal.
-func (v view) sealing(fields ...any) bson.D {
-	s := v.seal()
-	return doc("$set", doc(append(fields, "version", s.Version, "from", s.From, "until", s.Until)...), "$currentDate", doc("stamp", doc("$type", "timestamp")))
-}
-
 func validator() bson.D {
 	return doc("$expr", doc("$and", bson.A{doc("$lte", bson.A{"$from", "$stamp"}), doc("$lt", bson.A{"$stamp", "$until"})}))
 }

@@ -17,8 +17,9 @@ type write = bson.Raw
 
 // outcome is MongoDB's response to one write.
 type outcome struct {
-	Idx, N int
-	Code   int32
+	Idx, N   int
+	Code     int32
+	Modified int `bson:"nModified"`
 }
 
 const largestCommand = 15 << 20 // MongoDB accepts 16 MiB
@@ -50,7 +51,9 @@ func (s *Store) writeAll(ctx context.Context, group []write) ([]outcome, error) 
 	for at, i := range order {
 		sorted[at] = group[i]
 	}
-	command := doc("bulkWrite", 1, "ops", sorted, "nsInfo", bson.A{doc("ns", s.namespace())}, "ordered", false)
+	// Without the UUID, a write would create a dropped collection again, in which each grant is unused [A2].
+	target := doc("ns", s.namespace(), "collectionUUID", s.examined.Load().collection)
+	command := doc("bulkWrite", 1, "ops", sorted, "nsInfo", bson.A{target}, "ordered", false)
 	if !inTransaction(ctx) {
 		command = append(command, doc("writeConcern", majority())...) // [A3]
 	}
@@ -84,6 +87,8 @@ func (s *Store) write(ctx context.Context, operation bson.D) (bool, error) {
 		return false, errLate
 	case o.Code != 0 && o.Code != codeDuplicateKey:
 		return false, mongo.CommandError{Code: o.Code}
+	case operation[0].Key == "update": // N also counts a document that stayed the same
+		return o.Code == 0 && o.Modified == 1, nil
 	default:
 		return o.Code == 0 && o.N == 1, nil
 	}

@@ -134,7 +134,7 @@ func (l Lab) server(program string, args ...string) *Server {
 
 // Mongod starts a server, and doesn't wait for it.
 func (l Lab) Mongod(args ...string) *Server {
-	return l.server("mongod", append(args, "--dbpath=.", "--wiredTigerCacheSizeGB=0.5", "--setParameter=minSnapshotHistoryWindowInSeconds=10")...)
+	return l.server("mongod", append(args, "--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")...)
 }
 
 // Start starts a server that was killed, and doesn't wait for it.
