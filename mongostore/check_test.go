@@ -34,6 +34,8 @@ func stops(t *testing.T, s *Store) {
 		}
 		return nil
 	})
+	wantError(t, errorOf(s.Entries(t.Context(), driver.OperationID{})), driver.ErrMisconfigured, "")
+	wantError(t, errorOf(s.Notices(t.Context(), 1)), driver.ErrMisconfigured, "")
 }
 
 func unsafeCollections(t *testing.T, uri string) { // [A11, P2]

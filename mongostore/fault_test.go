@@ -174,6 +174,18 @@ func lostCollection(t *testing.T, uri string) { // [A1, A2]
 	}
 }
 
+// idleClusterTime reports under a reading that is ahead of the last write's second, as it is on an idle server.
+func idleClusterTime(t *testing.T, uri string) {
+	s, _ := openWired(t, uri, Options{Timings: timings.Timings{ClockStepBound: timings.None, AdmissionBound: time.Minute}})
+	o := admit(t, s, keyed(s, "key"))
+	r, err := s.readSettings(t.Context())
+	must(t, err)
+	r.Clock, r.sent, r.received = bson.DateTime(r.Cluster.T+1)*1000, r.sent.Add(time.Hour), time.Now()
+	s.latest.Store(r)
+	ok, err := s.Report(t.Context(), success(o))
+	equal(t, "the report", []any{ok, err}, []any{true, nil})
+}
+
 // resharded checks that a running instance follows its rows into a new collection.
 func resharded(t *testing.T, routers []*mongotest.Server) { // [A2]
 	s, _ := openWired(t, mongotest.URI(routers...), Options{})

@@ -19,8 +19,9 @@ const (
 // queue sends questions in groups. A question that finds no group under way is sent immediately. Those that arrive meanwhile
 // become the next group. Unlike in pgstore, a group isn't a transaction, so it needs no order and no second attempt.
 type queue[Q, A any] struct {
-	store *Store
-	send  func(context.Context, []Q) ([]A, error)
+	store  *Store
+	send   func(context.Context, []Q) ([]A, error)
+	shared bool // later callers use the answer too, so no caller may cancel the question
 
 	mu      sync.Mutex
 	senders int
@@ -49,7 +50,7 @@ func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
 	}
 	m := &member[Q, A]{question: question, since: time.Now(), done: make(chan struct{})}
 	q.mu.Lock()
-	if q.senders == 0 { // a lone caller needs no other goroutine
+	if q.senders == 0 && !q.shared { // A lone caller needs no other goroutine. If it leaves, the driver closes the connection.
 		q.senders++
 		q.mu.Unlock()
 		if q.answer(ctx, []*member[Q, A]{m}) {

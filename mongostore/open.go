@@ -186,7 +186,7 @@ func connect(uri string, o *Options) (*Store, error) {
 	s.life, s.end = context.WithCancel(context.Background())
 	s.writes.store, s.writes.send = s, s.writeAll
 	s.reads.store, s.reads.send = s, s.readAll
-	s.readings.store, s.readings.send = s, s.readForAll
+	s.readings.store, s.readings.send, s.readings.shared = s, s.readForAll, true
 	return s, nil
 }
 

@@ -109,7 +109,7 @@ func (s *Store) find(ctx context.Context, id driver.OperationID) (k driver.Known
 
 // Entries implements driver.Store.
 func (s *Store) Entries(ctx context.Context, id driver.OperationID) ([]driver.Entry, error) {
-	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) ([]driver.Entry, error) {
+	return viewed(ctx, s, func(ctx context.Context, _ view) ([]driver.Entry, error) {
 		r, err := s.read(ctx, id)
 		return r.Entries, err
 	})

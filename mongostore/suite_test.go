@@ -61,7 +61,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 	for name, test := range map[string]func(*testing.T, string){
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
 		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
-		"a lost collection": lostCollection,
+		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

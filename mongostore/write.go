@@ -138,7 +138,7 @@ func (s *Store) try(ctx context.Context, r *row, change editor) (wanted, wrote b
 	return wanted, wrote, err
 }
 
-// swapAll writes rows as one group, and returns those that it wrote. It skips rows that have changed since they were read.
+// swapAll writes rows at the same time, and returns those that it wrote. It skips rows that have changed since they were read.
 func (s *Store) swapAll(ctx context.Context, rows []*row, change func(*row, view) bool) (written []*row, _ error) {
 	if len(rows) == 0 {
 		return nil, nil

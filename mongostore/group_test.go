@@ -1,0 +1,84 @@
+package mongostore
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// stuck is a queue whose groups get no response until release is closed.
+type stuck struct {
+	queue[int, int]
+	release        chan struct{}
+	groups, failed atomic.Int64
+}
+
+func withStuckQueue(t *testing.T, test func(*testing.T, *stuck)) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &stuck{release: make(chan struct{})}
+		q.store = &Store{}
+		q.store.identity.Timings.StoreCallTimeout, q.store.identity.Timings.AdmissionBound = time.Second, time.Hour
+		q.send = func(ctx context.Context, group []int) ([]int, error) {
+			q.groups.Add(1)
+			defer q.groups.Add(-1)
+			select {
+			case <-q.release:
+			case <-ctx.Done():
+			}
+			return group, ctx.Err()
+		}
+		test(t, q)
+		close(q.release)
+		q.store.running.Wait()
+		equal(t, "the senders at the end", q.senders, 0)
+	})
+}
+
+// arrive lets callers ask, one after the other, and returns how many groups are then under way.
+func (q *stuck) arrive(ctx context.Context, t *testing.T, callers int) int {
+	for i := range callers {
+		q.store.running.Go(func() {
+			if answer, err := q.ask(ctx, i); err != nil {
+				q.failed.Add(1)
+			} else if answer != i {
+				t.Errorf("caller %d got the answer of caller %d", i, answer)
+			}
+		})
+		synctest.Wait()
+	}
+	synctest.Wait()
+	return int(q.groups.Load())
+}
+
+func TestQueue_Crowd(t *testing.T) {
+	withStuckQueue(t, func(t *testing.T, q *stuck) {
+		equal(t, "the groups with a crowd", q.arrive(t.Context(), t, 1+crowd), 1)
+		equal(t, "the groups with one caller more", q.arrive(t.Context(), t, 1), 2)
+		equal(t, "the groups with a flood", q.arrive(t.Context(), t, 30*largestGroup), mostSenders)
+		time.Sleep(2 * time.Second)
+		equal(t, "callers that waited too long are refused", q.failed.Load() > 0, true)
+	})
+}
+
+func TestQueue_SlowGroup(t *testing.T) {
+	withStuckQueue(t, func(t *testing.T, q *stuck) {
+		equal(t, "the groups at first", q.arrive(t.Context(), t, 5), 1)
+		time.Sleep(time.Second / 4)
+		equal(t, "the groups after the relief", q.arrive(t.Context(), t, 0), 2)
+	})
+}
+
+func TestQueue_CallerLeaves(t *testing.T) {
+	for shared, want := range map[bool]int{false: 0, true: 1} {
+		withStuckQueue(t, func(t *testing.T, q *stuck) {
+			q.shared = shared
+			ctx, leave := context.WithCancel(t.Context())
+			q.arrive(ctx, t, 1)
+			leave()
+			equal(t, "the groups that go on", q.arrive(ctx, t, 0), want)
+			equal(t, "the callers that returned", q.failed.Load(), int64(1))
+		})
+	}
+}
