@@ -50,12 +50,17 @@ func (c *runCommand) approved(ctx context.Context, b backend, r api.Request) err
 		return c.asApproved(ctx, b, r)
 	}
 	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From}
-	if _, err := b.Ask(ctx, body); driver.ClassOf(err) != driver.ErrPending {
+	review, err := b.Ask(ctx, body)
+	if driver.ClassOf(err) != driver.ErrPending {
 		return err
 	}
-	fmt.Fprintf(os.Stderr, "pawl: waiting for approval; to give it, run: pawl approve %q\n", c.Grant)
+	id := c.Grant
+	if !pastable.MatchString(id) { // the approver's shell must not run the asker's text
+		id = review.OperationID
+	}
+	fmt.Fprintf(os.Stderr, "pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
 	body.Wait = api.Duration(cmp.Or(c.Wait, math.MaxInt64))
-	_, err := b.Ask(ctx, body)
+	_, err = b.Ask(ctx, body)
 	return err
 }
 
