@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// If a guide links to a Go file, the guide's Go code is from this file. Lines between can be left out.
+// If a guide links to Go files, the guide's Go code is from these files. Lines between can be left out.
 func TestGuides(t *testing.T) {
 	guides, err := filepath.Glob("../docs/guides/*.md")
 	if err != nil || len(guides) == 0 {
@@ -19,15 +19,17 @@ func TestGuides(t *testing.T) {
 	checked := 0
 	for _, guide := range guides {
 		text := read(t, guide)
-		from := link.FindStringSubmatch(text)
-		if from == nil {
+		var program string
+		for _, from := range link.FindAllStringSubmatch(text, -1) {
+			program += read(t, filepath.Join(filepath.Dir(guide), from[1]))
+		}
+		if program == "" {
 			continue
 		}
-		program := read(t, filepath.Join(filepath.Dir(guide), from[1]))
 		for _, s := range snippet.FindAllStringSubmatch(text, -1) {
 			checked++
 			if line := missing(s[1], program); line != "" {
-				t.Errorf("%s: this line isn't in %s, or not in this order: %s", guide, from[1], line)
+				t.Errorf("%s: this line isn't in the linked files, or not in this order: %s", guide, line)
 			}
 		}
 	}

@@ -107,6 +107,7 @@ const (
 	codeUnauthorized   = 13
 	codeAuthentication = 18
 	codeValidation     = 121
+	codeAborted        = 251
 	codeOtherUUID      = 361
 	codeDuplicateKey   = 11000
 )
@@ -143,6 +144,8 @@ func classify(err error, lost driver.Class) error {
 		return misconfigured("MongoDB's user lacks a right; give it the roles readWrite and clusterMonitor, and to shard the collection, clusterManager")
 	case hasCode(err, codeAuthentication), strings.Contains(err.Error(), "(AuthenticationFailed)"):
 		return misconfigured("MongoDB refused the user or the password; check both, and authSource")
+	case hasCode(err, codeAborted):
+		e.Text, e.Cause = "MongoDB rolled the transaction back; if a write of your function failed, return its error; otherwise, repeat the request", nil
 	case hasCode(err, codeOtherUUID):
 		e.Text, e.Cause = "the store's collection was dropped, replaced, or resharded; repeat the request", nil
 	case errors.Is(err, context.Canceled):

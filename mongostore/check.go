@@ -155,7 +155,7 @@ func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
 		note(&d.Problems, !d.exists || o.Capped || o.Collation != nil || o.Expires != nil,
 			"%s must be a plain collection: not capped, and without a collation or an expiry; name another one", s.namespace())
 		note(&d.Problems, !reflect.DeepEqual(o.Validator, validator()) || cmp.Or(o.Level, "strict") != "strict" || o.Action == "warn",
-			`%s lacks the validator that refuses late writes; if it is Pawl's collection, run db.runCommand({collMod: %q, validationLevel: "strict", validationAction: "error", validator: %v})`,
+			`%s lacks the validator that refuses late writes; if it holds your own data, name another collection; only if Pawl created it, run db.runCommand({collMod: %q, validationLevel: "strict", validationAction: "error", validator: %v})`,
 			s.namespace(), s.options.Collection, validator())
 	}
 	return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -104,7 +105,7 @@ func (c *checkCommand) checkNames(ctx context.Context, f *driver.Facts) error {
 }
 
 func factRows(f driver.Facts) [][]string {
-	rows := [][]string{{"guarantee", text(f.Guarantee)}}
+	rows := [][]string{{"guarantee", text(cmp.Or(f.Guarantee, "none"))}}
 	for _, list := range []struct {
 		name  string
 		texts []string
@@ -112,6 +113,9 @@ func factRows(f driver.Facts) [][]string {
 		for _, t := range list.texts {
 			rows = append(rows, []string{list.name, text(t)})
 		}
+	}
+	if len(f.Problems) > 0 && f.Unsettled == 0 { // a store with a problem may not have counted
+		return rows
 	}
 	unsettled := fmt.Sprintf("%d; %d wait for a person, and %d are stalled", f.Unsettled, f.Waiting, f.Stalled)
 	if f.Unsettled > 0 {

@@ -15,6 +15,11 @@ func (a Address) Mongo() bool {
 	return strings.HasPrefix(a.URL, "mongodb://") || strings.HasPrefix(a.URL, "mongodb+srv://")
 }
 
+func (a Address) database() string {
+	path, _, _ := strings.Cut(a.URL, "?")
+	return path[strings.LastIndex(path, "/")+1:]
+}
+
 func (a Address) dropCollections() (place string, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also after an interruption
 	defer cancel()
@@ -24,7 +29,6 @@ func (a Address) dropCollections() (place string, _ error) {
 		return place, nil // then no store was created, and the error can quote the password
 	}
 	defer client.Disconnect(ctx)
-	path, _, _ := strings.Cut(a.URL, "?")
-	db := client.Database(path[strings.LastIndex(path, "/")+1:])
+	db := client.Database(a.database())
 	return place, cmp.Or(db.Collection(a.Schema).Drop(ctx), db.Collection(a.Schema+".locks").Drop(ctx))
 }

@@ -47,15 +47,16 @@ func (a Address) Inspect(ctx context.Context) (facts driver.Facts, err error) {
 	if a.URL == "" {
 		return sqlitestore.Inspect(ctx, a.Path)
 	}
-	place := "schema"
+	place := "schema " + a.Schema
 	if a.Mongo() {
-		place = "collection"
+		place = "collection " + a.database() + "." + a.Schema
 		facts, err = mongostore.Inspect(ctx, a.URL, &mongostore.Options{Collection: a.Schema})
 	} else {
 		facts, err = pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.Schema})
 	}
 	if err == nil && facts.Guarantee == "" && facts.Problems == nil {
-		err = driver.Errorf(driver.ErrMisconfigured, "the %s %s has no store; check --store and --schema, or create the store with pawl migrate", place, a.Schema)
+		err = driver.Errorf(driver.ErrMisconfigured, "the %s has no store; check --store and --schema, or create the store with pawl migrate; "+
+			"if it had one, restore a backup, because a new store runs used approvals again", place)
 	}
 	return facts, err
 }
