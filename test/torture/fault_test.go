@@ -28,6 +28,7 @@ type setUp struct {
 	outages []fault // They happen one at a time.
 	calm    time.Duration
 	clocks  []clock
+	callers int           // the default is mostCallers
 	lease   time.Duration // of recovery, if it isn't that of shortTimings
 }
 

@@ -44,7 +44,7 @@ func shardedTimings() timings.Timings {
 
 func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	c, p, lab := &sharded{}, newProxy(), mongotest.Lab{TB: t, Folder: folder}
-	s := setUp{small: p.faults(), calm: 20 * time.Second, lease: shardedTimings().Filled().RecoveryLease}
+	s := setUp{small: p.faults(), callers: 96, calm: 35 * time.Second, lease: shardedTimings().Filled().RecoveryLease}
 	for i, members := range []int{3, 3, 1} {
 		c.shards = append(c.shards, lab.Set(fmt.Sprint("shard", i), members, "--shardsvr", "--syncdelay=15",
 			"--setParameter=transactionLifetimeLimitSeconds=3", "--setParameter=orphanCleanupDelaySecs=1",

@@ -102,7 +102,7 @@ func torture(t *testing.T, create creator, folder, programs string, seed uint64)
 	r.addLibraries(filepath.Join(programs, "instance"), job{Store: store})
 	r.addServer(programs, store)
 	r.startInstances()
-	callers := mostCallers
+	callers := cmp.Or(s.callers, mostCallers)
 	if length(t) == 0 {
 		callers = 8
 	}
