@@ -115,7 +115,13 @@ func TestSetThatIsNotInitiated(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Lab{TB: t}.Mongod("--replSet=set")
 	server.Insist(`{"ping": 1}`)
-	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server), nil)), driver.ErrUnavailable, "rs.initiate()")
+	mongotest.Lab{TB: t}.Await("the error names rs.initiate()", func() error { // on a busy machine, the driver may not have seen the server yet
+		_, err := Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=200", nil)
+		if errors.Is(err, driver.ErrUnavailable) && strings.Contains(err.Error(), "rs.initiate()") {
+			return nil
+		}
+		return errors.Join(err, errors.New("it doesn't"))
+	})
 }
 
 // TestRolesAndJournal runs a server that checks rights.
