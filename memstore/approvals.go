@@ -58,6 +58,7 @@ func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func
 	if step.Revocation != nil {
 		r.operation = clone(*k.Operation)
 	}
+	s.file(id)
 	return k, nil
 }
 
@@ -69,7 +70,7 @@ func (s *Store) tooMany(step driver.Step, now time.Time) bool {
 
 // requests returns copies of the requests at a stage that match. The stage zero selects all.
 func (s *Store) requests(now time.Time, stage driver.Stage, match func(*driver.Request) bool) (found []driver.Known) {
-	for id, r := range s.rows {
+	for id, r := range s.asked {
 		if r.request == nil {
 			continue
 		}

@@ -40,6 +40,7 @@ func (s *Store) decide(o driver.Operation, now time.Time, decide driver.Decision
 		r := s.rows[o.ID]
 		r.operation = clone(c.Next)
 		r.entries = append(r.entries, c.Entries...)
+		s.file(o.ID)
 	}
 	return c, err
 }
@@ -51,8 +52,8 @@ func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.De
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	due := s.operations(func(o *driver.Operation) bool {
-		return o.Status.Open() && !now.Before(o.RecoverAt) &&
+	due := operations(s.open, func(o *driver.Operation) bool {
+		return !now.Before(o.RecoverAt) &&
 			selected(q.Kinds, o.Intent.Kind) && selected(q.Tenants, o.Caller.Tenant) && selected(q.Issuers, o.Use.Issuer)
 	}, func(a, b *driver.Operation) int { return a.RecoverAt.Compare(b.RecoverAt) })
 	var changed []driver.Operation
@@ -91,6 +92,7 @@ func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
 		o.Permitted, o.RecoverAt = 0, now.Add(r.Pause).Truncate(time.Microsecond)
 	}
 	s.rows[r.ID].operation = clone(*o)
+	s.file(r.ID)
 	return true, nil
 }
 
@@ -118,10 +120,14 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[dr
 		return none, err
 	}
 	defer s.mu.Unlock()
-	found := s.operations(func(o *driver.Operation) bool {
+	among := s.rows
+	if f.StalledFor != 0 {
+		among = s.open
+	}
+	found := operations(among, func(o *driver.Operation) bool {
 		return selected(f.Statuses, o.Status) && selected(f.Kinds, o.Intent.Kind) &&
 			selected(f.Tenants, o.Caller.Tenant) && selected(f.Issuers, o.Use.Issuer) &&
-			(f.StalledFor == 0 || o.Status.Open() && now.Sub(o.RecoverAt) >= f.StalledFor) &&
+			(f.StalledFor == 0 || now.Sub(o.RecoverAt) >= f.StalledFor) &&
 			(f.Cursor == "" || newestFirst(after, placeOf(*o)) < 0)
 	}, func(a, b *driver.Operation) int { return newestFirst(placeOf(*a), placeOf(*b)) })
 	var rows []driver.Operation
