@@ -203,5 +203,5 @@ func BenchmarkComparison(b *testing.B) {
 	report(b, server, all[:len(all)-1]) // so that a later failure doesn't lose these results
 	write(b, "stalled", stalled(b, server, 100_000)...)
 	all[len(all)-1].measure(b, rounds*passes, slice) // the memory store comes last, because collecting its heap disturbs the others
-	report(b, server, all)
+	writeTables(b, all)
 }

@@ -30,14 +30,18 @@ func write(tb testing.TB, name string, lines ...string) {
 }
 
 func report(tb testing.TB, server *pgtest.Server, all []*group) {
+	writeTables(tb, all)
+	write(tb, "costs", costs(tb, server)...)
+	write(tb, "machine", machine(tb, server))
+	check(tb, os.WriteFile("../docs/performance.svg", all[0].plot(), 0o644))
+}
+
+func writeTables(tb testing.TB, all []*group) {
 	var lines []string
 	for _, g := range all {
 		lines = append(lines, g.section()...)
 	}
 	write(tb, "comparison", lines...)
-	write(tb, "costs", costs(tb, server)...)
-	write(tb, "machine", machine(tb, server))
-	check(tb, os.WriteFile("../docs/performance.svg", all[0].plot(), 0o644))
 }
 
 func (g *group) section() []string {
