@@ -3,8 +3,6 @@ package desk
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -51,13 +49,13 @@ func (d *Desk) answer(k driver.Known, by Person, seen string, e driver.RequestEn
 	if before == "" && !hmac.Equal([]byte(seen), []byte(d.seen(k.Request, r, by))) { // [Q2] an earlier yes has shown it already
 		return none, driver.Errorf(driver.ErrExpired, "%q hasn't seen %q as it is now, so nothing was answered; read the request again", by.Principal, k.Request.Use.Name)
 	}
-	e.Rule, e.People, e.Own = r.String(), r.People, by.asked(k.Request) != nil
+	e.Rule, e.People, e.Own = r.recorded(), r.People, by.asked(k.Request) != nil
 	s := record(d.identity, k, e)
 	if e.Type == core.EntryNo {
 		return d.revoking(s, k, by.Principal), nil
 	}
 	var people []string
-	for _, yes := range counting(s.Request, r.String()) {
+	for _, yes := range counting(s.Request, r.recorded()) {
 		if yes.Own {
 			yes.By += " (own request)"
 		}
@@ -87,7 +85,7 @@ func (d *Desk) mayAnswer(by Person, k driver.Known) (rule, error) {
 	case !r.SelfApproval && by.asked(q) != nil: // [Q3]
 		return r, by.asked(q)
 	}
-	for _, yes := range counting(q, r.String()) {
+	for _, yes := range counting(q, r.recorded()) {
 		if !spelling.Alike(yes.By, by.Principal) && by.mayHaveSent(yes) { // [Q3]
 			return r, sameCredential(yes, "approved")
 		}
@@ -150,7 +148,7 @@ func counting(q *driver.Request, rule string) (found []driver.RequestEntry) {
 func (d *Desk) applying(k driver.Known) (name string, people int) {
 	if core.RequestStatus(k) == core.RequestWaiting {
 		if r, err := d.rules.of(k.Request.Intent); err == nil {
-			return r.String(), r.People
+			return r.recorded(), r.People
 		}
 	}
 	last := core.LastRuled(k.Request.Log)
@@ -169,13 +167,4 @@ func (d *Desk) answerOf(p Person, k driver.Known) string {
 		return core.EntryYes
 	}
 	return ""
-}
-
-// seen names all that a request says, for one person. It is keyed, so that the asker can't compute it and make that person's
-// browser send it.
-func (d *Desk) seen(q *driver.Request, r rule, p Person) string {
-	mac := hmac.New(sha256.New, d.identity.TokenKey[:])
-	fmt.Fprintf(mac, "seen %s %d %d %+q", q.ID, q.AskedAt.UnixMicro(), q.Epoch,
-		[]string{p.Principal, r.String(), q.Intent.Kind, q.Intent.Details, q.For.IdentityProvider, q.For.Principal, q.Why})
-	return fmt.Sprintf("%s.%x", q.ID, mac.Sum(nil)[:16])
 }

@@ -76,7 +76,7 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known) (none driver.St
 		return none, err
 	}
 	entry := by.entry(k, core.EntryAsked, q.Why)
-	entry.Rule, entry.People = r.String(), r.People
+	entry.Rule, entry.People = r.recorded(), r.People
 	s := driver.Step{StoreID: d.identity.StoreID, Request: new(*q)}
 	s.Request.Log, s.Request.NoticeAt = []driver.RequestEntry{entry}, k.Now
 	if k.Request != nil {
@@ -91,7 +91,7 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known) (none driver.St
 	if k.Request == nil {
 		next.Told, next.NoticeAt = 1, time.Time{}
 	}
-	return granting(s, k, r, "the rule "+r.String()), nil
+	return granting(s, k, r, "the rule "+r.recorded()), nil
 }
 
 // await returns the result of a request when it has one, or when the wait is over.

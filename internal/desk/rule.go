@@ -35,27 +35,9 @@ type rule struct {
 	unit     string // the limit's currency
 }
 
-// String returns the rule as the record shows it. Two rules with the same text need the same answers.
+// String describes the rule in an error message. Never store or compare its result; use recorded for that.
 func (r rule) String() string {
-	s := r.Kind
-	if r.UpTo != "" {
-		s += " up to " + r.UpTo
-	}
-	switch r.People {
-	case 0:
-		return s + ": free"
-	case 1:
-		s += ": 1 person"
-	default:
-		s += fmt.Sprintf(": %d people", r.People)
-	}
-	if r.SelfApproval {
-		s += " (the asker counts)"
-	}
-	if r.Role != "" {
-		s += " with the role " + r.Role
-	}
-	return s
+	return r.recorded()
 }
 
 // plain is the form of an amount that every program reads in the same way.
@@ -90,7 +72,7 @@ func parse(given Rule, longest time.Duration) (rule, error) {
 	case spelling.Flaw(r.Role) != "":
 		return r, fmt.Errorf("its role has %s", spelling.Flaw(r.Role))
 	}
-	return r, cmp.Or(core.CheckKind(r.Kind), core.CheckText("the rule", r.String()))
+	return r, cmp.Or(core.CheckKind(r.Kind), core.CheckText("the rule", r.recorded()))
 }
 
 // rules are sorted: the smallest limits first, and then those for any amount.

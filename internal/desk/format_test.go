@@ -1,0 +1,59 @@
+package desk
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+
+func TestFormatOfRule(t *testing.T) {
+	for _, c := range []struct {
+		rule Rule
+		want string
+	}{
+		{rule: Rule{Kind: "credit.create", Free: true}, want: "credit.create: free"},
+		{rule: Rule{Kind: "credit.create", UpTo: "20.00 USD", Free: true}, want: "credit.create up to 20.00 USD: free"},
+		{rule: Rule{Kind: "credit.create"}, want: "credit.create: 1 person"},
+		{rule: Rule{Kind: "credit.create", UpTo: "50000", People: 10}, want: "credit.create up to 50000: 10 people"},
+		{rule: Rule{Kind: "deploy", SelfApproval: true}, want: "deploy: 1 person (the asker counts)"},
+		{rule: Rule{Kind: "deploy", Role: "Prüfer"}, want: "deploy: 1 person with the role Pr\u00fcfer"},
+		{
+			rule: Rule{Kind: "credit.create", UpTo: "500.00 USD", People: 2, SelfApproval: true, Role: "lead"},
+			want: "credit.create up to 500.00 USD: 2 people (the asker counts) with the role lead",
+		},
+		{
+			rule: Rule{Kind: "deploy", Amount: "a", Currency: "c", AnswerWithin: time.Minute, MaxWaiting: 3},
+			want: "deploy: 1 person",
+		},
+	} {
+		r, err := parse(c.rule, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := r.recorded()
+		if got != c.want {
+			t.Errorf("got %+q, want %+q", got, c.want)
+		}
+	}
+}
+
+func TestFormatOfSeen(t *testing.T) {
+	d := &Desk{identity: driver.Identity{TokenKey: [32]byte{1, 2, 3}}}
+	q := &driver.Request{
+		ID:      driver.OperationID{4, 5, 6},
+		AskedAt: time.UnixMicro(1_700_000_000_123_456),
+		Epoch:   7,
+		Intent:  driver.Intent{Kind: "credit.create", Details: `{"amount":"250.00"}`},
+		For:     driver.Caller{IdentityProvider: "https://id.example", Tenant: "acme", Principal: "alice"},
+		Why:     "caf\u00e9 \U0001fae9\t\\ \x7f\xff",
+	}
+	r := rule{Rule: Rule{Kind: "credit.create", People: 2, Role: "lead"}}
+	got := d.seen(q, r, Person{Caller: driver.Caller{Principal: "bob"}})
+	want := "04050600-0000-0000-0000-000000000000.fc71a7e77162fc6eade969c302c0d5e0"
+	if got != want {
+		t.Errorf("got %+q, want %+q", got, want)
+	}
+}
