@@ -80,14 +80,6 @@ func (h *Holder) where(verb, page string, r approvals.Review) string {
 	return "Tell the user."
 }
 
-// warningOf returns what the approver reads about an earlier request, because the agent may have missed that one's result.
-func warningOf(r approvals.Review) string {
-	if warning, _, found := strings.Cut(r.Why, oneMoreRun); found {
-		return warning + oneMoreRun
-	}
-	return ""
-}
-
 // recorded returns the result in the store. That can also be a text from an operator, or the size and hash of a large result.
 func recorded(result string) Object {
 	members := Members([]byte(result))

@@ -3,11 +3,6 @@ package toolcall
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -20,13 +15,6 @@ import (
 
 // This file finds the request that a call means.
 
-// details are what people approve.
-type details struct {
-	Server    string         `json:"server"`
-	Tool      string         `json:"tool"`
-	Arguments jsontext.Value `json:"arguments"`
-}
-
 // action is what identical calls have in common. Its requests have the IDs NAME, NAME/2, NAME/3, and so on.
 type action struct {
 	name   string
@@ -35,14 +23,8 @@ type action struct {
 }
 
 func (a action) id(number int) string {
-	if number == 1 {
-		return a.name
-	}
-	return a.name + "/" + strconv.Itoa(number)
+	return requestID(a.name, number)
 }
-
-// needsQuotes matches what a person couldn't paste into a shell.
-var needsQuotes = regexp.MustCompile(`^-|[^\w.-]`)
 
 // actionOf returns the action of a call, and the value of its againArgument.
 func (h *Holder) actionOf(from api.From, tool string, arguments jsontext.Value) (a action, again string, err error) {
@@ -53,26 +35,9 @@ func (h *Holder) actionOf(from api.From, tool string, arguments jsontext.Value) 
 	members := Members(arguments)
 	again = Read[string](members[againArgument])
 	delete(members, againArgument)
-	intent, err := core.NewIntent(kind, JSON(details{h.options.Name, tool, JSON(members)}))
-	c := cmp.Or(from.Caller, &api.Caller{})
-	sum := sha256.Sum256(fmt.Appendf(nil, "%+q", []string{c.IdentityProvider, c.Tenant, c.Principal, kind, intent.Details}))
-	name := fmt.Sprintf("%.40s-%x", needsQuotes.ReplaceAllString(tool, "_"), sum[:8])
+	intent, err := core.NewIntent(kind, JSON(details{Server: h.options.Name, Tool: tool, Arguments: JSON(members)}))
+	name := actionName(from.Caller, tool, kind, intent.Details)
 	return action{name, from, api.Intent{Kind: kind, Details: []byte(intent.Details)}}, again, err
-}
-
-// oneMoreRun ends the warning about an earlier request.
-const oneMoreRun = "This request is for a new run."
-
-// lastRun finds the request that succeeded in a warning.
-var lastRun = regexp.MustCompile(`^Warning: [^(]*(as \S+ at \S+ \(succeeded\))`)
-
-// warningAfter returns the warning for the request that follows r. It keeps naming the last run, which a denial would hide otherwise.
-func warningAfter(r approvals.Review) string {
-	earlier := fmt.Sprintf("as %s at %s (%s)", r.ID, r.AskedAt.UTC().Format(time.RFC3339), r.Status)
-	if run := lastRun.FindStringSubmatch(r.Why); run != nil && statusOf(r) != driver.Succeeded {
-		earlier = run[1] + ", and " + earlier
-	}
-	return fmt.Sprintf("Warning: the agent made the same call before, %s. %s ", earlier, oneMoreRun)
 }
 
 // ask returns the present request of an action. It creates one if there is none, if the last one ended long ago, or if again names it.
@@ -81,7 +46,7 @@ func (h *Holder) ask(ctx context.Context, a action, again string) (r approvals.R
 	defer cancel()
 	number, err := h.firstNumber(ctx, a)
 	for warning := ""; err == nil; number++ {
-		_, asked := h.backend.Ask(ctx, api.Ask{ID: a.id(number), Intent: a.intent, Why: strings.TrimSpace(warning + h.options.Origin), From: a.from})
+		_, asked := h.backend.Ask(ctx, api.Ask{ID: a.id(number), Intent: a.intent, Why: whyOf(warning, h.options.Origin), From: a.from})
 		class := driver.ClassOf(asked)
 		switch {
 		case class == driver.ErrKeyReused: // the caller of another credential made the same call

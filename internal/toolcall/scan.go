@@ -1,8 +1,6 @@
 package toolcall
 
 import (
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -62,8 +60,7 @@ func (h *Holder) scan(s Server, since time.Time) (newest time.Time, _ error) {
 // rules aren't those of its tool.
 func (h *Holder) adopt(s Server, r approvals.Review) {
 	d := Read[details](r.Details)
-	name, suffix, _ := strings.Cut(r.ID, "/")
-	number, _ := strconv.Atoi(suffix)
+	name, number := splitRequestID(r.ID)
 	theirs, _ := core.NewIntent(r.Kind, r.Details) // a server can escape more characters
 	for _, from := range []api.From{{}, api.By(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})} {
 		a, _, err := h.actionOf(from, d.Tool, d.Arguments)
@@ -71,7 +68,7 @@ func (h *Holder) adopt(s Server, r approvals.Review) {
 			continue
 		}
 		h.noteNumber(a, number)
-		if inProgress(r) && strings.HasSuffix(r.Why, h.options.Origin) {
+		if inProgress(r) && isFrom(r, h.options.Origin) {
 			h.follow(a, r, visit{server: s})
 		}
 		return

@@ -1,0 +1,119 @@
+package toolcall
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+
+func frozen(t *testing.T, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("got %+q, want %+q", got, want)
+	}
+}
+
+func TestFormatOfAction(t *testing.T) {
+	h := &Holder{options: Options{Name: "billing", Kind: "mcp.call", Kinds: map[string]string{"credit": "mcp.credit"}}}
+	alice := &api.Caller{IdentityProvider: "https://id.example", Tenant: "acme", Principal: "alic\u00e9"}
+	for _, c := range []struct {
+		caller          *api.Caller
+		tool, arguments string
+		name, details   string
+	}{
+		{
+			tool:      "refund",
+			arguments: `{}`,
+			name:      "refund-2ec127964b6f35bd",
+			details:   `{"arguments":{},"server":"billing","tool":"refund"}`,
+		},
+		{
+			caller:    alice,
+			tool:      "credit",
+			arguments: `{"to": "A-1", "amount": 250, "pawl_again": "credit-1"}`,
+			name:      "credit-7f3e54df2f9f4d03",
+			details:   `{"arguments":{"amount":250,"to":"A-1"},"server":"billing","tool":"credit"}`,
+		},
+		{
+			tool:      "-a b/\u00e9" + strings.Repeat("x", 40),
+			arguments: `{"note": "<\u00e9\ud83e\udee9\n\\>"}`,
+			name:      "_a_b__xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-07685ae2c7c6a20f",
+			details: "{\"arguments\":{\"note\":\"<\u00e9\U0001fae9\\n\\\\>\"}," +
+				"\"server\":\"billing\",\"tool\":\"-a b/\u00e9xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx\"}",
+		},
+	} {
+		a, _, err := h.actionOf(api.From{Caller: c.caller}, c.tool, []byte(c.arguments))
+		if err != nil {
+			t.Fatal(err)
+		}
+		frozen(t, a.id(1), c.name)
+		frozen(t, string(a.intent.Details), c.details)
+		frozen(t, a.id(12), c.name+"/12")
+		name, number := splitRequestID(c.name + "/12")
+		if name != c.name || number != 12 {
+			t.Errorf("%s/12 is read as %s and %d", c.name, name, number)
+		}
+	}
+}
+
+func TestFormatOfWhy(t *testing.T) {
+	const origin = "Asked through pawl mcp (headers 0a1b2c3d)."
+	r := approvals.Review{
+		AskedAt: time.Date(2026, 3, 4, 6, 7, 8, 9, time.FixedZone("", 3600)),
+		Why:     whyOf("", origin),
+	}
+	frozen(t, r.Why, origin)
+	frozen(t, warningOf(r), "")
+
+	// Each step reads the Why that the step before it wrote.
+	for _, c := range []struct{ id, status, warning string }{
+		{
+			id: "credit-1", status: "denied",
+			warning: "Warning: the agent made the same call before, " +
+				"as credit-1 at 2026-03-04T05:07:08Z (denied). " +
+				"This request is for a new run.",
+		},
+		{
+			id: "credit-1/2", status: "succeeded",
+			warning: "Warning: the agent made the same call before, " +
+				"as credit-1/2 at 2026-03-04T05:07:08Z (succeeded). " +
+				"This request is for a new run.",
+		},
+		{
+			id: "credit-1/3", status: "denied",
+			warning: "Warning: the agent made the same call before, " +
+				"as credit-1/2 at 2026-03-04T05:07:08Z (succeeded), " +
+				"and as credit-1/3 at 2026-03-04T05:07:08Z (denied). " +
+				"This request is for a new run.",
+		},
+		{
+			id: "credit-1/4", status: "expired",
+			warning: "Warning: the agent made the same call before, " +
+				"as credit-1/2 at 2026-03-04T05:07:08Z (succeeded), " +
+				"and as credit-1/4 at 2026-03-04T05:07:08Z (expired). " +
+				"This request is for a new run.",
+		},
+		{
+			id: "credit-1/5", status: "succeeded",
+			warning: "Warning: the agent made the same call before, " +
+				"as credit-1/5 at 2026-03-04T05:07:08Z (succeeded). " +
+				"This request is for a new run.",
+		},
+	} {
+		r.ID = c.id
+		r.Status = c.status
+		warning := warningAfter(r)
+		r.Why = whyOf(warning, origin)
+		frozen(t, warningOf(r), c.warning)
+		frozen(t, r.Why, warningOf(r)+" "+origin)
+		frozen(t, whyOf(warning, ""), warningOf(r))
+		if !isFrom(r, origin) || isFrom(r, "Asked through pawl mcp (headers ffffffff).") {
+			t.Errorf("the origin of %q is read wrongly", r.Why)
+		}
+	}
+}
