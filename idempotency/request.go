@@ -2,8 +2,6 @@ package idempotency
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -29,17 +27,6 @@ type request struct {
 	returned bool      // the handler didn't panic
 }
 
-// intent says which request used a key. If its JSON changes, requests from before an upgrade get 422 after it.
-type intent struct {
-	Fingerprint string `json:"fingerprint"`
-	Request     string `json:"request"` // for operators; without the query, which can have secrets
-}
-
-func (intent) Kind() string { return "http.request" }
-
-// maxShown is how many bytes of the method and path an intent shows.
-const maxShown = 1000
-
 // read completes a request, or returns why it is refused.
 func (m *middleware) read(w http.ResponseWriter, r *request) *problem {
 	if r.Caller = driver.Caller(m.caller(r.http)); r.Caller.Principal == "" {
@@ -59,11 +46,8 @@ func (m *middleware) read(w http.ResponseWriter, r *request) *problem {
 	if !strings.HasPrefix(target, "/") {
 		target = r.http.URL.RequestURI()
 	}
-	body := sha256.Sum256(r.body)
-	fingerprint := m.gate.Fingerprint(r.http.Method, target, string(body[:]))
-	shown, _, _ := strings.Cut(r.http.Method+" "+target, "?")
 	r.Under = core.Under{Type: core.UnderKey, Name: key}
-	r.Intent, err = core.Encode(intent{hex.EncodeToString(fingerprint[:]), strings.ToValidUTF8(shown[:min(len(shown), maxShown)], "?")})
+	r.Intent, err = intentOf(m.gate.Fingerprint, r.http.Method, target, r.body)
 	if err != nil {
 		return problemOf(err)
 	}
