@@ -7,6 +7,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// anotherIntent begins a reason whose format is frozen, because released instances parse it.
 const anotherIntent = "another intent"
 
 // difference returns the log entry's reason for an observation of another intent. For a success, it has the reported kind and the

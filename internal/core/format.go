@@ -1,0 +1,24 @@
+package core
+
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
+// The formats in this file are frozen. They are stored, and released instances on the same store parse them.
+
+// Effects of an outcome, as the log stores them. The console looks for the word "marked" at the start.
+const (
+	applied   = "applied"
+	logged    = "logged"
+	duplicate = "duplicate"
+
+	mismatched  = "marked as a mismatch"
+	diverged    = "marked as another result"
+	failedLater = "marked as a contradiction" // a failure after a success
+)
+
+// largeResult returns the JSON that is stored in place of a result that is too large.
+func largeResult(result []byte) []byte {
+	return fmt.Appendf(nil, `{"size":%d,"sha256":"%x"}`, len(result), sha256.Sum256(result))
+}

@@ -1,0 +1,60 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+
+func frozen(t *testing.T, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("got %+q, want %+q", got, want)
+	}
+}
+
+func TestFormatOfLargeResult(t *testing.T) {
+	out := Outcome{Type: OutcomeSucceeded, Result: make([]byte, 100_000)}.Bounded()
+	frozen(t, string(out.Result), `{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
+}
+
+func TestFormatOfDifference(t *testing.T) {
+	approved := driver.Intent{Kind: "credit", Details: `{"account":"A","amount":"1","note":"n"}`}
+	reported := driver.Intent{Kind: "refund", Details: `{"account":"A","amount":"<2>"}`}
+	o := driver.Operation{Status: driver.Admitted, Intent: approved}
+	ob := Observation{Intent: reported, Outcome: Outcome{Type: OutcomeSucceeded}}
+	log := Observe(o, ob, false, time.Time{}).Entries
+	frozen(t, log[0].Reason, `another intent: refund {"amount":"<2>","note":null}`)
+	frozen(t, HistoryReason(log[0]), "another intent")
+	frozen(t, Difference(log).Kind, "refund")
+	frozen(t, Difference(log).Details, `{"amount":"<2>","note":null}`)
+}
+
+func TestFormatOfEffects(t *testing.T) {
+	success := Outcome{Type: OutcomeSucceeded, Result: []byte("cr_1")}
+	for _, c := range []struct {
+		status      driver.Status
+		outcome     Outcome
+		otherIntent bool
+		want        string
+	}{
+		{status: driver.Admitted, outcome: success, want: "applied"},
+		{status: driver.Revoked, outcome: success, want: "logged"},
+		{status: driver.Succeeded, outcome: success, want: "duplicate"},
+		{status: driver.Succeeded, outcome: success, otherIntent: true, want: "marked as a mismatch"},
+		{status: driver.Succeeded, outcome: Outcome{Type: OutcomeFailed}, want: "marked as a contradiction"},
+		{
+			status:  driver.Succeeded,
+			outcome: Outcome{Type: OutcomeSucceeded, Result: []byte("cr_2")},
+			want:    "marked as another result",
+		},
+	} {
+		o := driver.Operation{Status: c.status, Result: success.Result}
+		log := Observe(o, Observation{Outcome: c.outcome}, !c.otherIntent, time.Time{}).Entries
+		frozen(t, log[0].Type, "observation")
+		frozen(t, log[0].Effect, c.want)
+	}
+}
