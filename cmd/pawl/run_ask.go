@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -40,7 +39,7 @@ func (c *runCommand) describe() error {
 	details, _ := json.Marshal(members)
 	intent, err = core.NewIntent(intent.Kind, details)
 	c.Kind, c.Details = intent.Kind, intent.Details
-	c.Grant = cmp.Or(c.Grant, fmt.Sprintf("run-%.6x", sha256.Sum256([]byte(c.Kind+c.Details))))
+	c.Grant = cmp.Or(c.Grant, commandRequestID(c.Kind, c.Details))
 	return err
 }
 

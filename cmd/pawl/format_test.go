@@ -1,0 +1,20 @@
+package main
+
+import "testing"
+
+// The values are those of the released versions. If the test fails, change the code, not the values.
+func TestFormatOfCommandRequest(t *testing.T) {
+	c := &runCommand{}
+	c.Ask = true
+	c.Command = []string{"./deploy.sh", "caf\u00e9 <1>"}
+	c.Details = `{"version": "1.2"}`
+	err := c.describe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := c.Grant + " " + c.Kind + " " + c.Details
+	want := "run-33309b0590e5 command.run {\"command\":[\"./deploy.sh\",\"caf\u00e9 <1>\"],\"version\":\"1.2\"}"
+	if got != want {
+		t.Errorf("got %+q, want %+q", got, want)
+	}
+}
