@@ -2,8 +2,6 @@ package mongostore
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"time"
 
@@ -49,10 +47,6 @@ type claim struct {
 	Request driver.OperationID
 	Call    bson.ObjectID
 	Until   time.Time
-}
-
-func claimsOf(c driver.Caller) bson.D {
-	return doc("_id", sha256.Sum256(fmt.Appendf(nil, "%x %x %x", c.IdentityProvider, c.Tenant, c.Principal)))
 }
 
 // claim adds a claim, and returns how many other requests of the asker wait or have an earlier claim.

@@ -1,0 +1,16 @@
+package mongostore
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// claimsOf selects the document with an asker's claims. The format of its ID is frozen, because released instances on
+// the same store must count the same claims.
+func claimsOf(c driver.Caller) bson.D {
+	return doc("_id", sha256.Sum256(fmt.Appendf(nil, "%x %x %x", c.IdentityProvider, c.Tenant, c.Principal)))
+}
