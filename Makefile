@@ -8,7 +8,7 @@ TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 12m
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
 
 # The race detector makes SQLite tens of times slower, and PostgreSQL and MongoDB are other processes.
-RACE = $(shell go list ./... | grep -vE '/(approvals|sqlitestore|pgstore|mongostore|examples|cmd|test|internal/(archtest|pgtest|mongotest))(/|$$)')
+RACE = $(shell go list ./... | grep -vE '/cmd/pawl$$|/(approvals|sqlitestore|pgstore|mongostore|examples|test|testkit)(/|$$)')
 
 # Where fetched test engines are kept.
 export PAWL_CACHE ?= $(CURDIR)/.cache
@@ -27,11 +27,11 @@ test: setup check platforms demo race full routers ## everything that must pass 
 setup: ## get the servers and tools that the tests need and this machine lacks
 	test/setup
 
-check: ## format, vet, staticcheck, the rules of internal/archtest, and the HTTP API's document
+check: ## format, vet, staticcheck, the rules of internal/testkit/archtest, and the HTTP API's document
 	$(TOOL) gofumpt -d .
 	go vet ./...
 	$(TOOL) staticcheck ./...
-	go test ./internal/archtest
+	go test ./internal/testkit/archtest
 	go tool -modfile=tools/api/go.mod oasdiff validate --fail-on INFO --allow-external-refs=false service/openapi.yaml
 
 platforms: $(PLATFORMS) ## compile the code and its tests for each supported platform

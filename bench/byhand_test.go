@@ -17,7 +17,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/pawl-go/pawl/internal/bench"
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 // What a careful developer writes by hand: one statement records that the action may run, and one that it

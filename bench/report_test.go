@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/bench"
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 const page = "../docs/performance.md"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 // start runs the newest PostgreSQL. Tests keep its data in memory, where a commit waits for nothing, so this

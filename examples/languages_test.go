@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // TestLanguages runs the same life in Python and in TypeScript, on a real server: a program is killed while it

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 // TestCase_CA1_TwoProcesses lets two processes use 200 grants at the same time, each with 25 callers for each

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // dial opens a connection to the server, and sends text.

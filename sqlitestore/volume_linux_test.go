@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 func TestNetworkFileSystemsAreRefused(t *testing.T) { // [A1]

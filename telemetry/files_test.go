@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 const (
@@ -56,7 +56,7 @@ func read(t *testing.T, path string) string {
 }
 
 func TestMetricsOfFiles(t *testing.T) {
-	all := append(exported(), named(t, "../internal/server/monitor.go")...)
+	all := append(exported(), named(t, "../cmd/pawl/internal/server/monitor.go")...)
 	slices.Sort(all)
 	for _, path := range []string{monitoring + "dashboard.json", guides + "monitor.md"} {
 		if diff := cmp.Diff(all, named(t, path)); diff != "" {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/browse"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/toolcall"
@@ -96,7 +96,7 @@ func (c *approvalsCommand) browse(ctx context.Context) error {
 		}
 		var public approvals.Desk
 		core.SealInto(&public, d)
-		stop, err := browse.Open(ctx, gate, &public, pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role})
+		stop, err := server.Browse(ctx, gate, &public, pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role})
 		if err != nil {
 			return err
 		}

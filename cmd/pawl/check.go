@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/config"
-	"github.com/pawl-go/pawl/internal/server"
 )
 
 type checkCommand struct {

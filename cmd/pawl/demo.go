@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/demo"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/demo"
 )
 
 type demoCommand struct {

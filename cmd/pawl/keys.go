@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/server"
 	"github.com/pawl-go/pawl/jwtgrant"
 )
 

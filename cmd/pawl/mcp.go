@@ -14,10 +14,10 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/mcpproxy"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/config"
-	"github.com/pawl-go/pawl/internal/mcpproxy"
-	"github.com/pawl-go/pawl/internal/server"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 

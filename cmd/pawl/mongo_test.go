@@ -9,7 +9,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/timings"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/needtest"
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/service"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/provider"
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
@@ -20,11 +20,11 @@ type providerTestCommand struct {
 }
 
 func (c *providerTestCommand) Run(ctx context.Context) error {
-	p, err := provider.Load(c.File, warn)
+	p, err := providerfile.Load(c.File, warn)
 	if err != nil {
 		return err
 	}
-	last := provider.Section{Title: "Not tested", Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."}}
+	last := providerfile.Section{Title: "Not tested", Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."}}
 	report, failed := p.Try(ctx)
 	if c.Response != "" {
 		body, err := secret.ReadText(c.Response)
@@ -35,7 +35,7 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		report = append(report, provider.Section{Title: "The saved response", Lines: []string{found}})
+		report = append(report, providerfile.Section{Title: "The saved response", Lines: []string{found}})
 	}
 	report = append(report, last)
 	var rows [][]string

@@ -8,10 +8,10 @@ import (
 	"runtime"
 	"strconv"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/config"
 	"github.com/pawl-go/pawl/internal/spelling"
-	"github.com/pawl-go/pawl/internal/stores"
 )
 
 // storeFlags name the store that a command works on.
@@ -30,22 +30,22 @@ func (f storeFlags) settings(listen string) (config.Config, error) {
 }
 
 // address returns the store that the flags, the configuration, or the environment name.
-func (f storeFlags) address() (stores.Address, error) {
+func (f storeFlags) address() (storeurl.Address, error) {
 	name := cmp.Or(f.Store, os.Getenv("PAWL_STORE"))
 	switch {
 	case f.configured():
 		c, err := f.settings("")
 		if err != nil {
-			return stores.Address{}, err
+			return storeurl.Address{}, err
 		}
 		return c.StoreAddress(warn)
 	case f.Store == "" && f.Dev:
 		folder, err := dataFolder()
-		return stores.Address{Path: filepath.Join(folder, "dev.db")}, err
+		return storeurl.Address{Path: filepath.Join(folder, "dev.db")}, err
 	case name == "":
-		return stores.Address{}, driver.Errorf(driver.ErrInvalid, "name the store with --store or PAWL_STORE, or add --dev for the development store")
+		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid, "name the store with --store or PAWL_STORE, or add --dev for the development store")
 	}
-	return stores.Parse(name, f.Schema)
+	return storeurl.Parse(name, f.Schema)
 }
 
 // gateSettings returns the configuration. Without one, only the environment can turn on strict names, and there are no rules.

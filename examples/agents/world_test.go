@@ -23,7 +23,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 func check(t *testing.T, err error) {

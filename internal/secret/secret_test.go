@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/secret/secrettest"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/testkit/secrettest"
 )
 
 func write(t *testing.T, path string, content []byte) {

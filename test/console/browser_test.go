@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // TestBrowser runs the scripts of the folder browser in Chromium. If PAWL_SCREENSHOTS names a folder, they save each page there.

@@ -15,7 +15,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	yaml "go.yaml.in/yaml/v4"
 
-	"github.com/pawl-go/pawl/internal/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 func TestCompose(t *testing.T) {

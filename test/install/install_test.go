@@ -19,8 +19,8 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/zip"
 
-	"github.com/pawl-go/pawl/internal/needtest"
-	"github.com/pawl-go/pawl/internal/releasedtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 const modulePath = "github.com/pawl-go/pawl"

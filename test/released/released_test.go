@@ -18,7 +18,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/pawl-go/pawl/internal/releasedtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"perform": perform}) }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/needtest"
-	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 // machine is a host for PostgreSQL in a sandbox, with its own network, processes, volume, and clock.

@@ -22,7 +22,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
 
 	"github.com/pawl-go/pawl/internal/core"
-	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/timings"
 )
 

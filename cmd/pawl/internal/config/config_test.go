@@ -1,0 +1,285 @@
+package config
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	yaml "go.yaml.in/yaml/v4"
+
+	"github.com/pawl-go/pawl/service"
+)
+
+// write writes a configuration and returns its path.
+func write(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "pawl.yaml")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+const good = `store: sqlite:pawl.db
+credentials:
+  support:
+    token_file: support.token
+    rights: [issue, execute, on_behalf]
+`
+
+// TestLoad_Mistakes: each mistake is named, with its line if it has one, and no error shows a value.
+func TestLoad_Mistakes(t *testing.T) {
+	for _, c := range []struct{ add, want string }{
+		{"", ""},
+		{"listn: 127.0.0.1:1", `line 6: the key "listn" is unknown; did you mean "listen"?`},
+		{"xyz: 1", `line 6: the key "xyz" is unknown; use one of store, `},
+		{"kinds: {a: {call_timout: 1s}}", `did you mean "call_timeout"?`},
+		{"  b: {token: hunter2, rights: [isue]}", "line 6: the key \"token\" is unknown; did you mean \"token_file\"?\n  line 6: an item of rights \"isue\" is unknown; did you mean \"issue\"?"},
+		{"  b: {token_hashes: [hunter2], rights: [audit]}", "line 6: an item of token_hashes must be a SHA-256 hash"},
+		{"  b: {token_hashes: [hunter2]}", "a token itself belongs in token_file"},
+		{"  b: {token_file:hunter2}", "line 6: write a space after the colon of token_file"},
+		{"  b: {tenants: }", "line 6: tenants has no value"},
+		{"  b: {tenants: hunter2}", "line 6: tenants must be a list"},
+		{"  b: {tenants: []}", "line 6: tenants must be a list with an item"},
+		{"  b: {requests_per_second: -1}", "line 6: requests_per_second must be a whole number"},
+		{"  b: &b {rights: *b}", "line 6: rights must be written out, without *b"},
+		{"  b: hunter2", "line 6: b must be a mapping"},
+		{"  b: {rights: [audit]}", `the credential "b" needs token_file or token_hashes`},
+		{"  b: {token_file: b}", `the credential "b" needs rights`},
+		{"  b: {token_file: b, rights: [audit]}", ""},
+		{"  b: {token_file: b, rights: [execute]}", "needs a principal, or the right on_behalf"},
+		{"  b: {token_file: b, rights: [execute, on_behalf], tenant: a}", "to limit it to tenants, use tenants"},
+		{"shutdown_timeout: 10", "line 6: shutdown_timeout must be a duration, such as 10s"},
+		{"shutdown_timeout: -10s", "line 6: shutdown_timeout must be a duration"},
+		{"plain_http: hunter2", "line 6: plain_http must be true or false"},
+		{"log_level: inf", `did you mean "info"?`},
+		{"schema: [a]", "line 6: schema must be text"},
+		{"schema: a\nschema: b", "line 7: mapping key \"schema\" already defined at line 6"},
+		{"schema: \"hunter2", "line 6: found unexpected end of stream"},
+		{"--- \nschema: a", "expected single document"},
+		{"listen: 0.0.0.0:7295", "set tls_certificate and tls_key, or plain_http: true"},
+		{"listen: :7295", "set tls_certificate"},
+		{"listen: 0.0.0.0:7295\nplain_http: true", ""},
+		{"listen: 0.0.0.0:7295\ntls_certificate: a\ntls_key: b", ""},
+		{"listen: 7295", "listen must be an address with a port"},
+		{"monitoring_listen: 7295", "monitoring_listen must be an address with a port"},
+		{"tls_certificate: a", "set both"},
+		{"tls_client_ca: a", "tls_client_ca needs"},
+		{"webhooks: {a: {kind: a}}", `the webhook "a" needs signature_header`},
+		{"notify: {url: a}", "notify needs url and secret_file"},
+		{"notify: {events: [waitng]}", `did you mean "waiting"?`},
+		{"kinds: {A: {call_timeout: 1s}}", `the kind "A" can't be used`},
+		{"kinds: {a: {provider: {atomic_keys: true}}}", "all four promises"},
+		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 1s, clock_difference: 1s}}}", "CallWindow"},
+		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}}", ""},
+	} {
+		_, err := Load(write(t, good+c.add), nil)
+		switch {
+		case c.want == "" && err != nil:
+			t.Errorf("%s: %v", c.add, err)
+		case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
+			t.Errorf("%s: the error is %v; want %s", c.add, err, c.want)
+		case err != nil && strings.Contains(err.Error(), "hunter2"):
+			t.Errorf("%s: the error shows a value: %v", c.add, err)
+		}
+	}
+	for text, want := range map[string]string{
+		"":                                       "the file is empty",
+		"```yaml\n" + good:                       "line 1: the line is a code fence",
+		"- a":                                    "the configuration must be a mapping",
+		"listen: a:1":                            "store is missing",
+		"store: mysql://x":                       "store must be sqlite:PATH",
+		"store: postgres://a:hunter2@b/c":        "store_password_file",
+		"store: postgres://b/c?password=hunter2": "store_password_file",
+		"store: \"postgres://a:%hunter2@b/c\"":   "store_password_file",
+		"store: sqlite:pawl.db":                  "credentials is missing",
+	} {
+		if _, err := Load(write(t, text), nil); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: the error is %v; want %s", text, err, want)
+		}
+	}
+}
+
+// TestLoad_Precedence: a flag wins over the environment, which wins over the file.
+func TestLoad_Precedence(t *testing.T) {
+	path := write(t, good+"listen: 127.0.0.1:1\nschema: file\nlog_level: warn\n")
+	t.Setenv("PAWL_LISTEN", "127.0.0.1:2")
+	t.Setenv("PAWL_SCHEMA", "environment")
+	t.Setenv("PAWL_SHUTDOWN_TIMEOUT", "1m")
+	t.Setenv("PAWL_CREDENTIALS", "ignored")
+	c, err := Load(path, map[string]string{"schema": "flag"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Listen != "127.0.0.1:2" || c.Schema != "flag" || c.LogLevel != "warn" || c.ShutdownTimeout.String() != "1m0s" {
+		t.Errorf("the configuration is\n%s", c)
+	}
+	t.Setenv("PAWL_SHUTDOWN_TIMEOUT", "soon")
+	if _, err := Load(path, nil); err == nil || !strings.Contains(err.Error(), "PAWL_SHUTDOWN_TIMEOUT must be a duration") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// TestLoad_Paths: paths in the file start at its folder, and those of the environment at the present one.
+func TestLoad_Paths(t *testing.T) {
+	path := write(t, good+"tls_certificate: tls/cert.pem\ntls_key: /key.pem\n")
+	c, err := Load(path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := filepath.Dir(path)
+	for _, p := range []struct{ got, want string }{
+		{c.Store, "sqlite:" + filepath.Join(folder, "pawl.db")},
+		{c.TLSCertificate, filepath.Join(folder, "tls", "cert.pem")},
+		{c.TLSKey, "/key.pem"},
+		{c.Credentials["support"].TokenFile, filepath.Join(folder, "support.token")},
+	} {
+		if p.got != p.want {
+			t.Errorf("the path is %s, want %s", p.got, p.want)
+		}
+	}
+	t.Setenv("PAWL_STORE", "sqlite:other.db")
+	if c, err = Load(path, nil); err != nil || c.Store != "sqlite:other.db" {
+		t.Errorf("the store is %s, %v", c.Store, err)
+	}
+}
+
+// TestPasswords: a password comes from a file or the environment, and is never printed.
+func TestPasswords(t *testing.T) {
+	path := write(t, "store: postgres://pawl@db/pawl\nstore_password_file: password\n"+strings.SplitAfterN(good, "\n", 2)[1])
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "password"), []byte("s/cret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := Load(path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if a, err := c.StoreAddress(func(...string) {}); err != nil || a.URL != "postgres://pawl:s%2Fcret@db/pawl" {
+		t.Errorf("the store is %s, %v", a.URL, err)
+	}
+	for _, store := range []string{"postgres://pawl:cret@db/pawl", "postgres://db/pawl?user=a&password=cret", "postgres://pawl:%cret@db/pawl"} {
+		t.Setenv("PAWL_STORE", store)
+		c, err := Load(path, nil)
+		if err != nil || strings.Contains(c.String(), "cret") {
+			t.Errorf("the configuration of %s: %v\n%s", store, err, c)
+		}
+		if a, err := c.StoreAddress(func(...string) {}); a.URL != store {
+			t.Errorf("the store is %s, %v", a.URL, err)
+		}
+	}
+	c.Notify.URL = "https://alerts.example.com/pawl?token=ABC123"
+	if strings.Contains(c.String(), "ABC123") {
+		t.Errorf("the receiver's token is printed:\n%s", c)
+	}
+}
+
+// TestExample: the example has all keys, and also works with those that it only shows.
+func TestExample(t *testing.T) {
+	text, err := os.ReadFile("../../../../deploy/pawl.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := regexp.MustCompile(`(?m)^#(\S| {2})`).ReplaceAllString(string(text), "$1")
+	for _, text := range []string{string(text), all} {
+		c, err := Load(write(t, text), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// What is printed is a configuration too.
+		if again, err := Load(write(t, c.String()), nil); err != nil || !reflect.DeepEqual(c, again) {
+			t.Errorf("the printed configuration is another one, %v:\n%s", err, c)
+		}
+	}
+	var keys func(schema map[string]any)
+	keys = func(schema map[string]any) {
+		for key, value := range schema["properties"].(map[string]any) {
+			if !regexp.MustCompile(`(?m)^[ #]*` + key + `:`).MatchString(all) {
+				t.Errorf("the example doesn't have the key %s", key)
+			}
+			of, ok := value.(map[string]any)["additionalProperties"].(map[string]any)
+			if !ok {
+				of = value.(map[string]any)
+			}
+			if of["properties"] != nil {
+				keys(of)
+			}
+		}
+	}
+	schema, err := jsonschema.UnmarshalJSON(bytes.NewReader(Schema()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys(schema.(map[string]any))
+
+	// An editor finds the same mistakes.
+	compiler := jsonschema.NewCompiler()
+	if err := compiler.AddResource("pawl.schema.json", schema); err != nil {
+		t.Fatal(err)
+	}
+	editor := compiler.MustCompile("pawl.schema.json")
+	for text, good := range map[string]bool{all: true, all + "listn: a": false, strings.Replace(all, "5s", "5", 1): false} {
+		var value any
+		if err := yaml.Load([]byte(text), &value); err != nil {
+			t.Fatal(err)
+		}
+		if err := editor.Validate(value); (err == nil) != good {
+			t.Errorf("the schema doesn't fit: %v", err)
+		}
+	}
+}
+
+// TestInstalledConfigurations: each way to install Pawl has a valid configuration, in which no program approves its own actions.
+func TestInstalledConfigurations(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/operating/install.md")
+	paths := []string{"../../../../deploy/pawl.yaml", "../../../../deploy/compose/pawl.yaml"}
+	for _, match := range regexp.MustCompile(`(?s)<<END(.*?)END`).FindAllStringSubmatch(string(page), -1) {
+		paths = append(paths, write(t, match[1]))
+	}
+	if len(paths) == 2 {
+		t.Errorf("the page has no configuration: %v", err)
+	}
+	for _, path := range paths {
+		c, err := Load(path, nil)
+		if said(c, err) != "" {
+			t.Error(said(c, err))
+		}
+		for name, credential := range c.Credentials {
+			if slices.Contains(credential.Rights, service.Issue) && slices.Contains(credential.Rights, service.Execute) {
+				t.Errorf("%s: %s can issue and execute", path, name)
+			}
+		}
+	}
+}
+
+// TestLoad_MongoHosts has lists of hosts that MongoDB's driver accepts, although most aren't valid in a URL.
+func TestLoad_MongoHosts(t *testing.T) {
+	password := write(t, "p@ss")
+	for _, hosts := range []string{"a:1,b:2", "a:27018,b", "[::1]:1,[::1]:2", "a:1,[::1]:2", "%2Frun%2Fmongo.sock"} {
+		as := func(user string) string { return "mongodb://" + user + "@" + hosts + "/shop?authSource=admin" }
+		c, err := Load(write(t, strings.Replace(good, "sqlite:pawl.db", as("pawl")+"\nstore_password_file: "+password, 1)), nil)
+		if err != nil {
+			t.Errorf("%s: %v", hosts, err)
+			continue
+		}
+		if a, err := c.StoreAddress(func(...string) {}); err != nil || a.URL != as("pawl:p%40ss") {
+			t.Errorf("got the address %q and the error %v, want %q", a.URL, err, as("pawl:p%40ss"))
+		}
+	}
+}
+
+func TestRedacted_MongoPasswords(t *testing.T) { // [S2]
+	for _, rest := range []string{
+		"pawl:hunter2@a:1,b/shop", "pawl:hunter2/x@a/shop", "pawl:1/hunter2@a/shop", "pawl:1?hunter2@a/shop", "pawl:1#hunter2@a/shop",
+		"pawl:x@hunter2/y@a/shop", "pawl:hunter2/shop", "a/shop?tls=true;tlsCertificateKeyFilePassword=hunter2",
+	} {
+		if shown, has := redacted("mongodb://" + rest); !has || strings.Contains(shown, "hunter2") {
+			t.Errorf("%s is shown as %s; has a password = %v", rest, shown, has)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package config
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/pawl-go/pawl/internal/testkit/secrettest"
+)
+
+// said returns the error or the warnings.
+func said(c Config, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return strings.Join(c.Warnings(), "\n")
+}
+
+// TestConfigurationAsPeopleSaveIt changes one random line of the example with all its keys, and saves it in a random way.
+// The configuration stays the same, or a message names the line and the cause.
+func TestConfigurationAsPeopleSaveIt(t *testing.T) {
+	example, err := os.ReadFile("../../../../deploy/pawl.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := regexp.MustCompile(`(?m)^#(\S| {2})`).ReplaceAllString(string(example), "$1")
+	path := write(t, text)
+	want, err := Load(path, nil)
+	if said(want, err) != "" {
+		t.Fatal(said(want, err))
+	}
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, change := range []struct{ from, to, cause string }{
+		{`$`, "  ", ""},
+		{`$`, " # “grün”\u00a0a:b", ""},
+		{`: (\d+)$`, ": 0$1", ""},
+		{`^ +`, "\t", "a tab"},
+		{`^ `, "\u00a0", "a no-break space"},
+		{`: `, ":\u00a0", "a no-break space"},
+		{`(\S)$`, "$1\u00a0", "a no-break space"},
+		{`: (\S+)$`, ": “$1”", "a curly quote"},
+		{`: (\d+|true|false)( |$)`, `: "$1" `, "without quotes"},
+		{`: (\d+)[smh]$`, ": $1", "the unit"},
+		{`^([^:]+): `, "$1:", "a space after the colon"},
+		{`_file: .*`, `_file: "C:\pawl\token"`, "a backslash"},
+		{`$`, " # gr\xfcn", "Latin-1"},
+	} {
+		from, lines := regexp.MustCompile(change.from), strings.Split(text, "\n")
+		places := slices.DeleteFunc(r.Perm(len(lines)), func(i int) bool { return !from.MatchString(lines[i]) })
+		if len(places) == 0 {
+			t.Errorf("the example has no line with %s", from)
+		}
+		for _, i := range places[:min(len(places), 60)] {
+			changed := slices.Clone(lines)
+			changed[i] = from.ReplaceAllString(lines[i], change.to)
+			saved := []byte(strings.Join(changed, "\n"))
+			if utf8.Valid(saved) {
+				saved = secrettest.Save(r, string(saved))
+			}
+			if err := os.WriteFile(path, saved, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			got, err := Load(path, nil)
+			named := change.cause != "" && regexp.MustCompile(at(i+1)+".*"+change.cause).MatchString(said(got, err))
+			if !named && (err != nil || got.String() != want.String()) {
+				t.Errorf("line %d is %q; want the same configuration or %q, got: %s", i+1, changed[i], change.cause, said(got, err))
+			}
+		}
+	}
+}
+
+func TestNumbers(t *testing.T) {
+	for _, c := range []struct {
+		text    string
+		rate    uint
+		warning string
+	}{{"0", 0, "the default of 1000"}, {"0250", 250, "reads as 250"}, {"089", 89, "reads as 89"}, {"1.000", 1, "reads as 1;"}} {
+		got, err := Load(write(t, good+"    principal: 0250\n    requests_per_second: "+c.text), nil)
+		if s := got.Credentials["support"]; err != nil || s.RequestsPerSecond != c.rate || s.Principal != "0250" || !strings.Contains(said(got, err), c.warning) {
+			t.Errorf("%s gives %+v: %s", c.text, s, said(got, err))
+		}
+	}
+}
+
+func TestUnknownVariables(t *testing.T) {
+	misspelled, others := UnknownVariables([]string{
+		"PAWL_LISTN=hunter2", "PAWL_SREVER=a", "\ufeffPAWL_STORE=a", "PAWL_STORE_PASSWORD=hunter2", "PAWL_CREDENTIALS=a", "PAWL_DB=a",
+		"PATH=a", "PAWL_LISTEN=a", "PAWL_TOKEN=a", "PAWL_DETAIL_amount=1", "PAWL_KIND=a",
+		"PAWL_PORT=a", "PAWL_PORT_7295_TCP_ADDR=a", "PAWL_SERVICE_HOST=a", "PAWL_SERVICE_PORT_HTTP=1", "PAWL_DB_SERVICE_HOST=a", "PAWL_DB_PORT=a",
+	})
+	all := fmt.Sprint(misspelled, others)
+	if len(misspelled) != 3 || len(others) != 3 || !strings.Contains(all, "did you mean PAWL_LISTEN?") || strings.Contains(all, "hunter2") {
+		t.Errorf("the warnings are %s", all)
+	}
+}

@@ -1,0 +1,171 @@
+package providerfile
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/place"
+)
+
+// response is a provider's response. Its body is nil if it was cut off or too large.
+type response struct {
+	status uint
+	body   []byte
+}
+
+// record returns the object or the list at a place, which can be empty.
+func (r response) record(at string) (record json.RawMessage, err error) {
+	if json.Unmarshal(r.body, &record) != nil {
+		return nil, unclear("the response isn't complete JSON of at most 8 MiB")
+	}
+	if at != "" {
+		record = place.Find(record, at)
+	}
+	if string(record) == "null" {
+		return nil, unclear("the response has null in place of a record or a list, which doesn't prove that nothing happened")
+	}
+	if record == nil || record[0] != '{' && record[0] != '[' {
+		return nil, unclear("the response has no record; check record_at")
+	}
+	return record, nil
+}
+
+// readCall returns the outcome of a call. Whatever the file doesn't name is unknown.
+func (p *Provider) readCall(r response) (core.Outcome, error) {
+	switch request := p.file.Request; {
+	case slices.Contains(request.Refused, r.status):
+		return core.Outcome{Type: core.OutcomeFailed, Reason: fmt.Sprintf("the provider refused with the HTTP status %d", r.status)}, nil
+	case !slices.Contains(request.Succeeded, r.status):
+		return core.Outcome{}, unclear("the provider responded with the HTTP status %d", r.status)
+	case p.file.Record.Result == "" && p.file.Record.Status == "":
+		return core.Outcome{Type: core.OutcomeSucceeded}, nil
+	}
+	record, err := r.record(p.file.Request.RecordAt)
+	if err != nil {
+		return core.Outcome{}, err
+	}
+	return p.outcomeOf(record)
+}
+
+var lastUUID = regexp.MustCompile(`[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$`)
+
+// ownerOf returns the ID of a record's operation, or "". Only the end of the text counts, because a detail before it could have the
+// ID of another operation. Some databases return a UUID in capitals.
+func (p *Provider) ownerOf(record json.RawMessage) string {
+	return lastUUID.FindString(strings.ToLower(textAt(record, p.file.Record.OperationID)))
+}
+
+func (p *Provider) outcomeOf(record json.RawMessage) (core.Outcome, error) {
+	places := p.file.Record
+	switch status := textAt(record, places.Status); {
+	case places.Status == "":
+	case slices.Contains(places.Failed, status):
+		return core.Outcome{Type: core.OutcomeFailed, Reason: "the provider's record has the status " + status}, nil
+	case !slices.Contains(places.Succeeded, status):
+		return core.Outcome{}, unclear("the provider's record has no final status at %q", places.Status)
+	}
+	result := textAt(record, places.Result)
+	if result == "" && places.Result != "" { // such as an error with the status 200
+		return core.Outcome{}, unclear("the provider's record has no result at %q", places.Result)
+	}
+	return core.Outcome{Type: core.OutcomeSucceeded, Result: []byte(result)}, nil
+}
+
+// readLookup returns the outcome of an operation, and its intent as the provider has it.
+func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Intent, out core.Outcome, err error) {
+	records, err := p.recordsOf(r, o.ID.String())
+	if err != nil {
+		return theirs, out, err
+	}
+	if len(records) == 0 {
+		return theirs, core.Outcome{Type: core.OutcomeAbsent}, nil
+	}
+	var decisive json.RawMessage
+	for _, record := range records {
+		next, open := p.outcomeOf(record)
+		switch {
+		case open != nil:
+			err = open
+		case out.Type != core.OutcomeSucceeded:
+			out, decisive = next, record
+		case next.Type == core.OutcomeSucceeded:
+			return driver.Intent{}, out, nil // two actions aren't the approved intent, so a person decides
+		}
+	}
+	if err == nil {
+		theirs, err = p.intentOf(decisive, o.Intent.Kind)
+	}
+	return theirs, out, err
+}
+
+// recordsOf returns the records in the response to a lookup that belong to an operation.
+func (p *Provider) recordsOf(r response, id string) (records []json.RawMessage, err error) {
+	if slices.Contains(p.file.Lookup.Absent, r.status) {
+		return nil, nil
+	}
+	if r.status != http.StatusOK {
+		return nil, unclear("the provider responded with the HTTP status %d", r.status)
+	}
+	found, err := r.record(p.file.Lookup.RecordAt)
+	at := p.file.Record.OperationID
+	other := func(record json.RawMessage) bool { return at != "" && p.ownerOf(record) != id }
+	switch {
+	case err != nil:
+		return nil, err
+	case json.Unmarshal(found, &records) == nil:
+		records = slices.DeleteFunc(records, other)
+		if len(records) == 0 && strings.Contains(strings.ToLower(string(found)), id) { // an operator would believe "no such call"
+			return nil, unclear("the provider's list has the operation's ID, but not at the end of %q; check record.operation_id", at)
+		}
+		return records, nil
+	case other(found):
+		return nil, unclear("the provider's record doesn't have the operation's ID at %q; check record_at", at)
+	}
+	return []json.RawMessage{found}, nil
+}
+
+// intentOf returns a record's intent. A detail without a place is null, which neither confirms nor contradicts it.
+func (p *Provider) intentOf(record json.RawMessage, kind string) (driver.Intent, error) {
+	details := map[string]json.RawMessage{}
+	for name := range p.example {
+		details[name] = nil
+	}
+	for name, at := range p.file.Record.Details {
+		if details[name] = place.Find(record, at); details[name] == nil {
+			return driver.Intent{}, unclear("the provider's record has no detail at %q", at)
+		}
+	}
+	intent, err := core.NewIntent(kind, encode(details))
+	if err != nil {
+		return intent, unclear("the details in the provider's record are too large, or aren't exact")
+	}
+	return intent, nil
+}
+
+func textAt(record json.RawMessage, at string) string { return place.Text(place.Find(record, at)) }
+
+// ReadSample reads a body that the real provider returned for a successful call, and says what Pawl finds in it. If the body
+// lacks one of the file's places, or shows no success, the error is ErrMisconfigured.
+func (p *Provider) ReadSample(body []byte) (string, error) {
+	r := response{p.file.Request.Succeeded[0], body}
+	out, err := p.readCall(r)
+	record, _ := r.record(p.file.Request.RecordAt) // without a record, each place is missing
+	theirs, noDetail := p.intentOf(record, trialKind)
+	switch at := p.file.Record.OperationID; {
+	case out.Type == core.OutcomeFailed:
+		err = unclear("%s", out.Reason)
+	case at != "" && place.Find(record, at) == nil:
+		err = cmp.Or(err, unclear("the provider's record has no operation ID at %q", at))
+	}
+	if err = cmp.Or(err, noDetail); err != nil {
+		return "", driver.Errorf(driver.ErrMisconfigured, "the saved response doesn't fit the provider file: %v", err)
+	}
+	return fmt.Sprintf("succeeded, with the result %q and the details %s", out.Result, theirs.Details), nil
+}

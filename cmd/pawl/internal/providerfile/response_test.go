@@ -1,0 +1,102 @@
+package providerfile
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/core"
+)
+
+func paidWith(old, now string) string { return strings.Replace(paid, old, now, 1) }
+
+func TestRecords(t *testing.T) {
+	for text, want := range map[string]core.OutcomeType{
+		" " + paid: core.OutcomeSucceeded, paidWith("paid", "declined"): core.OutcomeFailed,
+		paidWith("paid", "pending"): 0, paidWith(`"cr_1"`, "null"): 0, "": 0, "null": 0, "<html>": 0, paid[:20]: 0,
+		paid + strings.Repeat(" ", maxBody): 0,
+	} {
+		p := served(t, changed(t), respond(201, text))
+		if out, err := p.perform(t.Context(), callWith("x")); out.Type != want {
+			t.Errorf("%.100s is %v, %v; want %v", text, out.Type, err, want)
+		}
+		if _, err := p.ReadSample([]byte(text)); len(text) < maxBody && (err == nil) != (want == core.OutcomeSucceeded) {
+			t.Errorf("%s as a sample: %v", text, err)
+		}
+	}
+	for _, name := range []string{`"op"`, `"v"`} {
+		if _, err := must(Load(changed(t), ignore)).ReadSample([]byte(paidWith(name, `"other"`))); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("a sample without %s: %v", name, err)
+		}
+	}
+}
+
+// A provider that takes a call for a repeated one returns the record of the earlier operation.
+func TestRecordOfAnotherOperation(t *testing.T) {
+	const another = "Operation 11111111-0000-0000-0000-00000000000a"
+	for text, want := range map[string]core.OutcomeType{
+		paidWith(id, another): 0, strings.Replace(paidWith(id, another), "paid", "declined", 1): 0,
+		paidWith(id, id[:20]): core.OutcomeSucceeded, paidWith(`"op"`, `"other"`): core.OutcomeSucceeded,
+	} {
+		if out, err := served(t, changed(t), respond(201, text)).perform(t.Context(), callWith("x")); out.Type != want {
+			t.Errorf("%s is %v, %v; want %v", text, out.Type, err, want)
+		}
+	}
+}
+
+func TestIDInCapitals(t *testing.T) {
+	c := callWith("x")
+	c.Operation.ID[0] = 0xab
+	record := paidWith(id, strings.ToUpper(c.Operation.ID.String()))
+	_, found, _ := served(t, changed(t), respond(200, `{"data":[`+record+`]}`)).find(t.Context(), c)
+	called, _ := served(t, changed(t), respond(201, record)).perform(t.Context(), c)
+	if found.Type != core.OutcomeSucceeded || called.Type != core.OutcomeSucceeded {
+		t.Errorf("the lookup is %v, and the call is %v", found.Type, called.Type)
+	}
+}
+
+func TestNullList(t *testing.T) {
+	_, _, err := served(t, changed(t), respond(200, `{"data":null}`)).find(t.Context(), callWith("x"))
+	if err == nil || !strings.Contains(err.Error(), "has null") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestLookup(t *testing.T) {
+	list := func(records ...string) string { return "[" + strings.Join(records, ",") + "]" }
+	declined, pending, other := paidWith("paid", "declined"), paidWith("paid", "pending"), paidWith(id, "another")
+	for _, c := range []struct {
+		status     int
+		data, want string
+	}{
+		{200, paid, "succeeded"},
+		{200, list(other, paid), "succeeded"},
+		{200, list(declined, paid, declined), "succeeded"},
+		{200, list(paidWith(id, "Operation "+id)), "succeeded"},
+		{200, declined, "failed"},
+		{200, paidWith(`"x"`, `"y"`), "conflict"},
+		{200, list(paid, paidWith("cr_1", "cr_2")), "conflict"},
+		{200, list(), "absent"},
+		{200, list(other), "absent"},
+		{200, list(paid, paidWith(id, id+" is quoted by another")), "succeeded"},
+		{200, list(other, paidWith(id, id+", edited later")), "unknown"},
+		{200, list(paidWith(`"op"`, `"reference"`)), "unknown"},
+		{404, "null", "absent"},
+		{200, list(pending, declined), "unknown"},
+		{200, other, "unknown"},
+		{200, "null", "unknown"},
+		{200, paidWith(`"v"`, `"w"`), "unknown"},
+		{401, list(), "unknown"},
+		{500, paid, "unknown"},
+	} {
+		theirs, out, err := served(t, changed(t), respond(c.status, `{"data": `+c.data+`}`)).find(t.Context(), callWith("x"))
+		got := out.Type.String()
+		if err != nil {
+			got = "unknown"
+		} else if out.Type != core.OutcomeAbsent && !core.Agrees(callWith("x").Operation.Intent, theirs, out.Type) {
+			got = "conflict"
+		}
+		if got != c.want {
+			t.Errorf("%d %s is %s, want %s", c.status, c.data, got, c.want)
+		}
+	}
+}

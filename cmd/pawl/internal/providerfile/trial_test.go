@@ -1,0 +1,92 @@
+package providerfile
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+)
+
+const ready = "../../../../deploy/providers/"
+
+// TestTry compares the calls, the status, and the number of actions in each situation.
+func TestTry(t *testing.T) {
+	const (
+		start   = "call succeeded 1; call failed 0; "
+		lookups = "; call lookup succeeded 1; call lookup lookup succeeded 1; call lookup conflict 1"
+	)
+	step := regexp.MustCompile(`^(?:status +|actions +)?(\w+).*`)
+	for path, want := range map[string]string{
+		ready + "stripe-refund.yaml":      start + "call lookup call succeeded 1" + lookups,
+		ready + "resend-email.yaml":       start + "call call succeeded 1; call call succeeded 1",
+		ready + "github-issue.yaml":       start + "call lookup needs_reconciliation 0" + lookups,
+		changed(t):                        start + "call lookup needs_reconciliation 0" + lookups,
+		changed(t, "lookup:", "#lookup:"): start + "call needs_reconciliation 0; call needs_reconciliation 1",
+	} {
+		p := served(t, path, func(http.ResponseWriter, *http.Request) { t.Error("the trial called the file's host") })
+		var got []string
+		for _, s := range must(p.Try(t.Context()))[2:] {
+			for i, line := range s.Lines {
+				s.Lines[i] = step.ReplaceAllString(line, "$1")
+			}
+			got = append(got, strings.Join(s.Lines, " "))
+		}
+		if got := strings.Join(got, "; "); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", path, got, want)
+		}
+	}
+}
+
+func TestRateLimitOfGitHub(t *testing.T) {
+	if out, err := must(Load(ready+"github-issue.yaml", ignore)).readCall(response{status: http.StatusForbidden}); err == nil {
+		t.Errorf("403 is %v, but GitHub also uses it in place of 429", out.Type)
+	}
+}
+
+// TestReadyFiles has requests and responses in the form of the providers' documentation. Unlike those of a trial, they don't
+// follow from the files.
+func TestReadyFiles(t *testing.T) {
+	const (
+		refund = `{"id":"R","object":"refund","amount":2500,"payment_intent":"pi_123","status":"succeeded","metadata":{"operation":"` + id + `"}}`
+		text   = `"body":"It stops after 100 rows.\n\nOperation ` + id + `","title":"The export fails"`
+		issue  = `{"number":7,"html_url":"R",` + text + `}`
+		email  = `{"from":"Support <support@example.com>","subject":"Your refund","text":"We have refunded your order.","to":["alice@example.com"]}`
+	)
+	for name, routes := range map[string]map[string]http.HandlerFunc{
+		"stripe-refund": {
+			"POST /v1/refunds " + id + " amount=2500&metadata%5Boperation%5D=" + id + "&payment_intent=pi_123": respond(200, refund),
+
+			"GET /v1/refunds?limit=100&payment_intent=pi_123": respond(200, `{"object":"list","data":[{"id":"re_0","metadata":{}},`+refund+`]}`),
+		},
+		"resend-email": {"POST /emails " + id + " " + email: respond(200, `{"id":"R"}`)},
+		"github-issue": {
+			"POST /repos/OWNER/REPOSITORY/issues  {" + text + "}": respond(201, issue),
+
+			"GET /repos/OWNER/REPOSITORY/issues?creator=LOGIN&direction=desc&per_page=100&sort=created&state=all": respond(200, `[{"body":null},`+issue+`]`),
+		},
+	} {
+		p := served(t, ready+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
+			got := strings.TrimSpace(r.Method + " " + r.RequestURI + " " + r.Header.Get("Idempotency-Key") + " " + string(must(io.ReadAll(r.Body))))
+			if routes[got] == nil || r.Header.Get("Authorization") != "Bearer SECRET" {
+				t.Errorf("%s sent %s", name, got)
+				return
+			}
+			routes[got](w, r)
+		})
+		p.secret = noSecret
+		c := core.Call{Operation: driver.Operation{Intent: p.exampleIntent()}}
+		if out, err := p.perform(t.Context(), c); string(out.Result) != "R" {
+			t.Errorf("%s: the call is %+v, %v", name, out, err)
+		}
+		if len(routes) == 1 {
+			continue
+		}
+		if theirs, out, err := p.find(t.Context(), c); string(out.Result) != "R" || !core.Agrees(c.Operation.Intent, theirs, out.Type) {
+			t.Errorf("%s: the lookup is %v, %+v, %v", name, theirs, out, err)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/secret"
+	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/jwtgrant"
+	"github.com/pawl-go/pawl/service"
+	"github.com/pawl-go/pawl/telemetry"
+	"github.com/pawl-go/pawl/timings"
+	"github.com/pawl-go/pawl/webhook"
+)
+
+// assemble builds what the configuration describes on a store, calls do, and closes what it built.
+func (p *process) assemble(ctx context.Context, s driver.Store, do func() error) (err error) {
+	options := service.Options{Tasks: map[string]timings.Kind{}}
+	for name, kind := range p.started.Kinds {
+		options.Tasks[name] = kind.Timings()
+	}
+	if err := signedGrants(p.started, s.Identity().Realm, &options); err != nil {
+		return err
+	}
+	kinds := slices.Collect(maps.Keys(options.Tasks))
+	for _, r := range p.started.Approvals {
+		kinds = append(kinds, r.Kind)
+	}
+	p.metrics = telemetry.New(s, kinds...)
+	options.OnEvent = p.metrics.OnEvent
+	if p.sender, err = openSender(p.started, s, p.warn); err != nil {
+		return err
+	}
+	handlers, err := providerfile.Handlers(p.started, p.warn)
+	if err != nil {
+		return err
+	}
+	gate, err := pawl.New(ctx, s, &pawl.Config{Passive: p.checking, StrictNames: p.started.StrictNames, Verifier: options.Verifier, OnEvent: options.OnEvent}, handlers...)
+	if err != nil {
+		return err
+	}
+	defer gate.Close()
+	if options.Approvals, err = p.openDesk(ctx, gate); err != nil {
+		return err
+	}
+	p.api, err = service.New(ctx, gate, func(ctx context.Context, token string) (service.Credential, error) {
+		return p.callers.Load().authenticate(ctx, token)
+	}, &options)
+	if err != nil {
+		return err
+	}
+	defer p.api.Stop()
+	if err := p.route(gate); err != nil {
+		return err
+	}
+	return do()
+}
+
+// route sets the handler, with the webhooks of providers beside the API.
+func (p *process) route(gate *pawl.Gate) error {
+	mux := http.NewServeMux()
+	for name, w := range p.started.Webhooks {
+		l, err := secretsIn(w.SecretFile, p.warn)
+		if err != nil {
+			return err
+		}
+		verify, err := webhook.Signature(w.SignatureHeader, slices.Concat(l.Secrets, l.Marked)...)
+		if err != nil { // a secret in base64 can't include a byte order mark
+			verify, err = webhook.Signature(w.SignatureHeader, l.Secrets...)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", w.SecretFile, err)
+		}
+		// Providers can send each event to all their receivers, also to those of other kinds.
+		gate := gate.Within(pawl.Limits{Kinds: []string{w.Kind}})
+		mux.Handle("POST /webhooks/"+name, webhook.New(gate, verify, webhook.Fields{
+			OperationID: w.OperationID, Kind: w.Kind, Details: w.Details,
+			Status: w.Status, Succeeded: w.Succeeded, Failed: w.Failed, Result: w.Result,
+		}.Read, nil))
+	}
+	if err := p.routeConsole(mux); err != nil {
+		return err
+	}
+	p.handler = p.metrics.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, pattern := mux.Handler(r); pattern != "" {
+			mux.ServeHTTP(w, r)
+			return
+		}
+		p.api.ServeHTTP(w, r)
+	}))
+	return nil
+}
+
+// openSender returns nil if the configuration names no receiver.
+func openSender(c config.Config, s driver.Store, warn func(...string)) (*webhook.Sender, error) {
+	n := c.Notify
+	if n.URLFile != "" {
+		urls, err := secretsIn(n.URLFile, warn)
+		if err != nil || len(urls.Secrets) != 1 {
+			return nil, cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must have exactly one URL", n.URLFile))
+		}
+		n.URL = urls.Secrets[0]
+	}
+	var l secret.List
+	var err error
+	if n.SecretFile != "" {
+		l, err = secretsIn(n.SecretFile, warn)
+	}
+	if err != nil || n.URL == "" {
+		return nil, err
+	}
+	o := webhook.SenderOptions{Chat: n.Chat(), Link: cmp.Or(n.Link, requestPage(c.Console))}
+	for _, e := range n.Events {
+		o.Events = append(o.Events, string(e))
+	}
+	for _, text := range n.AllowAddresses {
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, driver.Errorf(driver.ErrMisconfigured, "allow_addresses has %q; it must be a range, such as 10.0.0.0/8", text)
+		}
+		o.AllowAddresses = append(o.AllowAddresses, prefix)
+	}
+	return webhook.NewSender(s, n.URL, l.Secrets, &o)
+}
+
+// secretsIn returns the secrets in a file.
+func secretsIn(path string, warn func(...string)) (secret.List, error) {
+	l, err := secret.ReadList(path)
+	if err != nil {
+		return l, driver.Errorf(driver.ErrMisconfigured, "%w", err)
+	}
+	warn(l.Warnings...)
+	return l, nil
+}
+
+// signedGrants sets what signs and verifies grants.
+func signedGrants(c config.Config, realm string, o *service.Options) error {
+	var own *jwtgrant.Keys
+	var err error
+	if c.SigningKeys != "" {
+		if own, err = OpenKeys(c.SigningKeys); err != nil {
+			return err
+		}
+		o.Signer = own
+	}
+	var others []jwtgrant.Issuer
+	for name, keys := range c.GrantIssuers {
+		others = append(others, jwtgrant.Issuer{Name: name, Keys: keys})
+	}
+	if own != nil || others != nil {
+		o.Verifier, err = jwtgrant.NewVerifier(realm, own, others...)
+	}
+	return err
+}
+
+// OpenKeys opens a key file that exists. Otherwise, a mistyped path would become a file with new keys.
+func OpenKeys(path string) (*jwtgrant.Keys, error) {
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil, driver.Errorf(driver.ErrMisconfigured, "the file %s doesn't exist%s; check the path, or create it with pawl keys create %s", path, spelling.Hint(path), path)
+	}
+	return jwtgrant.OpenKeys(path)
+}

@@ -1,0 +1,85 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"html"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/console"
+	"github.com/pawl-go/pawl/service"
+)
+
+// Browse serves the console on this host until stop. It prints a link that signs a person in, and opens that link in a browser. The
+// link has a token that only this process knows.
+func Browse(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller) (stop func(), _ error) {
+	token, rights := rand.Text(), []service.Right{service.Approve, service.Operate, service.Revoke}
+	tokens := service.Tokens{service.HashToken(token): {Name: "browser", Caller: person, Rights: rights}}
+	api, err := service.New(ctx, gate, tokens.Authenticate, &service.Options{Approvals: desk})
+	if err != nil {
+		return nil, err
+	}
+	pages, err := console.New(api, console.Options{URL: "/console/", Tokens: true})
+	if err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	origin, start, mux := "http://"+listener.Addr().String(), "/"+rand.Text(), http.NewServeMux()
+	link := origin + pages.SignInLink(token)
+	mux.Handle("/", pages)
+	mux.Handle(start, redirectOnce(link))
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 30 * time.Second}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) })
+	file := launch(origin + start)
+	fmt.Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n", person.Principal, link)
+	return func() {
+		api.Stop()
+		_ = server.Close()
+		_ = os.Remove(file)
+		serving.Wait()
+	}, nil
+}
+
+// redirectOnce leads to a link once, and only while a browser starts. Its own address is in a file, which an agent's tool could read.
+func redirectOnce(link string) http.HandlerFunc {
+	unused := time.AfterFunc(20*time.Second, func() {})
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !unused.Stop() {
+			http.Error(w, "This address has expired. Use the link in your terminal.", http.StatusGone)
+			return
+		}
+		http.Redirect(w, r, link, http.StatusSeeOther)
+	}
+}
+
+// launch tries to start a browser, and returns the file that leads it to the link. All users of a host can read a command line, so
+// the link can't be an argument.
+func launch(link string) string {
+	file, err := os.CreateTemp("", "pawl-*.html")
+	if err != nil {
+		return ""
+	}
+	fmt.Fprintf(file, `<!doctype html><meta http-equiv="refresh" content="0;url=%s">`, html.EscapeString(link))
+	opener := cmp.Or(os.Getenv("BROWSER"), map[string]string{"darwin": "open", "windows": "explorer"}[runtime.GOOS], "xdg-open")
+	c := exec.Command(opener, file.Name())
+	if file.Close() != nil || c.Start() != nil {
+		_ = os.Remove(file.Name())
+		return ""
+	}
+	_ = c.Process.Release() // it can be the browser itself, which outlasts this process
+	return file.Name()
+}

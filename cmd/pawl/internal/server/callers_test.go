@@ -1,0 +1,112 @@
+package server
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/service"
+)
+
+// deployment is the folder of a server.
+type deployment struct {
+	*testing.T
+	folder string
+}
+
+func (d *deployment) write(name, text string) {
+	d.Helper()
+	if err := os.WriteFile(filepath.Join(d.folder, name), []byte(text), 0o600); err != nil {
+		d.Fatal(err)
+	}
+}
+
+// TestCallers: a token of an identity provider and one of a credential stand for what the configuration says.
+func TestCallers(t *testing.T) {
+	d := &deployment{T: t, folder: t.TempDir()}
+	_, key, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	private := jose.JSONWebKey{Key: key, KeyID: "1", Algorithm: string(jose.EdDSA)}
+	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{private.Public()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	token, err := jwt.Signed(signer).Claims(map[string]any{
+		"iss": "login", "aud": "pawl", "exp": time.Now().Add(time.Hour).Unix(), "email": "alice", "org": "acme", "sid": "s1", "groups": "agents",
+	}).Serialize()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.write("keys.json", string(keys))
+	d.write("carol.token", "0123456789abcdef")
+	d.write("pawl.yaml", `store: sqlite:pawl.db
+credentials:
+  carol: {token_file: carol.token, rights: [audit], principal: carol, tenant: acme, identity_provider: login, kinds: [a], requests_per_second: 7}
+identity_providers:
+  login: {audience: pawl, keys: keys.json, user: email, tenant: org, generation: sid, scopes: groups, rights: {agents: [execute]}, issuers: [b]}
+`)
+	c, err := config.Load(filepath.Join(d.folder, "pawl.yaml"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := openCallers(c, nil, new(process).warn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for token, want := range map[string]service.Credential{
+		token: {
+			Caller: pawl.Caller{Principal: "alice", Tenant: "acme", IdentityProvider: "login", Scopes: []string{"agents"}, Generation: "s1"},
+			Rights: []service.Right{service.Execute}, Limits: pawl.Limits{Tenants: []string{"acme"}, Issuers: []string{"b"}},
+		},
+		"0123456789abcdef": {
+			Caller: pawl.Caller{Principal: "carol", Tenant: "acme", IdentityProvider: "login"}, Name: "carol", Rate: 7,
+			Rights: []service.Right{service.Audit}, Limits: pawl.Limits{Kinds: []string{"a"}},
+		},
+	} {
+		got, err := a.authenticate(t.Context(), token)
+		if diff := cmp.Diff(want, got); err != nil || diff != "" {
+			t.Errorf("%v, the credential differs (-want +got):\n%s", err, diff)
+		}
+	}
+}
+
+// TestServe_Renewal: another program renews a token's file, and the server needs no signal.
+func TestServe_Renewal(t *testing.T) {
+	d := &deployment{T: t, folder: t.TempDir()}
+	d.write("carol.token", "the-first-token-1")
+	d.write("pawl.yaml", "store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n")
+	c, err := config.Load(filepath.Join(d.folder, "pawl.yaml"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		var p process
+		if err := p.use(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		go p.reloadUntil(t.Context())
+		d.write("carol.token", "the-second-token-2")
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if _, err := p.callers.Load().authenticate(t.Context(), "the-second-token-2"); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,258 @@
+package server
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	mathrand "math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/secrettest"
+	"github.com/pawl-go/pawl/jwtgrant"
+	"github.com/pawl-go/pawl/service"
+	"github.com/pawl-go/pawl/sqlitestore"
+)
+
+const carolsToken = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
+
+func deploy(t *testing.T) *deployment {
+	d := &deployment{T: t, folder: t.TempDir()}
+	d.write("carol.token", carolsToken)
+	return d
+}
+
+// load returns a configuration with the credential carol, and more lines.
+func (d *deployment) load(more string) config.Config {
+	d.Helper()
+	d.write("pawl.yaml", "store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n"+more)
+	c, err := config.Load(filepath.Join(d.folder, "pawl.yaml"), nil)
+	d.must(err)
+	return c
+}
+
+func (d *deployment) must(err error) {
+	d.Helper()
+	if err != nil {
+		d.Fatal(err)
+	}
+}
+
+func (d *deployment) createStore() {
+	d.Helper()
+	s, err := sqlitestore.Open(d.Context(), filepath.Join(d.folder, "pawl.db"), &sqlitestore.Options{Realm: "shop"})
+	d.must(err)
+	d.must(s.Close())
+}
+
+// assembled calls do with a server that doesn't listen.
+func (d *deployment) assembled(more string, do func(*process)) {
+	d.Helper()
+	p := &process{started: d.load(more)}
+	d.must(p.use(d.Context(), p.started))
+	d.must(inMemory(func(s driver.Store) error { return p.assemble(d.Context(), s, func() error { do(p); return nil }) }))
+}
+
+func get(h http.Handler, path, token string) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
+	r.Header.Set("Authorization", "Bearer "+token)
+	h.ServeHTTP(w, r)
+	return w
+}
+
+const (
+	withTLS = "tls_certificate: tls.pem\ntls_key: tls.pem\n"
+	day     = 24 * time.Hour
+)
+
+// certify writes a certificate and its key. The times count from now.
+func (d *deployment) certify(name string, from, until time.Duration) {
+	d.Helper()
+	public, key, err := ed25519.GenerateKey(nil)
+	d.must(err)
+	template := &x509.Certificate{NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(until)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
+	d.must(err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	d.must(err)
+	d.write(name, fmt.Sprintf("\ufeff%s%s",
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+}
+
+func TestCheck_Certificates(t *testing.T) {
+	d := deploy(t)
+	d.createStore()
+	for _, c := range []struct {
+		file        string
+		from, until time.Duration
+		want        string // the problems and the warnings
+	}{
+		{"tls.pem", -60 * day, 30 * day, `^\[\] \[\]$`},
+		{"tls.pem", -day, day, `^\[\] \[\]$`},
+		{"tls.pem", -80 * day, 10 * day, `^\[\] .*tls_certificate expires at`},
+		{"tls.pem", -80 * day, -day, `tls_certificate expired at.* \[\]$`},
+		{"tls.pem", day, 80 * day, `isn't valid before.* \[\]$`},
+		{"ca.pem", -80 * day, -day, `^\[\] .*tls_client_ca expired at`},
+	} {
+		d.certify("tls.pem", -day, 90*day)
+		d.certify("ca.pem", -day, 90*day)
+		d.certify(c.file, c.from, c.until)
+		f, err := Check(t.Context(), d.load(withTLS+"tls_client_ca: ca.pem"))
+		f.Warnings = slices.DeleteFunc(f.Warnings, func(w string) bool { return !strings.Contains(w, "certificate") })
+		if got := fmt.Sprint(f.Problems, f.Warnings); err != nil || !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%+v: got %s, %v", c, got, err)
+		}
+	}
+}
+
+// TestCheck_TheStoreCounts: only the real store shows that an issuer has the name of its realm.
+func TestCheck_TheStoreCounts(t *testing.T) {
+	d := deploy(t)
+	d.createStore()
+	_, err := jwtgrant.OpenKeys(filepath.Join(d.folder, "keys"))
+	d.must(err)
+	if _, err := Check(t.Context(), d.load("signing_keys: keys\ngrant_issuers: {shop: shop.json}")); !strings.Contains(fmt.Sprint(err), "other than the realm") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// TestMonitoring: a certificate expires while the server runs, and another program renews it.
+func TestMonitoring(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := deploy(t)
+		d.certify("tls.pem", -day, time.Minute)
+		d.assembled(withTLS, func(p *process) {
+			want := func(ready int, expires, used int64) {
+				t.Helper()
+				if own, api := get(p.monitoring(), "/readyz", ""), get(p.handler, "/readyz", ""); own.Code != ready || api.Code != 200 {
+					t.Errorf("/readyz returns %d, and %d at the API's address; want %d and 200", own.Code, api.Code, ready)
+				}
+				for _, line := range []string{
+					fmt.Sprintln("pawl_certificate_expiry_timestamp_seconds", float64(expires)),
+					fmt.Sprintln(`pawl_credential_last_used_timestamp_seconds{credential="carol"}`, float64(used)),
+					"pawl_store_up", "go_goroutines",
+				} {
+					if !strings.Contains(get(p.monitoring(), "/metrics", "").Body.String(), line) {
+						t.Errorf("/metrics lacks %s", line)
+					}
+				}
+			}
+			start := time.Now().Unix()
+			want(200, start+60, 0)
+			get(p.handler, "/v1/operations", carolsToken)
+			time.Sleep(61 * time.Second)
+			want(503, start+60, start)
+			d.certify("tls.pem", -day, time.Minute)
+			d.must(p.use(t.Context(), p.latest))
+			want(200, start+121, start)
+		})
+	})
+}
+
+// TestFilesAsPeopleSaveThem: each file of the configuration works in each encoding.
+func TestFilesAsPeopleSaveThem(t *testing.T) {
+	d, r := deploy(t), mathrand.New(mathrand.NewPCG(1, 2))
+	keys, err := jwtgrant.OpenKeys(filepath.Join(d.folder, "keys"))
+	d.must(err)
+	public, err := keys.PublicSet()
+	d.must(err)
+	private, err := os.ReadFile(filepath.Join(d.folder, "keys"))
+	d.must(err)
+	const places = "secret_file: carol.token, operation_id: id, kind: k, status: s, succeeded: [ok]}\n"
+	for range 16 {
+		saved := string(secrettest.Save(r, carolsToken))
+		d.write("carol.token", saved)
+		d.write("keys", string(secrettest.Save(r, string(private))))
+		d.write("set", string(secrettest.Save(r, string(public))))
+		forms := []string{carolsToken}
+		if strings.HasPrefix(saved, "\ufeff") {
+			forms = append(forms, strings.TrimSpace(saved)) // as in $(cat carol.token)
+		}
+		d.assembled("signing_keys: keys\ngrant_issuers: {a: set}\nnotify: {url: https://receiver.invalid, secret_file: carol.token}\n"+
+			"webhooks:\n  a: {signature_header: X-Signature, "+places+"  b: {signature_header: webhook-signature, "+places, func(p *process) {
+			for _, form := range forms {
+				signature := hmac.New(sha256.New, []byte(form))
+				signature.Write([]byte("{}"))
+				w, hook := httptest.NewRecorder(), httptest.NewRequest("POST", "/webhooks/a", strings.NewReader("{}"))
+				hook.Header.Set("X-Signature", hex.EncodeToString(signature.Sum(nil)))
+				p.handler.ServeHTTP(w, hook)
+				if api := get(p.handler, "/v1/operations", form); api.Code != 200 || w.Code/100 != 2 || p.warnings != nil {
+					t.Errorf("%q saved as %q: the API returns %d, the webhook %d; %q", form, saved, api.Code, w.Code, p.warnings)
+				}
+			}
+		})
+	}
+}
+
+// TestAlmostMatchingTokens: they stay refused, and the log names the cause without the token.
+func TestAlmostMatchingTokens(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	token := strings.Repeat("ab", 32)
+	hash := func(s string) string { return fmt.Sprintf("%x", service.HashToken(s)) }
+	for _, c := range []struct{ configured, sent, cause string }{
+		{token, token, "the same text that the client sent"},
+		{hash(hash(token)), token, "token_file has the token's hash"},
+		{hash(token + "\n"), token, "a line break"},
+		{hash("\ufeff" + token), token, "a byte order mark"},
+		{hash(token), `"` + token + `"`, "quotes"},
+	} {
+		var log bytes.Buffer
+		slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+		status := 0
+		deploy(t).assembled("  dave: {rights: [audit], token_hashes: ["+c.configured+"]}", func(p *process) {
+			status = get(p.handler, "/v1/operations", c.sent).Code
+		})
+		if status != 401 || !regexp.MustCompile("credential=dave.*"+c.cause).Match(log.Bytes()) || strings.Contains(log.String(), token) {
+			t.Errorf("%s: the status is %d, and the log has:\n%s", c.cause, status, &log)
+		}
+	}
+}
+
+func TestTracesWanted(t *testing.T) {
+	for _, c := range []struct {
+		endpoint, disabled, exporter string
+		want, warned                 bool
+	}{
+		{"", "", "", false, false},
+		{"a", "false", "", true, false},
+		{"a", "TRUE", "otlp", false, false},
+		{"a", "1", "", true, true},
+		{"a", "", "none", false, false},
+		{"", "", "otlp", true, false},
+		{"a", "", "jaeger", true, true},
+		{"", "", "console", false, true},
+	} {
+		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.endpoint)
+		t.Setenv("OTEL_SDK_DISABLED", c.disabled)
+		t.Setenv("OTEL_TRACES_EXPORTER", c.exporter)
+		warned := false
+		if got := tracesWanted(func(...string) { warned = true }); got != c.want || warned != c.warned {
+			t.Errorf("%+v: got %v and %v", c, got, warned)
+		}
+	}
+}
+
+func TestIdleConnectionsOutlastProxies(t *testing.T) {
+	deploy(t).assembled("", func(p *process) {
+		if idle := p.api.Server().IdleTimeout; idle <= 600*time.Second {
+			t.Errorf("the server closes an idle connection after %v, before Google's load balancer does", idle)
+		}
+	})
+}

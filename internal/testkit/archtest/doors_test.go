@@ -1,0 +1,56 @@
+package archtest
+
+import (
+	"go/types"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// doors are the packages that only translate, and leave it to internal/access what a credential may see and do.
+func doors() []string {
+	return []string{
+		module + "/cmd/pawl", module + "/console", module + "/service", module + "/telemetry",
+		module + "/mcpgate", module + "/cmd/pawl/internal/mcpproxy", module + "/internal/toolcall",
+	}
+}
+
+// TestDoorsCallNoStore also reads a door with mistakes. It must find these, and no others.
+func TestDoorsCallNoStore(t *testing.T) {
+	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax}, append(doors(), "./testdata/door")...)
+	if err != nil || packages.PrintErrors(loaded) > 0 {
+		t.Fatalf("the packages can't be read: %v", err)
+	}
+	var found []string
+	for _, door := range loaded {
+		for name, used := range door.TypesInfo.Uses {
+			f, ok := used.(*types.Func)
+			switch at := door.Fset.Position(name.Pos()); {
+			case !ok || !reachesStore(door.Name, f):
+			case door.Name == "door":
+				found = append(found, f.Name())
+			default:
+				t.Errorf("%s: calls %s; call internal/access instead", at, f.FullName())
+			}
+		}
+	}
+	slices.Sort(found)
+	if want := []string{"Direct", "Execute", "Find", "List", "Notices", "Store"}; !slices.Equal(found, want) {
+		t.Errorf("of the planted mistakes, found %v, want %v", found, want)
+	}
+}
+
+// reachesStore reports whether a function reads or writes a store without asking for a credential.
+func reachesStore(door string, f *types.Func) bool {
+	if f.Name() == "Close" || f.Pkg() == nil || !strings.HasPrefix(f.Pkg().Path(), module) {
+		return false
+	}
+	from, receiver := path.Base(f.Pkg().Path()), f.Signature().Recv()
+	if receiver == nil { // the user of a command can open the store anyway
+		return door != "main" && (from == "admin" || from == "access" && !slices.Contains([]string{"New", "Check", "CountWaiting", "Realm"}, f.Name()))
+	}
+	return from == "driver" && types.IsInterface(receiver.Type()) || strings.HasSuffix(from, "store") || strings.HasSuffix(receiver.Type().String(), ".Gate")
+}

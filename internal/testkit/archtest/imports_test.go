@@ -1,0 +1,166 @@
+package archtest
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+const module = "github.com/pawl-go/pawl"
+
+// layers says which packages each folder may import, besides the standard library and folders below it.
+// Packages of this module are written without its path. "*" allows everything. Tests may import anything.
+func layers() map[string][]string {
+	const (
+		json  = "github.com/go-json-experiment/json"
+		uuid  = "github.com/google/uuid"
+		jose  = "github.com/go-jose/go-jose/v4"
+		pgx   = "github.com/jackc/pgx/v5"
+		mongo = "go.mongodb.org/mongo-driver/v2"
+	)
+	// Each layer may use those below it.
+	var (
+		records = []string{"driver", "timings", "internal/rules", "internal/spelling", "internal/wait", uuid}
+		engine  = with(records, "internal/core", "internal/canonical", json)
+		library = with(engine, ".", "admin", "approvals")
+		bodies  = with(library, "internal/api")
+	)
+	return map[string][]string{
+		// Small parts, which know no operation.
+		"timings":             {},
+		"internal/canonical":  {"internal/spelling", json},
+		"internal/httpclient": {},
+		"internal/keyset":     {"driver", "internal/httpclient", "internal/secret", "internal/spelling", jose},
+		"internal/place":      {},
+		"internal/secret":     {"internal/spelling"},
+		"internal/spelling":   {"golang.org/x/text"},
+		"internal/wait":       {},
+
+		"driver":         {"timings", uuid},
+		"internal/rules": {"driver", "timings", "internal/canonical", "internal/spelling", json, uuid},
+
+		// Stores know neither the engine nor each other.
+		"memstore":    records,
+		"sqlitestore": with(records, "modernc.org/sqlite", "golang.org/x/sys"),
+		"pgstore":     with(records, pgx),
+		"mongostore":  with(records, mongo),
+		"storetest":   with(records, "memstore", "github.com/google/go-cmp", "pgregory.net/rapid"),
+
+		"internal/core": with(records, "internal/canonical", json),
+		"internal/desk": with(engine, "admin"),
+
+		".":         engine,
+		"admin":     engine,
+		"approvals": with(library, "internal/desk"),
+
+		// Between a door and the library.
+		"internal/api":      library,
+		"internal/access":   with(bodies, "internal/desk"),
+		"internal/remote":   with(bodies, "internal/httpclient", "internal/secret"),
+		"internal/worker":   bodies,
+		"internal/toolcall": with(bodies, "internal/access", "internal/worker"),
+
+		// Doors, and the other packages that programs import.
+		"client": with(bodies, "internal/remote", "internal/worker"),
+		"console": with(bodies, "service", "internal/access", "internal/httpclient",
+			"github.com/coreos/go-oidc/v3", "golang.org/x/oauth2"),
+		"idempotency": with(engine, "."),
+		"jwtauth":     {".", "driver", "service", "internal/keyset", jose},
+		"jwtgrant":    {"driver", "internal/canonical", "internal/keyset", "internal/secret", "internal/spelling", jose},
+		"mcpgate":     with(bodies, "internal/remote", "internal/toolcall", "github.com/modelcontextprotocol/go-sdk"),
+		"pawltest":    with(library, "memstore"),
+		"service":     with(bodies, "internal/access", "golang.org/x/time", "go.yaml.in/yaml/v4"),
+		"telemetry": {
+			".", "driver", "internal/access", "github.com/prometheus/client_golang", "go.opentelemetry.io/otel",
+		},
+		"webhook": with(engine, ".", "internal/desk", "internal/httpclient", "internal/place", "internal/secret",
+			"github.com/standard-webhooks/standard-webhooks"),
+
+		// Only the command links these.
+		"cmd":                      {"*"},
+		"cmd/pawl/internal/server": {"*"}, // it assembles everything
+		"cmd/pawl/internal/config": with(engine, "service", "internal/desk", "internal/secret",
+			"cmd/pawl/internal/storeurl", "go.yaml.in/yaml"),
+		"cmd/pawl/internal/demo": with(library, "sqlitestore", "internal/httpclient", "internal/toolcall",
+			"cmd/pawl/internal/server"),
+		"cmd/pawl/internal/mcpproxy": with(engine, "internal/api", "internal/httpclient", "internal/toolcall"),
+		"cmd/pawl/internal/program":  {},
+		"cmd/pawl/internal/providerfile": with(engine, ".", "memstore", "internal/httpclient", "internal/place",
+			"internal/secret", "cmd/pawl/internal/config"),
+		"cmd/pawl/internal/storeurl": with(records, "internal/secret", "sqlitestore", "pgstore", "mongostore", mongo, pgx),
+
+		"internal/bench":   {".", "driver", uuid},
+		"internal/testkit": {"internal/httpclient", mongo, pgx, uuid},
+		"test":             {"*"},
+		"examples": { // what users can import
+			".", "admin", "approvals", "client", "jwtgrant", "memstore", "pgstore", "service", "sqlitestore", "timings",
+		},
+	}
+}
+
+func with(list []string, more ...string) []string { return slices.Concat(list, more) }
+
+func imports(f *file, report report) {
+	if strings.HasSuffix(f.path, "_test.go") {
+		return
+	}
+	folder, allowed := f.dir(), []string(nil)
+	for {
+		var ok bool
+		if allowed, ok = layers()[folder]; ok {
+			break
+		}
+		up := strings.LastIndex(folder, "/")
+		if up < 0 {
+			report(f.dir(), "the folder has no row in layers()")
+			return
+		}
+		folder = folder[:up]
+	}
+	for _, spec := range f.ast.Imports {
+		target := strings.Trim(spec.Path.Value, `"`)
+		if host, _, _ := strings.Cut(target, "/"); !strings.Contains(host, ".") {
+			continue // the standard library
+		}
+		if target == module {
+			target = "."
+		}
+		target = strings.TrimPrefix(target, module+"/")
+		if !slices.ContainsFunc(append(allowed, folder), func(a string) bool {
+			return a == "*" || a == target || strings.HasPrefix(target, a+"/")
+		}) {
+			report(f.at(spec), "%s must not import %s", f.dir(), target)
+		}
+	}
+}
+
+// TestRootDependencies has the complete list of what the root package links: our packages, and other
+// modules. Every program that uses Pawl links them too, so a longer list needs a good reason.
+func TestRootDependencies(t *testing.T) {
+	want := []string{
+		"github.com/go-json-experiment/json",
+		"github.com/google/uuid",
+		module,
+		module + "/driver",
+		module + "/internal/canonical",
+		module + "/internal/core",
+		module + "/internal/rules",
+		module + "/internal/spelling",
+		module + "/internal/wait",
+		module + "/timings",
+		"golang.org/x/text",
+	}
+	format := "{{with .Module}}{{if .Main}}{{$.ImportPath}}{{else}}{{.Path}}{{end}}{{end}}"
+	out, err := exec.Command("go", "list", "-deps", "-f", format, module).Output()
+	if err != nil {
+		t.Fatalf("go list -deps: %v", err)
+	}
+	got := strings.Fields(string(out))
+	slices.Sort(got)
+	if diff := cmp.Diff(want, slices.Compact(got)); diff != "" {
+		t.Errorf("dependencies of the root package (-want +got):\n%s", diff)
+	}
+}

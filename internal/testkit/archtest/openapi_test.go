@@ -1,0 +1,70 @@
+package archtest
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	yaml "go.yaml.in/yaml/v4"
+)
+
+// TestOpenAPI checks what readers and generators of clients need, beyond the validity that oasdiff checks in make check.
+func TestOpenAPI(t *testing.T) {
+	text, err := os.ReadFile("../../../service/openapi.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var document map[string]any
+	if err := yaml.Unmarshal(text, &document); err != nil {
+		t.Fatal(err)
+	}
+	schemas := jsonschema.NewCompiler()
+	if err := schemas.AddResource("openapi", document); err != nil {
+		t.Fatal(err)
+	}
+	walk("#", document, func(place string, object map[string]any) {
+		at := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(place) }
+		needs := func(member, pattern string) {
+			if value := object[member]; value == nil || !regexp.MustCompile(pattern).MatchString(fmt.Sprint(value)) {
+				t.Errorf("%s needs a member %s that matches %s", place, member, pattern)
+			}
+		}
+		switch {
+		case place == "#":
+			needs("servers", `url`)
+			needs("security", `\w`)
+		case at(`^#/paths/[^/]+(~1|\?[^/]*)$`):
+			t.Errorf("%s must not end with a slash or a query", place)
+		case at(`^#/paths/[^/]+/(get|put|post|delete|patch)$`):
+			needs("summary", `\w`)
+			needs("operationId", `^\w+$`)
+		case at(`^#/components/(schemas|responses|parameters|headers)/[^/]+$`) && !regexp.MustCompile(place+`\b`).Match(text):
+			t.Errorf("%s is unused", place)
+		}
+		choices, _ := object["enum"].([]any)
+		examples, _ := object["examples"].([]any)
+		for _, value := range append(choices, examples...) {
+			if err := schemas.MustCompile("openapi" + place).Validate(value); err != nil {
+				t.Errorf("%s refuses its own value %v: %v", place, value, err)
+			}
+		}
+	})
+}
+
+// walk visits each object of a document, with its JSON Pointer.
+func walk(place string, value any, visit func(place string, object map[string]any)) {
+	switch v := value.(type) {
+	case map[string]any:
+		visit(place, v)
+		for name, member := range v {
+			walk(place+"/"+strings.ReplaceAll(name, "/", "~1"), member, visit)
+		}
+	case []any:
+		for i, item := range v {
+			walk(fmt.Sprint(place, "/", i), item, visit)
+		}
+	}
+}

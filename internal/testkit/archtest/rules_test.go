@@ -1,0 +1,120 @@
+package archtest
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+type rule struct {
+	name   string
+	advice string // what to do about a finding
+	check  func(files []*file, report report)
+}
+
+const machine = `(^|[^\w./-])/(root|work|Users|home/\w+)/` +
+	`|(proxy|sum)\.golang|registry\.(npmjs|yarnpkg)|deb\.debian|files\.pythonhosted`
+
+func rules() []rule {
+	return []rule{
+		{"imports", "move the code, or change layers() in imports_test.go", each(imports)},
+		{"init", "do this in a constructor", each(initFunctions)},
+		{"variables", "pass the value to those who need it; only errors, embedded files, and Must… values may be global", each(variables)},
+		{"clock", "use the store's time; if the value can't decide anything, add the file to clockReaders()", each(clock)},
+		{"HTTP clients", "create the client with internal/httpclient", each(httpClients)},
+		{"package comment", "begin exactly one file of the package with \"// Package NAME …\"", packageComments},
+		{"doc comment", "say what the name is for, its default, and its errors", each(docComments)},
+		{"public citation", "say in plain words what is guaranteed, and cite the guarantee inside the function", each(publicCitations)},
+		{"size", "split it by subject, or delete something", sizes},
+		{"machine", "use a relative path, or let the package manager choose its registry", lines(machine)},
+		{"manual", "correct the link, or add the page to docs/README.md", manual},
+		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", guarantees},
+		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", cases},
+	}
+}
+
+func (r rule) findings(files []*file) (found []string) {
+	r.check(files, func(where, format string, args ...any) {
+		found = append(found, where+": "+fmt.Sprintf(format, args...))
+	})
+	return slices.Compact(found)
+}
+
+func TestRules(t *testing.T) {
+	files := load(t, os.DirFS("../../.."))
+	for _, r := range rules() {
+		t.Run(r.name, func(t *testing.T) {
+			if found := r.findings(files); len(found) > 0 {
+				t.Errorf("%d findings. What to do: %s\n%s", len(found), r.advice, strings.Join(found, "\n"))
+			}
+		})
+	}
+}
+
+// TestRulesFindMistakes shows each rule one file. The rule must find what want says, or nothing if want
+// is empty.
+func TestRulesFindMistakes(t *testing.T) {
+	lines := func(n int) string { return strings.Repeat("\n", n) }
+	for _, c := range []struct{ rule, path, text, want string }{
+		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/timings"`, ""},
+		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/internal/core"`, "driver/a.go:2: driver must not import internal/core"},
+		{"imports", "driver/a_test.go", `import "github.com/pawl-go/pawl/internal/core"`, ""},
+		{"imports", "memstore/a.go", `import "github.com/pawl-go/pawl/sqlitestore"`, "must not import sqlitestore"},
+		{"imports", "pgstore/inner/a.go", `import "github.com/jackc/pgx/v5/pgxpool"`, ""},
+		{"imports", "sqlitestore/a.go", `import "github.com/jackc/pgx/v5"`, "must not import github.com/jackc/pgx/v5"},
+		{"imports", "extra/a.go", `import "fmt"`, "extra: the folder has no row"},
+		{"init", "a.go", "func init() {}", "a.go:2: func init"},
+		{"variables", "a.go", "var cache = map[string]int{}", "variable cache"},
+		{"variables", "a.go", "var last int", "variable last"},
+		{"variables", "a.go", "var _ I = T{}\nvar errOld = errors.New(\"old\")\nvar word = regexp.MustCompile(`x`)", ""},
+		{"variables", "a.go", "//go:embed a.sql\nvar admit string", ""},
+		{"clock", "a.go", "func f() { g(time.Now) }", "a.go:2: time.Now"},
+		{"clock", "cmd/pawl/a.go", "func f() { time.Now() }", ""},
+		{"HTTP clients", "a.go", "func f() { g(&http.Client{}) }", "a.go:2: http.Client"},
+		{"HTTP clients", "a.go", "type t struct{ c http.Client }", "a.go:2: http.Client"},
+		{"HTTP clients", "a.go", "type t struct{ c *http.Client }", ""},
+		{"HTTP clients", "a.go", "func f() { http.DefaultClient.Do(r) }", "http.DefaultClient"},
+		{"HTTP clients", "a.go", "func f() { otlptracehttp.New(ctx) }", "without WithHTTPClient"},
+		{"package comment", "timings/a.go", "", "timings: 0 package comments"},
+		{"doc comment", "a.go", "func F() {}", "F has no"},
+		{"doc comment", "a.go", "func (t *T[K]) F() {}", "F has no"},
+		{"doc comment", "a.go", "func (t t) F() {}", ""},
+		{"doc comment", "a.go", "// The types.\ntype (\n\tT int\n)", "T has no"},
+		{"doc comment", "a.go", "// The values.\nconst (\n\tA = 1\n)", ""},
+		{"doc comment", "a.go", "// I is.\ntype I interface {\n\tF()\n\t// G does.\n\tG()\n}", "F has no"},
+		{"public citation", "a.go", "// F keeps [A2].\nfunc F() {}", "a.go:2: the comment cites [A2]"},
+		{"public citation", "a.go", "type T struct {\n\tA int // [A2, A7]\n}", "a.go:3: the comment cites [A2, A7]"},
+		{"public citation", "a.go", "// f keeps [A2].\nfunc f() {}", ""},
+		{"public citation", "a.go", "func F() {\n\tf() // [A2]\n}", ""},
+		{"size", "a.go", "func f() {" + lines(99) + "}", ""},
+		{"size", "a.go", "func f() {" + lines(100) + "}", "f has 101 lines; the limit is 100"},
+		{"size", "a_test.go", "func f() {" + lines(150) + "}", "f has 151 lines; the limit is 150"},
+		{"size", "a.go", lines(600), "the file has 601 lines; the limit is 600"},
+		{"size", "storetest/a.go", lines(700), "the file has 701 lines; the limit is 700"},
+		{"size", "a.go", strings.Repeat("type T int\n", 36), "the root package has 36 exported types"},
+		{"manual", "docs/README.md", "# A b\n[a](contract.md) [b](#a-b)", ""},
+		{"manual", "docs/README.md", "[a](contract.md#gone)", "docs/contract.md#gone doesn't exist"},
+		{"manual", "docs/a.md", "", "docs/a.md: docs/README.md doesn't list it"},
+		{"machine", "Makefile", "cd /" + "root/pawl", `Makefile:1: " /root/"`},
+		{"guarantees", "a.go", "// [A99]", "a.go: cites [A99], which isn't in docs/contract.md"},
+		{"guarantees", "a.go", "// [A2, A7]", "A7: no test cites it (No change.)"},
+		{"guarantees", "a_test.go", "// [A2]", "A2: no code or SQL cites it"},
+		{"cases", "a_test.go", "func TestCase_CA99_CB1_Race() {}", "a_test.go: names C-A99, which isn't in"},
+		{"cases", "a_test.go", "// C-A1 is elsewhere.", "C-A1: no test names it"},
+	} {
+		text := c.text
+		if strings.HasSuffix(c.path, ".go") {
+			text = "package a\n" + text
+		}
+		contract := "- **A2** One row.\n- **A7** No change.\n"
+		files := load(t, fstest.MapFS{c.path: {Data: []byte(text)}, "docs/contract.md": {Data: []byte(contract)}})
+		r := rules()[slices.IndexFunc(rules(), func(r rule) bool { return r.name == c.rule })]
+		found := strings.Join(r.findings(files), "\n")
+		if c.want == "" && found != "" || !strings.Contains(found, c.want) {
+			t.Errorf("rule %q on %s with %.80q found %q, want %q", c.rule, c.path, c.text, found, c.want)
+		}
+	}
+}

@@ -1,0 +1,248 @@
+// Package mongotest runs real MongoDB for tests: replica sets and sharded clusters, from the programs that test/setup installs.
+//
+// Servers listen on loopback, and let everybody in. If the test process dies, its servers stop, and their data is removed.
+package mongotest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+const patience = 3 * time.Minute // Only a wait in vain gets there.
+
+// Programs returns the folder with mongod and mongos, or skips the test.
+func Programs(tb testing.TB) string {
+	tb.Helper()
+	if testing.Short() {
+		tb.Skip("MongoDB takes seconds to start")
+	}
+	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
+	top, _ := os.Getwd()
+	for !exists(top+"/test/setup") && top != filepath.Dir(top) {
+		top = filepath.Dir(top)
+	}
+	folder := cmp.Or(os.Getenv("PAWL_CACHE"), top+"/.cache") + "/mongodb-8.3"
+	if !exists(folder + "/installed") {
+		needtest.Missing(tb, "MongoDB isn't installed; run make setup")
+	}
+	return folder + "/bin"
+}
+
+// Lab starts servers, which end with the test.
+type Lab struct {
+	testing.TB
+	Folder string // for the data; the default is in memory
+}
+
+// Server is one mongod or mongos.
+type Server struct {
+	Address string
+	Client  *mongo.Client // connected only to this server
+
+	lab     Lab
+	folder  string
+	command []string
+	process *exec.Cmd
+	alive   io.WriteCloser
+}
+
+func (l Lab) must(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+// Await calls try until it succeeds.
+func (l Lab) Await(what string, try func() error) {
+	l.Helper()
+	end := time.Now().Add(patience)
+	for err := try(); err != nil; err = try() {
+		if time.Now().After(end) {
+			l.Fatalf("waited in vain until %s: %v", what, err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// Connect returns a client that ends with the test.
+func (l Lab) Connect(uri string) *mongo.Client {
+	client, err := mongo.Connect(options.Client().ApplyURI(uri))
+	l.must(err)
+	l.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond) // The server may be dead.
+		defer cancel()
+		_ = client.Disconnect(ctx)
+	})
+	return client
+}
+
+// freePort returns a port below those of outgoing connections, so that none takes it during a restart.
+func (l Lab) freePort() (port string) {
+	l.Await("a port is free", func() error {
+		port = fmt.Sprint(10000 + rand.IntN(22000))
+		free, err := net.Listen("tcp", "127.0.0.1:"+port)
+		if err != nil {
+			return err
+		}
+		return free.Close()
+	})
+	return port
+}
+
+func (l Lab) server(program string, args ...string) *Server {
+	program, port := filepath.Join(Programs(l), program), l.freePort()
+	var disk string // Containers often have little shared memory.
+	if exec.Command("sh", "-c", `[ $(df --output=avail /dev/shm | tail -n 1) -gt 4000000 ]`).Run() == nil {
+		disk = "/dev/shm"
+	}
+	folder, err := os.MkdirTemp(cmp.Or(l.Folder, disk), "pawl-mongo-")
+	l.must(err)
+	s := &Server{Address: "127.0.0.1:" + port, lab: l, folder: folder, command: append([]string{
+		program, "--bind_ip=127.0.0.1", "--port=" + port, "--nounixsocket", "--quiet", "--slowms=60000", "--networkMessageCompressors=disabled",
+		"--setParameter=diagnosticDataCollectionEnabled=false",
+	}, args...)}
+	s.Start()
+	l.Cleanup(func() {
+		s.Kill()
+		if log, _ := os.ReadFile(folder + "/log"); l.Failed() {
+			l.Logf("the end of the log of %s: %s", s.Address, log[max(0, len(log)-500):])
+		}
+		_ = os.RemoveAll(folder)
+	})
+	s.Client = l.Connect("mongodb://" + s.Address + "/?directConnection=true")
+	return s
+}
+
+// Mongod starts a server, and doesn't wait for it.
+func (l Lab) Mongod(args ...string) *Server {
+	return l.server("mongod", append(args, "--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")...)
+}
+
+// Start starts a server that was killed, and doesn't wait for it.
+func (s *Server) Start() {
+	s.process = exec.Command("sh", slices.Concat([]string{"-c", `"$@" >log 2>&1 & read keep; kill -KILL $!; wait; [ "$keep" ] || rm -rf -- "$0"`, s.folder}, s.command)...)
+	s.process.Dir = s.folder
+	var err error
+	s.alive, err = s.process.StdinPipe()
+	s.lab.must(cmp.Or(err, s.process.Start()))
+}
+
+// Kill ends a server with SIGKILL.
+func (s *Server) Kill() {
+	_, _ = io.WriteString(s.alive, "keep\n")
+	_ = s.process.Wait()
+}
+
+// Run runs a command, given in JSON, in the database admin.
+func (s *Server) Run(limit time.Duration, format string, args ...any) (bson.Raw, error) {
+	var command bson.D
+	s.lab.must(bson.UnmarshalExtJSON(fmt.Appendf(nil, format, args...), false, &command))
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return s.Client.Database("admin").RunCommand(ctx, command).Raw()
+}
+
+// Insist repeats a command until it succeeds.
+func (s *Server) Insist(format string, args ...any) (response bson.Raw) {
+	s.lab.Helper()
+	s.lab.Await(format+" succeeds", func() (err error) {
+		response, err = s.Run(patience, format, args...)
+		return err
+	})
+	return response
+}
+
+// Set is a replica set.
+type Set struct {
+	Name    string
+	Members []*Server
+}
+
+// Set starts a replica set, and waits until it is whole.
+func (l Lab) Set(name string, members int, args ...string) Set {
+	set := Set{Name: name}
+	var list []string
+	for i := range members {
+		set.Members = append(set.Members, l.Mongod(append(args, "--replSet="+name, "--oplogSize=256")...))
+		list = append(list, fmt.Sprintf(`{"_id": %d, "host": %q}`, i, set.Members[i].Address))
+	}
+	for _, s := range set.Members {
+		s.Insist(`{"ping": 1}`)
+	}
+	set.Members[0].Insist(`{"replSetInitiate": {"_id": %q, "members": [%s], "settings": {"electionTimeoutMillis": 3000, "heartbeatIntervalMillis": 500}}}`,
+		name, strings.Join(list, ","))
+	set.Whole()
+	return set
+}
+
+// Whole waits until one member is the primary and all others follow it. It returns the primary.
+func (set Set) Whole() (primary *Server) {
+	set.Members[0].lab.Await(set.Name+" is whole", func() error {
+		primary = nil
+		for _, s := range set.Members {
+			switch hello, err := s.Run(time.Second, `{"hello": 1}`); {
+			case err != nil:
+				return err
+			case hello.Lookup("isWritablePrimary").Boolean():
+				primary = s
+			case !hello.Lookup("secondary").Boolean():
+				return errors.New(s.Address + " doesn't follow")
+			}
+		}
+		if primary == nil {
+			return errors.New("it has no primary")
+		}
+		return nil
+	})
+	return primary
+}
+
+// Hosts returns the addresses of servers, with commas.
+func Hosts(servers ...*Server) string {
+	var all []string
+	for _, s := range servers {
+		all = append(all, s.Address)
+	}
+	return strings.Join(all, ",")
+}
+
+// URI returns the connection string of an unused database.
+func URI(servers ...*Server) string {
+	return fmt.Sprintf("mongodb://%s/test%x", Hosts(servers...), rand.Uint64())
+}
+
+// Routers starts a cluster without shards, and returns its routers.
+func (l Lab) Routers(n int) (routers []*Server) {
+	config := l.Set("config", 1, "--configsvr")
+	for range n {
+		routers = append(routers, l.server("mongos", "--configdb=config/"+Hosts(config.Members...)))
+	}
+	for _, r := range routers {
+		r.Insist(`{"ping": 1}`)
+	}
+	return routers
+}
+
+// AddShard adds a set that was started with --shardsvr to a router's cluster.
+func (s *Server) AddShard(set Set) {
+	s.Insist(`{"addShard": "%s/%s"}`, set.Name, Hosts(set.Members...))
+}

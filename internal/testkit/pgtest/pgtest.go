@@ -1,0 +1,158 @@
+// Package pgtest runs real PostgreSQL for tests: servers of each supported version, standbys, a
+// transaction pooler, and a client's connection that fails when the test says so.
+//
+// The servers are the machine's own, in /usr/lib/postgresql, or those that test/setup installs. A test is
+// skipped if there are none. With PAWL_REQUIRE_ALL=1, it fails if any version is missing.
+// PAWL_POSTGRES=17,18 leaves out the other versions.
+//
+// The tests of a package share one server of each version:
+//
+//	func TestMain(m *testing.M) { os.Exit(pgtest.Main(m)) }
+//
+//	func TestAdmit(t *testing.T) {
+//		for _, major := range pgtest.Versions(t) {
+//			dsn := pgtest.Shared(t, major).Database(t)
+//			...
+//		}
+//	}
+//
+// A test that stops, configures, or replicates a server starts its own with [Start].
+//
+// Servers run with fsync on, in memory if there is enough. They listen only on a socket in their own
+// directory, and let in everybody who can open it. If the test process dies, its servers stop, and
+// their directories are removed.
+package pgtest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+// patience bounds each wait for a condition. Only a wait in vain gets there.
+const patience = 60 * time.Second
+
+// Versions returns the installed major versions from 15 to 18, the oldest first. It skips the test if
+// there are none.
+func Versions(tb testing.TB) []int {
+	tb.Helper()
+	found, missing := installed()
+	if missing != nil && (len(found) == 0 || needtest.All()) {
+		needtest.Missing(tb, "%v", missing)
+	}
+	return found
+}
+
+// Newest returns the newest installed version, for tests whose subject doesn't differ by version.
+func Newest(tb testing.TB) int {
+	tb.Helper()
+	all := Versions(tb)
+	return all[len(all)-1]
+}
+
+func installed() (found []int, missing error) {
+	wanted := os.Getenv("PAWL_POSTGRES")
+	for major := 15; major <= 18; major++ {
+		if wanted != "" && !slices.Contains(strings.Split(wanted, ","), strconv.Itoa(major)) {
+			missing = errors.Join(missing, fmt.Errorf("PAWL_POSTGRES=%s leaves out PostgreSQL %d", wanted, major))
+			continue
+		}
+		if Programs(major) == "" {
+			missing = errors.Join(missing, fmt.Errorf("PostgreSQL %d isn't installed; run make setup", major))
+			continue
+		}
+		found = append(found, major)
+	}
+	return found, missing
+}
+
+// Programs returns the directory with the programs of one version, or "" if the version isn't installed.
+func Programs(major int) string {
+	if system := fmt.Sprintf("/usr/lib/postgresql/%d/bin", major); exists(system, "postgres") {
+		return system
+	}
+	// test/setup writes the file "installed" last.
+	if fetched := filepath.Join(cache(), fmt.Sprint("postgresql-", major)); exists(fetched, "installed") {
+		return filepath.Join(fetched, "bin")
+	}
+	return ""
+}
+
+// cache returns the directory of test/setup: PAWL_CACHE, or .cache at the top of the repository.
+func cache() string {
+	dir, _ := os.Getwd()
+	for !exists(dir, "test", "setup") && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(dir, ".cache"))
+}
+
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return err == nil
+}
+
+// Main starts one server of each installed version, runs the tests of a package, and stops the servers.
+// It returns the exit status. Processes that a test starts use the same servers.
+func Main(m interface{ Run() int }) int {
+	majors, _ := installed()
+	majors = slices.DeleteFunc(majors, func(major int) bool { return os.Getenv(sharedVariable(major)) != "" })
+	servers, errs := make([]*Server, len(majors)), make([]error, len(majors))
+	var starting sync.WaitGroup
+	for i, major := range majors {
+		starting.Go(func() {
+			if servers[i], errs[i] = newServer(major); errs[i] == nil {
+				errs[i] = errors.Join(servers[i].initialize(nil), servers[i].start())
+			}
+		})
+	}
+	starting.Wait()
+	code := 1
+	if err := errors.Join(errs...); err != nil {
+		fmt.Fprintln(os.Stderr, "pgtest:", err)
+	} else {
+		for _, s := range servers {
+			errs = append(errs, os.Setenv(sharedVariable(s.major), s.dir))
+		}
+		code = m.Run()
+	}
+	for _, s := range servers {
+		if s != nil {
+			s.remove()
+		}
+	}
+	return code
+}
+
+func sharedVariable(major int) string { return "PAWL_PGTEST_" + strconv.Itoa(major) }
+
+// Shared returns the server of a version that all tests of the package share. Tests use their own
+// databases and roles on it.
+func Shared(tb testing.TB, major int) *Server {
+	tb.Helper()
+	dir := os.Getenv(sharedVariable(major))
+	if dir == "" {
+		tb.Fatal("the shared server is missing; TestMain must call pgtest.Main")
+	}
+	return &Server{major: major, dir: dir}
+}
+
+// await asks until the answer is yes.
+func await(what string, done func() bool) error {
+	for end := time.Now().Add(patience); !done(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			return fmt.Errorf("waited %v in vain until %s", patience, what)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package pgtest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+// Pooler runs PgBouncer in transaction mode in front of a server, and returns the connection string
+// through it. Two transactions of one client can run in two sessions, and what one client sets in a
+// session stays there for the next one. settings are lines of its configuration, such as
+// "default_pool_size = 1".
+func (s *Server) Pooler(tb testing.TB, dsnOfServer string, settings ...string) string {
+	tb.Helper()
+	program, err := exec.LookPath("pgbouncer")
+	if err != nil {
+		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
+			needtest.Missing(tb, "pgbouncer isn't in PATH; see CONTRIBUTING.md")
+		}
+	}
+	dir, err := os.MkdirTemp(roomyDir(), "pawl-pg-")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	config := fmt.Sprintf(`[databases]
+* = host=%s auth_user=postgres
+[pgbouncer]
+listen_port = 5432
+unix_socket_dir = %s
+auth_type = trust
+auth_file = %s/users
+pool_mode = transaction
+%s
+`, s.dir, dir, dir, strings.Join(settings, "\n"))
+	err = errors.Join(os.WriteFile(filepath.Join(dir, "users"), []byte("\"postgres\" \"\"\n"), 0o644),
+		os.WriteFile(filepath.Join(dir, "ini"), []byte(config), 0o644), own(dir))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	p, err := run(dir, program, "--quiet", filepath.Join(dir, "ini"))
+	tb.Cleanup(func() {
+		if tb.Failed() {
+			tb.Logf("PgBouncer's log:\n%s", logOf(dir))
+		}
+		p.stop(syscall.SIGQUIT)
+		_ = os.RemoveAll(dir)
+	})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	pooled := With(dsnOfServer, "", "host="+dir)
+	err = await("PgBouncer answers", func() bool {
+		conn, err := pgx.Connect(tb.Context(), pooled)
+		return err == nil && conn.Close(tb.Context()) == nil
+	})
+	if err != nil {
+		tb.Fatalf("%v; its log:\n%s", err, logOf(dir))
+	}
+	return pooled
+}
