@@ -3,6 +3,7 @@ package pawl
 import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Core returns an internal form.
@@ -13,7 +14,7 @@ func (h Handler) Core() (core.Handler, error) { return core.Unseal(h), core.Unse
 // Core returns an internal form.
 //
 // Deprecated: Programs can't use the result.
-func (o Outcome) Core() core.Outcome { return core.Unseal(o) }
+func (o Outcome) Core() rules.Outcome { return core.Unseal(o) }
 
 // Core returns an internal form.
 //

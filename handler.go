@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -58,16 +59,16 @@ func Handle[I Intent](p Performer[I]) Handler {
 }
 
 func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
-	if core.IsNil(p) {
+	if rules.IsNil(p) {
 		return h, driver.Errorf(ErrMisconfigured, "Handle got a nil handler")
 	}
 	if h.Kind, err = kindOf[I](p); err != nil {
 		return h, err
 	}
-	h.Perform = func(ctx context.Context, c core.Call) (core.Outcome, error) {
+	h.Perform = func(ctx context.Context, c core.Call) (rules.Outcome, error) {
 		call, err := newCall[I](c)
 		if err != nil { // another version of this program wrote the intent; nothing was sent
-			return core.Outcome{Type: core.OutcomeNotSent, Reason: err.Error()}, nil
+			return rules.Outcome{Type: rules.OutcomeNotSent, Reason: err.Error()}, nil
 		}
 		out, err := p.Perform(ctx, call)
 		return core.Unseal(out), err
@@ -85,7 +86,7 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	}
 	finder, _ := p.(Finder[I])
 	if finder != nil {
-		h.Find = func(ctx context.Context, c core.Call) (driver.Intent, core.Outcome, error) {
+		h.Find = func(ctx context.Context, c core.Call) (driver.Intent, rules.Outcome, error) {
 			return find(ctx, finder, c)
 		}
 	}
@@ -101,16 +102,16 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	return h, nil
 }
 
-func find[I Intent](ctx context.Context, f Finder[I], c core.Call) (driver.Intent, core.Outcome, error) {
+func find[I Intent](ctx context.Context, f Finder[I], c core.Call) (driver.Intent, rules.Outcome, error) {
 	call, err := newCall[I](c)
 	if err != nil {
-		return driver.Intent{}, core.Outcome{}, err
+		return driver.Intent{}, rules.Outcome{}, err
 	}
 	theirs, out, err := f.Find(ctx, call)
-	if err != nil || core.Unseal(out).Type != core.OutcomeSucceeded && core.Unseal(out).Type != core.OutcomeFailed {
+	if err != nil || core.Unseal(out).Type != rules.OutcomeSucceeded && core.Unseal(out).Type != rules.OutcomeFailed {
 		return driver.Intent{}, core.Unseal(out), err
 	}
-	intent, err := core.Encode(theirs)
+	intent, err := rules.Encode(theirs)
 	return intent, core.Unseal(out), err
 }
 

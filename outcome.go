@@ -4,17 +4,18 @@ import (
 	"encoding/json"
 
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Outcome is the outcome of a call. The zero value is unknown.
 type Outcome struct{ sealedOutcome }
 
-type sealedOutcome = core.Sealed[core.Outcome]
+type sealedOutcome = core.Sealed[rules.Outcome]
 
 // Succeeded says that the action happened. Text and bytes are stored as they are, and anything else as
 // JSON. A result over 64 KiB is replaced by its size and hash.
 func Succeeded(result any) Outcome {
-	out := core.Outcome{Type: core.OutcomeSucceeded}
+	out := rules.Outcome{Type: rules.OutcomeSucceeded}
 	switch r := result.(type) {
 	case nil:
 	case string:
@@ -32,15 +33,15 @@ func Succeeded(result any) Outcome {
 
 // Failed says that the provider confirmed that nothing happened and nothing will.
 func Failed(reason string) Outcome {
-	return Outcome{core.Seal(core.Outcome{Type: core.OutcomeFailed, Reason: reason})}
+	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
 }
 
 // NotSent says that no connection was opened, so the provider knows nothing of the call. The gate tries
 // again after a second, and then at growing intervals of up to 30 seconds. A refused connection proves that only if the client never repeats a request: with an
 // Idempotency-Key header, net/http does, unless the request's GetBody is nil.
 func NotSent(reason string) Outcome {
-	return Outcome{core.Seal(core.Outcome{Type: core.OutcomeNotSent, Reason: reason})}
+	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason})}
 }
 
 // Absent says, in Find, that the provider answered and has no such call.
-func Absent() Outcome { return Outcome{core.Seal(core.Outcome{Type: core.OutcomeAbsent})} }
+func Absent() Outcome { return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeAbsent})} }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Caller is who an operation is for. Always fill in the same fields: with another tenant or identity
@@ -58,12 +59,12 @@ type Request struct {
 }
 
 func (r Request) record() (core.Request, error) {
-	intent, err := core.Encode(r.Intent)
+	intent, err := rules.Encode(r.Intent)
 	if err != nil {
 		return core.Request{}, err
 	}
 	c := core.Request{Caller: driver.Caller(r.Caller), Intent: intent}
-	if !core.IsNil(r.Under) {
+	if !rules.IsNil(r.Under) {
 		c.Under = r.Under.under()
 	}
 	return c, nil

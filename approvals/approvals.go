@@ -21,6 +21,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Desk takes requests and answers. Create it with [New]. It needn't be closed.
@@ -58,7 +59,7 @@ func New(ctx context.Context, gate *pawl.Gate, rules ...Rule) (*Desk, error) {
 // kind that needs no approval, it changes nothing.
 func Release(ctx context.Context, store driver.Store, kind string) error {
 	a, err := desk.Approver(store)
-	if err = cmp.Or(err, core.CheckKind(kind)); err != nil {
+	if err = cmp.Or(err, rules.CheckKind(kind)); err != nil {
 		return err
 	}
 	return a.Release(ctx, kind)
@@ -86,7 +87,7 @@ type Request struct {
 //   - ErrExpired: the time to answer ended during the wait. The next call asks again.
 //   - ErrKeyReused: the ID is in use for another intent or caller.
 func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
-	intent, err := core.Encode(r.Intent)
+	intent, err := rules.Encode(r.Intent)
 	if err == nil {
 		_, err = core.Unseal(d).Ask(ctx, person(r.For), desk.Request{ID: r.ID, Intent: intent, Why: r.Why, Wait: r.Wait})
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -94,7 +94,7 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 	check(b, err)
 	waiting, err := s.Operations(b.Context(), driver.Filter{Statuses: []driver.Status{driver.NeedsReconciliation}})
 	check(b, err)
-	ids := strings.NewReplacer("REQUEST", core.GrantOperationID(s.Identity(), "acme", "asked").String(), "OPERATION", waiting.Items[0].ID.String())
+	ids := strings.NewReplacer("REQUEST", rules.GrantOperationID(s.Identity(), "acme", "asked").String(), "OPERATION", waiting.Items[0].ID.String())
 	return func(address string) time.Duration {
 		w, begun := httptest.NewRecorder(), time.Now()
 		if c.ServeHTTP(w, httptest.NewRequest("GET", ids.Replace(address), nil)); w.Code != http.StatusOK {

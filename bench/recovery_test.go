@@ -8,8 +8,9 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/pgstore"
 )
 
@@ -22,7 +23,7 @@ func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 	check(tb, bench.Each(tb.Context(), 0, count, func(ctx context.Context, n int) error {
 		use, alice := driver.Use{Name: keyOf(n)}, driver.Caller{Principal: "alice"}
 		_, _, err := s.Admit(ctx, driver.NewOperation{
-			StoreID: s.Identity().StoreID, ID: core.OperationID(s.Identity().Secret, use, alice), Use: use, Terms: driver.TermsNone,
+			StoreID: s.Identity().StoreID, ID: rules.OperationID(s.Identity().Secret, use, alice), Use: use, Terms: driver.TermsNone,
 			Intent: driver.Intent{Kind: bench.Credit{}.Kind(), Details: details()}, Caller: alice,
 			Lease: time.Millisecond, CallWindow: time.Hour,
 		})
@@ -38,7 +39,7 @@ func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 	start := time.Now()
 	p := on(tb, s, nil) // starts recovery
 	for p.Calls() < count {
-		if !core.Sleep(tb.Context(), 10*time.Millisecond) || time.Since(start) > 10*time.Minute {
+		if !wait.Sleep(tb.Context(), 10*time.Millisecond) || time.Since(start) > 10*time.Minute {
 			tb.Fatalf("recovery finished only %d operations", p.Calls())
 		}
 	}

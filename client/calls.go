@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Issue stores a grant. The same approval returns the same grant. See [pawl.Gate.Issue].
@@ -85,7 +86,7 @@ func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, e
 				continue // Status reads it, and compares the intent
 			}
 		}
-		if !core.SleepUnless(ctx, c.open.Done(), pause) {
+		if !wait.SleepUnless(ctx, c.open.Done(), pause) {
 			return op, err
 		}
 	}

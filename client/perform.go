@@ -9,6 +9,8 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -90,14 +92,14 @@ func notConfirmed(cause error) error {
 // check refuses a request that this process can't perform, before the grant is used. Without an intent, only the
 // server knows what was approved.
 func (c *Client) check(r pawl.Request, h *core.Handler) error {
-	intent, err := core.Encode(r.Intent)
+	intent, err := rules.Encode(r.Intent)
 	if err != nil || r.Intent == nil {
 		return err
 	}
 	if h == nil {
 		registered, ok := c.handlers[intent.Kind]
 		if !ok {
-			return &driver.Error{Class: driver.ErrRefused, Reason: core.ReasonKind, Text: "no handler is registered for the kind " + intent.Kind}
+			return &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonKind, Text: "no handler is registered for the kind " + intent.Kind}
 		}
 		h = &registered
 	}
@@ -180,7 +182,7 @@ func (c *Client) perform(ctx context.Context, t Task, h core.Handler, early func
 func (c *Client) conclude(ctx context.Context, t Task, out api.Outcome, early func()) (pawl.Operation, error) {
 	final := out.Status == "succeeded" || out.Status == "failed"
 	for {
-		elapsed := core.Stopwatch()
+		elapsed := wait.Start().Elapsed
 		op, err := c.report(ctx, t.Operation.ID, t.Token, out)
 		c.tell(ctx, core.EventReport, t, elapsed(), err)
 		if err == nil {
@@ -193,7 +195,7 @@ func (c *Client) conclude(ctx context.Context, t Task, out api.Outcome, early fu
 		case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrInvalid: // they are about this report
 			return t.Operation, err
 		}
-		if !final || !core.SleepUnless(ctx, c.open.Done(), remote.LongestPause) { // all others can pass, such as that of an expired token, or of a proxy
+		if !final || !wait.SleepUnless(ctx, c.open.Done(), remote.LongestPause) { // all others can pass, such as that of an expired token, or of a proxy
 			return t.Operation, err
 		}
 	}
@@ -206,7 +208,7 @@ func (c *Client) tell(ctx context.Context, event string, t Task, elapsed time.Du
 	if op := t.Operation; c.onEvent != nil {
 		c.onEvent(ctx, pawl.Event{Type: pawl.EventType(event), Operation: op.ID, Kind: op.Kind, Status: op.Status, Elapsed: elapsed, Err: err})
 	}
-	status, _ := core.ParseStatus(string(t.Operation.Status))
+	status, _ := rules.ParseStatus(string(t.Operation.Status))
 	core.Log(ctx, c.log, core.Event{
 		Type: event, Operation: t.call.Operation.ID, Kind: t.Operation.Kind, Status: status, Elapsed: elapsed, Err: err,
 	})

@@ -9,6 +9,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The pace of recovery.
@@ -43,7 +45,7 @@ func (c *Client) Recover(ctx context.Context) error {
 // recovering recovers until the client closes.
 func (c *Client) recovering() {
 	pause := recoverEvery
-	for core.Sleep(c.open, pause) {
+	for wait.Sleep(c.open, pause) {
 		err := c.Recover(c.open)
 		if err == nil || c.open.Err() != nil {
 			pause = recoverEvery
@@ -79,20 +81,20 @@ func (c *Client) handOver(ctx context.Context, t Task, reason string) pawl.Opera
 
 // lookUp asks the provider for the call of an operation, and decides by the answer.
 func (c *Client) lookUp(ctx context.Context, t Task, h core.Handler) pawl.Operation {
-	elapsed := core.Stopwatch()
+	elapsed := wait.Start().Elapsed
 	theirs, out, err := h.LookUp(ctx, t.call, min(timingsOf(h).FindTimeout, t.FinishWithin-t.elapsed()))
 	c.tell(ctx, core.EventLookup, t, elapsed(), err)
 	found := api.OutcomeOf(out)
 	switch {
-	case err != nil || out.Type == core.OutcomeUnknown || out.Type == core.OutcomeNotSent:
+	case err != nil || out.Type == rules.OutcomeUnknown || out.Type == rules.OutcomeNotSent:
 		found = api.Outcome{Status: "unknown", Reason: "the provider didn't answer a lookup"}
-	case out.Type == core.OutcomeAbsent && h.Timings.Provider.Complete():
+	case out.Type == rules.OutcomeAbsent && h.Timings.Provider.Complete():
 		return c.perform(ctx, t, h, nil)
-	case out.Type == core.OutcomeAbsent && sinceAdmission(t) < timingsOf(h).ExecutionLease:
+	case out.Type == rules.OutcomeAbsent && sinceAdmission(t) < timingsOf(h).ExecutionLease:
 		found = api.Outcome{Status: "unknown", Reason: "the provider doesn't have the call yet"}
-	case out.Type == core.OutcomeAbsent:
+	case out.Type == rules.OutcomeAbsent:
 		return c.handOver(ctx, t, "the provider has no such call, but an earlier one can still arrive")
-	case !core.Agrees(t.call.Operation.Intent, theirs, out.Type):
+	case !rules.Agrees(t.call.Operation.Intent, theirs, out.Type):
 		// Without the right evidence, this is refused, and the reason must say it.
 		_ = c.server.Observe(ctx, t.Operation.ID, api.Observation{
 			Intent: api.Intent{Kind: theirs.Kind, Details: []byte(theirs.Details)}, Outcome: found, From: api.By(pawl.Caller{Principal: "lookup"}),

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Task is an operation whose provider call this program makes. [Client.Execute] does all that a task needs. Use
@@ -82,12 +83,12 @@ func taskOf(b api.Task, err error) (Task, error) {
 	if err != nil {
 		return Task{Operation: b.Operation.Read()}, err
 	}
-	intent, err := core.NewIntent(b.Task.Intent.Kind, b.Task.Intent.Details)
+	intent, err := rules.NewIntent(b.Task.Intent.Kind, b.Task.Intent.Details)
 	if err != nil {
 		return Task{}, err
 	}
 	t := Task{
-		Operation: b.Operation.Read(), Intent: core.RawIntent{Record: intent}, Token: b.Task.Token, Caller: pawl.Caller(b.Task.Caller), Attempt: b.Task.Attempt,
+		Operation: b.Operation.Read(), Intent: rules.RawIntent{Record: intent}, Token: b.Task.Token, Caller: pawl.Caller(b.Task.Caller), Attempt: b.Task.Attempt,
 		MayHaveBeenCalled: b.Task.MayHaveBeenCalled,
 		CallWithin:        time.Duration(b.Task.CallWithin) * time.Millisecond,
 		FinishWithin:      time.Duration(b.Task.FinishWithin) * time.Millisecond,

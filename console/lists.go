@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 const longestSearch = 255 // bytes, as a name
@@ -120,7 +120,7 @@ func operations(v *visit) error {
 		if errors.Is(err, driver.ErrUnavailable) {
 			return err
 		}
-		if r.Status == core.RequestWaiting || r.Status == core.RequestExpired {
+		if r.Status == rules.RequestWaiting || r.Status == rules.RequestExpired {
 			p.Requests = []review{{r}}
 		}
 	}

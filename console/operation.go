@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 type operationPage struct {
@@ -64,7 +64,7 @@ func resolve(v *visit) error {
 	case err != nil:
 		return err
 	case v.Value("seen") != p.Seen():
-		err = &driver.Error{Class: driver.ErrRefused, Reason: core.ReasonNotResolvable, Text: "the operation changed while your page was open; read it again"}
+		err = &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonNotResolvable, Text: "the operation changed while your page was open; read it again"}
 	case r.Reason == "":
 		err = invalid("say how you found out")
 	default:

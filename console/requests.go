@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // review is a request for approval, as one person sees it.
@@ -24,13 +24,13 @@ func (r review) Asker() driver.Caller {
 
 func (r review) State() state {
 	switch r.Status {
-	case core.RequestWaiting:
+	case rules.RequestWaiting:
 		return state{Word: r.Status, Tone: "ask", Headline: "Nothing runs until this is approved"}
-	case core.RequestApproved:
+	case rules.RequestApproved:
 		return state{Word: r.Status, Tone: "live", Headline: "The action hasn't started yet"}
-	case core.RequestDenied, core.RequestWithdrawn:
+	case rules.RequestDenied, rules.RequestWithdrawn:
 		return state{Word: r.Status, Tone: "off", Headline: "Nothing ran, and nothing will"}
-	case core.RequestExpired:
+	case rules.RequestExpired:
 		return state{Word: r.Status, Tone: "off", Headline: "The action didn't start"}
 	case "admitted", "unknown":
 		return state{Word: "started", Tone: "live", Headline: "The outcome isn't known yet"}

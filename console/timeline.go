@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // timeline is the history of an operation. It shows only what the store has recorded, which doesn't include the times of calls.
@@ -99,7 +99,7 @@ func lineOf(e admin.Event) line {
 
 func answerLine(e admin.Event) line {
 	l := line{e.Source, "approved this", e.Reason, ""}
-	if e.Outcome != core.EntryYes {
+	if e.Outcome != rules.EntryYes {
 		l.Text, l.Tone = "denied this", "end"
 	}
 	if e.Own {

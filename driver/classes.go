@@ -24,7 +24,7 @@ func codes(err error) (status, exit int) {
 	case ErrInvalid:
 		return 400, 2
 	case ErrRefused:
-		// The reasons are those of package core. These say that the present state rules it out, and the others
+		// The reasons are those of internal/rules. These say that the present state rules it out, and the others
 		// that it isn't allowed.
 		switch ReasonOf(err) {
 		case "used", "revoked", "not_resolvable":

@@ -1,7 +1,7 @@
 // Package driver is what the author of a store implements. Application developers don't need it.
 //
 // A store decides three things: what is atomic, what time it is, and how long a row is kept. All rules
-// about grants, owners, and outcomes are in package core, above every store. Test a new store with
+// about grants, owners, and outcomes are in Pawl itself, above every store. Test a new store with
 // package storetest.
 package driver
 
@@ -105,7 +105,7 @@ type Change struct {
 type Reporter interface {
 	// Report writes the outcome if the operation is as its first owner left it: the same fence and start
 	// of ownership, the status Admitted, and at most one standing permission. If it returns false,
-	// nothing was written, and the caller uses Change. The row is then exactly as core.Report decides.
+	// nothing was written, and the caller uses Change. The row is then exactly as Change would leave it.
 	Report(ctx context.Context, r Report) (bool, error)
 }
 
@@ -137,7 +137,7 @@ type TxPerformer[T any] interface {
 
 	// PerformTx admits an operation as Admit does, calls write, and records a success with write's result, which isn't nil.
 	// All of that is one transaction, with the time limit and the errors of InTx. The row is then exactly as
-	// core.Report decides at the time settled. If PerformTx returns false and no error, the operation wasn't
+	// Change would leave it at the time settled. If PerformTx returns false and no error, the operation wasn't
 	// admitted, and write didn't run.
 	PerformTx(ctx context.Context, n NewOperation, write func(ctx context.Context, tx T, o Operation) (result []byte, err error)) (settled time.Time, ok bool, err error)
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // The formats in this file are frozen. Released instances on the same store compare the intent, and replay the result.
@@ -30,7 +30,7 @@ func intentOf(fingerprint func(...string) [32]byte, method, target string, body 
 	bodySum := sha256.Sum256(body)
 	sum := fingerprint(method, target, string(bodySum[:]))
 	shown, _, _ := strings.Cut(method+" "+target, "?")
-	return core.Encode(intent{
+	return rules.Encode(intent{
 		Fingerprint: hex.EncodeToString(sum[:]),
 		Request:     strings.ToValidUTF8(shown[:min(len(shown), maxShown)], "?"),
 	})

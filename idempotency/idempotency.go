@@ -22,6 +22,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -48,11 +49,11 @@ func New(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *Options) fu
 	m := newMiddleware(gate, caller, o)
 	return m.around(func(w http.ResponseWriter, r *request) {
 		var gaveUp bool
-		op, err := m.gate.ExecuteHere(r.http.Context(), r.Request, m.timings, func(ctx context.Context, c core.Call) core.Outcome {
+		op, err := m.gate.ExecuteHere(r.http.Context(), r.Request, m.timings, func(ctx context.Context, c core.Call) rules.Outcome {
 			r.handle(ctx, w, c, nil)
 			// Handlers take an ended context for a client that is gone, and just return. This client still waits, and would believe a 200.
 			if gaveUp = r.response.status == 0 && ctx.Err() != nil; gaveUp {
-				return core.Outcome{Reason: "the handler's context ended, and it wrote no response"}
+				return rules.Outcome{Reason: "the handler's context ended, and it wrote no response"}
 			}
 			return r.response.outcome()
 		})
@@ -81,12 +82,12 @@ func InTx[T any](gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *Opt
 	}
 	rollBack := driver.Errorf(driver.ErrFailed, "the HTTP handler responded with an error, so its transaction was rolled back")
 	return m.around(func(w http.ResponseWriter, r *request) {
-		op, err := core.ExecuteTx(context.WithoutCancel(r.http.Context()), m.gate, r.Request, nil, func(ctx context.Context, tx T, c core.Call) (core.Outcome, error) {
+		op, err := core.ExecuteTx(context.WithoutCancel(r.http.Context()), m.gate, r.Request, nil, func(ctx context.Context, tx T, c core.Call) (rules.Outcome, error) {
 			ctx, cancel := context.WithTimeout(ctx, m.timings.CallTimeout)
 			defer cancel()
 			r.handle(ctx, w, c, tx)
 			if r.response.status == 0 {
-				return core.Outcome{}, misuse("the handler wrote no response, so its transaction was rolled back; write a status below 400 to commit")
+				return rules.Outcome{}, misuse("the handler wrote no response, so its transaction was rolled back; write a status below 400 to commit")
 			}
 			out := r.response.outcome()
 			if r.response.err == nil && r.response.status >= http.StatusBadRequest {

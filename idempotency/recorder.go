@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // maxHeld is the size of the largest body that waits for a commit.
@@ -46,7 +46,7 @@ func (r *recorder) WriteHeader(status int) {
 
 func (r *recorder) Write(b []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
-	room := core.MaxResult
+	room := rules.MaxResult
 	if r.inTx {
 		room = maxHeld
 	}
@@ -92,15 +92,15 @@ func (r *recorder) CloseNotify() <-chan bool {
 }
 
 // outcome ends the recording. Each response is a success of the operation, because the handler ran.
-func (r *recorder) outcome() core.Outcome {
-	out := core.Outcome{Type: core.OutcomeSucceeded}
+func (r *recorder) outcome() rules.Outcome {
+	out := rules.Outcome{Type: rules.OutcomeSucceeded}
 	if r.status == 0 && respondsLater(r.client) {
 		r.streams = true
 		return out
 	}
 	r.WriteHeader(http.StatusOK)
 	r.tail = changes(r.atStatus, r.header)
-	if out.Result = r.encode(); r.streams || len(out.Result) > core.MaxResult {
+	if out.Result = r.encode(); r.streams || len(out.Result) > rules.MaxResult {
 		out.Result = r.statusLine()
 	}
 	return out

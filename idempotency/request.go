@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -88,5 +89,5 @@ func keyOf(h http.Header) (key string, err error) {
 	if flaw := spelling.Flaw(key); flaw != "" { // [N3] also on a gate without strict names
 		return "", driver.Errorf(driver.ErrInvalid, "the Idempotency-Key has %s; remove it", flaw)
 	}
-	return key, core.CheckID("the Idempotency-Key", key)
+	return key, rules.CheckID("the Idempotency-Key", key)
 }

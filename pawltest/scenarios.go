@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // withoutFaults checks the subject itself. If Count or the network saw nothing, each handler would pass.
@@ -63,7 +64,7 @@ func (x *trial) lookupOfAnother() {
 	op := x.operation()
 	op.Intent = x.encode(x.Refused)
 	theirs, out, err := p.handler.LookUp(x.t.Context(), core.Call{Operation: op, Attempt: 2}, x.store.Identity().Timings.For(p.handler.Timings).FindTimeout)
-	if err == nil && out.Type == core.OutcomeSucceeded && theirs == op.Intent {
+	if err == nil && out.Type == rules.OutcomeSucceeded && theirs == op.Intent {
 		x.found(mistake{"Find returned the intent that it was asked for, but the provider performed another one", adviceTheirs})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // trial is one scenario on its way. It follows one operation through several processes, which share a store.
@@ -75,7 +76,7 @@ func (x *trial) start(p process) *process {
 		store = deadStore{store}
 	}
 	if p.dies == beforeCall {
-		h.Perform = func(context.Context, core.Call) (core.Outcome, error) { return core.Outcome{}, nil }
+		h.Perform = func(context.Context, core.Call) (rules.Outcome, error) { return rules.Outcome{}, nil }
 	}
 	var err error
 	p.gate, err = core.New(x.t.Context(), store, core.Config{Passive: true, Quiet: true, StrictNames: true}, []core.Handler{h})
@@ -96,7 +97,7 @@ func (x *trial) execute(p *process, intent pawl.Intent) {
 }
 
 func (x *trial) encode(i pawl.Intent) driver.Intent {
-	intent, err := core.Encode(i)
+	intent, err := rules.Encode(i)
 	must(x.t, err)
 	return intent
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // mistake is why a scenario fails. A mistake in the subject has no advice.
@@ -34,16 +36,16 @@ const (
 // watch returns a handler whose outcomes are compared with the provider's count.
 func (x *trial) watch(h core.Handler, n *Network) core.Handler {
 	watched := h
-	watched.Perform = func(ctx context.Context, c core.Call) (out core.Outcome, err error) {
+	watched.Perform = func(ctx context.Context, c core.Call) (out rules.Outcome, err error) {
 		before := x.performed()
-		said := x.observe(ctx, n, "Perform", func(ctx context.Context) (core.Outcome, error) {
+		said := x.observe(ctx, n, "Perform", func(ctx context.Context) (rules.Outcome, error) {
 			out, err = h.Perform(ctx, c)
 			return out, err
 		})
 		switch added := x.performed() - before; {
 		case added > 1:
 			x.found(mistake{"one call of Perform made the provider perform the action more than once", adviceRetries})
-		case added > 0 && said == core.OutcomeNotSent:
+		case added > 0 && said == rules.OutcomeNotSent:
 			x.found(mistake{"Perform returned NotSent, but the provider performed the action; Pawl would call again, and could pay twice", adviceNotSent})
 		}
 		return out, err
@@ -51,12 +53,12 @@ func (x *trial) watch(h core.Handler, n *Network) core.Handler {
 	if h.Find == nil {
 		return watched
 	}
-	watched.Find = func(ctx context.Context, c core.Call) (theirs driver.Intent, out core.Outcome, err error) {
-		said := x.observe(ctx, n, "Find", func(ctx context.Context) (core.Outcome, error) {
+	watched.Find = func(ctx context.Context, c core.Call) (theirs driver.Intent, out rules.Outcome, err error) {
+		said := x.observe(ctx, n, "Find", func(ctx context.Context) (rules.Outcome, error) {
 			theirs, out, err = h.Find(ctx, c)
 			return out, err
 		})
-		if said == core.OutcomeAbsent && !x.keyIsOld && x.performed() > 0 {
+		if said == rules.OutcomeAbsent && !x.keyIsOld && x.performed() > 0 {
 			x.found(mistake{"Find returned Absent, but the provider performed the action; an operator who believes that would pay twice", adviceAbsent + "\n" + adviceKey})
 		}
 		return theirs, out, err
@@ -68,12 +70,12 @@ func (x *trial) watch(h core.Handler, n *Network) core.Handler {
 const patience = 5 * time.Second
 
 // observe calls a method of the handler with a timeout that the network can end early, and checks what is wrong for each method.
-func (x *trial) observe(ctx context.Context, n *Network, method string, call func(context.Context) (core.Outcome, error)) core.OutcomeType {
+func (x *trial) observe(ctx context.Context, n *Network, method string, call func(context.Context) (rules.Outcome, error)) rules.OutcomeType {
 	limited, expire := expiring(ctx)
 	defer expire()
 	stall := func(request context.Context) {
 		expire()
-		if core.Sleep(request, patience) {
+		if wait.Sleep(request, patience) {
 			x.found(mistake{method + " kept its request after its context ended, so a call can outlast its lease and its key", adviceKey})
 		}
 	}
@@ -86,13 +88,13 @@ func (x *trial) observe(ctx context.Context, n *Network, method string, call fun
 	out, err := call(limited)
 	if err != nil {
 		x.tell("%s returns the error %q", method, err)
-		return core.OutcomeUnknown
+		return rules.OutcomeUnknown
 	}
 	x.tell("%s returns %q", method, out.Type)
-	if out.Type == core.OutcomeSucceeded && x.performed() == 0 {
+	if out.Type == rules.OutcomeSucceeded && x.performed() == 0 {
 		x.found(mistake{method + " returned Succeeded, but the provider didn't perform the action", adviceSucceeded})
 	}
-	if out.Type == core.OutcomeFailed {
+	if out.Type == rules.OutcomeFailed {
 		advice := map[string]string{"Perform": adviceFailed, "Find": adviceNotFound}[method]
 		x.refused = mistake{method + " returned Failed, but the provider performed the action; a new approval would pay twice", advice}
 	}

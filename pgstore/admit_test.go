@@ -15,6 +15,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -28,8 +29,8 @@ func TestRoundTrips(t *testing.T) {
 		for under, name := range map[core.UnderType]string{core.UnderKey: "a key", core.UnderGrant: "a grant"} {
 			gate, err := core.New(t.Context(), s, core.Config{Passive: true}, []core.Handler{{
 				Kind: intent.Kind,
-				Perform: func(context.Context, core.Call) (core.Outcome, error) {
-					return core.Outcome{Type: core.OutcomeSucceeded}, nil
+				Perform: func(context.Context, core.Call) (rules.Outcome, error) {
+					return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
 				},
 			}})
 			if err != nil {
@@ -39,7 +40,7 @@ func TestRoundTrips(t *testing.T) {
 			for _, id := range []string{"first", "second"} { // the first one prepares the statements
 				use := driver.Use{Issuer: s.identity.Realm, Name: id}
 				_, err := s.Issue(t.Context(), driver.Issuance{
-					StoreID: s.identity.StoreID, ID: core.OperationID(s.identity.Secret, use, caller), Use: use, For: caller, Intent: intent, Lifetime: time.Hour,
+					StoreID: s.identity.StoreID, ID: rules.OperationID(s.identity.Secret, use, caller), Use: use, For: caller, Intent: intent, Lifetime: time.Hour,
 				})
 				if err != nil {
 					t.Fatal(err)

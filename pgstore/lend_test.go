@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -66,8 +67,8 @@ func executeTx(t *testing.T, s driver.Store) func(function) error {
 			Under:  core.Under{Type: core.UnderKey, Name: uuid.NewString()},
 			Caller: driver.Caller{Principal: "ana"}, Intent: driver.Intent{Kind: "credit.create", Details: "{}"},
 		}
-		_, err = core.ExecuteTx(t.Context(), g, r, nil, func(ctx context.Context, tx pgx.Tx, _ core.Call) (core.Outcome, error) {
-			return core.Outcome{Type: core.OutcomeSucceeded}, f(ctx, tx)
+		_, err = core.ExecuteTx(t.Context(), g, r, nil, func(ctx context.Context, tx pgx.Tx, _ core.Call) (rules.Outcome, error) {
+			return rules.Outcome{Type: rules.OutcomeSucceeded}, f(ctx, tx)
 		})
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -37,10 +37,10 @@ func TestAnswer(t *testing.T) {
 		{waiting, pawl.ErrPending, row{202, 9, "60", "application/json", "op-1"}},
 		{op, pawl.ErrFailed, row{424, 10, "", "/problems/failed", "op-1"}},
 		{pawl.Operation{}, fmt.Errorf("text: %w", pawl.ErrInvalid), row{400, 2, "", "/problems/invalid", ""}},
-		{pawl.Operation{}, refused(core.ReasonGrant), row{403, 3, "", "/problems/refused", ""}},
-		{pawl.Operation{}, refused(core.ReasonUsed), row{409, 3, "", "/problems/refused", ""}},
-		{pawl.Operation{}, refused(core.ReasonRevoked), row{409, 3, "", "/problems/refused", ""}},
-		{pawl.Operation{}, refused(core.ReasonNotResolvable), row{409, 3, "", "/problems/refused", ""}},
+		{pawl.Operation{}, refused(rules.ReasonGrant), row{403, 3, "", "/problems/refused", ""}},
+		{pawl.Operation{}, refused(rules.ReasonUsed), row{409, 3, "", "/problems/refused", ""}},
+		{pawl.Operation{}, refused(rules.ReasonRevoked), row{409, 3, "", "/problems/refused", ""}},
+		{pawl.Operation{}, refused(rules.ReasonNotResolvable), row{409, 3, "", "/problems/refused", ""}},
 		{pawl.Operation{}, pawl.ErrNotFound, row{404, 7, "", "/problems/not-found", ""}},
 		{pawl.Operation{}, pawl.ErrExpired, row{410, 11, "", "/problems/expired", ""}},
 		{pawl.Operation{}, pawl.ErrKeyReused, row{422, 6, "", "/problems/key-reused", ""}},

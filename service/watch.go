@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The times of the checks whether the store admits operations.
@@ -19,7 +19,7 @@ const (
 
 // watchStore checks the store until Stop.
 func (a *API) watchStore() {
-	for core.Sleep(a.open, checkEvery) {
+	for wait.Sleep(a.open, checkEvery) {
 		a.checkStore()
 		a.quotas.forget()
 	}

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -183,7 +183,7 @@ func issuance(s *Store, name string) driver.Issuance {
 	id := s.Identity()
 	use := driver.Use{Issuer: id.Realm, Name: name}
 	return driver.Issuance{
-		StoreID: id.StoreID, ID: core.OperationID(id.Secret, use, ana), Use: use, By: "bob", For: ana,
+		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, ana), Use: use, By: "bob", For: ana,
 		Intent: driver.Intent{Kind: "credit.create", Details: `{"amount":"250.00"}`}, Lifetime: time.Hour,
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func approvalChecks() checks {
@@ -79,7 +79,7 @@ func (w *world) deny(s *driver.Step, k driver.Known) {
 		s.Request = nil
 		return
 	}
-	s.Revocation = new(core.RequestRevocation(w.a.Identity(), k, "Bob", "no"))
+	s.Revocation = new(rules.RequestRevocation(w.a.Identity(), k, "Bob", "no"))
 }
 
 func requestNames(list []driver.Known) (names []string) {
@@ -212,7 +212,7 @@ func requestStages(w *world) { // [Q8, Q9]
 	w.consider(0, "approved", w.approve)
 	w.consider(0, "used", w.approve)
 	w.admit(w.under("used"))
-	_, err = w.a.Revoke(w.Context(), core.RequestRevocation(w.a.Identity(), w.consider(0, "revoked"), "Bob", ""))
+	_, err = w.a.Revoke(w.Context(), rules.RequestRevocation(w.a.Identity(), w.consider(0, "revoked"), "Bob", ""))
 	w.must(err)
 	check("at first", 0, []string{"waiting"}, []string{"approved"})
 	w.pass(time.Hour)

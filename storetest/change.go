@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func changeChecks() checks {
@@ -15,7 +15,7 @@ func changeChecks() checks {
 		"a change writes also beside an error":              changeBesideError,
 		"C-E4 changes of one operation run one by one":      changesAreSerial,
 		"C-D16 a decision gets the time after its lock":     timeAfterLock,
-		"the short report writes what core.Report decides":  shortReport,
+		"the short report writes what rules.Report decides": shortReport,
 		"the short report refuses what isn't a normal life": shortReportRefuses,
 	}
 }
@@ -124,14 +124,14 @@ func timeAfterLock(w *world) { // [O4]
 }
 
 // reportOf returns a driver.Report, and the outcome that it stands for.
-func reportOf(o driver.Operation, status driver.Status) (driver.Report, core.Outcome) {
+func reportOf(o driver.Operation, status driver.Status) (driver.Report, rules.Outcome) {
 	r := driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: status, Pause: 3 * time.Second}
-	out := core.Outcome{Type: core.OutcomeUnknown, Reason: "a timeout"}
+	out := rules.Outcome{Type: rules.OutcomeUnknown, Reason: "a timeout"}
 	switch status {
 	case driver.Succeeded:
-		out = core.Outcome{Type: core.OutcomeSucceeded, Result: []byte("credit-9\x00")}
+		out = rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9\x00")}
 	case driver.Failed:
-		out = core.Outcome{Type: core.OutcomeFailed, Reason: "the account is closed"}
+		out = rules.Outcome{Type: rules.OutcomeFailed, Reason: "the account is closed"}
 	}
 	r.Result, r.Reason = out.Result, out.Reason
 	return r, out
@@ -171,7 +171,7 @@ func shortReport(w *world) {
 				if status == driver.Unknown {
 					now = got.RecoverAt.Add(-r.Pause)
 				}
-				want, err := core.Report(o, core.OwnerOf(o), out, r.Pause, now)
+				want, err := rules.Report(o, rules.OwnerOf(o), out, r.Pause, now)
 				w.must(err)
 				w.equal(fmt.Sprintf("%v after %v", status, after), got, want.Next)
 				if w.Advance != nil {

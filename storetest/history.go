@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -145,7 +145,7 @@ func (p *pair) revoke(t *rapid.T) {
 // change applies one of the rules of package core.
 func (p *pair) change(t *rapid.T) {
 	id := p.draw(t).ID
-	out := core.Outcome{Type: core.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")), Reason: "a reason"}
+	out := rules.Outcome{Type: rules.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")), Reason: "a reason"}
 	out.Result = []byte(one(t, "result", "credit-8", "credit-9"))
 	out = out.Bounded()
 	stale := one[uint64](t, "stale", 0, 0, 1)
@@ -153,19 +153,19 @@ func (p *pair) change(t *rapid.T) {
 	sameIntent := rapid.Bool().Draw(t, "same intent")
 	both(p, "Change", func(s driver.Store) (struct{}, error) {
 		return struct{}{}, s.Change(p.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			by := core.OwnerOf(o)
+			by := rules.OwnerOf(o)
 			by.Fence -= stale
 			switch rule {
 			case "report":
-				return core.Report(o, by, out, time.Minute, now)
+				return rules.Report(o, by, out, time.Minute, now)
 			case "permit":
-				return core.Permit(o, by, timings.Provider{}, now)
+				return rules.Permit(o, by, timings.Provider{}, now)
 			case "observe":
-				return core.Observe(o, core.Observation{ID: id, Outcome: out, Source: "webhook"}, sameIntent, now), nil
+				return rules.Observe(o, rules.Observation{ID: id, Outcome: out, Source: "webhook"}, sameIntent, now), nil
 			case "hand over":
-				return core.HandOver(o, by, "no promise", now)
+				return rules.HandOver(o, by, "no promise", now)
 			}
-			return core.Resolve(o, core.Resolution{Outcome: core.Outcome{Type: core.OutcomeFailed}, By: "Bob", Reason: "called them"}, now)
+			return rules.Resolve(o, rules.Resolution{Outcome: rules.Outcome{Type: rules.OutcomeFailed}, By: "Bob", Reason: "called them"}, now)
 		})
 	})
 	p.same(id)
@@ -184,7 +184,7 @@ func (p *pair) report(t *rapid.T) {
 	p.must(err)
 	if wrote {
 		p.must(p.twin.Change(p.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return core.Report(o, core.Owner{ID: id, Fence: r.Fence, Since: r.OwnedSince}, out, r.Pause, now)
+			return rules.Report(o, rules.Owner{ID: id, Fence: r.Fence, Since: r.OwnedSince}, out, r.Pause, now)
 		}))
 	}
 	p.same(id)
@@ -193,7 +193,7 @@ func (p *pair) report(t *rapid.T) {
 func (p *pair) takeOver(*rapid.T) {
 	both(p, "TakeOver", func(s driver.Store) ([]driver.Operation, error) {
 		taken, err := s.TakeOver(p.Context(), driver.Stalled{Limit: 1000}, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return core.TakeOver(o, p.tm.RecoveryLease, "test", now)
+			return rules.TakeOver(o, p.tm.RecoveryLease, "test", now)
 		})
 		slices.SortFunc(taken, func(a, b driver.Operation) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 		return taken, err

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func recoveryChecks() checks {
@@ -22,7 +22,7 @@ func recoveryChecks() checks {
 func (w *world) takeOver(q driver.Stalled) []driver.Operation {
 	w.Helper()
 	taken, err := w.a.TakeOver(w.Context(), q, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return core.TakeOver(o, w.tm.RecoveryLease, "test", now)
+		return rules.TakeOver(o, w.tm.RecoveryLease, "test", now)
 	})
 	w.must(err)
 	return taken
@@ -49,7 +49,7 @@ func takeOverDue(w *world) { // [O2]
 	w.must(err)
 	w.equal("what is returned if nothing is written", declined, []driver.Operation{})
 
-	want, err := core.TakeOver(o, w.tm.RecoveryLease, "test", w.now())
+	want, err := rules.TakeOver(o, w.tm.RecoveryLease, "test", w.now())
 	w.must(err)
 	w.equal("what is taken over", w.takeOver(driver.Stalled{Limit: 10}), []driver.Operation{want.Next})
 	w.equal("its row", w.operation(o.ID), want.Next)
@@ -90,7 +90,7 @@ func takeOverFilter(w *world) {
 		for _, tenant := range []string{"", "acme", "globex"} {
 			n := w.keyed("order-17")
 			n.Intent.Kind, n.Caller.Tenant = kind, tenant
-			n.ID = core.OperationID(w.a.Identity().Secret, n.Use, n.Caller)
+			n.ID = rules.OperationID(w.a.Identity().Secret, n.Use, n.Caller)
 			n.ID[0] = kind[0] // both kinds under one key
 			w.admit(n)
 		}
@@ -127,7 +127,7 @@ func takeOverOnce(w *world) { // [O2]
 	race(workers, func(i int) {
 		for {
 			taken, err := w.of(i).TakeOver(w.Context(), driver.Stalled{Limit: 7}, func(o driver.Operation, now time.Time) (driver.Change, error) {
-				return core.TakeOver(o, w.tm.RecoveryLease, fmt.Sprint("worker ", i), now)
+				return rules.TakeOver(o, w.tm.RecoveryLease, fmt.Sprint("worker ", i), now)
 			})
 			if err != nil {
 				w.Error(err)

@@ -26,7 +26,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -178,7 +178,7 @@ func (w *world) approval(name string) driver.Issuance {
 	id := w.a.Identity()
 	use := driver.Use{Issuer: id.Realm, Namespace: ana().Tenant, Name: name}
 	return driver.Issuance{
-		StoreID: id.StoreID, ID: core.OperationID(id.Secret, use, ana()), Use: use,
+		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, ana()), Use: use,
 		By: "Bob", For: ana(), Intent: credit(), Lifetime: time.Hour,
 	}
 }
@@ -208,7 +208,7 @@ func (w *world) request(use driver.Use, terms driver.Terms) driver.NewOperation 
 	caller := ana()
 	caller.Scopes, caller.Generation = []string{"credits", "réfunds"}, "7"
 	return driver.NewOperation{
-		StoreID: id.StoreID, ID: core.OperationID(id.Secret, use, caller), Use: use, Intent: credit(), Caller: caller,
+		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, caller), Use: use, Intent: credit(), Caller: caller,
 		Terms: terms, Lease: w.tm.ExecutionLease, CallWindow: w.tm.CallWindow, Permission: true,
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // RunTx runs the checks of a driver.TxStore[T]. The store's own test must check that the caller's writes are
@@ -41,7 +41,7 @@ func RunTx[T any](t *testing.T, create New) {
 }
 
 func txPerforms[T any](w *world, s driver.TxPerformer[T]) { // [M1]
-	out, mine := core.Outcome{Type: core.OutcomeSucceeded, Result: []byte("credit-9")}, errors.New("mine")
+	out, mine := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9")}, errors.New("mine")
 	for _, n := range []driver.NewOperation{w.issued("ticket-1"), w.keyed("order-17")} {
 		if _, ok, err := s.PerformTx(w.Context(), n, func(context.Context, T, driver.Operation) ([]byte, error) { return nil, mine }); ok || !errors.Is(err, mine) {
 			w.Errorf("PerformTx returned %v and the error %v, want that of the function", ok, err)
@@ -58,7 +58,7 @@ func txPerforms[T any](w *world, s driver.TxPerformer[T]) { // [M1]
 		_, again, err := s.PerformTx(w.Context(), n, write)
 		w.must(err)
 		w.equal("whether the first and the second call were admitted", []bool{ok, again}, []bool{true, false})
-		want, err := core.Report(admitted, core.OwnerOf(admitted), out, 0, settled)
+		want, err := rules.Report(admitted, rules.OwnerOf(admitted), out, 0, settled)
 		w.must(err)
 		w.equal("the row", w.operation(n.ID), want.Next)
 	}

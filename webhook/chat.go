@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -21,10 +21,10 @@ func operationText(n driver.Notice) string {
 
 func requestText(q *driver.Request, e driver.RequestEntry, status string) string {
 	request := fmt.Sprintf("%s (%s)", inert(q.Use.Name), inert(q.Intent.Kind))
-	if e.Type == core.EntryExpired {
+	if e.Type == rules.EntryExpired {
 		return fmt.Sprintf("The request %s of %s has expired, because %s.", request, inert(q.For.Principal), e.Why)
 	}
-	verb := map[string]string{core.EntryAsked: "asks for approval of", core.EntryYes: "approved", core.EntryNo: "denied", core.EntryWithdrawn: "withdrew"}[e.Type]
+	verb := map[string]string{rules.EntryAsked: "asks for approval of", rules.EntryYes: "approved", rules.EntryNo: "denied", rules.EntryWithdrawn: "withdrew"}[e.Type]
 	text := fmt.Sprintf("%s %s %s", inert(e.By), verb, request)
 	if e.Why != "" {
 		text += ", and wrote: " + inert(e.Why)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // message is one notice on its way.
@@ -42,7 +42,7 @@ func (s *Sender) take(ctx context.Context) (taken []message, skipped int, err er
 		requests, skipped, err = s.requests.Take(ctx, s.events, sendAtOnce, sendLease)
 	}
 	for _, k := range requests {
-		q, status := k.Request, core.RequestStatus(k)
+		q, status := k.Request, rules.RequestStatus(k)
 		entry, event := desk.NextNotice(q)
 		taken = append(taken, message{
 			id: fmt.Sprintf("%s_%s_%d", event, q.ID, q.Told+1), event: event, attempts: q.Attempts, text: requestText(q, entry, status),

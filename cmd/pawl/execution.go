@@ -15,7 +15,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // execution is one run of a command that this process owns.
@@ -28,9 +28,9 @@ type execution struct {
 }
 
 // run runs the command, and returns what its exit status means.
-func (x *execution) run() core.Outcome {
-	notSent := func(err error) core.Outcome {
-		return core.Outcome{Type: core.OutcomeNotSent, Reason: "the command couldn't be started: " + err.Error()}
+func (x *execution) run() rules.Outcome {
+	notSent := func(err error) rules.Outcome {
+		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the command couldn't be started: " + err.Error()}
 	}
 	file, err := os.CreateTemp("", "pawl-result-")
 	if err != nil {
@@ -54,11 +54,11 @@ func (x *execution) run() core.Outcome {
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
-		return core.Outcome{Type: core.OutcomeSucceeded, Result: said}.Bounded()
+		return rules.Outcome{Type: rules.OutcomeSucceeded, Result: said}.Bounded()
 	case errors.As(err, &exit) && exit.ExitCode() == nothingHappened:
-		return core.Outcome{Type: core.OutcomeFailed, Reason: string(said)}.Bounded()
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: string(said)}.Bounded()
 	}
-	return core.Outcome{Reason: strings.TrimSuffix(fmt.Sprintf("the command ended with %v: %s", err, said), ": ")}.Bounded()
+	return rules.Outcome{Reason: strings.TrimSuffix(fmt.Sprintf("the command ended with %v: %s", err, said), ": ")}.Bounded()
 }
 
 // wait waits for the command's end. It passes on signals, and stops a command that takes too long.
@@ -104,9 +104,9 @@ func environment(t task) []string {
 }
 
 // record reports the outcome until the backend confirms it, or a signal comes.
-func (x execution) record(ctx context.Context, b backend, out core.Outcome) error {
+func (x execution) record(ctx context.Context, b backend, out rules.Outcome) error {
 	report := api.OutcomeOf(out)
-	if out.Type == core.OutcomeUnknown {
+	if out.Type == rules.OutcomeUnknown {
 		report.Status = api.NeedsReconciliation
 	}
 	for pause := time.Second; ; pause = min(2*pause, 30*time.Second) {
@@ -114,9 +114,9 @@ func (x execution) record(ctx context.Context, b backend, out core.Outcome) erro
 		switch {
 		case err == nil && x.broken:
 			return driver.Errorf(driver.ErrInvalid, "%s; nothing ran; repair the command, and run it under the same grant or key", out.Reason)
-		case err == nil && out.Type == core.OutcomeNotSent:
+		case err == nil && out.Type == rules.OutcomeNotSent:
 			return driver.Errorf(driver.ErrUnavailable, "%s; nothing ran; repeat the same command in a few seconds", out.Reason)
-		case out.Type == core.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
+		case out.Type == rules.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
 			return unknown(x.task.ID, fmt.Sprintf("the command ended with %v, and", x.command.ProcessState))
 		case err == nil:
 			return api.StatusError(o.Operation)
@@ -134,7 +134,7 @@ func (x execution) record(ctx context.Context, b backend, out core.Outcome) erro
 
 // unrecorded is the error if an outcome can't be recorded, for example because the bearer token expired during the run. The
 // class of err would say that nothing ran.
-func (x execution) unrecorded(out core.Outcome, err error) error {
+func (x execution) unrecorded(out rules.Outcome, err error) error {
 	return driver.Errorf(driver.ErrPending, "the command's outcome is %q, and isn't recorded: %w; don't approve the action again, and record the outcome with: pawl resolve %s", out.Type, err, x.task.ID)
 }
 

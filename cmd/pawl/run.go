@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 type runCommand struct {
@@ -97,7 +97,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 			return err
 		}
 		x := execution{task: t, command: command, signals: signals, timeout: c.Timeout}
-		out := core.Outcome{Type: core.OutcomeNotSent, Reason: "interrupted before the command started"}
+		out := rules.Outcome{Type: rules.OutcomeNotSent, Reason: "interrupted before the command started"}
 		if ctx.Err() == nil && len(signals) == 0 {
 			out = x.run()
 		}

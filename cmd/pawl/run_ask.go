@@ -12,7 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // askFlags make pawl run ask for its own grant.
@@ -30,14 +30,14 @@ func (c *runCommand) describe() error {
 	if !c.Ask {
 		return nil
 	}
-	intent, err := core.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
+	intent, err := rules.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
 	var members map[string]json.RawMessage
 	if err != nil || json.Unmarshal([]byte(intent.Details), &members) != nil || members["command"] != nil {
 		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "with --ask, the member command of --details is for the command itself; use another name"))
 	}
 	members["command"], _ = json.Marshal(c.Command)
 	details, _ := json.Marshal(members)
-	intent, err = core.NewIntent(intent.Kind, details)
+	intent, err = rules.NewIntent(intent.Kind, details)
 	c.Kind, c.Details = intent.Kind, intent.Details
 	c.Grant = cmp.Or(c.Grant, commandRequestID(c.Kind, c.Details))
 	return err

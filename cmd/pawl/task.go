@@ -10,7 +10,8 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // taskCommand has the commands for scripts that perform the action themselves.
@@ -137,7 +138,7 @@ func (t task) print() error {
 // permit asks for permission to perform the action now. If the permission can't be used, the task is given
 // back, and the same request gets it again.
 func permit(ctx context.Context, b backend, t task, timeout time.Duration) (task, error) {
-	sinceAsked := core.Stopwatch()
+	sinceAsked := wait.Start().Elapsed
 	started, err := taskOf(b.StartTask(ctx, t.ID, api.TaskStart{Token: t.Token}))
 	elapsed := sinceAsked()
 	switch finish := time.Duration(started.FinishWithin) * time.Millisecond; {
@@ -151,7 +152,7 @@ func permit(ctx context.Context, b backend, t task, timeout time.Duration) (task
 	default:
 		return started, nil
 	}
-	_, notSent := t.report(ctx, b, api.OutcomeOf(core.Outcome{Type: core.OutcomeNotSent, Reason: "the permission couldn't be used: " + err.Error()}))
+	_, notSent := t.report(ctx, b, api.OutcomeOf(rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the permission couldn't be used: " + err.Error()}))
 	return task{}, cmp.Or(notSent, err)
 }
 
@@ -195,9 +196,9 @@ func (c *reportCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	out, result := api.OutcomeOf(core.Outcome{Reason: c.Reason}), append([]byte(c.Result), c.ResultFile...)
+	out, result := api.OutcomeOf(rules.Outcome{Reason: c.Reason}), append([]byte(c.Result), c.ResultFile...)
 	if out.Status = c.Outcome; out.Status == api.Succeeded {
-		out = api.OutcomeOf(core.Outcome{Type: core.OutcomeSucceeded, Result: result})
+		out = api.OutcomeOf(rules.Outcome{Type: rules.OutcomeSucceeded, Result: result})
 	} else if len(result) > 0 {
 		return driver.Errorf(driver.ErrInvalid, "only a success has a result; use --reason")
 	}
@@ -218,7 +219,7 @@ type recoverCommand struct {
 
 // Run takes over one task at a time, because its lease runs from now on.
 func (c *recoverCommand) Run(ctx context.Context) error {
-	if err := cmp.Or(core.CheckKind(c.Kind), checkTimeout(c.Timeout)); err != nil {
+	if err := cmp.Or(rules.CheckKind(c.Kind), checkTimeout(c.Timeout)); err != nil {
 		return err
 	}
 	c.timeout = c.Timeout

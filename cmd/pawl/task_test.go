@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // permitting is a backend that answers a request for permission, and keeps the reports.
@@ -59,7 +59,7 @@ func TestPermit(t *testing.T) {
 // TestRecord_Refused: if the outcome can't be recorded, the error names it, and not as something that never ran.
 func TestRecord_Refused(t *testing.T) {
 	b := refusing{}
-	err := execution{task: task{}}.record(t.Context(), b, core.Outcome{Type: core.OutcomeSucceeded})
+	err := execution{task: task{}}.record(t.Context(), b, rules.Outcome{Type: rules.OutcomeSucceeded})
 	if driver.ClassOf(err) != driver.ErrPending || !strings.Contains(err.Error(), `"succeeded"`) || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("got %q, %v", driver.ClassOf(err), err)
 	}

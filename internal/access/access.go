@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -34,7 +35,7 @@ type Credential struct {
 	Name   string
 	Caller driver.Caller
 	Rights []string
-	Limits core.Limits
+	Limits rules.Limits
 
 	SignsPeopleIn bool
 }
@@ -104,7 +105,7 @@ func (s *Session) caller(right string, named *api.Caller) (driver.Caller, error)
 	if caller.Principal == "" {
 		return caller, invalid("name the user: in the member caller, in the header Pawl-Principal, or on a command line with --by or --for")
 	}
-	return core.NormalCaller(caller)
+	return rules.NormalCaller(caller)
 }
 
 // Check confirms a write to a store, and reads its facts. They tell nothing about a caller, so they need no credential.

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // WithDesk returns the same gates with a desk, which can be nil. Without one, sessions can only read and withdraw requests.
@@ -44,7 +45,7 @@ func (s *Session) atDesk(right string, named *api.Caller) (d *desk.Desk, by desk
 		return nil, by, err
 	}
 	if named != nil && named.Tenant != "" { // also for an auditor, who may pass the list on to that tenant
-		one := core.Limits{Tenants: []string{named.Tenant}}
+		one := rules.Limits{Tenants: []string{named.Tenant}}
 		d, err = d.Within(one), one.Validate()
 	}
 	return d.Within(c.Limits), by, err
@@ -78,7 +79,7 @@ func (s *Session) reading() string {
 // Ask asks people to approve an action. If the error is nil, the caller can use the grant with the request's ID.
 func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	d, by, err := s.atDesk(Execute, body.Caller)
-	intent, wrongIntent := core.NewIntent(body.Intent.Kind, body.Intent.Details)
+	intent, wrongIntent := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
 	wait, wrongWait := api.ParseDuration("wait", body.Wait)
 	if err = cmp.Or(err, wrongIntent, wrongWait); err == nil {
 		err = s.guard(ctx)
@@ -90,7 +91,7 @@ func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	if driver.ClassOf(err) != driver.ErrPending {
 		return api.Waiting{}, err
 	}
-	return api.Waiting{ID: body.ID, OperationID: id.String(), Status: core.RequestWaiting, Detail: err.Error()}, err
+	return api.Waiting{ID: body.ID, OperationID: id.String(), Status: rules.RequestWaiting, Detail: err.Error()}, err
 }
 
 // Review returns a request by its own ID or its operation's. With the right Execute, callers see their own requests. With Approve,

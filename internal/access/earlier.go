@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Now returns the store's time, for the deadlines of requests.
@@ -47,7 +47,7 @@ func (s *Session) Earlier(ctx context.Context, requestID string) (e Earlier, err
 			return e, err
 		}
 		for _, row := range rows {
-			if row.Intent == intent && (row.Status != 0 || row.State == core.GrantOpen) {
+			if row.Intent == intent && (row.Status != 0 || row.State == rules.GrantOpen) {
 				if e = (Earlier{State: row.State, At: row.At}); s.Need(Audit) == nil {
 					e.ID = row.ID.String()
 				}

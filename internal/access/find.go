@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // find returns what the store knows under an ID, if that is within the credential's limits.
@@ -24,7 +24,7 @@ func (s *Session) find(ctx context.Context, id driver.OperationID) (driver.Known
 }
 
 func (s *Session) findGrant(ctx context.Context, tenant, grant string) (driver.Known, error) {
-	return s.find(ctx, core.GrantOperationID(s.gates.store.Identity(), tenant, grant))
+	return s.find(ctx, rules.GrantOperationID(s.gates.store.Identity(), tenant, grant))
 }
 
 // operation checks a right, and returns an operation of any caller.
@@ -35,7 +35,7 @@ func (s *Session) operation(ctx context.Context, right, operationID string) (dri
 	}
 	k, err := s.find(ctx, id)
 	if err != nil || k.Operation == nil {
-		return driver.Operation{}, cmp.Or(err, core.NotFound())
+		return driver.Operation{}, cmp.Or(err, rules.NotFound())
 	}
 	return *k.Operation, nil
 }
@@ -53,16 +53,16 @@ func (s *Session) underGrant(ctx context.Context, tenant, grant string) (o drive
 	case k.Grant != nil:
 		return o, s.viewGrant(k).Unused()
 	case k.Request != nil:
-		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", grant, core.RequestStatus(k))
+		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", grant, rules.RequestStatus(k))
 	}
-	return o, driver.Errorf(driver.ErrNotFound, "there is no operation and no grant %s in this store; check the ID, and add --tenant if the grant has one; for a key, use the operation's ID from pawl operations", core.Named(grant))
+	return o, driver.Errorf(driver.ErrNotFound, "there is no operation and no grant %s in this store; check the ID, and add --tenant if the grant has one; for a key, use the operation's ID from pawl operations", rules.Named(grant))
 }
 
 // parseID reads an operation's ID. An invalid one is the ID of no operation.
 func parseID(text string) (driver.OperationID, error) {
 	id, err := uuid.Parse(text)
 	if err != nil || id.String() != text { // it can be written in other ways, too
-		return id, core.NotFound()
+		return id, rules.NotFound()
 	}
 	return id, nil
 }

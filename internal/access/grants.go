@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Issue stores a grant. Two requests at the same time can both be told that the same grant is new.
@@ -19,7 +20,7 @@ func (s *Session) Issue(ctx context.Context, body api.Approval) (issued api.Issu
 	a := core.Approval{ID: body.ID, By: by.Principal, For: driver.Caller{
 		Principal: body.For.Principal, Tenant: body.For.Tenant, IdentityProvider: body.For.IdentityProvider,
 	}}
-	if a.Intent, err = core.NewIntent(body.Intent.Kind, body.Intent.Details); err != nil {
+	if a.Intent, err = rules.NewIntent(body.Intent.Kind, body.Intent.Details); err != nil {
 		return issued, err
 	}
 	if a.Lifetime, err = api.ParseDuration("lifetime", body.Lifetime); err != nil {
@@ -31,7 +32,7 @@ func (s *Session) Issue(ctx context.Context, body api.Approval) (issued api.Issu
 	if err := s.guard(ctx); err != nil {
 		return issued, err
 	}
-	before, err := s.gates.store.Find(ctx, core.GrantOperationID(s.gates.store.Identity(), a.For.Tenant, a.ID))
+	before, err := s.gates.store.Find(ctx, rules.GrantOperationID(s.gates.store.Identity(), a.For.Tenant, a.ID))
 	if err != nil {
 		return issued, err
 	}
@@ -69,9 +70,9 @@ const (
 
 // UnusedGrants lists the grants that weren't used or revoked, the newest first.
 func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.GrantList, error) {
-	limits, err := s.narrow(core.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: []string{Realm(s.gates.store)}})
+	limits, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: []string{Realm(s.gates.store)}})
 	for _, status := range f.Statuses {
-		if all := []string{core.GrantOpen, core.GrantExpired, core.GrantInvalidated}; !slices.Contains(all, status) {
+		if all := []string{rules.GrantOpen, rules.GrantExpired, rules.GrantInvalidated}; !slices.Contains(all, status) {
 			err = cmp.Or(err, invalid("the status is %q; it must be one of %v", status, all))
 		}
 	}
@@ -100,7 +101,7 @@ func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.Gran
 func (s *Session) viewGrant(k driver.Known) api.Grant {
 	g := k.Grant
 	return api.Grant{
-		ID: g.Use.Name, Status: core.GrantStatus(s.gates.store.Identity(), k), Kind: g.Intent.Kind, Details: []byte(g.Intent.Details),
+		ID: g.Use.Name, Status: rules.GrantStatus(s.gates.store.Identity(), k), Kind: g.Intent.Kind, Details: []byte(g.Intent.Details),
 		Principal: g.For.Principal, Tenant: g.For.Tenant, IdentityProvider: g.For.IdentityProvider,
 		ApprovedBy: g.By, ApprovedAt: g.IssuedAt, ExpiresAt: g.ExpiresAt,
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Execute performs one operation once, with the gate's handler.
@@ -51,14 +52,14 @@ func (s *Session) Get(ctx context.Context, operationID string, named *api.Caller
 // Observe records an outcome that a provider reports, and returns the operation's status.
 func (s *Session) Observe(ctx context.Context, operationID string, body api.Observation) (pawl.Status, error) {
 	source, err := s.caller(Evidence, body.Caller)
-	intent, wrongIntent := core.NewIntent(body.Intent.Kind, body.Intent.Details)
+	intent, wrongIntent := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
 	out, wrongOutcome := body.Outcome.Read(api.Succeeded, api.Failed, api.Unknown)
 	if err = cmp.Or(err, wrongIntent, wrongOutcome); err != nil {
 		return "", err
 	}
 	op, err := s.operation(ctx, Evidence, operationID)
 	if err == nil {
-		op, err = s.gates.tasks.Observe(ctx, core.Observation{ID: op.ID, Intent: intent, Outcome: out, Source: source.Principal})
+		op, err = s.gates.tasks.Observe(ctx, rules.Observation{ID: op.ID, Intent: intent, Outcome: out, Source: source.Principal})
 	}
 	return pawl.Status(op.Status.String()), err
 }
@@ -70,7 +71,7 @@ func (s *Session) request(body api.Request) (r core.Request, err error) {
 	if r.Under, err = body.Under.Read(r.Caller.Tenant); err != nil || body.Intent == nil {
 		return r, err
 	}
-	r.Intent, err = core.NewIntent(body.Intent.Kind, body.Intent.Details)
+	r.Intent, err = rules.NewIntent(body.Intent.Kind, body.Intent.Details)
 	return r, err
 }
 

@@ -6,18 +6,18 @@ import (
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // narrow checks the right to list, and returns the part of a filter that is within the credential's limits. The store must apply
 // it, or else a cursor could name a row that the credential can't see.
-func (s *Session) narrow(filter core.Limits) (core.Limits, error) {
+func (s *Session) narrow(filter rules.Limits) (rules.Limits, error) {
 	return s.credential.Limits.Within(filter), cmp.Or(s.Need(Audit), filter.Validate())
 }
 
 // Operations lists the operations of all callers.
 func (s *Session) Operations(ctx context.Context, f admin.Filter) (api.OperationList, error) {
-	l, err := s.narrow(core.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: f.Issuers})
+	l, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: f.Issuers})
 	if err != nil {
 		return api.OperationList{}, err
 	}
@@ -63,7 +63,7 @@ func (s *Session) Resolve(ctx context.Context, operationID string, body api.Reso
 		return v, err
 	}
 	op, err := admin.Resolve(ctx, s.gates.store, operationID, admin.Resolution{
-		Succeeded: out.Type == core.OutcomeSucceeded, Result: string(out.Result),
+		Succeeded: out.Type == rules.OutcomeSucceeded, Result: string(out.Result),
 		By: by.Principal, Reason: body.Reason, MayStillRun: body.MayStillRun,
 	})
 	return api.ViewForOperator(op), err

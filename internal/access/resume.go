@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // ResumeTask takes over the caller's own tool call if it has stalled. Operations of other kinds can belong to a handler or a worker,
@@ -20,7 +20,7 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 	k, err := s.find(ctx, id)
 	switch o := k.Operation; {
 	case err != nil || o == nil || k.Request == nil || !o.Caller.SameIdentity(caller) || !strings.HasPrefix(o.Intent.Kind, api.ToolKinds): // [S1]
-		return r, cmp.Or(err, core.NotFound())
+		return r, cmp.Or(err, rules.NotFound())
 	case o.Status.Settled():
 		r.SettledFor = max(0, k.Now.Sub(o.SettledAt).Milliseconds())
 	default:

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // The limits of one search. The tables have no index for names, so a search reads the newest rows, and says where it stopped.
@@ -198,7 +198,7 @@ func (c *candidates) add(caller driver.Caller, issuer string) {
 	if use.Name != "" && c.count[use.IsKey()] < namesTried && !c.tried[key] {
 		c.tried[key] = true
 		c.count[use.IsKey()]++
-		c.ids = append(c.ids, core.OperationID(c.store.Secret, use, caller))
+		c.ids = append(c.ids, rules.OperationID(c.store.Secret, use, caller))
 	}
 }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// The states of a row, besides InProgress, the statuses that aren't open, and those of core.GrantStatus.
+// The states of a row, besides InProgress, the statuses that aren't open, and those of rules.GrantStatus.
 const (
 	Stalled      = "stalled"      // no process takes it over
 	Twice        = "twice"        // two successes with different results
@@ -27,7 +27,7 @@ type Row struct {
 	State      string
 	ReportedAt time.Time     // of a marked operation: the time of its last log entry
 	Resolved   bool          // that entry is a person's resolution
-	Reported   driver.Intent // see core.Difference
+	Reported   driver.Intent // see rules.Difference
 	Grant      *driver.Grant // in a list, only an unused grant has it
 }
 
@@ -64,11 +64,11 @@ func (s *Session) row(ctx context.Context, id driver.OperationID) (Row, driver.K
 	k, err := s.find(ctx, id)
 	b, ok := briefOf(k)
 	if err != nil || !ok {
-		return Row{}, k, cmp.Or(err, core.NotFound())
+		return Row{}, k, cmp.Or(err, rules.NotFound())
 	}
 	row := Row{Brief: b, State: s.stateOf(b, k.Now), Grant: k.Grant}
 	if k.Operation == nil {
-		row.State = core.GrantStatus(s.gates.store.Identity(), k)
+		row.State = rules.GrantStatus(s.gates.store.Identity(), k)
 	}
 	if b.Marks == 0 {
 		return row, k, nil
@@ -76,9 +76,9 @@ func (s *Session) row(ctx context.Context, id driver.OperationID) (Row, driver.K
 	log, err := s.gates.store.Entries(ctx, id)
 	if len(log) > 0 {
 		last := log[len(log)-1]
-		row.ReportedAt, row.Resolved, row.Reported = last.At, last.Type == "resolution", core.Difference(log)
+		row.ReportedAt, row.Resolved, row.Reported = last.At, last.Type == "resolution", rules.Difference(log)
 	}
-	if core.Reversed(*k.Operation, log) {
+	if rules.Reversed(*k.Operation, log) {
 		row.State = Reversed
 	}
 	return row, k, err
@@ -126,12 +126,12 @@ func (s *Session) Story(ctx context.Context, operationID string) (Story, error) 
 		story.Events, story.Revocation = approvalOf(k), s.revocationOf(*k.Grant)
 		return story, nil
 	}
-	can := func(outcome core.OutcomeType) bool {
+	can := func(outcome rules.OutcomeType) bool {
 		_, refused := s.caller(Operate, nil)
-		_, err := core.Resolve(*k.Operation, core.Resolution{Outcome: core.Outcome{Type: outcome}, MayStillRun: true}, k.Now)
+		_, err := rules.Resolve(*k.Operation, rules.Resolution{Outcome: rules.Outcome{Type: outcome}, MayStillRun: true}, k.Now)
 		return refused == nil && err == nil
 	}
-	story.CanSucceed, story.CanFail = can(core.OutcomeSucceeded), can(core.OutcomeFailed)
+	story.CanSucceed, story.CanFail = can(rules.OutcomeSucceeded), can(rules.OutcomeFailed)
 	story.Operation, story.Events, err = admin.History(ctx, s.gates.store, operationID)
 	slices.SortStableFunc(story.Events, func(a, b admin.Event) int { return a.At.Compare(b.At) }) // reports can follow the outcome
 	return story, err
@@ -142,7 +142,7 @@ func approvalOf(k driver.Known) (events []admin.Event) {
 	if k.Request == nil {
 		return []admin.Event{{At: k.Grant.IssuedAt, What: "approved", Source: k.Grant.By}}
 	}
-	for _, e := range core.RequestEvents(k, core.LastRuled(k.Request.Log).Rule) {
+	for _, e := range rules.RequestEvents(k, rules.LastRuled(k.Request.Log).Rule) {
 		events = append(events, admin.Event(e))
 	}
 	return events

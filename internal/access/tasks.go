@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // AdmitTask starts an operation that the caller performs. If an earlier request started it, even one of the same client, its call
@@ -30,14 +31,14 @@ func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (v api.Ta
 		v = viewTask(task)
 	default:
 		const used = "an earlier request started this operation; don't call the provider"
-		v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: core.ReasonUsed, Text: used})
+		v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
 	}
 	return v, err
 }
 
 // StartTask gives permission for one call to the provider.
 func (s *Session) StartTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
-	token := core.Token(body.Token)
+	token := rules.Token(body.Token)
 	if err := cmp.Or(s.Need(Execute), s.checkOwner(operationID, token)); err != nil {
 		return api.Task{}, err
 	}
@@ -47,13 +48,13 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 	}
 	// Take the permission back, as a gate does when it is too late for a call.
 	const late = "too little of the lease was left for a call"
-	_, err = s.gates.tasks.ReportTask(ctx, token, core.Outcome{Type: core.OutcomeNotSent, Reason: late})
+	_, err = s.gates.tasks.ReportTask(ctx, token, rules.Outcome{Type: rules.OutcomeNotSent, Reason: late})
 	return api.Task{}, cmp.Or(err, driver.Errorf(driver.ErrNotOwner, "%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late))
 }
 
 // ReportTask records the outcome of a task. The error is nil for a failure too, because it was recorded.
 func (s *Session) ReportTask(ctx context.Context, operationID string, body api.TaskReport) (api.Operation, error) {
-	token := core.Token(body.Token)
+	token := rules.Token(body.Token)
 	out, err := body.Outcome.Read(api.Succeeded, api.Failed, api.NotSent, api.Unknown, api.NeedsReconciliation)
 	if err = cmp.Or(s.Need(Execute), err, s.checkOwner(operationID, token)); err != nil {
 		return api.Operation{}, err
@@ -65,10 +66,10 @@ func (s *Session) ReportTask(ctx context.Context, operationID string, body api.T
 }
 
 // checkOwner returns an error unless the token belongs to the operation. The store decides whether its owner is the present one.
-func (s *Session) checkOwner(operationID string, token core.Token) error {
-	owner, err := core.ParseToken(s.gates.store.Identity().TokenKey, token)
+func (s *Session) checkOwner(operationID string, token rules.Token) error {
+	owner, err := rules.ParseToken(s.gates.store.Identity().TokenKey, token)
 	if err != nil || owner.ID.String() != operationID {
-		return core.NotFound()
+		return rules.NotFound()
 	}
 	return nil
 }

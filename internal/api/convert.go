@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // By names a caller. An empty one stands for the credential's own.
@@ -31,7 +32,7 @@ func (c *Caller) Headers() map[string]*string {
 
 // IntentOf returns an intent as a gate writes it. It is empty for no intent.
 func IntentOf(i pawl.Intent) (Intent, error) {
-	stored, err := core.Encode(i)
+	stored, err := rules.Encode(i)
 	return Intent{stored.Kind, append([]byte(nil), stored.Details...)}, err
 }
 
@@ -85,27 +86,27 @@ const (
 )
 
 // Read returns the outcome if its status is one of those allowed. A missing status is an error, not unknown.
-func (b Outcome) Read(allowed ...string) (core.Outcome, error) {
+func (b Outcome) Read(allowed ...string) (rules.Outcome, error) {
 	if !slices.Contains(allowed, b.Status) {
-		return core.Outcome{}, driver.Errorf(driver.ErrInvalid, "the outcome's status %q must be one of %s", b.Status, strings.Join(allowed, ", "))
+		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid, "the outcome's status %q must be one of %s", b.Status, strings.Join(allowed, ", "))
 	}
-	out := core.Outcome{Result: append([]byte(b.Result), b.ResultBase64...), Reason: b.Reason}
+	out := rules.Outcome{Result: append([]byte(b.Result), b.ResultBase64...), Reason: b.Reason}
 	switch b.Status {
 	case Succeeded:
-		out.Type = core.OutcomeSucceeded
+		out.Type = rules.OutcomeSucceeded
 	case Failed:
-		out.Type = core.OutcomeFailed
+		out.Type = rules.OutcomeFailed
 	case NotSent:
-		out.Type = core.OutcomeNotSent
+		out.Type = rules.OutcomeNotSent
 	}
 	if b.Status == Succeeded && (b.Reason != "" || b.Result != "" && b.ResultBase64 != nil) || b.Status != Succeeded && len(out.Result) > 0 {
-		return core.Outcome{}, driver.Errorf(driver.ErrInvalid, "a success can have result or result_base64, and any other outcome a reason")
+		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid, "a success can have result or result_base64, and any other outcome a reason")
 	}
 	return out, nil
 }
 
 // OutcomeOf returns an outcome within the store's limits.
-func OutcomeOf(o core.Outcome) Outcome {
+func OutcomeOf(o rules.Outcome) Outcome {
 	o = o.Bounded()
 	body := Outcome{Status: strings.ReplaceAll(o.Type.String(), " ", "_"), Reason: o.Reason}
 	body.Result, body.ResultBase64 = splitResult(string(o.Result))
@@ -114,9 +115,9 @@ func OutcomeOf(o core.Outcome) Outcome {
 
 // ResolutionOf returns an operator's decision.
 func ResolutionOf(r admin.Resolution) Resolution {
-	out := core.Outcome{Type: core.OutcomeFailed}
+	out := rules.Outcome{Type: rules.OutcomeFailed}
 	if r.Succeeded {
-		out = core.Outcome{Type: core.OutcomeSucceeded, Result: []byte(r.Result)}
+		out = rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(r.Result)}
 	}
 	return Resolution{OutcomeOf(out), r.Reason, r.MayStillRun, By(pawl.Caller{Principal: r.By})}
 }

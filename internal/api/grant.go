@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Grant is an approval that wasn't used or revoked.
 type Grant struct {
 	ID               string          `json:"id"`
-	Status           string          `json:"status"` // see core.GrantStatus
+	Status           string          `json:"status"` // see rules.GrantStatus
 	Kind             string          `json:"kind"`
 	Details          json.RawMessage `json:"details"`
 	Principal        string          `json:"principal"`
@@ -39,9 +39,9 @@ type GrantList struct {
 func (g Grant) Unused() error {
 	expiry := g.ExpiresAt.UTC().Format(time.DateTime + " UTC")
 	state := map[string]string{
-		core.GrantOpen:        "wasn't used yet; unless you revoke it, it can be used until a few seconds after " + expiry,
-		core.GrantExpired:     "expired unused at " + expiry + "; revoke it before you approve the action again",
-		core.GrantInvalidated: "was invalidated by an operator, and this store knows no use of it",
+		rules.GrantOpen:        "wasn't used yet; unless you revoke it, it can be used until a few seconds after " + expiry,
+		rules.GrantExpired:     "expired unused at " + expiry + "; revoke it before you approve the action again",
+		rules.GrantInvalidated: "was invalidated by an operator, and this store knows no use of it",
 	}[g.Status]
 	return driver.Errorf(driver.ErrNotFound, "%q approved %s for %q, and the grant %q %s", g.ApprovedBy, g.Kind, g.Principal, g.ID, state)
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Operation is an operation as its caller sees it.
@@ -63,17 +64,17 @@ func splitResult(result string) (string, []byte) {
 // StatusError returns the error that stands for an operation's status, as a gate does: nil only if the action happened.
 func StatusError(o pawl.Operation) error {
 	id, _ := uuid.Parse(o.ID)
-	status, _ := core.ParseStatus(string(o.Status))
-	return core.StatusError(driver.Operation{ID: id, Status: status})
+	status, _ := rules.ParseStatus(string(o.Status))
+	return rules.StatusError(driver.Operation{ID: id, Status: status})
 }
 
 // Await reads an operation until its outcome is known, the wait is over, ctx ends, or closed is closed.
-func Await(ctx context.Context, closed <-chan struct{}, wait time.Duration, read func() (Operation, error)) (Operation, error) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
+func Await(ctx context.Context, closed <-chan struct{}, patience time.Duration, read func() (Operation, error)) (Operation, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		o, err := read()
-		if err != nil || driver.ClassOf(StatusError(o.Operation)) != driver.ErrPending || !core.SleepUnless(ctx, closed, pause) {
+		if err != nil || driver.ClassOf(StatusError(o.Operation)) != driver.ErrPending || !wait.SleepUnless(ctx, closed, pause) {
 			return o, err
 		}
 	}

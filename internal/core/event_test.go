@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -38,11 +39,11 @@ func TestEventsOfTasks(t *testing.T) {
 	recovered, err := o.RecoverTasks(t.Context(), []string{"credit.create"}, "worker", 1)
 	o.must(err)
 	happened("a recovery", "takeover credit.create")
-	_, err = o.ReportTask(t.Context(), recovered[0].Token, core.Outcome{Type: core.OutcomeSucceeded})
+	_, err = o.ReportTask(t.Context(), recovered[0].Token, rules.Outcome{Type: rules.OutcomeSucceeded})
 	o.must(err)
 	happened("a success", "report credit.create")
 	for range 2 { // [M7]
-		_, err = o.ReportTask(t.Context(), first.Token, core.Outcome{Type: core.OutcomeFailed})
+		_, err = o.ReportTask(t.Context(), first.Token, rules.Outcome{Type: rules.OutcomeFailed})
 		o.must(err)
 	}
 	happened("two late failures", "duplicate credit.create", "report credit.create", "report credit.create")

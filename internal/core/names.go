@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -18,9 +19,9 @@ func (g *Gate) checkName(ctx context.Context, u driver.Use, c driver.Caller) err
 		return nil
 	}
 	exists := func(u driver.Use) (bool, error) {
-		k, err := g.find(ctx, OperationID(g.identity.Secret, u, c))
+		k, err := g.find(ctx, rules.OperationID(g.identity.Secret, u, c))
 		if err != nil && u.IsKey() {
-			err = notConfirmed(err) // an earlier request can have started the operation
+			err = rules.NotConfirmed(err) // an earlier request can have started the operation
 		}
 		return k.Operation != nil || k.Grant != nil, err
 	}
@@ -39,55 +40,27 @@ func (g *Gate) checkName(ctx context.Context, u driver.Use, c driver.Caller) err
 		advice = fmt.Sprintf("only clean names are allowed, such as %+q", cmp.Or(twin.Name, "ticket-42"))
 	default:
 		g.log.WarnContext(ctx, "pawl: a new name isn't clean, so the action can run again under a name that looks the same; turn on strict names",
-			"operation", OperationID(g.identity.Secret, u, c).String(), "has", flaw)
+			"operation", rules.OperationID(g.identity.Secret, u, c).String(), "has", flaw)
 		return nil
 	}
-	return &driver.Error{Class: driver.ErrInvalid, Reason: ReasonName, Text: fmt.Sprintf("the name %+q has %s, and nothing ran: %s", u.Name, flaw, advice)}
+	return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: fmt.Sprintf("the name %+q has %s, and nothing ran: %s", u.Name, flaw, advice)}
 }
 
 // StrictNames reports whether the gate refuses each new name that isn't clean.
 func (g *Gate) StrictNames() bool { return g.strictNames }
 
-// Named quotes a name that wasn't found, along with what people can't see in it.
-func Named(name string) string {
-	if flaw := spelling.Flaw(name); flaw != "" {
-		return fmt.Sprintf("%s, with %s,", quoted(name), flaw)
-	}
-	return quoted(name)
-}
-
-// otherCaller is the cause of a refusal if the grant is for another caller. Only the log tells that [S1].
-type otherCaller struct {
-	refusal error // for the caller
-	alike   bool
-}
-
-func (otherCaller) Error() string { return "the grant is for another caller" }
-
-// notFor adds its cause to a refusal, if the approved caller isn't the one who asks.
-func notFor(asks, approved driver.Caller, refusal error) error {
-	if asks.SameIdentity(approved) {
-		return refusal
-	}
-	return &driver.Error{Class: driver.ErrRefused, Reason: ReasonCaller, Text: refusal.Error(), Cause: otherCaller{
-		refusal,
-		spelling.Alike(asks.Principal, approved.Principal) && spelling.Alike(asks.Tenant, approved.Tenant) &&
-			spelling.Alike(asks.IdentityProvider, approved.IdentityProvider),
-	}}
-}
-
 // logOtherCaller leaves a trace of a request under the grant of another caller, which writes no row [A9]. It returns the error
 // that the caller may see.
-func (g *Gate) logOtherCaller(ctx context.Context, t target, err error) error {
-	other, ok := errors.AsType[otherCaller](err)
+func (g *Gate) logOtherCaller(ctx context.Context, t rules.Target, err error) error {
+	other, ok := errors.AsType[rules.OtherCaller](err)
 	if !ok {
 		return err
 	}
 	message := "pawl: a request was refused, because its grant is for another caller"
-	if other.alike {
+	if other.Alike {
 		message += ", whose name differs only by case, spaces, or invisible characters"
 	}
-	g.log.WarnContext(ctx, message, "grant", t.use.Name, "operation", t.id.String(),
-		"principal", t.caller.Principal, "tenant", t.caller.Tenant, "identity_provider", t.caller.IdentityProvider)
-	return other.refusal
+	g.log.WarnContext(ctx, message, "grant", t.Use.Name, "operation", t.ID.String(),
+		"principal", t.Caller.Principal, "tenant", t.Caller.Tenant, "identity_provider", t.Caller.IdentityProvider)
+	return other.Refusal
 }

@@ -1,18 +1,18 @@
 package core
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // perform calls the provider once, as the owner of op, and reports the outcome. start is from before op
 // was owned. called is called when the provider call ended.
-func (g *Gate) perform(ctx context.Context, op driver.Operation, h *handler, kept *any, start instant, called func()) driver.Operation {
+func (g *Gate) perform(ctx context.Context, op driver.Operation, h *handler, kept *any, start wait.Stopwatch, called func()) driver.Operation {
 	if op.Takeovers > 0 || op.Standing == 0 {
 		permitted, ok := g.permit(ctx, op, h)
 		if !ok {
@@ -28,25 +28,25 @@ func (g *Gate) perform(ctx context.Context, op driver.Operation, h *handler, kep
 // permit asks the store for permission to call the provider [O5]. Without one, it returns the operation as
 // it is then.
 func (g *Gate) permit(ctx context.Context, op driver.Operation, h *handler) (driver.Operation, bool) {
-	asked := clock()
+	asked := wait.Start()
 	next, err := g.change(ctx, op.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return Permit(o, OwnerOf(op), h.Timings.Provider, now)
+		return rules.Permit(o, rules.OwnerOf(op), h.Timings.Provider, now)
 	})
-	late := clock().elapsed(asked) > g.callWithin(h)
+	late := asked.Elapsed() > g.callWithin(h)
 	switch reason := driver.ReasonOf(err); {
 	case err == nil && !late:
 		return next, true
-	case reason == ReasonNotOwner:
+	case reason == rules.ReasonNotOwner:
 		return g.current(ctx, op), false
-	case reason == ReasonCallWindow && op.Standing == 0: // [E5] no call can have left
-		return g.conclude(ctx, op, Outcome{Type: OutcomeFailed, Reason: neverStarted}), false
-	case reason == ReasonCallWindow:
+	case reason == rules.ReasonCallWindow && op.Standing == 0: // [E5] no call can have left
+		return g.conclude(ctx, op, rules.Outcome{Type: rules.OutcomeFailed, Reason: neverStarted}), false
+	case reason == rules.ReasonCallWindow:
 		return g.handOver(ctx, op, "a call may have reached the provider, and the time for another one is over"), false
-	case reason == ReasonNoPromise:
+	case reason == rules.ReasonNoPromise:
 		return g.handOver(ctx, op, "a call may have reached the provider, which doesn't promise to recognize its key"), false
 	}
 	// The permission wasn't confirmed, or it came too late to use. No call was made.
-	out := Outcome{Type: OutcomeNotSent, Reason: "the store didn't permit the call in time"}
+	out := rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the store didn't permit the call in time"}
 	after, _ := g.report(ctx, op, out, pauseAfter(op, out))
 	return after, false
 }
@@ -63,43 +63,16 @@ func (g *Gate) callWithin(h *handler) time.Duration {
 }
 
 // call makes one call to the provider under its own timeout [E1].
-func (g *Gate) call(ctx context.Context, op driver.Operation, h *handler, kept *any, start instant) Outcome {
-	begun := clock()
+func (g *Gate) call(ctx context.Context, op driver.Operation, h *handler, kept *any, start wait.Stopwatch) rules.Outcome {
+	begun := wait.Start()
 	t := h.timings
-	left := op.LeaseUntil.Sub(op.OwnedSince) - t.LeaseMargin - t.ClockStepBound - begun.elapsed(start)
+	left := op.LeaseUntil.Sub(op.OwnedSince) - t.LeaseMargin - t.ClockStepBound - start.Elapsed()
 	if left <= 0 { // the store's responses took most of the lease
-		return Outcome{Type: OutcomeNotSent, Reason: "too little of the lease was left for a call"}
+		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: "too little of the lease was left for a call"}
 	}
 	out, err := h.Call(ctx, Call{Operation: op, Attempt: op.Takeovers + 1, Kept: kept}, min(t.CallTimeout, left))
-	g.event(ctx, Event{Type: EventCall, Operation: op.ID, Kind: h.Kind, Status: op.Status, Elapsed: clock().elapsed(begun), Err: err})
+	g.event(ctx, Event{Type: EventCall, Operation: op.ID, Kind: h.Kind, Status: op.Status, Elapsed: begun.Elapsed(), Err: err})
 	return out.Bounded()
-}
-
-// Call calls Perform under a time limit. The error is only for the log.
-func (h *Handler) Call(ctx context.Context, c Call, limit time.Duration) (out Outcome, err error) {
-	err = guard(ctx, limit, func(ctx context.Context) (err error) {
-		out, err = h.Perform(ctx, c)
-		return err
-	})
-	switch {
-	case err != nil:
-		why, _ := errors.AsType[Unclear](err)
-		out = Outcome{Reason: cmp.Or(string(why), "the handler returned an error")}
-	case out.Type == OutcomeNotSent:
-		err = driver.Errorf(driver.ErrUnavailable, "the handler didn't reach the provider; the call is tried again")
-	case out.Type == OutcomeAbsent:
-		out = Outcome{Reason: "the handler returned Absent from Perform"}
-	}
-	return out, err
-}
-
-// LookUp calls Find under a time limit.
-func (h *Handler) LookUp(ctx context.Context, c Call, limit time.Duration) (theirs driver.Intent, out Outcome, err error) {
-	err = guard(ctx, limit, func(ctx context.Context) (err error) {
-		theirs, out, err = h.Find(ctx, c)
-		return err
-	})
-	return theirs, out, err
 }
 
 // The pauses between two attempts to write an outcome.
@@ -112,9 +85,9 @@ const (
 
 // conclude writes an outcome. A success or failure that only this process knows is tried again until the
 // store confirms it, or the gate closes.
-func (g *Gate) conclude(ctx context.Context, op driver.Operation, out Outcome) driver.Operation {
-	final := out.Type == OutcomeSucceeded || out.Type == OutcomeFailed
-	wait, late := firstRetry, 0
+func (g *Gate) conclude(ctx context.Context, op driver.Operation, out rules.Outcome) driver.Operation {
+	final := out.Type == rules.OutcomeSucceeded || out.Type == rules.OutcomeFailed
+	pause, late := firstRetry, 0
 	for try := 1; ; try++ {
 		after, err := g.report(ctx, op, out, pauseAfter(op, out))
 		if err == nil {
@@ -132,37 +105,37 @@ func (g *Gate) conclude(ctx context.Context, op driver.Operation, out Outcome) d
 			late++
 			continue
 		}
-		g.sleep(wait)
-		wait = min(2*wait, lastRetry)
+		g.sleep(pause)
+		pause = min(2*pause, lastRetry)
 	}
 }
 
 // sleep waits, but not longer than the gate is open.
-func (g *Gate) sleep(d time.Duration) { Sleep(g.background, d) }
+func (g *Gate) sleep(d time.Duration) { wait.Sleep(g.background, d) }
 
 // report writes an owner's outcome: in one conditional statement if the store has one and the operation had
 // a normal life, else under its lock.
-func (g *Gate) report(ctx context.Context, op driver.Operation, out Outcome, pause time.Duration) (driver.Operation, error) {
-	begun := clock()
+func (g *Gate) report(ctx context.Context, op driver.Operation, out rules.Outcome, pause time.Duration) (driver.Operation, error) {
+	begun := wait.Start()
 	after, err := g.shortReport(ctx, op, out, pause)
 	if err == nil && after.ID != op.ID {
 		after, err = g.change(ctx, op.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return Report(o, OwnerOf(op), out, pause, now)
+			return rules.Report(o, rules.OwnerOf(op), out, pause, now)
 		})
 	}
 	if err != nil {
 		after = op
 	}
-	g.event(ctx, Event{Type: EventReport, Operation: op.ID, Kind: op.Intent.Kind, Status: after.Status, Elapsed: clock().elapsed(begun), Err: err})
+	g.event(ctx, Event{Type: EventReport, Operation: op.ID, Kind: op.Intent.Kind, Status: after.Status, Elapsed: begun.Elapsed(), Err: err})
 	return after, err
 }
 
 // shortReport returns the zero operation if the normal way must decide.
-func (g *Gate) shortReport(ctx context.Context, op driver.Operation, out Outcome, pause time.Duration) (driver.Operation, error) {
-	if g.reporter == nil || out.Type == OutcomeNotSent || op.Status != driver.Admitted || op.Takeovers > 0 {
+func (g *Gate) shortReport(ctx context.Context, op driver.Operation, out rules.Outcome, pause time.Duration) (driver.Operation, error) {
+	if g.reporter == nil || out.Type == rules.OutcomeNotSent || op.Status != driver.Admitted || op.Takeovers > 0 {
 		return driver.Operation{}, nil
 	}
-	decided, err := Report(op, OwnerOf(op), out, pause, op.OwnedSince) // what is written, but for the times
+	decided, err := rules.Report(op, rules.OwnerOf(op), out, pause, op.OwnedSince) // what is written, but for the times
 	if err != nil {
 		return driver.Operation{}, err
 	}
@@ -217,7 +190,7 @@ func Apply(ctx context.Context, w driver.Writer, timeout time.Duration, id drive
 		return c, err
 	})
 	if driver.ClassOf(err) == driver.ErrNotFound {
-		err = NotFound()
+		err = rules.NotFound()
 	}
 	select {
 	case last := <-answers:
@@ -238,13 +211,13 @@ func (g *Gate) current(ctx context.Context, op driver.Operation) driver.Operatio
 // tellWaiting tells that an operation waits for a person, if it does.
 func (g *Gate) tellWaiting(ctx context.Context, op driver.Operation) {
 	if op.Status == driver.NeedsReconciliation || op.Status == driver.Conflict {
-		g.event(ctx, Event{Type: EventWaiting, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status, Err: StatusError(op)})
+		g.event(ctx, Event{Type: EventWaiting, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status, Err: rules.StatusError(op)})
 	}
 }
 
 func (g *Gate) handOver(ctx context.Context, op driver.Operation, reason string) driver.Operation {
 	after, err := g.change(ctx, op.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return HandOver(o, OwnerOf(op), reason, now)
+		return rules.HandOver(o, rules.OwnerOf(op), reason, now)
 	})
 	if err != nil {
 		return g.current(ctx, op)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -36,10 +37,10 @@ func TestRecoveryOverlaps(t *testing.T) {
 		}
 		var calls atomic.Int32
 		s, respond := slowOutcomes{memory, make(chan struct{})}, make(chan struct{})
-		g, err := core.New(t.Context(), s, core.Config{Passive: true}, []core.Handler{{Kind: "credit", Perform: func(context.Context, core.Call) (core.Outcome, error) {
+		g, err := core.New(t.Context(), s, core.Config{Passive: true}, []core.Handler{{Kind: "credit", Perform: func(context.Context, core.Call) (rules.Outcome, error) {
 			calls.Add(1)
 			<-respond
-			return core.Outcome{Type: core.OutcomeSucceeded}, nil
+			return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
 		}}})
 		for i := 0; i < 100 && err == nil; i++ {
 			_, _, err = s.Admit(t.Context(), driver.NewOperation{

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Status returns the operation of a request. It checks the caller, not the grant, so it also answers after
@@ -12,7 +14,7 @@ import (
 func (g *Gate) Status(ctx context.Context, r Request) (driver.Operation, error) {
 	op, err := g.lookAt(ctx, r)
 	if err == nil {
-		err = StatusError(op)
+		err = rules.StatusError(op)
 	}
 	return op, err
 }
@@ -26,29 +28,24 @@ func (g *Gate) lookAt(ctx context.Context, r Request) (driver.Operation, error) 
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	k, err := g.find(ctx, t.id)
+	k, err := g.find(ctx, t.ID)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if k.Operation == nil || !g.visible(*k.Operation, t.caller) {
-		return driver.Operation{}, NotFound()
+	if k.Operation == nil || !g.view().Visible(*k.Operation, t.Caller) {
+		return driver.Operation{}, rules.NotFound()
 	}
-	for _, intent := range []driver.Intent{t.intent, t.signed.Intent} {
-		if intent.Kind != "" && !compare(g.identity.Secret, *k.Operation, t.use, intent, t.caller).intent {
-			return driver.Operation{}, withTypes(k.Operation.Intent, intent, keyReused(t.use))
+	for _, intent := range []driver.Intent{t.Intent, t.Signed.Intent} {
+		if intent.Kind != "" && !rules.Compare(g.identity.Secret, *k.Operation, t.Use, intent, t.Caller).Intent {
+			return driver.Operation{}, rules.WithTypes(k.Operation.Intent, intent, rules.KeyReused(t.Use))
 		}
 	}
 	return *k.Operation, nil
 }
 
-// visible reports whether a caller may read an operation. An erased one is visible to the same identity.
-func (g *Gate) visible(o driver.Operation, c driver.Caller) bool {
-	return compare(g.identity.Secret, o, o.Use, o.Intent, c).identity && g.limits.Allow(c.Tenant, o.Intent.Kind, o.Use.Issuer)
-}
-
 // Get returns the operation with this ID, if it is the caller's.
 func (g *Gate) Get(ctx context.Context, id driver.OperationID, c driver.Caller) (driver.Operation, error) {
-	c, err := NormalCaller(c)
+	c, err := rules.NormalCaller(c)
 	if err != nil {
 		return driver.Operation{}, err
 	}
@@ -56,8 +53,8 @@ func (g *Gate) Get(ctx context.Context, id driver.OperationID, c driver.Caller) 
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if k.Operation == nil || !g.visible(*k.Operation, c) {
-		return driver.Operation{}, NotFound()
+	if k.Operation == nil || !g.view().Visible(*k.Operation, c) {
+		return driver.Operation{}, rules.NotFound()
 	}
 	return *k.Operation, nil
 }
@@ -72,21 +69,21 @@ const (
 func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
 	for pause := shortestPoll; ; pause = min(2*pause, longestPoll) {
 		op, err := g.Status(ctx, r)
-		if c := driver.ClassOf(err); c != driver.ErrPending && c != driver.ErrUnavailable || !SleepUnless(ctx, g.background.Done(), pause) {
+		if c := driver.ClassOf(err); c != driver.ErrPending && c != driver.ErrUnavailable || !wait.SleepUnless(ctx, g.background.Done(), pause) {
 			return op, err
 		}
 	}
 }
 
 // Observe records an outcome from anybody but the owner.
-func (g *Gate) Observe(ctx context.Context, ob Observation) (driver.Operation, error) {
-	if err := CheckID("the observation's source", ob.Source); err != nil {
+func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operation, error) {
+	if err := rules.CheckID("the observation's source", ob.Source); err != nil {
 		return driver.Operation{}, err
 	}
 	if ob.Intent.Kind == "" {
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "the observation must have the intent as the provider has it")
 	}
-	if ob.Outcome.Type > OutcomeFailed {
+	if ob.Outcome.Type > rules.OutcomeFailed {
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "an observation must be succeeded, failed, or unknown")
 	}
 	ob.Outcome = ob.Outcome.Bounded()

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -13,7 +15,7 @@ import (
 // is the owner.
 type Task struct {
 	Operation         driver.Operation
-	Token             Token
+	Token             rules.Token
 	MayHaveBeenCalled bool // an earlier call can have reached the provider
 
 	// These count from before the request was sent.
@@ -37,9 +39,9 @@ func (g *Gate) AdmitTask(ctx context.Context, r Request, start bool) (t Task, fr
 
 func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Task, fresh bool, err error) {
 	g := x.g
-	op, err := x.prepare(ctx, r, func(t target) (*handler, error) {
-		_, err := g.forTasks(t.intent.Kind)
-		return g.taskHandler(t.intent.Kind), err
+	op, err := x.prepare(ctx, r, func(t rules.Target) (*handler, error) {
+		_, err := g.forTasks(t.Intent.Kind)
+		return g.taskHandler(t.Intent.Kind), err
 	})
 	if x.handler == nil {
 		return existing(op, err)
@@ -59,7 +61,7 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 // takeOverTask answers a repeated request.
 func (g *Gate) takeOverTask(ctx context.Context, x *execution, start bool) (t Task, fresh bool, err error) {
 	op, err := g.refusal(ctx, x.target)
-	if err != nil || !neverCalled(op) {
+	if err != nil || !rules.NeverCalled(op) {
 		return existing(op, err)
 	}
 	taken, ok := g.takeOver(ctx, op.ID, x.handler)
@@ -101,7 +103,7 @@ func (g *Gate) taskHandler(kind string) *handler {
 func (g *Gate) task(op driver.Operation, h *handler, permitted bool, now time.Time) Task {
 	timings := g.identity.Timings
 	t := Task{
-		Operation: op, Token: NewToken(g.identity.TokenKey, OwnerOf(op)), MayHaveBeenCalled: op.Standing > 0,
+		Operation: op, Token: rules.NewToken(g.identity.TokenKey, rules.OwnerOf(op)), MayHaveBeenCalled: op.Standing > 0,
 		FinishWithin: op.LeaseUntil.Sub(now) - timings.LeaseMargin - timings.ClockStepBound,
 	}
 	if permitted {
@@ -111,15 +113,15 @@ func (g *Gate) task(op driver.Operation, h *handler, permitted bool, now time.Ti
 }
 
 // StartTask gives the owner permission for one provider call.
-func (g *Gate) StartTask(ctx context.Context, token Token) (Task, error) {
-	by, err := ParseToken(g.identity.TokenKey, token)
+func (g *Gate) StartTask(ctx context.Context, token rules.Token) (Task, error) {
+	by, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return Task{}, err
 	}
 	op, now, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		c, err := Permit(o, by, g.taskHandler(o.Intent.Kind).Timings.Provider, now)
-		if driver.ReasonOf(err) == ReasonCallWindow && o.Standing == 0 { // [E5] no call can have left
-			c, _ = Report(o, by, Outcome{Type: OutcomeFailed, Reason: neverStarted}, 0, now)
+		c, err := rules.Permit(o, by, g.taskHandler(o.Intent.Kind).Timings.Provider, now)
+		if driver.ReasonOf(err) == rules.ReasonCallWindow && o.Standing == 0 { // [E5] no call can have left
+			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: neverStarted}, 0, now)
 		}
 		return c, err
 	})
@@ -131,36 +133,36 @@ func (g *Gate) StartTask(ctx context.Context, token Token) (Task, error) {
 
 // ReportTask writes the outcome of a task. It is also accepted from an owner that lost the operation, if it
 // is a success or a failure.
-func (g *Gate) ReportTask(ctx context.Context, token Token, out Outcome) (driver.Operation, error) {
-	by, err := ParseToken(g.identity.TokenKey, token)
+func (g *Gate) ReportTask(ctx context.Context, token rules.Token, out rules.Outcome) (driver.Operation, error) {
+	by, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if out.Type > OutcomeNotSent {
+	if out.Type > rules.OutcomeNotSent {
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "the outcome must be succeeded, failed, unknown, or not sent")
 	}
 	out = out.Bounded()
-	begun := clock()
+	begun := wait.Start()
 	op, _, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return Report(o, by, out, pauseAfter(o, out), now)
+		return rules.Report(o, by, out, pauseAfter(o, out), now)
 	})
-	g.event(ctx, Event{Type: EventReport, Operation: by.ID, Kind: op.Intent.Kind, Status: op.Status, Elapsed: clock().elapsed(begun), Err: err})
+	g.event(ctx, Event{Type: EventReport, Operation: by.ID, Kind: op.Intent.Kind, Status: op.Status, Elapsed: begun.Elapsed(), Err: err})
 	return op, err
 }
 
 // HandOverTask records that no program can find out the outcome of a task, so that a person decides. Repeating it
 // changes nothing.
-func (g *Gate) HandOverTask(ctx context.Context, token Token, reason string) (driver.Operation, error) {
-	by, err := ParseToken(g.identity.TokenKey, token)
+func (g *Gate) HandOverTask(ctx context.Context, token rules.Token, reason string) (driver.Operation, error) {
+	by, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	reason = Outcome{Reason: reason}.Bounded().Reason
+	reason = rules.Outcome{Reason: reason}.Bounded().Reason
 	op, _, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		if by.owns(o) && o.Status == driver.NeedsReconciliation {
+		if by.Owns(o) && o.Status == driver.NeedsReconciliation {
 			return driver.Change{}, nil
 		}
-		return HandOver(o, by, reason, now)
+		return rules.HandOver(o, by, reason, now)
 	})
 	if err == nil {
 		g.tellWaiting(ctx, op)
@@ -172,7 +174,7 @@ func (g *Gate) HandOverTask(ctx context.Context, token Token, reason string) (dr
 func (g *Gate) changeVisible(ctx context.Context, id driver.OperationID, decide driver.Decision) (driver.Operation, time.Time, error) {
 	return g.apply(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if !g.limits.Allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) {
-			return driver.Change{}, NotFound()
+			return driver.Change{}, rules.NotFound()
 		}
 		return decide(o, now)
 	})
@@ -182,7 +184,7 @@ func (g *Gate) changeVisible(ctx context.Context, id driver.OperationID, decide 
 // left. It also admits approved actions that their askers haven't started.
 func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limit int) ([]Task, error) {
 	for _, k := range kinds {
-		if err := CheckKind(k); err != nil {
+		if err := rules.CheckKind(k); err != nil {
 			return nil, err
 		}
 	}
@@ -190,14 +192,14 @@ func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limi
 	if err != nil {
 		return nil, err
 	}
-	allowed := g.limits.Within(Limits{Kinds: kinds})
+	allowed := g.limits.Within(rules.Limits{Kinds: kinds})
 	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
 	defer cancel()
 	taken, err := g.store.TakeOver(ctx, driver.Stalled{Kinds: allowed.Kinds, Tenants: allowed.Tenants, Issuers: allowed.Issuers, Limit: driver.PageSize(limit)}, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if !g.limits.Allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) {
 			return driver.Change{}, nil
 		}
-		return TakeOver(o, g.taskHandler(o.Intent.Kind).timings.RecoveryLease, by, now)
+		return rules.TakeOver(o, g.taskHandler(o.Intent.Kind).timings.RecoveryLease, by, now)
 	})
 	tasks := make([]Task, 0, len(taken))
 	for _, op := range taken {
@@ -214,7 +216,7 @@ func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limi
 func (g *Gate) ResumeTask(ctx context.Context, k driver.Known) (_ Task, taken bool) {
 	op, h := *k.Operation, g.taskHandler(k.Operation.Intent.Kind)
 	_, reserved := g.forTasks(op.Intent.Kind)
-	if due, _ := TakeOver(op, 0, "", k.Now); due.Write && reserved == nil { // most calls find that it still runs, and need no lock
+	if due, _ := rules.TakeOver(op, 0, "", k.Now); due.Write && reserved == nil { // most calls find that it still runs, and need no lock
 		op, taken = g.takeOver(ctx, op.ID, h)
 	}
 	if !taken {

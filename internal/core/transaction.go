@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // errNotAdmitted rolls back a transaction whose operation was not admitted.
 var errNotAdmitted = errors.New("not admitted")
 
 // Write is an action that is a write to the store's own database. Unless it returns an error, its outcome is a success.
-type Write[T any] func(ctx context.Context, tx T, c Call) (Outcome, error)
+type Write[T any] func(ctx context.Context, tx T, c Call) (rules.Outcome, error)
 
 // ExecuteTx performs an operation that is a write to the store's own database: one commit, or nothing. An
 // error of check refuses the request before that, and an error of write rolls back everything.
@@ -25,8 +27,8 @@ func ExecuteTx[T any](ctx context.Context, g *Gate, r Request, check func(Call) 
 	}
 	x := &execution{g: g}
 	return x.tell(ctx, func() (driver.Operation, error) {
-		op, err := x.prepare(ctx, r, func(t target) (*handler, error) {
-			h := *g.taskHandler(t.intent.Kind)
+		op, err := x.prepare(ctx, r, func(t rules.Target) (*handler, error) {
+			h := *g.taskHandler(t.Intent.Kind)
 			h.Check = check
 			return &h, nil
 		})
@@ -51,7 +53,7 @@ func executeTx[T any](ctx context.Context, x *execution, store driver.TxStore[T]
 	if errors.Is(err, errNotAdmitted) {
 		op, err = g.refusal(ctx, t)
 		if err == nil {
-			err = StatusError(op)
+			err = rules.StatusError(op)
 		}
 		return op, err
 	}
@@ -76,7 +78,7 @@ func inTx[T any](ctx context.Context, x *execution, store driver.TxStore[T], wri
 			return err
 		}
 		op, _, err = Apply(ctx, in, x.g.identity.Timings.StoreCallTimeout, admitted.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return Report(o, OwnerOf(admitted), out.Bounded(), 0, now)
+			return rules.Report(o, rules.OwnerOf(admitted), out.Bounded(), 0, now)
 		})
 		return err
 	})
@@ -85,8 +87,8 @@ func inTx[T any](ctx context.Context, x *execution, store driver.TxStore[T], wri
 
 // performTx is inTx with one call of the store.
 func performTx[T any](ctx context.Context, x *execution, store driver.TxPerformer[T], write Write[T]) (driver.Operation, error) {
-	var out Outcome
-	start := clock()
+	var out rules.Outcome
+	start := wait.Start()
 	settled, ok, err := store.PerformTx(ctx, x.g.newOperation(x.target, x.handler, true), func(ctx context.Context, tx T, o driver.Operation) (_ []byte, err error) {
 		x.admitted = o
 		x.tellAdmission(ctx, start, &o, true, nil)
@@ -100,6 +102,6 @@ func performTx[T any](ctx context.Context, x *execution, store driver.TxPerforme
 	if err != nil || !ok {
 		return driver.Operation{}, cmp.Or(err, errNotAdmitted)
 	}
-	written, err := Report(x.admitted, OwnerOf(x.admitted), out, 0, settled)
+	written, err := rules.Report(x.admitted, rules.OwnerOf(x.admitted), out, 0, settled)
 	return written.Next, err
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -18,13 +18,13 @@ func (d *Desk) Answer(ctx context.Context, by Person, seen, why string, yes bool
 		return Review{}, err
 	}
 	name, _, _ := strings.Cut(seen, ".")
-	id, err := core.ParseID(name)
+	id, err := rules.ParseID(name)
 	if err != nil {
 		return Review{}, driver.Errorf(driver.ErrInvalid, "an answer needs the value seen of the request that the person read; a request has it only if that person can answer, and otherwise has a note that says why")
 	}
-	what := core.EntryNo
+	what := rules.EntryNo
 	if yes {
-		what = core.EntryYes
+		what = rules.EntryYes
 	}
 	k, err := d.consider(ctx, id, func(k driver.Known) (driver.Step, error) { return d.answer(k, by, seen, by.entry(k, what, why)) })
 	if err != nil {
@@ -39,7 +39,7 @@ func (d *Desk) answer(k driver.Known, by Person, seen string, e driver.RequestEn
 		return none, notFound()
 	}
 	before := d.answerOf(by, k)
-	if before == e.Type && core.RequestStatus(k) != core.RequestExpired && d.sees(by, k) {
+	if before == e.Type && rules.RequestStatus(k) != rules.RequestExpired && d.sees(by, k) {
 		return none, nil
 	}
 	r, err := d.mayAnswer(by, k)
@@ -51,7 +51,7 @@ func (d *Desk) answer(k driver.Known, by Person, seen string, e driver.RequestEn
 	}
 	e.Rule, e.People, e.Own = r.recorded(), r.People, by.asked(k.Request) != nil
 	s := record(d.identity, k, e)
-	if e.Type == core.EntryNo {
+	if e.Type == rules.EntryNo {
 		return d.revoking(s, k, by.Principal), nil
 	}
 	var people []string
@@ -69,19 +69,19 @@ func (d *Desk) answer(k driver.Known, by Person, seen string, e driver.RequestEn
 
 // mayAnswer returns the rule of k's request, or why a person can't answer it now.
 func (d *Desk) mayAnswer(by Person, k driver.Known) (rule, error) {
-	q, status := k.Request, core.RequestStatus(k)
+	q, status := k.Request, rules.RequestStatus(k)
 	r, err := d.qualifies(by, q)
 	switch {
 	case err != nil:
 		return r, err
-	case !core.SameAction(d.identity, k, q):
-		return r, refused(core.ReasonUsed, "%v", reused(q.Use.Name))
-	case status == core.RequestExpired:
+	case !rules.SameAction(d.identity, k, q):
+		return r, refused(rules.ReasonUsed, "%v", reused(q.Use.Name))
+	case status == rules.RequestExpired:
 		return r, expired(k)
-	case status == core.RequestDenied || status == core.RequestWithdrawn:
+	case status == rules.RequestDenied || status == rules.RequestWithdrawn:
 		return r, ended(q.Use.Name, k)
-	case status != core.RequestWaiting:
-		return r, refused(core.ReasonUsed, "%q is already approved, so this answer changed nothing; until it starts, you can revoke its grant", q.Use.Name)
+	case status != rules.RequestWaiting:
+		return r, refused(rules.ReasonUsed, "%q is already approved, so this answer changed nothing; until it starts, you can revoke its grant", q.Use.Name)
 	case !r.SelfApproval && by.asked(q) != nil: // [Q3]
 		return r, by.asked(q)
 	}
@@ -114,7 +114,7 @@ func (p Person) asked(q *driver.Request) error {
 		return refused("own", "%q asked for this, so another person must answer", p.Principal)
 	}
 	for _, e := range q.Log {
-		if e.Type == core.EntryAsked && p.mayHaveSent(e) {
+		if e.Type == rules.EntryAsked && p.mayHaveSent(e) {
 			return sameCredential(e, "asked")
 		}
 	}
@@ -137,7 +137,7 @@ func sameCredential(e driver.RequestEntry, did string) error {
 // counting returns each yes that counts under a rule.
 func counting(q *driver.Request, rule string) (found []driver.RequestEntry) {
 	for i, e := range q.Log {
-		if core.Counts(q.Log, i, rule) {
+		if rules.Counts(q.Log, i, rule) {
 			found = append(found, e)
 		}
 	}
@@ -146,12 +146,12 @@ func counting(q *driver.Request, rule string) (found []driver.RequestEntry) {
 
 // applying returns the rule of k's request: the present one while it waits, and otherwise the one that it ended under.
 func (d *Desk) applying(k driver.Known) (name string, people int) {
-	if core.RequestStatus(k) == core.RequestWaiting {
+	if rules.RequestStatus(k) == rules.RequestWaiting {
 		if r, err := d.rules.of(k.Request.Intent); err == nil {
 			return r.recorded(), r.People
 		}
 	}
-	last := core.LastRuled(k.Request.Log)
+	last := rules.LastRuled(k.Request.Log)
 	return last.Rule, last.People
 }
 
@@ -160,11 +160,11 @@ func (d *Desk) answerOf(p Person, k driver.Known) string {
 	theirs := func(e driver.RequestEntry) bool {
 		return p.Tenant == k.Request.For.Tenant && spelling.Alike(e.By, p.Principal)
 	}
-	if last := core.LastEntry(k.Request); last.Type == core.EntryNo && theirs(last) {
-		return core.EntryNo
+	if last := rules.LastEntry(k.Request); last.Type == rules.EntryNo && theirs(last) {
+		return rules.EntryNo
 	}
 	if rule, _ := d.applying(k); slices.ContainsFunc(counting(k.Request, rule), theirs) {
-		return core.EntryYes
+		return rules.EntryYes
 	}
 	return ""
 }

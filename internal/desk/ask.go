@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Request asks for the approval of one action.
@@ -27,8 +28,8 @@ const longestLog = 100
 func (d *Desk) Ask(ctx context.Context, by Person, r Request) (driver.OperationID, error) {
 	by, err := by.checked(r.Why)
 	use := driver.Use{Issuer: d.identity.Realm, Namespace: by.Tenant, Name: r.ID}
-	q := &driver.Request{ID: core.OperationID(d.identity.Secret, use, by.Caller), Use: use, For: by.Caller, Intent: r.Intent, Why: r.Why}
-	if err = cmp.Or(err, core.CheckID("the request's ID", r.ID), d.checkRequest(q)); err != nil {
+	q := &driver.Request{ID: rules.OperationID(d.identity.Secret, use, by.Caller), Use: use, For: by.Caller, Intent: r.Intent, Why: r.Why}
+	if err = cmp.Or(err, rules.CheckID("the request's ID", r.ID), d.checkRequest(q)); err != nil {
 		return q.ID, err
 	}
 	decide := func(k driver.Known) (driver.Step, error) { return d.ask(q, by, k) }
@@ -50,11 +51,11 @@ func (d *Desk) checkRequest(q *driver.Request) error {
 	switch flaw := spelling.Flaw(q.Use.Name); {
 	case flaw != "": // [N3]
 		text := fmt.Sprintf("the request's ID %+q has %s, and nothing was asked; use a clean one, such as %+q", q.Use.Name, flaw, cmp.Or(spelling.Clean(q.Use.Name), "ticket-42"))
-		return &driver.Error{Class: driver.ErrInvalid, Reason: core.ReasonName, Text: text}
+		return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: text}
 	case q.Intent.Kind == "":
 		return driver.Errorf(driver.ErrInvalid, "the request must have an intent")
 	case !d.within(q):
-		return refused(core.ReasonKind, "this credential can't ask for the kind %s in this tenant", q.Intent.Kind)
+		return refused(rules.ReasonKind, "this credential can't ask for the kind %s in this tenant", q.Intent.Kind)
 	}
 	return nil
 }
@@ -63,19 +64,19 @@ func (d *Desk) checkRequest(q *driver.Request) error {
 func (d *Desk) ask(q *driver.Request, by Person, k driver.Known) (none driver.Step, _ error) {
 	status := ""
 	if k.Request != nil {
-		status = core.RequestStatus(k)
+		status = rules.RequestStatus(k)
 	}
 	r, err := d.rules.of(q.Intent)
 	err = cmp.Or(err, d.gate.CanPerform(q.Intent)) // so that no person approves in vain
 	switch before := k.Request; {
-	case k.Operation != nil || !core.SameAction(d.identity, k, q) || status == core.RequestApproved:
+	case k.Operation != nil || !rules.SameAction(d.identity, k, q) || status == rules.RequestApproved:
 		return none, nil
-	case status == core.RequestExpired && (len(core.RequestLog(k)) >= longestLog || !before.ApprovedAt.IsZero() && before.Epoch == k.Epoch.Number):
+	case status == rules.RequestExpired && (len(rules.RequestLog(k)) >= longestLog || !before.ApprovedAt.IsZero() && before.Epoch == k.Epoch.Number):
 		return d.revoking(record(d.identity, k), k, "Pawl"), nil // an admission can still be under way
-	case err != nil || status == core.RequestWaiting && !r.Free:
+	case err != nil || status == rules.RequestWaiting && !r.Free:
 		return none, err
 	}
-	entry := by.entry(k, core.EntryAsked, q.Why)
+	entry := by.entry(k, rules.EntryAsked, q.Why)
 	entry.Rule, entry.People = r.recorded(), r.People
 	s := driver.Step{StoreID: d.identity.StoreID, Request: new(*q)}
 	s.Request.Log, s.Request.NoticeAt = []driver.RequestEntry{entry}, k.Now
@@ -100,7 +101,7 @@ func (d *Desk) await(ctx context.Context, q *driver.Request, r Request, k driver
 	defer cancel()
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := d.result(q, k)
-		if driver.ClassOf(err) != driver.ErrPending || !core.SleepUnless(ctx, cmp.Or(r.Stop, d.gate.Closed()), pause) {
+		if driver.ClassOf(err) != driver.ErrPending || !wait.SleepUnless(ctx, cmp.Or(r.Stop, d.gate.Closed()), pause) {
 			return err
 		}
 		if latest, err := d.find(ctx, q.ID); err == nil { // the request outlasts an outage
@@ -113,7 +114,7 @@ func (d *Desk) await(ctx context.Context, q *driver.Request, r Request, k driver
 func (d *Desk) result(q *driver.Request, k driver.Known) error {
 	name, o := q.Use.Name, k.Operation
 	switch {
-	case !core.SameAction(d.identity, k, q):
+	case !rules.SameAction(d.identity, k, q):
 		return reused(name)
 	case o != nil && o.Status != driver.Revoked:
 		return nil // Execute returns the operation
@@ -122,34 +123,34 @@ func (d *Desk) result(q *driver.Request, k driver.Known) error {
 	case k.Request == nil:
 		return driver.Errorf(driver.ErrUnavailable, "the store has lost the request %q, as after a restore; ask again", name)
 	}
-	switch core.RequestStatus(k) {
-	case core.RequestApproved:
+	switch rules.RequestStatus(k) {
+	case rules.RequestApproved:
 		return nil
-	case core.RequestExpired:
+	case rules.RequestExpired:
 		return expired(k)
 	}
 	return driver.Errorf(driver.ErrPending, "%q waits for approval until %s, and nothing has run; ask again with the same ID%s", name, k.Request.AnswerBy.Format(time.RFC3339), d.rules.hint(q.Intent))
 }
 
 func reused(name string) error {
-	return driver.Errorf(driver.ErrKeyReused, "the ID %q is in use for another intent or caller; if that request is wrong, withdraw it first, and then ask as %q", name, core.NextID(name))
+	return driver.Errorf(driver.ErrKeyReused, "the ID %q is in use for another intent or caller; if that request is wrong, withdraw it first, and then ask as %q", name, rules.NextID(name))
 }
 
 func expired(k driver.Known) error {
-	log := core.RequestLog(k)
-	return core.RequestExpiry(k.Request.Use.Name, log[len(log)-1].Why)
+	log := rules.RequestLog(k)
+	return rules.RequestExpiry(k.Request.Use.Name, log[len(log)-1].Why)
 }
 
 // ended returns the error of a request whose ID is revoked.
 func ended(name string, k driver.Known) error {
 	how := "was withdrawn or revoked"
-	switch last := core.LastEntry(cmp.Or(k.Request, &driver.Request{})); last.Type {
-	case core.EntryNo:
-		return refused(core.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will", name, last.By, cmp.Or(last.Why, "no reason given"))
-	case core.EntryExpired:
+	switch last := rules.LastEntry(cmp.Or(k.Request, &driver.Request{})); last.Type {
+	case rules.EntryNo:
+		return refused(rules.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will", name, last.By, cmp.Or(last.Why, "no reason given"))
+	case rules.EntryExpired:
 		how = "has expired, because " + last.Why
 	}
-	return refused(core.ReasonRevoked, "%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q", name, how, core.NextID(name))
+	return refused(rules.ReasonRevoked, "%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q", name, how, rules.NextID(name))
 }
 
 // Withdraw ends a person's own request, unless its action has started.
@@ -167,11 +168,11 @@ func (d *Desk) Withdraw(ctx context.Context, by Person, id, why string) (Review,
 		case q == nil:
 			return none, notFound()
 		case !q.For.SameIdentity(by.Caller):
-			return none, refused(core.ReasonCaller, "only its asker can withdraw %q; deny it, or revoke its grant", q.Use.Name)
+			return none, refused(rules.ReasonCaller, "only its asker can withdraw %q; deny it, or revoke its grant", q.Use.Name)
 		case o == nil: // Erase keeps who revoked a grant, and must leave nothing of the caller
-			return d.revoking(record(d.identity, k, by.entry(k, core.EntryWithdrawn, why)), k, "the asker"), nil
+			return d.revoking(record(d.identity, k, by.entry(k, rules.EntryWithdrawn, why)), k, "the asker"), nil
 		case o.Status != driver.Revoked:
-			return none, refused(core.ReasonUsed, "the action of %q has started, so it can't be withdrawn; its operation %s is %s", q.Use.Name, o.ID, o.Status)
+			return none, refused(rules.ReasonUsed, "the action of %q has started, so it can't be withdrawn; its operation %s is %s", q.Use.Name, o.ID, o.Status)
 		}
 		return none, nil
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Desk takes requests and answers.
@@ -16,7 +17,7 @@ type Desk struct {
 	gate     *core.Gate
 	store    driver.Approver
 	identity driver.Identity
-	rules    rules
+	rules    ruleSet
 }
 
 // Person is who asks, reads, or answers, and what vouches for that. The zero value can do nothing.
@@ -73,7 +74,7 @@ func (d *Desk) Unruled(ctx context.Context) ([]string, error) {
 }
 
 // Within returns the same desk with limits. What is outside them looks as if it didn't exist.
-func (d *Desk) Within(l core.Limits) *Desk {
+func (d *Desk) Within(l rules.Limits) *Desk {
 	limited := *d
 	limited.gate = d.gate.Within(l)
 	return &limited
@@ -105,8 +106,8 @@ func (d *Desk) consider(ctx context.Context, id driver.OperationID, decide func(
 		return k, refused("too_many_requests", "%d requests of this caller are waiting, which is the limit; nothing was asked; wait for answers, or withdraw a request", step.MaxWaiting)
 	}
 	event := core.Event{Operation: id, Kind: k.Request.Intent.Kind, Type: map[string]string{
-		core.EntryAsked: core.EventAsked, core.EntryYes: core.EventApproved, core.EntryNo: core.EventDenied, core.EntryWithdrawn: core.EventWithdrawn,
-	}[core.LastEntry(k.Request).Type]}
+		rules.EntryAsked: core.EventAsked, rules.EntryYes: core.EventApproved, rules.EntryNo: core.EventDenied, rules.EntryWithdrawn: core.EventWithdrawn,
+	}[rules.LastEntry(k.Request).Type]}
 	if event.Type != "" {
 		d.gate.Tell(ctx, event)
 	}
@@ -119,13 +120,13 @@ func record(store driver.Identity, k driver.Known, entries ...driver.RequestEntr
 	if q.Attempts == 0 { // otherwise, a sender has an earlier notice in hand, or pauses
 		q.NoticeAt = k.Now
 	}
-	q.Log = append(core.RequestLog(k), entries...)
+	q.Log = append(rules.RequestLog(k), entries...)
 	return driver.Step{StoreID: store.StoreID, Request: &q, Grant: k.Grant}
 }
 
 // revoking adds the revoked row to a step, so that it competes with an admission [Q4].
 func (d *Desk) revoking(s driver.Step, k driver.Known, by string) driver.Step {
-	s.Revocation = new(core.RequestRevocation(d.identity, k, by, core.LastEntry(s.Request).Why))
+	s.Revocation = new(rules.RequestRevocation(d.identity, k, by, rules.LastEntry(s.Request).Why))
 	return s
 }
 
@@ -140,10 +141,10 @@ func granting(s driver.Step, k driver.Known, r rule, by string) driver.Step {
 
 // checked returns the person with sorted scopes, or why the person or a text is invalid.
 func (p Person) checked(why string) (_ Person, err error) {
-	if p.Caller, err = core.NormalCaller(p.Caller); err != nil {
+	if p.Caller, err = rules.NormalCaller(p.Caller); err != nil {
 		return p, err
 	}
-	return p, core.CheckText("why", why)
+	return p, rules.CheckText("why", why)
 }
 
 func (p Person) entry(k driver.Known, what, why string) driver.RequestEntry {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Notices are the entries of requests that a receiver must still be told. A request counts how many were told, so an entry and its
@@ -25,9 +25,9 @@ func NoticesOf(s driver.Store) Notices {
 // NextNotice returns the first entry of a request that wasn't told, and its event. An entry without an event needs no notice.
 func NextNotice(q *driver.Request) (e driver.RequestEntry, event string) {
 	switch e = q.Log[q.Told]; {
-	case e.Type == core.EntryExpired:
+	case e.Type == rules.EntryExpired:
 		return e, driver.EventRequestExpired
-	case e.Type != core.EntryAsked:
+	case e.Type != rules.EntryAsked:
 		return e, driver.EventRequestAnswered
 	case e.People > 0:
 		return e, driver.EventRequestWaiting
@@ -65,7 +65,7 @@ func (n Notices) Take(ctx context.Context, events []string, limit int, lease tim
 
 func (n Notices) take(k driver.Known, events []string, lease time.Duration) driver.Step {
 	s := record(n.identity, k)
-	q, stale := s.Request, k.Request.Attempts == 0 && k.Now.Sub(k.Request.NoticeAt) > forgotten && core.RequestStatus(k) != core.RequestWaiting
+	q, stale := s.Request, k.Request.Attempts == 0 && k.Now.Sub(k.Request.NoticeAt) > forgotten && rules.RequestStatus(k) != rules.RequestWaiting
 	for ; q.Told < len(q.Log); q.Told++ {
 		if _, event := NextNotice(q); !stale && slices.Contains(events, event) {
 			q.Attempts, q.NoticeAt = q.Attempts+1, k.Now.Add(lease)

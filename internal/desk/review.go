@@ -10,7 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Review is an approvals.Review.
@@ -57,7 +57,7 @@ func (d *Desk) sees(by Person, k driver.Known) bool {
 func (p Person) answered(q *driver.Request) bool {
 	return slices.ContainsFunc(q.Log, func(e driver.RequestEntry) bool {
 		by := driver.Caller{IdentityProvider: e.IdentityProvider, Tenant: q.For.Tenant, Principal: e.By}
-		return (e.Type == core.EntryYes || e.Type == core.EntryNo) && by.SameIdentity(p.Caller)
+		return (e.Type == rules.EntryYes || e.Type == rules.EntryNo) && by.SameIdentity(p.Caller)
 	})
 }
 
@@ -75,11 +75,11 @@ func (d *Desk) Get(ctx context.Context, by Person, id string) (Review, error) {
 }
 
 func (d *Desk) named(ctx context.Context, by Person, name string) (driver.Known, error) {
-	if err := core.CheckID("the request's ID", name); err != nil {
+	if err := rules.CheckID("the request's ID", name); err != nil {
 		return driver.Known{}, err
 	}
-	ids := []driver.OperationID{core.GrantOperationID(d.identity, by.Tenant, name)}
-	if id, err := core.ParseID(name); err == nil { // first, so that no request with this name takes over another one's link
+	ids := []driver.OperationID{rules.GrantOperationID(d.identity, by.Tenant, name)}
+	if id, err := rules.ParseID(name); err == nil { // first, so that no request with this name takes over another one's link
 		ids = slices.Insert(ids, 0, id)
 	}
 	for _, id := range ids {
@@ -103,7 +103,7 @@ const others = "others."
 // List returns the requests that wait, and then the others, each the newest first.
 func (d *Desk) List(ctx context.Context, by Person, f Filter) (list []Review, next string, err error) {
 	by, err = reader(by)
-	size, limits := cmp.Or(f.Limit, usualPage), core.Limits{Kinds: f.Kinds}
+	size, limits := cmp.Or(f.Limit, usualPage), rules.Limits{Kinds: f.Kinds}
 	if size < 1 || size > largestPage {
 		err = driver.Errorf(driver.ErrInvalid, "the limit is %d; it must be 1 to %d", size, largestPage)
 	}
@@ -136,7 +136,7 @@ func (d *Desk) List(ctx context.Context, by Person, f Filter) (list []Review, ne
 }
 
 // selecting returns what the store can select for a person. Only the desk knows the roles.
-func (d *Desk) selecting(by Person, limits core.Limits, cursor string) (f driver.RequestFilter) {
+func (d *Desk) selecting(by Person, limits rules.Limits, cursor string) (f driver.RequestFilter) {
 	if !by.Audits {
 		limits.Tenants = []string{by.Tenant}
 	}
@@ -158,7 +158,7 @@ func (d *Desk) selecting(by Person, limits core.Limits, cursor string) (f driver
 func (d *Desk) review(by Person, k driver.Known) Review {
 	q := k.Request
 	v := Review{
-		ID: q.Use.Name, OperationID: q.ID.String(), Status: core.RequestStatus(k), Kind: q.Intent.Kind, Details: []byte(q.Intent.Details),
+		ID: q.Use.Name, OperationID: q.ID.String(), Status: rules.RequestStatus(k), Kind: q.Intent.Kind, Details: []byte(q.Intent.Details),
 		For: q.For.Principal, Tenant: q.For.Tenant, IdentityProvider: q.For.IdentityProvider, Why: q.Why,
 		AskedAt: q.AskedAt, AnswerBy: q.AnswerBy, YourAnswer: d.answerOf(by, k),
 	}
@@ -166,17 +166,17 @@ func (d *Desk) review(by Person, k driver.Known) Review {
 	for _, yes := range counting(q, v.Rule) {
 		v.Approved = append(v.Approved, yes.By)
 	}
-	for _, e := range core.RequestEvents(k, v.Rule) {
+	for _, e := range rules.RequestEvents(k, v.Rule) {
 		v.Events = append(v.Events, admin.Event(e))
 	}
 	switch o := k.Operation; {
-	case v.Status == core.RequestExpired:
+	case v.Status == rules.RequestExpired:
 		v.Reason = v.Events[len(v.Events)-1].Reason
-	case o != nil && core.SameAction(d.identity, k, q):
+	case o != nil && rules.SameAction(d.identity, k, q):
 		v.Result, v.Reason = strings.ToValidUTF8(string(o.Result), "\ufffd"), o.Reason
 	}
 	switch r, err := d.mayAnswer(by, k); {
-	case v.Status != core.RequestWaiting:
+	case v.Status != rules.RequestWaiting:
 	case v.YourAnswer != "":
 		v.Note = "already approved by you"
 	case err != nil && r.People > 0 && !r.SelfApproval && q.For.SameIdentity(by.Caller): // no right or role would help

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -72,11 +73,11 @@ func parse(given Rule, longest time.Duration) (rule, error) {
 	case spelling.Flaw(r.Role) != "":
 		return r, fmt.Errorf("its role has %s", spelling.Flaw(r.Role))
 	}
-	return r, cmp.Or(core.CheckKind(r.Kind), core.CheckText("the rule", r.recorded()))
+	return r, cmp.Or(rules.CheckKind(r.Kind), rules.CheckText("the rule", r.recorded()))
 }
 
-// rules are sorted: the smallest limits first, and then those for any amount.
-type rules []rule
+// ruleSet is sorted: the smallest limits first, and then those for any amount.
+type ruleSet []rule
 
 // CheckRules returns ErrMisconfigured unless the rules can be used on a store whose grants can last that long.
 func CheckRules(list []Rule, longest time.Duration) error {
@@ -84,7 +85,7 @@ func CheckRules(list []Rule, longest time.Duration) error {
 	return err
 }
 
-func parseAll(list []Rule, longest time.Duration) (all rules, _ error) {
+func parseAll(list []Rule, longest time.Duration) (all ruleSet, _ error) {
 	for i, given := range list {
 		r, err := parse(given, longest)
 		for _, other := range all {
@@ -128,7 +129,7 @@ func (r rule) fits(other rule) error {
 }
 
 // of returns the rule for an action [Q7].
-func (all rules) of(i driver.Intent) (rule, error) {
+func (all ruleSet) of(i driver.Intent) (rule, error) {
 	for _, r := range all {
 		if r.Kind == i.Kind && (r.most == nil || r.covers(i.Details)) {
 			return r, nil
@@ -141,7 +142,7 @@ func (all rules) of(i driver.Intent) (rule, error) {
 }
 
 // hint returns the end of an error's text if a kind has limits, and none of them can read the action's amount.
-func (all rules) hint(i driver.Intent) (text string) {
+func (all ruleSet) hint(i driver.Intent) (text string) {
 	for _, r := range all {
 		switch {
 		case r.Kind != i.Kind || r.most == nil:
@@ -199,7 +200,7 @@ func member(object, path string) (value string, clear bool) {
 	return object, true
 }
 
-func (all rules) kinds() (kinds []string) {
+func (all ruleSet) kinds() (kinds []string) {
 	for _, r := range all {
 		kinds = append(kinds, r.Kind)
 	}

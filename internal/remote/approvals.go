@@ -11,24 +11,25 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Ask asks people to approve an action. It can wait longer than a server does, and also while the server restarts.
 func (c *Server) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
-	wait, err := api.ParseDuration("wait", body.Wait)
+	patience, err := api.ParseDuration("wait", body.Wait)
 	if err != nil {
 		return api.Waiting{}, err
 	}
 	body.Wait = ""
 	waiting, err := c.ask(ctx, body)
-	polling, cancel := context.WithTimeout(ctx, wait)
+	polling, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for pause := ShortestPause; driver.ClassOf(err) == driver.ErrPending && core.SleepUnless(polling, c.closed, pause); pause = min(2*pause, time.Second) {
+	for pause := ShortestPause; driver.ClassOf(err) == driver.ErrPending && wait.SleepUnless(polling, c.closed, pause); pause = min(2*pause, time.Second) {
 		switch r, failed := c.Review(polling, waiting.OperationID, body.Caller); { // a repeated question would renew an expired request
-		case driver.ClassOf(failed) == driver.ErrUnavailable || r.Status == core.RequestWaiting:
-		case r.Status == core.RequestExpired:
-			return api.Waiting{}, core.RequestExpiry(r.ID, r.Reason)
+		case driver.ClassOf(failed) == driver.ErrUnavailable || r.Status == rules.RequestWaiting:
+		case r.Status == rules.RequestExpired:
+			return api.Waiting{}, rules.RequestExpiry(r.ID, r.Reason)
 		default:
 			waiting, err = c.ask(ctx, body)
 		}
@@ -47,7 +48,7 @@ func (c *Server) ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 
 // Review returns a request by its own ID or its operation's.
 func (c *Server) Review(ctx context.Context, id string, caller *api.Caller) (approvals.Review, error) {
-	if err := core.CheckID("the request's ID", id); err != nil {
+	if err := rules.CheckID("the request's ID", id); err != nil {
 		return approvals.Review{}, err
 	}
 	path := "/v1/approvals/" + strings.ReplaceAll(url.PathEscape(id), ".", "%2E") // no ID becomes another path
@@ -58,7 +59,7 @@ func (c *Server) Review(ctx context.Context, id string, caller *api.Caller) (app
 func (c *Server) Reviews(ctx context.Context, f approvals.Filter, caller *api.Caller) (api.ReviewList, error) {
 	query := url.Values{"kind": f.Kinds, "cursor": optional(f.Cursor)}
 	if f.Waiting {
-		query.Set("status", core.RequestWaiting)
+		query.Set("status", rules.RequestWaiting)
 	}
 	if f.Limit != 0 {
 		query.Set("limit", strconv.Itoa(f.Limit))

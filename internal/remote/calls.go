@@ -19,7 +19,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // post sends a body, and returns that of the response.
@@ -45,7 +45,7 @@ func decode(text []byte, v any) error {
 
 // sendAbout sends a request whose path has the ID of an operation in place of {id}. The ID must not become another path.
 func (c *Server) sendAbout(ctx context.Context, operationID string, q call) (response, error) {
-	id, err := core.ParseID(operationID)
+	id, err := rules.ParseID(operationID)
 	if err != nil {
 		return response{}, err
 	}

@@ -16,10 +16,11 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/httpclient"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The limits on the time of a call.
@@ -85,17 +86,17 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 			return r, driver.Errorf(driver.ErrInvalid, "the request can't be written as JSON; all text must be valid UTF-8")
 		}
 	}
-	sofar, closed := core.Stopwatch(), c.closed
+	sofar, closed := wait.Start().Elapsed, c.closed
 	if q.last {
 		closed = nil
 	}
 	for pause := ShortestPause; ; pause = min(2*pause, LongestPause) {
 		r, err = c.sendOnce(ctx, q, body)
-		wait := max(pause, r.retryAfter)
+		next := max(pause, r.retryAfter)
 		if class := driver.ClassOf(err); q.once || class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
 			return r, err
 		}
-		if sofar()+wait > patience || !core.SleepUnless(ctx, closed, wait) {
+		if sofar()+next > patience || !wait.SleepUnless(ctx, closed, next) {
 			return r, err
 		}
 	}
@@ -117,7 +118,7 @@ func (c *Server) sendOnce(ctx context.Context, q call, body []byte) (r response,
 	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	r.elapsed = core.Stopwatch()
+	r.elapsed = wait.Start().Elapsed
 	answer, err := c.HTTP.Do(request)
 	if err != nil {
 		return r, driver.Errorf(driver.ErrUnavailable, "no response from %s%s: %w%s", c.url, spelling.Hint(c.url), cause(err),
@@ -152,7 +153,7 @@ func (r response) error(server, requestID string) error {
 	case driver.ExitCode(class) != driver.ExitCode(errors.New("")): // it is one of ours
 		err := &driver.Error{Class: class, Text: r.problem.Detail}
 		if class == driver.ErrRefused && r.status == http.StatusConflict {
-			err.Reason = core.ReasonUsed // so that driver.HTTPStatus returns the same status again
+			err.Reason = rules.ReasonUsed // so that driver.HTTPStatus returns the same status again
 		}
 		return err
 	case r.status/100 == 3:

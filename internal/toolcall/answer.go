@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/canonical"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // This file has all that an agent reads from Pawl. None of it lets the agent answer a request.
@@ -29,7 +29,7 @@ const callAgain = "Call this tool again with the same arguments to get the resul
 
 func refusal(err error) answer {
 	if wrong, ok := errors.AsType[*canonical.Error](err); ok && wrong.Reason == canonical.ReasonTooLarge {
-		err = fmt.Errorf("a call that waits can have at most %d KiB of arguments; split it into smaller calls", core.MaxDetails>>10)
+		err = fmt.Errorf("a call that waits can have at most %d KiB of arguments; split it into smaller calls", rules.MaxDetails>>10)
 	}
 	if class := driver.ClassOf(err); class == driver.ErrUnavailable || class == driver.ErrNotConfirmed {
 		return answer{note: fmt.Sprintf("the status of this call can't be read now: %v. %s", err, callAgain)}
@@ -49,16 +49,16 @@ func (h *Holder) answer(p progress) answer {
 	case status == driver.Succeeded:
 		a.result, a.repeat = recorded(r.Result), true
 		a.note = fmt.Sprintf("this call is a repeat of the request %s, which was approved and has run once. This is the result of that run; nothing ran now. %s", r.ID, again)
-	case r.Status == core.RequestWaiting:
+	case r.Status == rules.RequestWaiting:
 		a.note = fmt.Sprintf("not done yet. The request %s waits for a person's approval, and hasn't run. %s %s %s", r.ID, h.where("answer", "requests", r), callAgain, warningOf(r))
 	case inProgress(r):
 		a.note = fmt.Sprintf("not done yet. The request %s is approved, and its outcome isn't known yet. %s", r.ID, callAgain)
-	case r.Status == core.RequestExpired:
+	case r.Status == rules.RequestExpired:
 		a.note = fmt.Sprintf("the request %s has expired, because %s. It wasn't denied, and nothing ran. To ask again, call again with the same arguments.", r.ID, r.Reason)
 	case status == driver.Failed:
 		a.repeat = p.result == nil
 		a.note = fmt.Sprintf("the request %s failed, and nothing happened: %q. A repeat of this call gets the same answer. %s", r.ID, r.Reason, again)
-	case r.Status == core.RequestDenied || r.Status == core.RequestWithdrawn:
+	case r.Status == rules.RequestDenied || r.Status == rules.RequestWithdrawn:
 		a.note = fmt.Sprintf("the request %s was %s, and nothing ran: %q. Don't try to get the same effect in another way. %s", r.ID, r.Status, cmp.Or(r.Reason, "no reason given"), again)
 	default:
 		a.note = fmt.Sprintf("the outcome of the request %s is unknown: %q. The action may have happened, so a repeat of this call runs nothing until a person has found out. %s", r.ID, r.Reason, h.where("resolve", "operations", r))

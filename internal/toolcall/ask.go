@@ -10,7 +10,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // This file finds the request that a call means.
@@ -29,13 +29,13 @@ func (a action) id(number int) string {
 // actionOf returns the action of a call, and the value of its againArgument.
 func (h *Holder) actionOf(from api.From, tool string, arguments jsontext.Value) (a action, again string, err error) {
 	kind := cmp.Or(h.options.Kinds[tool], h.options.Kind)
-	if _, err := core.NewIntent(kind, arguments); err != nil { // Members would accept more
+	if _, err := rules.NewIntent(kind, arguments); err != nil { // Members would accept more
 		return a, "", err
 	}
 	members := Members(arguments)
 	again = Read[string](members[againArgument])
 	delete(members, againArgument)
-	intent, err := core.NewIntent(kind, JSON(details{Server: h.options.Name, Tool: tool, Arguments: JSON(members)}))
+	intent, err := rules.NewIntent(kind, JSON(details{Server: h.options.Name, Tool: tool, Arguments: JSON(members)}))
 	name := actionName(from.Caller, tool, kind, intent.Details)
 	return action{name, from, api.Intent{Kind: kind, Details: []byte(intent.Details)}}, again, err
 }
@@ -74,7 +74,7 @@ func (h *Holder) ask(ctx context.Context, a action, again string) (r approvals.R
 // is ErrNotFound.
 func (h *Holder) isOver(ctx context.Context, a action, r approvals.Review, number int, again string) (bool, error) {
 	state, err := h.backend.ResumeTask(ctx, r.OperationID, a.from)
-	if err != nil || again == r.ID || r.Status == core.RequestExpired || state.SettledFor >= h.options.RepeatWithin.Milliseconds() {
+	if err != nil || again == r.ID || r.Status == rules.RequestExpired || state.SettledFor >= h.options.RepeatWithin.Milliseconds() {
 		return err == nil, err
 	}
 	next, err := h.backend.Review(ctx, a.id(number+1), a.from.Caller)
@@ -119,11 +119,11 @@ func (h *Holder) noteNumber(a action, number int) {
 
 // statusOf returns the status of a request's operation, or zero if it hasn't started.
 func statusOf(r approvals.Review) driver.Status {
-	s, _ := core.ParseStatus(r.Status)
+	s, _ := rules.ParseStatus(r.Status)
 	return s
 }
 
 // inProgress reports whether a holder has more to do for a request.
 func inProgress(r approvals.Review) bool {
-	return r.Status == core.RequestWaiting || r.Status == core.RequestApproved || statusOf(r).Open()
+	return r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved || statusOf(r).Open()
 }

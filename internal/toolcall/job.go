@@ -10,7 +10,8 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // job brings one request to its end, whether or not an agent waits for it.
@@ -69,7 +70,7 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 		close(j.done)
 		return j
 	}
-	if r.Status == core.RequestWaiting {
+	if r.Status == rules.RequestWaiting {
 		h.options.Logger.Info("pawl: a tool call waits for approval", "request", r.ID, "operation", r.OperationID)
 	}
 	h.jobs[j.operation] = j
@@ -91,7 +92,7 @@ func (h *Holder) advance(j *job) bool {
 		j.update(func(p *progress) { p.request = r })
 	}
 	switch {
-	case r.Status == core.RequestApproved:
+	case r.Status == rules.RequestApproved:
 		err = h.admit(j, r.ID)
 	case statusOf(r).Open():
 		var resumed api.Resumed
@@ -152,7 +153,7 @@ func (h *Holder) rest(j *job) bool {
 	} else if v.waits() {
 		pause = pauseWhileHeld
 	}
-	core.SleepUnless(h.open, j.wake, pause)
+	wait.SleepUnless(h.open, j.wake, pause)
 	return h.open.Err() == nil
 }
 

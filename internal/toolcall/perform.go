@@ -11,7 +11,8 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Names in _meta.
@@ -40,7 +41,7 @@ func (h *Holder) perform(j *job, t api.Task) error {
 		case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrInvalid:
 			return err
 		}
-		if !core.Sleep(h.open, pauseAfterError) { // only this process knows the outcome
+		if !wait.Sleep(h.open, pauseAfterError) { // only this process knows the outcome
 			return err
 		}
 	}
@@ -55,7 +56,7 @@ func (h *Holder) attempt(ctx context.Context, j *job, t api.Task) (result jsonte
 	if err != nil {
 		return nil, outcome(api.NotSent, err.Error())
 	}
-	elapsed := core.Stopwatch()
+	elapsed := wait.Start().Elapsed
 	t, err = h.backend.StartTask(ctx, j.operation, api.TaskStart{Token: t.Task.Token})
 	switch {
 	case called && driver.ClassOf(err) == driver.ErrNotOwner:
@@ -94,11 +95,11 @@ func (h *Holder) judge(name string, called bool, result jsontext.Value, err erro
 	case !isResult(members):
 		return outcome(api.NeedsReconciliation, "the MCP server answered with something other than a tool's result")
 	}
-	return api.OutcomeOf(core.Outcome{Type: core.OutcomeSucceeded, Result: []byte(strings.ToValidUTF8(string(result), "\ufffd"))})
+	return api.OutcomeOf(rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(strings.ToValidUTF8(string(result), "\ufffd"))})
 }
 
 func outcome(status, reason string) api.Outcome {
-	return api.Outcome{Status: status, Reason: core.Outcome{Reason: reason}.Bounded().Reason}
+	return api.Outcome{Status: status, Reason: rules.Outcome{Reason: reason}.Bounded().Reason}
 }
 
 // isResult is false for a task's handle, and for whatever else only promises a result.

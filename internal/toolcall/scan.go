@@ -7,7 +7,8 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // This file finds the requests of earlier and other processes, so that an approved call runs also if its asker died [Q9].
@@ -18,7 +19,7 @@ const scanEvery = time.Minute
 func (h *Holder) scanning(s Server) {
 	var newest time.Time
 	tried := sync.OnceFunc(func() { close(h.scanned) })
-	for pause, first := time.Duration(0), true; pause == 0 || core.Sleep(h.open, pause); {
+	for pause, first := time.Duration(0), true; pause == 0 || wait.Sleep(h.open, pause); {
 		found, err := h.scan(s, newest)
 		if first {
 			h.mu.Lock()
@@ -42,7 +43,7 @@ func (h *Holder) scan(s Server, since time.Time) (newest time.Time, _ error) {
 	for f := (approvals.Filter{Kinds: h.options.kinds()}); ; {
 		page, err := h.backend.Reviews(h.open, f, nil)
 		for _, r := range page.Approvals {
-			if r.Status != core.RequestWaiting && r.AskedAt.Before(since) {
+			if r.Status != rules.RequestWaiting && r.AskedAt.Before(since) {
 				return newest, nil
 			}
 			if r.AskedAt.After(newest) {
@@ -61,7 +62,7 @@ func (h *Holder) scan(s Server, since time.Time) (newest time.Time, _ error) {
 func (h *Holder) adopt(s Server, r approvals.Review) {
 	d := Read[details](r.Details)
 	name, number := splitRequestID(r.ID)
-	theirs, _ := core.NewIntent(r.Kind, r.Details) // a server can escape more characters
+	theirs, _ := rules.NewIntent(r.Kind, r.Details) // a server can escape more characters
 	for _, from := range []api.From{{}, api.By(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})} {
 		a, _, err := h.actionOf(from, d.Tool, d.Arguments)
 		if err != nil || a.name != name || a.intent.Kind != theirs.Kind || string(a.intent.Details) != theirs.Details {

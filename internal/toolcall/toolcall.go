@@ -22,6 +22,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -93,7 +94,7 @@ func (o Options) filled() (Options, error) {
 	o.Kind, o.Logger = cmp.Or(o.Kind, api.ToolKinds+"call"), cmp.Or(o.Logger, slog.Default())
 	o.Wait = cmp.Or(o.Wait, 45*time.Second) // clients drop a call after 60 seconds
 	o.RepeatWithin, o.Timeout = cmp.Or(o.RepeatWithin, time.Hour), cmp.Or(o.Timeout, 2*time.Minute)
-	if err := core.CheckID("the MCP server's name", o.Name); err != nil {
+	if err := rules.CheckID("the MCP server's name", o.Name); err != nil {
 		return o, driver.Errorf(driver.ErrMisconfigured, "%v", err)
 	}
 	if min(o.Wait, o.RepeatWithin, o.Timeout) < 0 {
@@ -105,7 +106,7 @@ func (o Options) filled() (Options, error) {
 		}
 	}
 	for _, kind := range o.kinds() {
-		if core.CheckKind(kind) != nil || !strings.HasPrefix(kind, api.ToolKinds) {
+		if rules.CheckKind(kind) != nil || !strings.HasPrefix(kind, api.ToolKinds) {
 			return o, driver.Errorf(driver.ErrMisconfigured, "the kind %q of a tool must be lowercase and begin with %q, such as mcp.credit", kind, api.ToolKinds)
 		}
 	}

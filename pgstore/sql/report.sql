@@ -1,5 +1,5 @@
 -- Writes the outcomes of operations that are as their first owner left them. Where nothing is written, the rules in package
--- core decide.
+-- rules decide.
 UPDATE pawl.operations AS o
    SET status = n.status, result = n.result, reason = n.reason,
        lease_until = least(o.lease_until, statement_timestamp()),

@@ -19,7 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/storetest"
@@ -151,7 +151,7 @@ func (s *site) issue(name string, i api.Intent) {
 	a := api.Approval{ID: name, Intent: i}
 	a.For.Principal, a.For.Tenant = "alice", s.tenant
 	must(s.as("dana").Issue(s.Context(), a))
-	s.ids[name] = core.GrantOperationID(s.store.Identity(), s.tenant, name).String()
+	s.ids[name] = rules.GrantOperationID(s.store.Identity(), s.tenant, name).String()
 }
 
 // run starts an operation under a grant or a key, and reports an outcome unless that is empty.

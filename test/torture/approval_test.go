@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // This file has the orders that both bob and carol must approve.
@@ -106,7 +106,7 @@ func askedWith(people []string) state {
 func stateOfRequest(q *driver.Request) state {
 	var people []string
 	for _, e := range q.Log {
-		if e.Type == core.EntryYes {
+		if e.Type == rules.EntryYes {
 			people = append(people, e.By)
 		}
 	}

@@ -25,9 +25,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/pgstore"
 )
 
@@ -246,7 +246,7 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 		for _, z := range standbys {
 			running.Go(func() { z.firstWrite(ctx, writes, &seen) })
 		}
-		core.Sleep(ctx, 500*time.Millisecond) // so that the witness has connections to lose
+		wait.Sleep(ctx, 500*time.Millisecond) // so that the witness has connections to lose
 		begun := time.Now()
 		defer harm(primary, standbys)()
 		select {

@@ -26,7 +26,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -211,9 +211,9 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 }
 
 func (d Desk) look(ctx context.Context, t ticket) (Answer, error) {
-	id := core.GrantOperationID(d.store.Identity(), "", t.Name)
+	id := rules.GrantOperationID(d.store.Identity(), "", t.Name)
 	if t.Key {
-		id = core.OperationID(d.store.Identity().Secret, driver.Use{Name: t.Name}, driver.Caller(alice))
+		id = rules.OperationID(d.store.Identity().Secret, driver.Use{Name: t.Name}, driver.Caller(alice))
 	}
 	k, err := d.store.Find(ctx, id)
 	a := Answer{State: absent, Now: k.Now.UnixMicro()}
@@ -245,9 +245,9 @@ func stateOfError(err error) state {
 		return failed
 	case class == driver.ErrExpired:
 		return expired
-	case reason == core.ReasonRevoked:
+	case reason == rules.ReasonRevoked:
 		return revoked
-	case reason == core.ReasonUsed:
+	case reason == rules.ReasonUsed:
 		return used
 	case class == driver.ErrNotFound, class == driver.ErrRefused: // No other refusal fits an order, and the client has no reason for this one.
 		return absent

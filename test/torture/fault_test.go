@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // fault harms something and repairs it. It counts only if strike reports that it hit.
@@ -45,12 +45,12 @@ func (r *run) disturb(s setUp, length time.Duration) {
 		for n := uint64(0); ctx.Err() == nil; n++ {
 			dice := rand.New(rand.NewPCG(r.seed+1, n))
 			f := r.choose(dice, small)
-			core.Sleep(ctx, time.Duration(dice.IntN(1300))*time.Millisecond)
+			wait.Sleep(ctx, time.Duration(dice.IntN(1300))*time.Millisecond)
 			running.Go(func() { r.strike(f, dice) })
 		}
 	})
 	running.Go(func() {
-		for core.Sleep(ctx, 30*time.Second); ctx.Err() == nil; core.Sleep(ctx, 30*time.Second) {
+		for wait.Sleep(ctx, 30*time.Second); ctx.Err() == nil; wait.Sleep(ctx, 30*time.Second) {
 			r.say("%d orders, %d faults, %d violations", r.count(placed, 0), r.count(faults, 0), r.count(violations, 0))
 		}
 	})
@@ -59,7 +59,7 @@ func (r *run) disturb(s setUp, length time.Duration) {
 		if time.Since(end) > 3*patience {
 			r.Fatalf("the fault %q never hit", s.outages[r.missing(s.outages)].name)
 		}
-		core.Sleep(ctx, min(s.calm, max(time.Second, time.Until(end))))
+		wait.Sleep(ctx, min(s.calm, max(time.Second, time.Until(end))))
 		if len(s.outages) > 0 {
 			f := r.choose(dice, s.outages)
 			r.say("%s", f.name)

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // instance is a process that starts again whenever it ends, as under a service manager.
@@ -122,7 +122,7 @@ func (in *instance) live(ctx context.Context) {
 		in.run.violation("%s ended with %q, and reported:\n%s", in.name, err, tail(stderr.Bytes()))
 	}
 	if !killed {
-		core.Sleep(ctx, time.Second)
+		wait.Sleep(ctx, time.Second)
 	}
 }
 
@@ -162,7 +162,7 @@ func (r *run) instanceFaults(lease time.Duration) []fault {
 			stopped := in.strike(syscall.SIGSTOP)
 			in.paused.Store(true)
 			defer in.paused.Store(false)
-			core.Sleep(r.ctx, length)
+			wait.Sleep(r.ctx, length)
 			return in.strike(syscall.SIGCONT) && stopped
 		})
 	}

@@ -21,8 +21,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
 
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -69,7 +69,7 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 			defer moving.Wait()
 			own := rand.New(rand.NewPCG(dice.Uint64(), 0))
 			moving.Go(func() { c.moveRows(own) })
-			core.Sleep(c.ctx, time.Duration(dice.IntN(500))*time.Millisecond)
+			wait.Sleep(c.ctx, time.Duration(dice.IntN(500))*time.Millisecond)
 			return c.killPrimary(dice)
 		}},
 		{"router killed", 1, func(dice *rand.Rand) bool {

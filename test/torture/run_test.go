@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const (
@@ -139,13 +139,13 @@ func (r *run) place(o *order) {
 
 // follow audits an order after more faults have happened, and judges it after its purge. So memory doesn't grow with the run.
 func (r *run) follow(busy context.Context, o *order) {
-	core.Sleep(busy, auditAge-o.age())
+	wait.Sleep(busy, auditAge-o.age())
 	r.audit(o)
 	again := o.roll(10) == 0
 	if again {
 		r.inTurn(o, execute, giveUpAge)
 	}
-	if core.Sleep(busy, retention-auditAge+10*time.Second); busy.Err() != nil {
+	if wait.Sleep(busy, retention-auditAge+10*time.Second); busy.Err() != nil {
 		return
 	}
 	if again && !o.Key && r.inTurn(o, execute, oldestAge).State == absent && !o.needsApproval() {

@@ -3,9 +3,7 @@ package archtest
 import (
 	"fmt"
 	"go/ast"
-	"path"
 	"regexp"
-	"slices"
 	"strings"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -92,7 +92,7 @@ func (c Credential) validate() error {
 
 // validate uses the default timings. Those of the store can differ a little; then pawl check and the server say so.
 func (k Kind) validate(name string) error {
-	if err := core.CheckKind(name); err != nil {
+	if err := rules.CheckKind(name); err != nil {
 		return err
 	}
 	if k.ProviderFile != "" && k.Timings() != (timings.Kind{}) {

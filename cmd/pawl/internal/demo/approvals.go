@@ -14,8 +14,9 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/toolcall"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const approvalsIntro = `An AI agent can create credits with a tool of the MCP server "billing". Pawl stands between them:
@@ -84,7 +85,7 @@ func (s *stage) ask(context.Context) error {
 	for _, try := range [][3]string{{"calls create_credit", approved().Amount, "the"}, {"tries another amount", "2500.00", "another"}} {
 		s.tell("agent", "%s: $%s for %s", try[0], try[1], approved().Account)
 		r, err := s.agent.call("create_credit", credit{Account: approved().Account, Amount: try[1]})
-		if err != nil || r.Meta.Status != core.RequestWaiting {
+		if err != nil || r.Meta.Status != rules.RequestWaiting {
 			return cmp.Or(err, fmt.Errorf("the call didn't wait: %v", r.Content))
 		}
 		s.tell("Pawl", "not done yet: %s request, %s, waits for a person", try[2], r.Meta.Request)
@@ -138,7 +139,7 @@ func (s *stage) credits() int {
 
 // until waits for a condition on the statuses of both requests.
 func (s *stage) until(ctx context.Context, holds func(right, wrong string) bool) error {
-	for core.Sleep(ctx, 50*time.Millisecond) {
+	for wait.Sleep(ctx, 50*time.Millisecond) {
 		right, err := s.desk.Get(ctx, bob(), s.requests[0])
 		wrong, missing := s.desk.Get(ctx, bob(), s.requests[1])
 		if err = cmp.Or(err, missing); err != nil || holds(right.Status, wrong.Status) {
@@ -151,10 +152,10 @@ func (s *stage) until(ctx context.Context, holds func(right, wrong string) bool)
 // atRest reports whether the request for the right amount has ended, and the other one doesn't run.
 func atRest(right, wrong string) bool {
 	runs := func(status string) bool {
-		s, _ := core.ParseStatus(status)
-		return s.Open() || status == core.RequestApproved
+		s, _ := rules.ParseStatus(status)
+		return s.Open() || status == rules.RequestApproved
 	}
-	return right != core.RequestWaiting && !runs(right) && !runs(wrong)
+	return right != rules.RequestWaiting && !runs(right) && !runs(wrong)
 }
 
 func (s *stage) crash(ctx context.Context) error {

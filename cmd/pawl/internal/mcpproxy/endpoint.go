@@ -22,9 +22,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/toolcall"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The names of streamable HTTP.
@@ -152,7 +152,7 @@ func (e *endpoint) keep(name, value string) {
 
 // resume reads a stream again and again, until it has its response or the server refuses.
 func (e *endpoint) resume(ctx context.Context, s *stream) {
-	for pause := s.pause; !s.answered && core.Sleep(ctx, pause); pause = cmp.Or(s.pause, time.Second) {
+	for pause := s.pause; !s.answered && wait.Sleep(ctx, pause); pause = cmp.Or(s.pause, time.Second) {
 		header := http.Header{"Accept": {eventStream}}
 		if s.lastEvent != "" {
 			header.Set("Last-Event-ID", s.lastEvent)

@@ -20,6 +20,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/httpclient"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
@@ -129,25 +130,25 @@ func (p *Provider) check(c core.Call) error {
 	return nil
 }
 
-func (p *Provider) perform(ctx context.Context, c core.Call) (core.Outcome, error) {
+func (p *Provider) perform(ctx context.Context, c core.Call) (rules.Outcome, error) {
 	r, sent, err := p.send(ctx, p.file.Request, c.Operation)
 	switch {
 	case !sent:
-		return core.Outcome{Type: core.OutcomeNotSent, Reason: err.Error()}, nil
+		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: err.Error()}, nil
 	case err != nil:
-		return core.Outcome{}, err
+		return rules.Outcome{}, err
 	}
 	record, _ := r.record(p.file.Request.RecordAt) // readCall knows whether it needs one
 	if owner := p.ownerOf(record); owner != "" && owner != c.Operation.ID.String() {
-		return core.Outcome{}, unclear("the provider returned the record of another operation; check the idempotency key and record.operation_id")
+		return rules.Outcome{}, unclear("the provider returned the record of another operation; check the idempotency key and record.operation_id")
 	}
 	return p.readCall(r)
 }
 
-func (p *Provider) find(ctx context.Context, c core.Call) (driver.Intent, core.Outcome, error) {
+func (p *Provider) find(ctx context.Context, c core.Call) (driver.Intent, rules.Outcome, error) {
 	r, _, err := p.send(ctx, p.lookup(), c.Operation)
 	if err != nil {
-		return driver.Intent{}, core.Outcome{}, err
+		return driver.Intent{}, rules.Outcome{}, err
 	}
 	return p.readLookup(r, c.Operation)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -84,7 +85,7 @@ func respond(status int, body string) http.HandlerFunc {
 }
 
 func callWith(v any) core.Call {
-	return core.Call{Operation: driver.Operation{Intent: must(core.NewIntent("k", encode(map[string]any{"v": v})))}}
+	return core.Call{Operation: driver.Operation{Intent: must(rules.NewIntent("k", encode(map[string]any{"v": v})))}}
 }
 
 // TestOneSend: a provider that keeps connections alive reads the second request, and then drops its connection [E1].
@@ -112,7 +113,7 @@ func TestTLS(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	p := must(Load(changed(t, "http://127.0.0.1", server.URL), ignore))
-	if out := must(p.perform(t.Context(), callWith("x"))); out.Type != core.OutcomeNotSent || !strings.Contains(out.Reason, "certificate") {
+	if out := must(p.perform(t.Context(), callWith("x"))); out.Type != rules.OutcomeNotSent || !strings.Contains(out.Reason, "certificate") {
 		t.Errorf("with an unknown authority: %+v", out)
 	}
 	roots := x509.NewCertPool()
@@ -143,7 +144,7 @@ func TestStatuses(t *testing.T) {
 	for s := int32(200); s < 600; s++ {
 		status.Store(s)
 		out, _ := p.perform(t.Context(), callWith("x"))
-		want := map[int32]core.OutcomeType{201: core.OutcomeSucceeded, 422: core.OutcomeFailed}[s]
+		want := map[int32]rules.OutcomeType{201: rules.OutcomeSucceeded, 422: rules.OutcomeFailed}[s]
 		if n := calls.Swap(0); out.Type != want || n != 1 {
 			t.Errorf("%d is %v after %d requests, want %v", s, out.Type, n, want)
 		}
@@ -160,7 +161,7 @@ func TestSecrets(t *testing.T) {
 		out := must(p.perform(t.Context(), callWith("x")))
 		_, err := Handlers(config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: path}}}, ignore)
 		unusable := want == ""
-		if string(out.Result) != want || unusable != (out.Type == core.OutcomeNotSent) || unusable != errors.Is(err, pawl.ErrMisconfigured) ||
+		if string(out.Result) != want || unusable != (out.Type == rules.OutcomeNotSent) || unusable != errors.Is(err, pawl.ErrMisconfigured) ||
 			strings.Contains(fmt.Sprint(out.Reason, err), "sk_") {
 			t.Errorf("with %q, a call is %+v, and the start returns %v", text, out, err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // TestDetailsStayData: in each position, a detail arrives as exactly one unchanged value, or nothing is sent.
@@ -59,7 +60,7 @@ func TestDetailsStayData(t *testing.T) {
 		for _, v := range values {
 			refused, err := slices.Contains(c.refused, v), p.check(callWith(v))
 			out, _ := p.perform(t.Context(), callWith(v)) // recovery doesn't check first
-			if refused != errors.Is(err, driver.ErrInvalid) || refused != (out.Type == core.OutcomeNotSent) || refused != (len(arrived) == 0) {
+			if refused != errors.Is(err, driver.ErrInvalid) || refused != (out.Type == rules.OutcomeNotSent) || refused != (len(arrived) == 0) {
 				t.Fatalf("%s: %q is %v, %v; want refused = %v", name, v, out.Type, err, refused)
 			}
 			if refused {

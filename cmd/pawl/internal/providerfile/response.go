@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/place"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // response is a provider's response. Its body is nil if it was cut off or too large.
@@ -38,18 +38,18 @@ func (r response) record(at string) (record json.RawMessage, err error) {
 }
 
 // readCall returns the outcome of a call. Whatever the file doesn't name is unknown.
-func (p *Provider) readCall(r response) (core.Outcome, error) {
+func (p *Provider) readCall(r response) (rules.Outcome, error) {
 	switch request := p.file.Request; {
 	case slices.Contains(request.Refused, r.status):
-		return core.Outcome{Type: core.OutcomeFailed, Reason: fmt.Sprintf("the provider refused with the HTTP status %d", r.status)}, nil
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: fmt.Sprintf("the provider refused with the HTTP status %d", r.status)}, nil
 	case !slices.Contains(request.Succeeded, r.status):
-		return core.Outcome{}, unclear("the provider responded with the HTTP status %d", r.status)
+		return rules.Outcome{}, unclear("the provider responded with the HTTP status %d", r.status)
 	case p.file.Record.Result == "" && p.file.Record.Status == "":
-		return core.Outcome{Type: core.OutcomeSucceeded}, nil
+		return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
 	}
 	record, err := r.record(p.file.Request.RecordAt)
 	if err != nil {
-		return core.Outcome{}, err
+		return rules.Outcome{}, err
 	}
 	return p.outcomeOf(record)
 }
@@ -62,30 +62,30 @@ func (p *Provider) ownerOf(record json.RawMessage) string {
 	return lastUUID.FindString(strings.ToLower(textAt(record, p.file.Record.OperationID)))
 }
 
-func (p *Provider) outcomeOf(record json.RawMessage) (core.Outcome, error) {
+func (p *Provider) outcomeOf(record json.RawMessage) (rules.Outcome, error) {
 	places := p.file.Record
 	switch status := textAt(record, places.Status); {
 	case places.Status == "":
 	case slices.Contains(places.Failed, status):
-		return core.Outcome{Type: core.OutcomeFailed, Reason: "the provider's record has the status " + status}, nil
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: "the provider's record has the status " + status}, nil
 	case !slices.Contains(places.Succeeded, status):
-		return core.Outcome{}, unclear("the provider's record has no final status at %q", places.Status)
+		return rules.Outcome{}, unclear("the provider's record has no final status at %q", places.Status)
 	}
 	result := textAt(record, places.Result)
 	if result == "" && places.Result != "" { // such as an error with the status 200
-		return core.Outcome{}, unclear("the provider's record has no result at %q", places.Result)
+		return rules.Outcome{}, unclear("the provider's record has no result at %q", places.Result)
 	}
-	return core.Outcome{Type: core.OutcomeSucceeded, Result: []byte(result)}, nil
+	return rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}, nil
 }
 
 // readLookup returns the outcome of an operation, and its intent as the provider has it.
-func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Intent, out core.Outcome, err error) {
+func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Intent, out rules.Outcome, err error) {
 	records, err := p.recordsOf(r, o.ID.String())
 	if err != nil {
 		return theirs, out, err
 	}
 	if len(records) == 0 {
-		return theirs, core.Outcome{Type: core.OutcomeAbsent}, nil
+		return theirs, rules.Outcome{Type: rules.OutcomeAbsent}, nil
 	}
 	var decisive json.RawMessage
 	for _, record := range records {
@@ -93,9 +93,9 @@ func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Int
 		switch {
 		case open != nil:
 			err = open
-		case out.Type != core.OutcomeSucceeded:
+		case out.Type != rules.OutcomeSucceeded:
 			out, decisive = next, record
-		case next.Type == core.OutcomeSucceeded:
+		case next.Type == rules.OutcomeSucceeded:
 			return driver.Intent{}, out, nil // two actions aren't the approved intent, so a person decides
 		}
 	}
@@ -142,7 +142,7 @@ func (p *Provider) intentOf(record json.RawMessage, kind string) (driver.Intent,
 			return driver.Intent{}, unclear("the provider's record has no detail at %q", at)
 		}
 	}
-	intent, err := core.NewIntent(kind, encode(details))
+	intent, err := rules.NewIntent(kind, encode(details))
 	if err != nil {
 		return intent, unclear("the details in the provider's record are too large, or aren't exact")
 	}
@@ -159,7 +159,7 @@ func (p *Provider) ReadSample(body []byte) (string, error) {
 	record, _ := r.record(p.file.Request.RecordAt) // without a record, each place is missing
 	theirs, noDetail := p.intentOf(record, trialKind)
 	switch at := p.file.Record.OperationID; {
-	case out.Type == core.OutcomeFailed:
+	case out.Type == rules.OutcomeFailed:
 		err = unclear("%s", out.Reason)
 	case at != "" && place.Find(record, at) == nil:
 		err = cmp.Or(err, unclear("the provider's record has no operation ID at %q", at))

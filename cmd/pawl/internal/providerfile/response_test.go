@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func paidWith(old, now string) string { return strings.Replace(paid, old, now, 1) }
 
 func TestRecords(t *testing.T) {
-	for text, want := range map[string]core.OutcomeType{
-		" " + paid: core.OutcomeSucceeded, paidWith("paid", "declined"): core.OutcomeFailed,
+	for text, want := range map[string]rules.OutcomeType{
+		" " + paid: rules.OutcomeSucceeded, paidWith("paid", "declined"): rules.OutcomeFailed,
 		paidWith("paid", "pending"): 0, paidWith(`"cr_1"`, "null"): 0, "": 0, "null": 0, "<html>": 0, paid[:20]: 0,
 		paid + strings.Repeat(" ", maxBody): 0,
 	} {
@@ -19,7 +19,7 @@ func TestRecords(t *testing.T) {
 		if out, err := p.perform(t.Context(), callWith("x")); out.Type != want {
 			t.Errorf("%.100s is %v, %v; want %v", text, out.Type, err, want)
 		}
-		if _, err := p.ReadSample([]byte(text)); len(text) < maxBody && (err == nil) != (want == core.OutcomeSucceeded) {
+		if _, err := p.ReadSample([]byte(text)); len(text) < maxBody && (err == nil) != (want == rules.OutcomeSucceeded) {
 			t.Errorf("%s as a sample: %v", text, err)
 		}
 	}
@@ -33,9 +33,9 @@ func TestRecords(t *testing.T) {
 // A provider that takes a call for a repeated one returns the record of the earlier operation.
 func TestRecordOfAnotherOperation(t *testing.T) {
 	const another = "Operation 11111111-0000-0000-0000-00000000000a"
-	for text, want := range map[string]core.OutcomeType{
+	for text, want := range map[string]rules.OutcomeType{
 		paidWith(id, another): 0, strings.Replace(paidWith(id, another), "paid", "declined", 1): 0,
-		paidWith(id, id[:20]): core.OutcomeSucceeded, paidWith(`"op"`, `"other"`): core.OutcomeSucceeded,
+		paidWith(id, id[:20]): rules.OutcomeSucceeded, paidWith(`"op"`, `"other"`): rules.OutcomeSucceeded,
 	} {
 		if out, err := served(t, changed(t), respond(201, text)).perform(t.Context(), callWith("x")); out.Type != want {
 			t.Errorf("%s is %v, %v; want %v", text, out.Type, err, want)
@@ -49,7 +49,7 @@ func TestIDInCapitals(t *testing.T) {
 	record := paidWith(id, strings.ToUpper(c.Operation.ID.String()))
 	_, found, _ := served(t, changed(t), respond(200, `{"data":[`+record+`]}`)).find(t.Context(), c)
 	called, _ := served(t, changed(t), respond(201, record)).perform(t.Context(), c)
-	if found.Type != core.OutcomeSucceeded || called.Type != core.OutcomeSucceeded {
+	if found.Type != rules.OutcomeSucceeded || called.Type != rules.OutcomeSucceeded {
 		t.Errorf("the lookup is %v, and the call is %v", found.Type, called.Type)
 	}
 }
@@ -92,7 +92,7 @@ func TestLookup(t *testing.T) {
 		got := out.Type.String()
 		if err != nil {
 			got = "unknown"
-		} else if out.Type != core.OutcomeAbsent && !core.Agrees(callWith("x").Operation.Intent, theirs, out.Type) {
+		} else if out.Type != rules.OutcomeAbsent && !rules.Agrees(callWith("x").Operation.Intent, theirs, out.Type) {
 			got = "conflict"
 		}
 		if got != c.want {

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // standIn plays the provider for one operation of a trial.
@@ -23,7 +24,7 @@ type standIn struct {
 	lines   []string
 }
 
-func (s *standIn) call(ctx context.Context, c core.Call) (core.Outcome, error) {
+func (s *standIn) call(ctx context.Context, c core.Call) (rules.Outcome, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.mu.Lock()

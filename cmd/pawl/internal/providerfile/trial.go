@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -91,7 +92,7 @@ func (p *Provider) show(template config.ProviderRequest) []string {
 }
 
 func (p *Provider) exampleIntent() driver.Intent {
-	intent, _ := core.NewIntent(trialKind, encode(p.example)) // Load has checked it
+	intent, _ := rules.NewIntent(trialKind, encode(p.example)) // Load has checked it
 	return intent
 }
 
@@ -139,7 +140,7 @@ func (s *standIn) execute(ctx context.Context) (op pawl.Operation, err error) {
 		return op, err
 	}
 	defer gate.Close()
-	r := pawl.Request{Under: pawl.Key("trial"), Caller: pawl.Caller{Principal: "trial"}, Intent: core.RawIntent{Record: s.exampleIntent()}}
+	r := pawl.Request{Under: pawl.Key("trial"), Caller: pawl.Caller{Principal: "trial"}, Intent: rules.RawIntent{Record: s.exampleIntent()}}
 	for range trialPasses {
 		if op, err = gate.Execute(ctx, r); op.ID == "" { // a repeated request only reads
 			return op, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 const ready = "../../../../deploy/providers/"
@@ -85,7 +86,7 @@ func TestReadyFiles(t *testing.T) {
 		if len(routes) == 1 {
 			continue
 		}
-		if theirs, out, err := p.find(t.Context(), c); string(out.Result) != "R" || !core.Agrees(c.Operation.Intent, theirs, out.Type) {
+		if theirs, out, err := p.find(t.Context(), c); string(out.Result) != "R" || !rules.Agrees(c.Operation.Intent, theirs, out.Type) {
 			t.Errorf("%s: the lookup is %v, %+v, %v", name, theirs, out, err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 var (
@@ -51,7 +51,7 @@ func (p *Provider) validate() (m mistakes) {
 		m.definite("lookup.absent", f.Lookup.Absent)
 	}
 	m.record(f.Record)
-	example, err := core.NewIntent("example", encode(f.Example.Value))
+	example, err := rules.NewIntent("example", encode(f.Example.Value))
 	m.check(err == nil, "example must have the details of one action, such as {amount: 2500}: %v", err)
 	if m == nil {
 		_ = json.Unmarshal([]byte(example.Details), &p.example) // they are an object

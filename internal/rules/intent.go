@@ -1,4 +1,4 @@
-package core
+package rules
 
 import (
 	"errors"
@@ -57,8 +57,8 @@ func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	return NewIntent(i.Kind(), details)
 }
 
-// withTypes explains an error about two intents that people can take for the same, such as with 250.00 and "250.00".
-func withTypes(recorded, asked driver.Intent, err error) error {
+// WithTypes explains an error about two intents that people can take for the same, such as with 250.00 and "250.00".
+func WithTypes(recorded, asked driver.Intent, err error) error {
 	if recorded.Kind != asked.Kind { // the recorded one can be outside the credential's limits
 		return err
 	}
@@ -72,5 +72,5 @@ func ExplainTypes(err error, a, ofA, b, ofB string) error {
 	if member == "" {
 		return err
 	}
-	return fmt.Errorf("the member %s is %s in %s, and %s in %s: %w", quoted(member), inA, ofA, inB, ofB, err)
+	return fmt.Errorf("the member %s is %s in %s, and %s in %s: %w", Quoted(member), inA, ofA, inB, ofB, err)
 }

@@ -1,4 +1,4 @@
-package core
+package rules
 
 import (
 	"bytes"
@@ -78,9 +78,9 @@ type Owner struct {
 // OwnerOf returns the present owner of an operation.
 func OwnerOf(o driver.Operation) Owner { return Owner{o.ID, o.Fence, o.OwnedSince} }
 
-// owns reports whether by is the present owner. The start of the ownership tells it apart from an owner
+// Owns reports whether by is the present owner. The start of the ownership tells it apart from an owner
 // with the same fence before a restore [A12].
-func (by Owner) owns(o driver.Operation) bool {
+func (by Owner) Owns(o driver.Operation) bool {
 	return by.ID == o.ID && by.Fence == o.Fence && by.Since.Equal(o.OwnedSince)
 }
 
@@ -92,9 +92,9 @@ func (by Owner) owns(o driver.Operation) bool {
 func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now time.Time) (driver.Change, error) {
 	c := change{next: o, now: now}
 	e := driver.Entry{Type: "report", Fence: by.Fence, Source: "owner"}
-	if !by.owns(o) || !o.Status.Open() {
+	if !by.Owns(o) || !o.Status.Open() {
 		if out.Type != OutcomeSucceeded && out.Type != OutcomeFailed { // [M3]
-			return driver.Change{}, notOwner(o)
+			return driver.Change{}, NotOwner(o)
 		}
 		c.observe(out, e)
 		return c.done(), nil
@@ -120,7 +120,8 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 	return c.done(), nil
 }
 
-func notOwner(o driver.Operation) error {
+// NotOwner returns the error of an owner that has lost its operation.
+func NotOwner(o driver.Operation) error {
 	return &driver.Error{
 		Class: driver.ErrNotOwner, Reason: ReasonNotOwner,
 		Text: fmt.Sprintf("operation %s has another owner or a final outcome; don't call the provider", o.ID),
@@ -129,8 +130,8 @@ func notOwner(o driver.Operation) error {
 
 // HandOver decides that a person must find out the outcome, because recovery may not.
 func HandOver(o driver.Operation, by Owner, reason string, now time.Time) (driver.Change, error) {
-	if !by.owns(o) || !o.Status.Open() {
-		return driver.Change{}, notOwner(o)
+	if !by.Owns(o) || !o.Status.Open() {
+		return driver.Change{}, NotOwner(o)
 	}
 	c := change{next: o, now: now, write: true}
 	c.next.Status, c.next.Reason = driver.NeedsReconciliation, reason

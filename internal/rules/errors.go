@@ -1,4 +1,4 @@
-package core
+package rules
 
 import (
 	"fmt"
@@ -29,7 +29,8 @@ const (
 	ReasonClosed        = "closed"
 )
 
-func refused(reason, format string, args ...any) error {
+// Refused returns an ErrRefused with one of the reasons above.
+func Refused(reason, format string, args ...any) error {
 	return &driver.Error{Class: driver.ErrRefused, Reason: reason, Text: fmt.Sprintf(format, args...)}
 }
 
@@ -38,35 +39,37 @@ func NotFound() error {
 	return driver.Errorf(driver.ErrNotFound, "there is no such operation for this caller; an earlier request can still create it")
 }
 
-func notConfirmed(cause error) error {
+// NotConfirmed returns the error of a request whose admission the store didn't confirm. cause can be nil.
+func NotConfirmed(cause error) error {
 	return &driver.Error{
 		Class: driver.ErrNotConfirmed, Reason: driver.ReasonOf(cause), Cause: cause,
 		Text: "the store didn't confirm the operation; nothing has run yet, but it can still run; repeat the same request",
 	}
 }
 
-// notGranted is the same error whether there is no such grant, or the caller may not see it [S2].
-func notGranted(u driver.Use) error {
+// NotGranted is the same error whether there is no such grant, or the caller may not see it [S2].
+func NotGranted(u driver.Use) error {
 	if u.IsKey() {
-		return refused(ReasonKind, "this caller can't use key %s for this kind", quoted(u.Name))
+		return Refused(ReasonKind, "this caller can't use key %s for this kind", Quoted(u.Name))
 	}
-	return refused(ReasonGrant, "there is no grant %s for this caller", Named(u.Name))
+	return Refused(ReasonGrant, "there is no grant %s for this caller", Named(u.Name))
 }
 
 func expired(u driver.Use) error {
-	return driver.Errorf(driver.ErrExpired, "grant %s expired, and no operation is known; an earlier request can still start one; revoke the grant before you approve the action again", quoted(u.Name))
+	return driver.Errorf(driver.ErrExpired, "grant %s expired, and no operation is known; an earlier request can still start one; revoke the grant before you approve the action again", Quoted(u.Name))
 }
 
-func keyReused(u driver.Use) error {
+// KeyReused returns the error of a request whose grant or key was used for another intent.
+func KeyReused(u driver.Use) error {
 	what := "grant"
 	if u.IsKey() {
 		what = "key"
 	}
-	return driver.Errorf(driver.ErrKeyReused, "%s %s was already used for a different intent, and that operation stays; use another one only for another action", what, quoted(u.Name))
+	return driver.Errorf(driver.ErrKeyReused, "%s %s was already used for a different intent, and that operation stays; use another one only for another action", what, Quoted(u.Name))
 }
 
 func revoked(o driver.Operation) error {
-	return refused(ReasonRevoked, "the grant was revoked; nothing ran under it, and nothing will")
+	return Refused(ReasonRevoked, "the grant was revoked; nothing ran under it, and nothing will")
 }
 
 // StatusError returns the error that stands for an operation's status: nil only if the action happened.

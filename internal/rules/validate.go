@@ -1,8 +1,9 @@
-package core
+package rules
 
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -26,10 +27,11 @@ func CheckID(what, id string) error {
 	if id == "" {
 		return driver.Errorf(driver.ErrInvalid, "%s is missing", what)
 	}
-	return checkOptionalID(what, id)
+	return CheckOptionalID(what, id)
 }
 
-func checkOptionalID(what, id string) error {
+// CheckOptionalID is CheckID for an identifier that can be empty.
+func CheckOptionalID(what, id string) error {
 	switch {
 	case len(id) > MaxID:
 		return driver.Errorf(driver.ErrInvalid, "%s has %d bytes; at most %d are allowed", what, len(id), MaxID)
@@ -59,9 +61,9 @@ func NormalCaller(c driver.Caller) (driver.Caller, error) {
 	}
 	err := cmp.Or(
 		CheckID("the caller's principal", c.Principal),
-		checkOptionalID("the caller's tenant", c.Tenant),
-		checkOptionalID("the caller's identity provider", c.IdentityProvider),
-		checkOptionalID("the caller's generation", c.Generation),
+		CheckOptionalID("the caller's tenant", c.Tenant),
+		CheckOptionalID("the caller's identity provider", c.IdentityProvider),
+		CheckOptionalID("the caller's generation", c.Generation),
 	)
 	if len(c.Scopes) > MaxScopes {
 		err = cmp.Or(err, driver.Errorf(driver.ErrInvalid, "the caller has %d scopes; at most %d are allowed", len(c.Scopes), MaxScopes))
@@ -78,7 +80,7 @@ func CheckKind(kind string) error {
 		return r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 	}
 	if kind == "" || len(kind) > 64 || strings.IndexFunc(kind, func(r rune) bool { return !allowed(r) }) >= 0 {
-		return driver.Errorf(driver.ErrInvalid, "the kind %s must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen", quoted(kind))
+		return driver.Errorf(driver.ErrInvalid, "the kind %s must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen", Quoted(kind))
 	}
 	return nil
 }
@@ -94,8 +96,8 @@ func ParseStatus(name string) (driver.Status, error) {
 	return 0, driver.Errorf(driver.ErrInvalid, "%q is not a status; use one of %v", name, all)
 }
 
-// quoted shortens what a caller sent, for an error.
-func quoted(s string) string {
+// Quoted shortens what a caller sent, for an error.
+func Quoted(s string) string {
 	if len(s) > 80 {
 		s = s[:80] + "…"
 	}
@@ -109,4 +111,24 @@ func ParseID(s string) (driver.OperationID, error) {
 		return id, driver.Errorf(driver.ErrInvalid, "%q is not an operation's ID; it must look like 01234567-89ab-4cde-8f01-23456789abcd", s)
 	}
 	return id, nil
+}
+
+// Named quotes a name that wasn't found, along with what people can't see in it.
+func Named(name string) string {
+	if flaw := spelling.Flaw(name); flaw != "" {
+		return fmt.Sprintf("%s, with %s,", Quoted(name), flaw)
+	}
+	return Quoted(name)
+}
+
+// IsNil reports whether v is nil or holds a nil pointer, which would panic later.
+func IsNil(v any) bool {
+	r := reflect.ValueOf(v)
+	switch r.Kind() {
+	case reflect.Invalid:
+		return true
+	case reflect.Pointer, reflect.Map, reflect.Func, reflect.Interface, reflect.Chan, reflect.Slice:
+		return r.IsNil()
+	}
+	return false
 }

@@ -4,28 +4,29 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
 // ExecuteHere is ExecuteFunc for a function that belongs to the caller's goroutine, as an HTTP handler does. The function never runs
 // after ExecuteHere returned, and its panic reaches the caller. Canceling ctx stops nothing. The timings must be valid.
-func (g *Gate) ExecuteHere(ctx context.Context, r Request, t timings.Timings, perform func(context.Context, Call) Outcome) (op driver.Operation, err error) {
+func (g *Gate) ExecuteHere(ctx context.Context, r Request, t timings.Timings, perform func(context.Context, Call) rules.Outcome) (op driver.Operation, err error) {
 	calls, answered := make(chan func()), make(chan struct{})
 	h := &handler{timings: t, Handler: Handler{Kind: r.Intent.Kind}}
-	h.Perform = func(ctx context.Context, c Call) (Outcome, error) {
-		out, ended := Outcome{Reason: "the handler panicked"}, make(chan struct{})
+	h.Perform = func(ctx context.Context, c Call) (rules.Outcome, error) {
+		out, ended := rules.Outcome{Reason: "the handler panicked"}, make(chan struct{})
 		select {
 		case calls <- func() { defer close(ended); out = perform(ctx, c) }:
 			<-ended
 			return out, nil
 		case <-answered:
-			return Outcome{Type: OutcomeNotSent, Reason: "the request ended before the store confirmed it"}, nil
+			return rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the request ended before the store confirmed it"}, nil
 		}
 	}
 	go func() {
 		defer close(answered)
 		growStack(0)
-		op, err = g.request(context.WithoutCancel(ctx), r, func(target) (*handler, error) { return h, nil }, true)
+		op, err = g.request(context.WithoutCancel(ctx), r, func(rules.Target) (*handler, error) { return h, nil }, true)
 	}()
 	func() {
 		defer func() { <-answered }() // also after a panic, so that a repeated request finds the outcome
@@ -42,10 +43,10 @@ func (g *Gate) ExecuteHere(ctx context.Context, r Request, t timings.Timings, pe
 func (g *Gate) Abandoned(ctx context.Context, id driver.OperationID) (bool, error) {
 	k, err := g.find(ctx, id)
 	o := k.Operation
-	return err == nil && o != nil && !o.Status.Settled() && !neverCalled(*o) && !k.Now.Before(o.LeaseUntil), err
+	return err == nil && o != nil && !o.Status.Settled() && !rules.NeverCalled(*o) && !k.Now.Before(o.LeaseUntil), err
 }
 
 // Fingerprint returns a hash of a request's parts. It has a key, so that a reader of the operation can't guess the parts.
 func (g *Gate) Fingerprint(parts ...string) [32]byte {
-	return keyedHash(g.identity.Secret, append([]string{"fingerprint"}, parts...)...)
+	return rules.KeyedHash(g.identity.Secret, append([]string{"fingerprint"}, parts...)...)
 }

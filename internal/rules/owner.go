@@ -1,13 +1,7 @@
-package core
+package rules
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
 	"fmt"
-	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -36,8 +30,8 @@ func Permit(o driver.Operation, by Owner, promise timings.Provider, now time.Tim
 		return driver.Change{}, &driver.Error{Class: driver.ErrNotOwner, Reason: reason, Text: fmt.Sprintf("operation %s: %s; don't call the provider", o.ID, text)}
 	}
 	switch {
-	case !by.owns(o) || !o.Status.Open():
-		return driver.Change{}, notOwner(o)
+	case !by.Owns(o) || !o.Status.Open():
+		return driver.Change{}, NotOwner(o)
 	case !now.Before(o.LeaseUntil):
 		return refuse(ReasonNotOwner, "the lease has expired")
 	case !now.Before(o.CallBy):
@@ -59,41 +53,5 @@ func Permit(o driver.Operation, by Owner, promise timings.Provider, now time.Tim
 	return c.done(), nil
 }
 
-// Token is an owner's token. It is a secret, because its holder may act as this owner.
-type Token string
-
-// String hides the token, so that no log shows it by accident [S2].
-func (Token) String() string { return "owner token" }
-
-// GoString hides the token.
-func (t Token) GoString() string { return t.String() }
-
-// LogValue hides the token.
-func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
-
-// NewToken returns the token of an owner [O1].
-func NewToken(key [32]byte, by Owner) Token {
-	b := append([]byte{}, by.ID[:]...)
-	b = binary.BigEndian.AppendUint64(b, by.Fence)
-	b = binary.BigEndian.AppendUint64(b, uint64(by.Since.UnixMicro()))
-	mac := keyedHash(key, "owner", string(b))
-	return Token(base64.RawURLEncoding.EncodeToString(append(b, mac[:]...)))
-}
-
-// ParseToken returns the owner that a token names. It needs no row. An invalid token looks like the token
-// of an operation that doesn't exist.
-func ParseToken(key [32]byte, t Token) (Owner, error) {
-	const said = 16 + 8 + 8
-	b, err := base64.RawURLEncoding.Strict().DecodeString(string(t))
-	if err != nil || strings.ContainsAny(string(t), "\r\n") || len(b) != said+sha256.Size {
-		return Owner{}, NotFound()
-	}
-	if mac := keyedHash(key, "owner", string(b[:said])); !hmac.Equal(b[said:], mac[:]) {
-		return Owner{}, NotFound()
-	}
-	return Owner{
-		ID:    driver.OperationID(b[:16]),
-		Fence: binary.BigEndian.Uint64(b[16:]),
-		Since: time.UnixMicro(int64(binary.BigEndian.Uint64(b[24:]))).UTC(),
-	}, nil
-}
+// NeverCalled reports whether no call can have left for an operation that isn't finished.
+func NeverCalled(o driver.Operation) bool { return o.Standing == 0 && o.Status.Open() }

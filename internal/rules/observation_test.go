@@ -1,11 +1,11 @@
-package core_test
+package rules_test
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func refundOf(amount string) driver.Intent {
@@ -31,13 +31,13 @@ func TestAgrees(t *testing.T) {
 	} {
 		for want, values := range reports {
 			for _, reported := range values {
-				if got := core.Agrees(refundOf(approved), refundOf(reported), core.OutcomeSucceeded); got != want {
+				if got := rules.Agrees(refundOf(approved), refundOf(reported), rules.OutcomeSucceeded); got != want {
 					t.Errorf("approved %s, reported %s: got %v, want %v", approved, reported, got, want)
 				}
 			}
 		}
 	}
-	if core.Agrees(refundOf("1"), driver.Intent{Kind: "credit.create", Details: refundOf("1").Details}, core.OutcomeSucceeded) {
+	if rules.Agrees(refundOf("1"), driver.Intent{Kind: "credit.create", Details: refundOf("1").Details}, rules.OutcomeSucceeded) {
 		t.Error("another kind agrees")
 	}
 }
@@ -48,7 +48,7 @@ func TestAgrees_Amounts(t *testing.T) {
 		approved := fmt.Sprint(float64(cents) / 100)
 		for _, other := range []int{cents, cents + 1, cents * 10, cents * 100, cents / 10, -cents} {
 			reported := fmt.Sprintf(`"%.2f"`, float64(other)/100)
-			if got := core.Agrees(refundOf(approved), refundOf(reported), core.OutcomeSucceeded); got != (other == cents) {
+			if got := rules.Agrees(refundOf(approved), refundOf(reported), rules.OutcomeSucceeded); got != (other == cents) {
 				t.Fatalf("approved %s, reported %s: got %v", approved, reported, got)
 			}
 		}

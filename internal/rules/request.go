@@ -1,4 +1,4 @@
-package core
+package rules
 
 import (
 	"slices"
@@ -123,7 +123,7 @@ func RequestRevocation(store driver.Identity, k driver.Known, by, reason string)
 // SameAction reports whether all that is known under a request's ID has its identity and intent [Q1].
 func SameAction(store driver.Identity, k driver.Known, q *driver.Request) bool {
 	if k.Operation != nil {
-		if same := compare(store.Secret, *k.Operation, q.Use, q.Intent, q.For); !same.identity || !same.intent {
+		if same := Compare(store.Secret, *k.Operation, q.Use, q.Intent, q.For); !same.Identity || !same.Intent {
 			return false
 		}
 	}

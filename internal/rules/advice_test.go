@@ -1,4 +1,4 @@
-package core
+package rules
 
 import (
 	"regexp"
@@ -12,7 +12,7 @@ import (
 func TestNoAdviceLeadsToASecondAction(t *testing.T) {
 	use := driver.Use{Issuer: "billing", Name: "ticket-42"}
 	key := driver.Use{Name: "order-17"}
-	texts := []error{notConfirmed(nil), expired(use), keyReused(use), keyReused(key), NotFound(), notGranted(use), notOwner(driver.Operation{})}
+	texts := []error{NotConfirmed(nil), expired(use), KeyReused(use), KeyReused(key), NotFound(), NotGranted(use), NotOwner(driver.Operation{})}
 	for _, s := range []driver.Status{driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict} {
 		texts = append(texts, StatusError(driver.Operation{Status: s}))
 	}

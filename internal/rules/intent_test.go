@@ -1,4 +1,4 @@
-package core_test
+package rules_test
 
 import (
 	"errors"
@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func TestErrorForLargeDetailsNamesTheLimit(t *testing.T) {
-	_, err := core.NewIntent("k", []byte(`{"a":"`+strings.Repeat("x", core.MaxDetails)+`"}`))
+	_, err := rules.NewIntent("k", []byte(`{"a":"`+strings.Repeat("x", rules.MaxDetails)+`"}`))
 	if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), "at most 16 KiB") {
 		t.Errorf("got %v, want ErrInvalid with the limit", err)
 	}

@@ -4,16 +4,10 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// This file has what only the handlers of configured providers need.
-
-// Unclear is an error that says why an outcome is unknown. Logs and the operation show it, so it must have neither details nor a
-// provider's text [S2].
-type Unclear string
-
-// Error implements error.
-func (u Unclear) Error() string { return string(u) }
+// This file says which kinds only the server performs, and which ones other programs may.
 
 // KindsWithoutTasks returns the kinds whose handlers have NoTasks.
 func (g *Gate) KindsWithoutTasks() []string {
@@ -36,7 +30,7 @@ func (g *Gate) RefuseTasks(kinds []string) { g.noTasks = kinds }
 func (g *Gate) forTasks(kinds ...string) ([]string, error) {
 	left := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return slices.Contains(g.noTasks, kind) })
 	if len(left) == 0 && len(kinds) > 0 {
-		return nil, refused(ReasonKind, "the server performs the kind %s itself, so it has no tasks; send the request to POST /v1/operations", quoted(kinds[0]))
+		return nil, rules.Refused(rules.ReasonKind, "the server performs the kind %s itself, so it has no tasks; send the request to POST /v1/operations", rules.Quoted(kinds[0]))
 	}
 	return left, nil
 }

@@ -1,4 +1,4 @@
-package core
+package rules
 
 import (
 	"encoding/json"
@@ -14,10 +14,10 @@ import (
 
 // This file compares what a provider reports with what was approved. Requests never use it: their intent must be exact.
 
-// compareAndObserve decides what an observation changes.
-func compareAndObserve(secret [32]byte, o driver.Operation, ob Observation, now time.Time) driver.Change {
+// CompareAndObserve decides what an observation changes.
+func CompareAndObserve(secret [32]byte, o driver.Operation, ob Observation, now time.Time) driver.Change {
 	if o.Erased != nil { // only a hash of the details is left
-		return Observe(o, ob, compare(secret, o, o.Use, ob.Intent, o.Caller).intent, now)
+		return Observe(o, ob, Compare(secret, o, o.Use, ob.Intent, o.Caller).Intent, now)
 	}
 	c := comparison{allowNull: ob.Outcome.Type != OutcomeFailed}
 	same := c.intents(o.Intent, ob.Intent)

@@ -1,4 +1,4 @@
-package core_test
+package rules_test
 
 import (
 	"crypto/hmac"
@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func TestCase_CB1_CB2_DifferentRequestsHaveDifferentIDs(t *testing.T) { // [A2, A5]
@@ -38,19 +38,19 @@ func TestCase_CB1_CB2_DifferentRequestsHaveDifferentIDs(t *testing.T) { // [A2, 
 		{key("x"), driver.Caller{Tenant: "a", Principal: "b"}},
 		{key("x"), driver.Caller{Tenant: "a/b"}},
 	} {
-		id := core.OperationID([32]byte{1}, r.use, r.caller)
+		id := rules.OperationID([32]byte{1}, r.use, r.caller)
 		if before, ok := seen[id]; ok {
 			t.Errorf("requests %d and %d have the same ID", before, i)
 		}
 		seen[id] = i
-		if again := core.OperationID([32]byte{1}, r.use, r.caller); again != id || id.Version() != 4 {
+		if again := rules.OperationID([32]byte{1}, r.use, r.caller); again != id || id.Version() != 4 {
 			t.Errorf("request %d has the IDs %s and %s, want one of version 4", i, id, again)
 		}
-		if core.OperationID([32]byte{2}, r.use, r.caller) == id {
+		if rules.OperationID([32]byte{2}, r.use, r.caller) == id {
 			t.Errorf("request %d has the same ID in another store", i)
 		}
 	}
-	if a, b := grant("x", "", "t"), (driver.Caller{Principal: "ana"}); core.OperationID([32]byte{}, a, b) != core.OperationID([32]byte{}, a, driver.Caller{}) {
+	if a, b := grant("x", "", "t"), (driver.Caller{Principal: "ana"}); rules.OperationID([32]byte{}, a, b) != rules.OperationID([32]byte{}, a, driver.Caller{}) {
 		t.Error("a grant's ID depends on the caller, so two callers could use it")
 	}
 }
@@ -67,7 +67,7 @@ func TestKeyedHash(t *testing.T) {
 		}
 		want := driver.OperationID(mac.Sum(nil)[:16])
 		want[6], want[8] = want[6]&0x0f|0x40, want[8]&0x3f|0x80
-		if got := core.OperationID(secret, driver.Use{Issuer: "issuer", Namespace: "namespace", Name: name}, driver.Caller{}); got != want {
+		if got := rules.OperationID(secret, driver.Use{Issuer: "issuer", Namespace: "namespace", Name: name}, driver.Caller{}); got != want {
 			t.Errorf("with %d characters, the ID is %s, want %s", size, got, want)
 		}
 	}

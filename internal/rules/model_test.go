@@ -1,4 +1,4 @@
-package core_test
+package rules_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -16,15 +16,17 @@ import (
 // events. A process can pause permanently at any point, and any report can arrive late or again. It must
 // never happen that the provider performs the action twice, or that the record is wrong about it.
 
-// rules are the functions under test. A mistake replaces one of them.
-type rules struct {
-	permit   func(driver.Operation, core.Owner, timings.Provider, time.Time) (driver.Change, error)
-	report   func(driver.Operation, core.Owner, core.Outcome, time.Duration, time.Time) (driver.Change, error)
-	resolve  func(driver.Operation, core.Resolution, time.Time) (driver.Change, error)
+// ruleSet has the functions under test. A mistake replaces one of them.
+type ruleSet struct {
+	permit   func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
+	report   func(driver.Operation, rules.Owner, rules.Outcome, time.Duration, time.Time) (driver.Change, error)
+	resolve  func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
 	restored int // what a restore adds to the standing permissions
 }
 
-func rightRules() rules { return rules{core.Permit, core.Report, core.Resolve, driver.ManyStanding} }
+func rightRules() ruleSet {
+	return ruleSet{rules.Permit, rules.Report, rules.Resolve, driver.ManyStanding}
+}
 
 // providers are one that promises nothing, and one that keeps its promise but forgets refusals.
 var providers = []timings.Provider{{}, promise}
@@ -121,7 +123,7 @@ func (s state) violation() string {
 type next func(who int, event string, change func(*state))
 
 // events adds everything that can happen next.
-func (s state) events(r rules, p timings.Provider, add next) {
+func (s state) events(r ruleSet, p timings.Provider, add next) {
 	if s.row.lease {
 		add(0, "the lease expires", func(s *state) { s.row.lease = false })
 	}
@@ -139,16 +141,16 @@ func (s state) events(r rules, p timings.Provider, add next) {
 		})
 	}
 	add(0, "a person resolves it by the provider's records", func(s *state) {
-		out := core.Outcome{Type: core.OutcomeFailed}
+		out := rules.Outcome{Type: rules.OutcomeFailed}
 		if s.effects > 0 {
-			out.Type = core.OutcomeSucceeded
+			out.Type = rules.OutcomeSucceeded
 		}
-		s.apply(r.resolve(s.operation(), core.Resolution{Outcome: out}, s.now()))
+		s.apply(r.resolve(s.operation(), rules.Resolution{Outcome: out}, s.now()))
 	})
 	if !p.Complete() { // with a promise, these events only add states
 		add(0, "the call window ends", func(s *state) { s.over = true })
 		add(0, "a success is reported for another intent", func(s *state) {
-			s.apply(core.Observe(s.operation(), core.Observation{Outcome: core.Outcome{Type: core.OutcomeSucceeded}}, false, s.now()), nil)
+			s.apply(rules.Observe(s.operation(), rules.Observation{Outcome: rules.Outcome{Type: rules.OutcomeSucceeded}}, false, s.now()), nil)
 		})
 	}
 	for i := range s.owners {
@@ -157,7 +159,7 @@ func (s state) events(r rules, p timings.Provider, add next) {
 			s.calling(i, r, p, add)
 		} else if s.owners[i-1].fence > 0 {
 			add(i+1, "takes over", func(s *state) {
-				c, _ := core.TakeOver(s.operation(), 2*time.Hour, "recovery", begins(i))
+				c, _ := rules.TakeOver(s.operation(), 2*time.Hour, "recovery", begins(i))
 				if c.Write {
 					s.owners[i] = owner{fence: uint8(c.Next.Fence), first: c.Next.Standing == 0}
 					s.apply(c, nil)
@@ -168,42 +170,42 @@ func (s state) events(r rules, p timings.Provider, add next) {
 }
 
 // owning is what a process can do as an owner, or while it believes that it still is one.
-func (s state) owning(i int, r rules, p timings.Provider, add next) {
+func (s state) owning(i int, r ruleSet, p timings.Provider, add next) {
 	o, by := s.owners[i], s.owner(i)
-	report := func(s *state, out core.OutcomeType) {
-		s.apply(r.report(s.operation(), by, core.Outcome{Type: out}, 0, s.now()))
+	report := func(s *state, out rules.OutcomeType) {
+		s.apply(r.report(s.operation(), by, rules.Outcome{Type: out}, 0, s.now()))
 	}
 	if !o.permitted && (o.calls[0] == none || i == 0 && o.calls[1] == none) {
 		add(i+1, "asks for permission", func(s *state) {
 			c, err := r.permit(s.operation(), by, p, s.now())
 			if s.apply(c, err) {
 				s.owners[i].permitted, s.owners[i].first = true, false
-			} else if driver.ReasonOf(err) == core.ReasonCallWindow && o.first { // [E5]
-				report(s, core.OutcomeFailed)
+			} else if driver.ReasonOf(err) == rules.ReasonCallWindow && o.first { // [E5]
+				report(s, rules.OutcomeFailed)
 			}
 		})
 	}
 	if o.permitted || o.calls[0] == none {
 		add(i+1, `reports "not sent"`, func(s *state) {
-			report(s, core.OutcomeNotSent)
+			report(s, rules.OutcomeNotSent)
 			s.owners[i].permitted, s.owners[i].notSent = false, true
 		})
 	}
 	if o.notSent {
-		add(i+1, `repeats the report "not sent"`, func(s *state) { report(s, core.OutcomeNotSent) })
+		add(i+1, `repeats the report "not sent"`, func(s *state) { report(s, rules.OutcomeNotSent) })
 	}
-	add(i+1, `reports "unknown"`, func(s *state) { report(s, core.OutcomeUnknown) })
+	add(i+1, `reports "unknown"`, func(s *state) { report(s, rules.OutcomeUnknown) })
 	if !p.Complete() {
-		add(i+1, "leaves it to a person", func(s *state) { s.apply(core.HandOver(s.operation(), by, "", s.now())) })
+		add(i+1, "leaves it to a person", func(s *state) { s.apply(rules.HandOver(s.operation(), by, "", s.now())) })
 	}
 }
 
-func (s state) owner(i int) core.Owner {
-	return core.Owner{Fence: uint64(s.owners[i].fence), Since: begins(i)}
+func (s state) owner(i int) rules.Owner {
+	return rules.Owner{Fence: uint64(s.owners[i].fence), Since: begins(i)}
 }
 
 // calling is what can happen to the calls of an owner.
-func (s state) calling(i int, r rules, p timings.Provider, add next) {
+func (s state) calling(i int, r ruleSet, p timings.Provider, add next) {
 	by := s.owner(i)
 	for n, call := range s.owners[i].calls {
 		if call == none && s.owners[i].permitted {
@@ -222,13 +224,13 @@ func (s state) calling(i int, r rules, p timings.Provider, add next) {
 			add(i+1, "has its call refused", func(s *state) { s.owners[i].calls[n] = refused })
 		}
 		if call == performed || call == refused {
-			out := core.Outcome{Type: core.OutcomeSucceeded}
+			out := rules.Outcome{Type: rules.OutcomeSucceeded}
 			if call == refused {
-				out.Type = core.OutcomeFailed
+				out.Type = rules.OutcomeFailed
 			}
 			add(i+1, "reports the provider's answer", func(s *state) { s.apply(r.report(s.operation(), by, out, 0, s.now())) })
 			add(i+1, "has the provider's answer reported by a webhook", func(s *state) {
-				s.apply(core.Observe(s.operation(), core.Observation{Outcome: out}, true, s.now()), nil)
+				s.apply(rules.Observe(s.operation(), rules.Observation{Outcome: out}, true, s.now()), nil)
 			})
 		}
 	}
@@ -236,7 +238,7 @@ func (s state) calling(i int, r rules, p timings.Provider, add next) {
 
 // search visits every state that can be reached, the nearest first, and returns the shortest way to a
 // violation. Without one, it returns how many states have each status.
-func search(r rules, p timings.Provider) (trace []string, reached map[driver.Status]int) {
+func search(r ruleSet, p timings.Provider) (trace []string, reached map[driver.Status]int) {
 	type origin struct {
 		from, who int
 		event     string

@@ -1,9 +1,4 @@
-// Package core holds the rules of Pawl once, above every store: who may do what, which outcome counts,
-// and why a request is refused. Its Gate admits, performs, and recovers operations.
-//
-// The functions of this package that take an operation and the store's time are pure. A store calls
-// them under its lock, through driver.Decision.
-package core
+package rules
 
 import (
 	"crypto/hmac"
@@ -19,9 +14,9 @@ import (
 func OperationID(secret [32]byte, u driver.Use, c driver.Caller) driver.OperationID {
 	var sum [sha256.Size]byte
 	if u.IsKey() {
-		sum = keyedHash(secret, "key", c.IdentityProvider, c.Tenant, c.Principal, u.Name)
+		sum = KeyedHash(secret, "key", c.IdentityProvider, c.Tenant, c.Principal, u.Name)
 	} else {
-		sum = keyedHash(secret, "grant", u.Issuer, u.Namespace, u.Name)
+		sum = KeyedHash(secret, "grant", u.Issuer, u.Namespace, u.Name)
 	}
 	id := driver.OperationID(sum[:16])
 	id[6] = id[6]&0x0f | 0x40 // the form of a random UUID, version 4
@@ -34,11 +29,11 @@ func GrantOperationID(store driver.Identity, tenant, id string) driver.Operation
 	return OperationID(store.Secret, driver.Use{Issuer: store.Realm, Namespace: tenant, Name: id}, driver.Caller{})
 }
 
-// keyedHash is an HMAC-SHA-256 over fields, each after its length, so that ("ab", "c") and ("a", "bc")
+// KeyedHash is an HMAC-SHA-256 over fields, each after its length, so that ("ab", "c") and ("a", "bc")
 // differ [A5].
 //
 // It is written out, because crypto/hmac allocates as much as a fifth of an operation.
-func keyedHash(secret [32]byte, fields ...string) [sha256.Size]byte {
+func KeyedHash(secret [32]byte, fields ...string) [sha256.Size]byte {
 	inner, outer := make([]byte, sha256.BlockSize, 512), [sha256.BlockSize + sha256.Size]byte{}
 	copy(inner, secret[:])
 	for i := range inner {
@@ -70,30 +65,30 @@ func RequestHashes(secret [32]byte, u driver.Use, i driver.Intent, c driver.Call
 		{"identity", c.IdentityProvider, c.Tenant, c.Principal},
 		append([]string{"caller", c.Generation}, c.Scopes...),
 	} {
-		h := keyedHash(secret, fields...)
+		h := KeyedHash(secret, fields...)
 		all = append(all, h[:]...)
 	}
 	return all
 }
 
-// match says in which respects an operation equals a request.
-type match struct{ use, intent, identity, session bool }
+// Match says in which respects an operation equals a request.
+type Match struct{ Use, Intent, Identity, Session bool }
 
-// compare compares an operation with a request, also after the operation was erased.
-func compare(secret [32]byte, o driver.Operation, u driver.Use, i driver.Intent, c driver.Caller) match {
+// Compare compares an operation with a request, also after the operation was erased.
+func Compare(secret [32]byte, o driver.Operation, u driver.Use, i driver.Intent, c driver.Caller) Match {
 	if o.Erased != nil {
 		given := RequestHashes(secret, u, i, c)
 		same := func(part int) bool {
 			from, to := part*sha256.Size, (part+1)*sha256.Size
 			return len(o.Erased) >= to && hmac.Equal(o.Erased[from:to], given[from:to])
 		}
-		return match{same(erasedUse), same(erasedIntent), same(erasedIdentity), same(erasedCaller)}
+		return Match{same(erasedUse), same(erasedIntent), same(erasedIdentity), same(erasedCaller)}
 	}
-	return match{
-		use:      o.Use == u,
-		intent:   o.Intent == i,
-		identity: o.Caller.SameIdentity(c),
-		session:  sameSession(o.Caller, c),
+	return Match{
+		Use:      o.Use == u,
+		Intent:   o.Intent == i,
+		Identity: o.Caller.SameIdentity(c),
+		Session:  sameSession(o.Caller, c),
 	}
 }
 

@@ -1,4 +1,4 @@
-package core_test
+package rules_test
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // row is an operation that recovery took over from its first owner. Its rules are tested without a store.
@@ -19,14 +19,14 @@ type row struct {
 	now time.Time
 }
 
-var first = core.Owner{Fence: 1, Since: begin}
+var first = rules.Owner{Fence: 1, Since: begin}
 
 func takenOver(standing int) *row {
 	r := &row{Operation: driver.Operation{
 		Status: driver.Admitted, Fence: 1, OwnedSince: begin, LeaseUntil: begin, RecoverAt: begin,
 		CallBy: begin.Add(time.Hour), Standing: standing, Permitted: 1,
 	}, now: begin.Add(time.Second)}
-	_ = r.apply(core.TakeOver(r.Operation, time.Minute, "recovery", r.now))
+	_ = r.apply(rules.TakeOver(r.Operation, time.Minute, "recovery", r.now))
 	return r
 }
 
@@ -40,27 +40,27 @@ func (r *row) apply(c driver.Change, err error) error {
 // A report is one outcome that reaches the row, from anybody.
 type report func(r *row) error
 
-func owner1(t core.OutcomeType, text string) report { return byOwner(first, t, text) }
+func owner1(t rules.OutcomeType, text string) report { return byOwner(first, t, text) }
 
-func owner2(t core.OutcomeType, text string) report {
-	return byOwner(core.Owner{Fence: 2, Since: begin.Add(time.Second)}, t, text)
+func owner2(t rules.OutcomeType, text string) report {
+	return byOwner(rules.Owner{Fence: 2, Since: begin.Add(time.Second)}, t, text)
 }
 
-func byOwner(by core.Owner, t core.OutcomeType, text string) report {
-	return func(r *row) error { return r.apply(core.Report(r.Operation, by, outcome(t, text), 0, r.now)) }
+func byOwner(by rules.Owner, t rules.OutcomeType, text string) report {
+	return func(r *row) error { return r.apply(rules.Report(r.Operation, by, outcome(t, text), 0, r.now)) }
 }
 
-func webhook(t core.OutcomeType, text string, sameIntent bool) report {
+func webhook(t rules.OutcomeType, text string, sameIntent bool) report {
 	return func(r *row) error {
-		return r.apply(core.Observe(r.Operation, core.Observation{Outcome: outcome(t, text), Source: "webhook"}, sameIntent, r.now), nil)
+		return r.apply(rules.Observe(r.Operation, rules.Observation{Outcome: outcome(t, text), Source: "webhook"}, sameIntent, r.now), nil)
 	}
 }
 
-func outcome(t core.OutcomeType, text string) core.Outcome {
-	if t == core.OutcomeSucceeded {
-		return core.Outcome{Type: t, Result: []byte(text)}
+func outcome(t rules.OutcomeType, text string) rules.Outcome {
+	if t == rules.OutcomeSucceeded {
+		return rules.Outcome{Type: t, Result: []byte(text)}
 	}
-	return core.Outcome{Type: t, Reason: text}
+	return rules.Outcome{Type: t, Reason: text}
 }
 
 // end is what the order of reports must not change.
@@ -71,9 +71,9 @@ type end struct {
 }
 
 const (
-	unknown   = core.OutcomeUnknown
-	succeeded = core.OutcomeSucceeded
-	failed    = core.OutcomeFailed
+	unknown   = rules.OutcomeUnknown
+	succeeded = rules.OutcomeSucceeded
+	failed    = rules.OutcomeFailed
 )
 
 func TestOutcomes(t *testing.T) {
@@ -99,8 +99,8 @@ func TestOutcomes(t *testing.T) {
 		"the owner's failure while two calls have left":   {2, []report{owner2(failed, "no")}, end{driver.Unknown, "", 0}},
 		"a failure for another intent":                    {1, []report{webhook(failed, "no", false)}, end{driver.Admitted, "", 0}},
 		"a failure, after success under two permissions":  {2, []report{owner2(succeeded, "cr_1"), webhook(failed, "no", true)}, end{driver.Succeeded, "cr_1", 0}},
-		"a superseded owner's unknown and not sent":       {1, []report{owner1(unknown, ""), owner1(core.OutcomeNotSent, "")}, end{driver.Admitted, "", 0}},
-		"not sent and absent prove nothing from a lookup": {1, []report{webhook(core.OutcomeNotSent, "", true), webhook(core.OutcomeAbsent, "", true)}, end{driver.Admitted, "", 0}},
+		"a superseded owner's unknown and not sent":       {1, []report{owner1(unknown, ""), owner1(rules.OutcomeNotSent, "")}, end{driver.Admitted, "", 0}},
+		"not sent and absent prove nothing from a lookup": {1, []report{webhook(rules.OutcomeNotSent, "", true), webhook(rules.OutcomeAbsent, "", true)}, end{driver.Admitted, "", 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for times := 1; times <= 2; times++ {
@@ -146,11 +146,11 @@ func TestCase_CE12_EveryOrderOfReportsEndsAlike(t *testing.T) { // [M4]
 func TestCase_CE10_CE13_TheLogIsBoundedAndCounted(t *testing.T) { // [M6, M9]
 	r := takenOver(1)
 	for range 10_000 {
-		_ = webhook(core.OutcomeAbsent, "", true)(r)
+		_ = webhook(rules.OutcomeAbsent, "", true)(r)
 	}
 	_ = owner2(succeeded, "cr_1")(r)
-	if r.Entries != 10_001 || len(r.log) != core.MaxEntries {
-		t.Errorf("%d entries are kept and %d are counted, want %d and 10,001", len(r.log), r.Entries, core.MaxEntries)
+	if r.Entries != 10_001 || len(r.log) != rules.MaxEntries {
+		t.Errorf("%d entries are kept and %d are counted, want %d and 10,001", len(r.log), r.Entries, rules.MaxEntries)
 	}
 	_ = webhook(succeeded, "cr_2", true)(r)
 	if last := r.log[len(r.log)-1]; last.Number != 10_002 || r.Marks != driver.Diverged {
@@ -181,7 +181,7 @@ func TestNotSentTakesBackOnlyTheOwnersPermission(t *testing.T) {
 		"its own, and another stands": {2, 2, nil, 2},
 		"its own, after unknown":      {1, 2, owner2(unknown, ""), 1},
 		"its second one": {1, 2, func(r *row) error {
-			return r.apply(core.Permit(r.Operation, core.OwnerOf(r.Operation), promise, r.now))
+			return r.apply(rules.Permit(r.Operation, rules.OwnerOf(r.Operation), promise, r.now))
 		}, 2},
 	} {
 		r := takenOver(c.standing)
@@ -192,7 +192,7 @@ func TestNotSentTakesBackOnlyTheOwnersPermission(t *testing.T) {
 		if r.Standing > 1 && c.before != nil && r.Permitted != 0 {
 			t.Errorf("%s: the row names one owner for two permissions", name)
 		}
-		if _ = owner2(core.OutcomeNotSent, "")(r); r.Standing != c.want {
+		if _ = owner2(rules.OutcomeNotSent, "")(r); r.Standing != c.want {
 			t.Errorf("%s: %d permissions stand, want %d", name, r.Standing, c.want)
 		}
 	}
@@ -201,28 +201,28 @@ func TestNotSentTakesBackOnlyTheOwnersPermission(t *testing.T) {
 func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := takenOver(rapid.IntRange(0, 2).Draw(t, "standing"))
-		owners := []core.Owner{first}
+		owners := []rules.Owner{first}
 		for range rapid.IntRange(1, 200).Draw(t, "calls") {
-			out := outcome(core.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")), rapid.SampledFrom([]string{"a", "b"}).Draw(t, "text"))
+			out := outcome(rules.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")), rapid.SampledFrom([]string{"a", "b"}).Draw(t, "text"))
 			by := rapid.SampledFrom(owners).Draw(t, "owner")
 			r.now = r.now.Add(time.Duration(rapid.IntRange(0, 40).Draw(t, "passed")) * time.Second)
 			before := r.Operation
 			switch rapid.IntRange(0, 6).Draw(t, "call") {
 			case 0:
-				_ = r.apply(core.Report(r.Operation, by, out, 0, r.now))
+				_ = r.apply(rules.Report(r.Operation, by, out, 0, r.now))
 			case 1:
-				_ = r.apply(core.Observe(r.Operation, core.Observation{Outcome: out}, true, r.now), nil)
+				_ = r.apply(rules.Observe(r.Operation, rules.Observation{Outcome: out}, true, r.now), nil)
 			case 2:
-				_ = r.apply(core.Observe(r.Operation, core.Observation{Outcome: out}, false, r.now), nil)
+				_ = r.apply(rules.Observe(r.Operation, rules.Observation{Outcome: out}, false, r.now), nil)
 			case 3:
-				_ = r.apply(core.Resolve(r.Operation, core.Resolution{Outcome: out, MayStillRun: true}, r.now))
+				_ = r.apply(rules.Resolve(r.Operation, rules.Resolution{Outcome: out, MayStillRun: true}, r.now))
 			case 4:
-				_ = r.apply(core.TakeOver(r.Operation, time.Minute, "recovery", r.now))
-				owners = append(owners, core.OwnerOf(r.Operation))
+				_ = r.apply(rules.TakeOver(r.Operation, time.Minute, "recovery", r.now))
+				owners = append(owners, rules.OwnerOf(r.Operation))
 			case 5:
-				_ = r.apply(core.Permit(r.Operation, by, promise, r.now))
+				_ = r.apply(rules.Permit(r.Operation, by, promise, r.now))
 			case 6:
-				_ = r.apply(core.HandOver(r.Operation, by, "", r.now))
+				_ = r.apply(rules.HandOver(r.Operation, by, "", r.now))
 			}
 			switch {
 			case r.Status < before.Status || r.Fence < before.Fence:
@@ -235,7 +235,7 @@ func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 				t.Fatalf("the marks went from %b to %b [M7]", before.Marks, r.Marks)
 			case before.Status == driver.Succeeded && string(r.Result) != string(before.Result):
 				t.Fatalf("the result went from %q to %q [M4]", before.Result, r.Result)
-			case len(r.log) > core.MaxEntries+10 || r.Entries < len(r.log):
+			case len(r.log) > rules.MaxEntries+10 || r.Entries < len(r.log):
 				t.Fatalf("%d entries are kept, and %d are counted [M6]", len(r.log), r.Entries)
 			}
 		}
@@ -243,13 +243,13 @@ func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 }
 
 func TestCase_CE9_ResultsAndReasonsHaveLimits(t *testing.T) {
-	for name, c := range map[string]struct{ in, want core.Outcome }{
+	for name, c := range map[string]struct{ in, want rules.Outcome }{
 		"bytes stay as they are":  {outcome(succeeded, "{ \"b\":1,\x00\"a\" :2}"), outcome(succeeded, "{ \"b\":1,\x00\"a\" :2}")},
 		"a result of 64 KiB":      {outcome(succeeded, strings.Repeat("x", 64<<10)), outcome(succeeded, strings.Repeat("x", 64<<10))},
 		"a result of 5 MiB":       {outcome(succeeded, strings.Repeat("x", 5<<20)), outcome(succeeded, `{"size":5242880,"sha256":"dba67a476fa78973aabb087f214a1010f3bebca053674e0af50dfe5a582112be"}`)},
 		"a reason with half an é": {outcome(failed, strings.Repeat("é", 600)), outcome(failed, strings.Repeat("é", 512))},
 		"a reason with NUL":       {outcome(failed, "a\x00b\xff"), outcome(failed, "a�b�")},
-		"no result isn't nil":     {core.Outcome{Type: succeeded}, core.Outcome{Type: succeeded, Result: []byte{}}},
+		"no result isn't nil":     {rules.Outcome{Type: succeeded}, rules.Outcome{Type: succeeded, Result: []byte{}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, c.in.Bounded()); diff != "" {

@@ -1,0 +1,88 @@
+package rules_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// mistakes are wrong rules that look harmless.
+var mistakes = map[string]func(*ruleSet){
+	"NotSent takes back another owner's permission": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		o.Permitted = by.Fence
+		return rules.Report(o, by, out, 0, now)
+	}),
+	"NotSent doesn't end the lease": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		c, err := rules.Report(o, by, out, 0, now)
+		if out.Type == rules.OutcomeNotSent {
+			c.Next.LeaseUntil = o.LeaseUntil
+		}
+		return c, err
+	}),
+	"a failure settles although another call can have succeeded": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		if out.Type == rules.OutcomeFailed {
+			o.Standing = min(o.Standing, 1)
+		}
+		return rules.Report(o, by, out, 0, now)
+	}),
+	"the first owner calls again without a promise": wrongPermit(func(o *driver.Operation, by rules.Owner, p *timings.Provider, _ time.Time) {
+		if by.Fence == 1 {
+			*p = promise
+		}
+	}),
+	"the next owner calls again without a promise": wrongPermit(func(o *driver.Operation, by rules.Owner, p *timings.Provider, _ time.Time) {
+		if by.Fence > 1 {
+			*p = promise
+		}
+	}),
+	"a permission needs no lease": wrongPermit(func(o *driver.Operation, _ rules.Owner, _ *timings.Provider, now time.Time) {
+		o.LeaseUntil = now.Add(time.Minute)
+	}),
+	"a restore forgets that a call can have left": func(r *ruleSet) { r.restored = 0 },
+	"a person resolves to failed while a permission stands": func(r *ruleSet) {
+		r.resolve = func(o driver.Operation, re rules.Resolution, now time.Time) (driver.Change, error) {
+			re.MayStillRun = true
+			return rules.Resolve(o, re, now)
+		}
+	},
+}
+
+func wrongReport(wrong func(driver.Operation, rules.Owner, rules.Outcome, time.Time) (driver.Change, error)) func(*ruleSet) {
+	return func(r *ruleSet) {
+		r.report = func(o driver.Operation, by rules.Owner, out rules.Outcome, _ time.Duration, now time.Time) (driver.Change, error) {
+			return wrong(o, by, out, now)
+		}
+	}
+}
+
+// wrongPermit changes what the right rule is told.
+func wrongPermit(wrong func(*driver.Operation, rules.Owner, *timings.Provider, time.Time)) func(*ruleSet) {
+	return func(r *ruleSet) {
+		r.permit = func(o driver.Operation, by rules.Owner, p timings.Provider, now time.Time) (driver.Change, error) {
+			told := o
+			wrong(&told, by, &p, now)
+			return rules.Permit(told, by, p, now)
+		}
+	}
+}
+
+func TestEveryMistakeHasACounterexample(t *testing.T) {
+	for name, mistake := range mistakes {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wrong := rightRules()
+			mistake(&wrong)
+			for _, p := range providers {
+				if trace, _ := search(wrong, p); trace != nil {
+					t.Log("\n" + strings.Join(trace, "\n"))
+					return
+				}
+			}
+			t.Error("the check finds no counterexample")
+		})
+	}
+}

@@ -1,0 +1,66 @@
+package rules_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
+)
+
+func TestWhoMayAct(t *testing.T) {
+	owned := driver.Operation{
+		Status: driver.Admitted, Fence: 2, OwnedSince: begin, LeaseUntil: begin.Add(time.Minute), RecoverAt: begin.Add(time.Minute),
+		CallBy: begin.Add(time.Hour),
+	}
+	by := rules.OwnerOf(owned)
+	restored := rules.Owner{Fence: 2, Since: begin.Add(time.Microsecond)}
+	permit := func(by rules.Owner, after time.Duration, change func(*driver.Operation)) string {
+		o := owned
+		change(&o)
+		_, err := rules.Permit(o, by, timings.Provider{}, begin.Add(after))
+		return driver.ReasonOf(err)
+	}
+	resolve := func(out rules.OutcomeType, after time.Duration, status driver.Status, standing int, mayStillRun bool) string {
+		o := owned
+		o.Status, o.Standing = status, standing
+		_, err := rules.Resolve(o, rules.Resolution{Outcome: rules.Outcome{Type: out}, MayStillRun: mayStillRun}, begin.Add(after))
+		return driver.ReasonOf(err)
+	}
+	takeOver := func(after time.Duration, status driver.Status, pause time.Duration) string {
+		o := owned
+		o.Status, o.RecoverAt = status, o.RecoverAt.Add(pause)
+		if c, _ := rules.TakeOver(o, time.Minute, "recovery", begin.Add(after)); c.Write {
+			return ""
+		}
+		return "skipped"
+	}
+	same := func(*driver.Operation) {}
+	const refused = rules.ReasonNotResolvable
+	for name, c := range map[string]struct{ got, want string }{
+		"the owner calls":                            {permit(by, 0, same), ""},
+		"the owner calls when its lease ends":        {permit(by, time.Minute, same), rules.ReasonNotOwner},
+		"the owner calls when the call window ends":  {permit(by, 0, func(o *driver.Operation) { o.CallBy = begin }), rules.ReasonCallWindow},
+		"C-D10 the owner calls while a call stands":  {permit(by, 0, func(o *driver.Operation) { o.Standing = 1 }), rules.ReasonNoPromise},
+		"an owner from before a restore calls":       {permit(restored, 0, same), rules.ReasonNotOwner},                                               // [A12]
+		"the owner calls in a conflict":              {permit(by, 0, func(o *driver.Operation) { o.Status = driver.Conflict }), rules.ReasonNotOwner}, // [M8]
+		"C-D2 recovery, while the lease is live":     {takeOver(time.Minute-1, driver.Admitted, -time.Minute), "skipped"},
+		"recovery, when the lease ends":              {takeOver(time.Minute, driver.Unknown, 0), ""},
+		"C-D3 recovery, after the owner completed":   {takeOver(time.Hour, driver.Succeeded, 0), "skipped"},
+		"recovery, during a pause":                   {takeOver(time.Minute, driver.Unknown, 1), "skipped"},
+		"a person, while the lease is live":          {resolve(succeeded, time.Minute-1, driver.Unknown, 0, false), refused},
+		"a person, when the lease ends":              {resolve(failed, time.Minute, driver.Unknown, 0, false), ""},
+		"a person, while a call may still run":       {resolve(failed, time.Hour, driver.Conflict, 1, false), refused},
+		"a person who accepts that it may still run": {resolve(failed, time.Hour, driver.NeedsReconciliation, 1, true), ""},
+		"a person who found the action":              {resolve(succeeded, time.Hour, driver.NeedsReconciliation, 1, false), ""},
+		"a person who corrects a failure":            {resolve(succeeded, time.Hour, driver.Failed, 0, true), ""},
+		"a person, after a success":                  {resolve(failed, time.Hour, driver.Succeeded, 0, true), refused},
+		"a person who confirms a failure":            {resolve(failed, time.Hour, driver.Failed, 0, true), refused},
+		"a person who doesn't know either":           {resolve(unknown, time.Hour, driver.NeedsReconciliation, 0, true), "invalid"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: got %q, want %q", name, c.got, c.want)
+		}
+	}
+}

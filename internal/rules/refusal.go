@@ -1,0 +1,134 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// This file decides what a request hears if it starts no operation.
+
+// View is a store as one gate can see it.
+type View struct {
+	Store  *driver.Identity
+	Limits Limits
+}
+
+// Target is a request whose operation is known by its ID.
+type Target struct {
+	ID     driver.OperationID
+	Use    driver.Use
+	Caller driver.Caller
+	Intent driver.Intent // Kind is empty if the request names no intent, and its grant wasn't read yet
+	Terms  driver.Terms
+	Signed driver.SignedGrant // of a signed grant
+}
+
+// Explain says why a request was not admitted, from what the store knows now [A7]. If the same caller
+// made the same request before, it returns that operation.
+func (v View) Explain(t Target, k driver.Known) (driver.Operation, error) {
+	expires := t.Signed.ExpiresAt
+	if k.Grant != nil && t.Terms == driver.TermsStored {
+		expires = k.Grant.ExpiresAt
+	}
+	if k.Operation != nil {
+		return v.ExplainUsed(t, *k.Operation)
+	}
+	switch t.Terms {
+	case driver.TermsStored:
+		if k.Grant == nil {
+			return driver.Operation{}, v.WithoutGrant(t, k)
+		}
+		if !k.Grant.For.SameIdentity(t.Caller) || !v.Limits.Allow(t.Caller.Tenant, k.Grant.Intent.Kind, t.Use.Issuer) {
+			return driver.Operation{}, NotFor(t.Caller, k.Grant.For, NotGranted(t.Use))
+		}
+		if k.Grant.Intent != t.Intent {
+			return driver.Operation{}, WithTypes(k.Grant.Intent, t.Intent, Refused(ReasonIntent, "what was approved as %s differs from what this request asks for; nothing ran; ask for a new approval of what is wanted now", Quoted(t.Use.Name)))
+		}
+		if k.Grant.Epoch != k.Epoch.Number {
+			return driver.Operation{}, Refused(ReasonEpoch, "grant %s was invalidated by an operator; issue the same approval again, or ask for it again", Quoted(t.Use.Name))
+		}
+	case driver.TermsSigned:
+		if err := v.explainSigned(t.Signed, k); err != nil {
+			return driver.Operation{}, err
+		}
+	}
+	if t.Terms != driver.TermsNone && HasExpired(*v.Store, expires, k.Now) {
+		return driver.Operation{}, expired(t.Use)
+	}
+	return driver.Operation{}, NotConfirmed(nil)
+}
+
+// ExplainUsed returns the operation under a request's ID if it is that request's, and otherwise the refusal.
+func (v View) ExplainUsed(t Target, o driver.Operation) (driver.Operation, error) {
+	same := Compare(v.Store.Secret, o, t.Use, t.Intent, t.Caller)
+	switch {
+	case !same.Use:
+		return driver.Operation{}, driver.Errorf("", "operation %s has the ID of another grant or key; the store's rows are damaged", o.ID)
+	case !same.Identity: // [S1]
+		return driver.Operation{}, NotFor(t.Caller, o.Caller, NotGranted(t.Use))
+	case !v.Limits.Allow(t.Caller.Tenant, o.Intent.Kind, t.Use.Issuer): // [S1]
+		return driver.Operation{}, NotGranted(t.Use)
+	case o.Status == driver.Revoked:
+		return driver.Operation{}, revoked(o)
+	case !same.Intent && t.Intent.Kind != "":
+		return driver.Operation{}, WithTypes(o.Intent, t.Intent, KeyReused(t.Use)) // [B1]
+	case !same.Session: // [M5]
+		return driver.Operation{}, Refused(ReasonSession, "the caller's session changed since operation %s was started; read it with Status", o.ID)
+	}
+	return o, nil // [A8] also after the grant expired
+}
+
+func (v View) explainSigned(s driver.SignedGrant, k driver.Known) error {
+	t := v.Store.Timings
+	switch {
+	case s.IssuedAt.Before(k.Epoch.Since):
+		return Refused(ReasonEpoch, "the grant was issued at %s, and this store accepts none from before %s; sign it again with the same ID", s.IssuedAt.Format(time.RFC3339), k.Epoch.Since.Format(time.RFC3339))
+	case s.IssuedAt.After(k.Now.Add(t.IssueSkew)):
+		return Refused(ReasonFuture, "the grant's issue time is more than %v ahead of the store's clock; check the issuer's clock", t.IssueSkew)
+	case s.ExpiresAt.Sub(s.IssuedAt) > t.MaxGrantLifetime:
+		return Refused(ReasonLifetime, "the grant lasts for %v; at most %v are allowed", s.ExpiresAt.Sub(s.IssuedAt), t.MaxGrantLifetime)
+	}
+	return nil
+}
+
+// WithoutGrant returns the refusal of a request whose grant doesn't exist. Only its asker learns of a request for approval [S1].
+func (v View) WithoutGrant(t Target, k driver.Known) error {
+	if q := k.Request; q == nil || !q.For.SameIdentity(t.Caller) || !v.Limits.Allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer) {
+		return NotGranted(t.Use)
+	}
+	return Refused(ReasonUnapproved, "%s isn't approved, and nothing ran; ask with the same ID until you get its grant", Quoted(t.Use.Name))
+}
+
+// Visible reports whether a caller may read an operation. An erased one is visible to the same identity.
+func (v View) Visible(o driver.Operation, c driver.Caller) bool {
+	return Compare(v.Store.Secret, o, o.Use, o.Intent, c).Identity && v.Limits.Allow(c.Tenant, o.Intent.Kind, o.Use.Issuer)
+}
+
+// OtherCaller is the cause of a refusal if the grant is for another caller. Only the log tells that [S1].
+type OtherCaller struct {
+	Refusal error // for the caller
+	Alike   bool  // the names differ only by case, spaces, or invisible characters
+}
+
+// Error implements error.
+func (OtherCaller) Error() string { return "the grant is for another caller" }
+
+// NotFor adds its cause to a refusal, if the approved caller isn't the one who asks.
+func NotFor(asks, approved driver.Caller, refusal error) error {
+	if asks.SameIdentity(approved) {
+		return refusal
+	}
+	return &driver.Error{Class: driver.ErrRefused, Reason: ReasonCaller, Text: refusal.Error(), Cause: OtherCaller{
+		Refusal: refusal,
+		Alike: spelling.Alike(asks.Principal, approved.Principal) && spelling.Alike(asks.Tenant, approved.Tenant) &&
+			spelling.Alike(asks.IdentityProvider, approved.IdentityProvider),
+	}}
+}
+
+// IsRefusal reports whether an error says that no admission would succeed now.
+func IsRefusal(err error) bool {
+	class := driver.ClassOf(err)
+	return class == driver.ErrRefused || class == driver.ErrExpired || class == driver.ErrKeyReused
+}
