@@ -156,7 +156,7 @@ type TxPerformer[T any] interface {
 //
 // The new operation has the status Admitted, fence 1, and times that count from the write: OwnedSince
 // and CreatedAt are now, LeaseUntil and RecoverAt are now + Lease, and CallBy is now + CallWindow. If
-// Permission is true, Standing and Permitted are 1.
+// Permission is true, Standing is 1, and Permitted is the fence.
 type NewOperation struct {
 	StoreID    [16]byte
 	ID         OperationID
@@ -169,6 +169,10 @@ type NewOperation struct {
 	Lease      time.Duration
 	CallWindow time.Duration
 	Permission bool
+
+	// Fence replaces the fence 1, unless it is zero. It is a random number below 2^52, by which a process recognizes its
+	// own row after a lost confirmation. It is always zero unless the store has [Identity.TakesFence].
+	Fence uint64
 }
 
 // Terms says which terms an admission checks. The zero value is invalid.

@@ -50,10 +50,10 @@ func (n NewOperation) At(now, grantExpiry time.Time) Operation {
 		ID: n.ID, Use: n.Use, Intent: n.Intent, Caller: n.Caller,
 		CreatedAt: now, GrantExpiry: grantExpiry, CallBy: now.Add(n.CallWindow),
 		Status: Admitted,
-		Fence:  1, OwnedSince: now, LeaseUntil: now.Add(n.Lease), RecoverAt: now.Add(n.Lease),
+		Fence:  max(1, n.Fence), OwnedSince: now, LeaseUntil: now.Add(n.Lease), RecoverAt: now.Add(n.Lease),
 	}
 	if n.Permission {
-		o.Standing, o.Permitted = 1, 1
+		o.Standing, o.Permitted = 1, o.Fence
 	}
 	return o
 }

@@ -27,6 +27,10 @@ const (
 	ReasonName          = "unclean_name"
 	ReasonUnapproved    = "unapproved"
 	ReasonClosed        = "closed"
+
+	// After these, nothing was written, and no write is on its way.
+	ReasonOverloaded  = "overloaded"  // the request was refused at the entrance, or waited too long for its turn
+	ReasonUnreachable = "unreachable" // there was no connection to send it on
 )
 
 // Refused returns an ErrRefused with one of the reasons above.
@@ -85,4 +89,13 @@ func StatusError(o driver.Operation) error {
 		return driver.Errorf(driver.ErrPending, "the outcome of operation %s isn't known, and an operator must find it out; don't repeat the action in another way", o.ID)
 	}
 	return driver.Errorf(driver.ErrPending, "operation %s isn't finished; ask for its status again", o.ID)
+}
+
+// NothingWritten reports whether an error proves that its request hasn't reached the store, and never will.
+func NothingWritten(err error) bool {
+	switch driver.ReasonOf(err) {
+	case ReasonOverloaded, ReasonUnreachable, ReasonClosed:
+		return true
+	}
+	return false
 }

@@ -55,3 +55,9 @@ func Permit(o driver.Operation, by Owner, promise timings.Provider, now time.Tim
 
 // NeverCalled reports whether no call can have left for an operation that isn't finished.
 func NeverCalled(o driver.Operation) bool { return o.Standing == 0 && o.Status.Open() }
+
+// WriteBound returns how long one write of an owner can take on a store that keeps its declared bounds: the wait for its
+// turn, the statement, and the wait for a standby.
+func WriteBound(t *timings.Timings) time.Duration {
+	return t.StoreCallTimeout + t.AdmissionBound + t.ReplicationWaitBound
+}
