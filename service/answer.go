@@ -2,6 +2,7 @@ package service
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Answer writes the whole response to a request, from what a gate's method returned. Use it in your own
@@ -16,7 +18,7 @@ import (
 //
 //   - nil: 200 with the operation, or 204 without one.
 //   - ErrPending: 202 with the operation. Retry-After says when to ask again.
-//   - Any other error: a problem document with the error's class and text, and the operation if there is
+//   - Any other error: a problem document with the error's class, reason, and text, and the operation if there is
 //     one. The status is 400 for ErrInvalid, 403 or 409 for ErrRefused, 404 for ErrNotFound, 410 for
 //     ErrExpired, 422 for ErrKeyReused, 424 for ErrFailed, and 503 with Retry-After for ErrNotConfirmed and
 //     ErrUnavailable.
@@ -36,10 +38,29 @@ func Answer(w http.ResponseWriter, op pawl.Operation, err error) {
 		body.Detail = err.Error()
 		write(w, status, body)
 	case driver.ClassOf(err) == "":
-		writeProblem(w, status, "internal error", "", body)
+		writeProblem(w, api.Problem{Status: status, Title: "internal error", Operation: body})
 	default:
-		writeProblem(w, status, string(driver.ClassOf(err)), err.Error(), body)
+		writeProblem(w, api.Problem{
+			Status:    status,
+			Title:     string(driver.ClassOf(err)),
+			Detail:    err.Error(),
+			Reason:    reasonForCaller(err),
+			Operation: body,
+		})
 	}
+}
+
+// reasonForCaller returns the reason of an error, or "" if the class says as much. Another caller's grant has the
+// reason of one that doesn't exist [S1].
+func reasonForCaller(err error) string {
+	if other, ok := errors.AsType[rules.OtherCaller](err); ok && driver.ReasonOf(err) == rules.ReasonCaller {
+		err = other.Refusal
+	}
+	reason := driver.ReasonOf(err)
+	if reason == string(driver.ClassOf(err)) {
+		return ""
+	}
+	return reason
 }
 
 // retryAfter returns the seconds until the next request is useful. A person needs longer than a provider.
@@ -50,25 +71,35 @@ func retryAfter(s pawl.Status) string {
 	return "1"
 }
 
-func writeProblem(w http.ResponseWriter, status int, title, detail string, op api.Operation) {
-	p := api.Problem{Type: "/problems/" + strings.ReplaceAll(title, " ", "-"), Title: title, Status: status, Detail: detail, Operation: op}
-	writeBody(w, status, "application/problem+json", p)
+// writeProblem writes a problem document, whose type follows from its title.
+func writeProblem(w http.ResponseWriter, p api.Problem) {
+	p.Type = "/problems/" + strings.ReplaceAll(p.Title, " ", "-")
+	writeBody(w, p.Status, "application/problem+json", p)
 }
 
 // Problems that aren't the class of an error.
 
 func writeUnauthorized(w http.ResponseWriter) {
 	w.Header().Set("WWW-Authenticate", "Bearer")
-	writeProblem(w, http.StatusUnauthorized, "unauthorized", "send a valid bearer token in the header Authorization", api.Operation{})
+	writeProblem(w, api.Problem{
+		Status: http.StatusUnauthorized,
+		Title:  "unauthorized",
+		Detail: "send a valid bearer token in the header Authorization",
+	})
 }
 
 func writeTooMany(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
-	writeProblem(w, http.StatusTooManyRequests, "too many requests", "send the request again later", api.Operation{})
+	writeProblem(w, api.Problem{
+		Status: http.StatusTooManyRequests,
+		Title:  "too many requests",
+		Detail: "send the request again later",
+		Reason: rules.ReasonOverloaded,
+	})
 }
 
 func writeNoSuchCall(w http.ResponseWriter, status int) {
-	writeProblem(w, status, "no such call", "see /docs for all calls", api.Operation{})
+	writeProblem(w, api.Problem{Status: status, Title: "no such call", Detail: "see /docs for all calls"})
 }
 
 func write(w http.ResponseWriter, status int, v any) { writeBody(w, status, "application/json", v) }

@@ -5,11 +5,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	jsonv2 "github.com/go-json-experiment/json"
@@ -78,7 +81,7 @@ type response struct {
 }
 
 // send sends a request until the server answers it, for as long as the client is patient. No request starts an
-// action twice [A8], so each can be repeated.
+// action twice [A8], so each can be repeated. rules.NothingWritten is true for its error only if it is for each attempt.
 func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 	var body []byte
 	if q.body != nil {
@@ -90,9 +93,17 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 	if q.last {
 		closed = nil
 	}
-	for pause := ShortestPause; ; pause = min(2*pause, LongestPause) {
+	pauses := wait.Backoff{First: ShortestPause, Longest: LongestPause}
+	mayHaveWritten := false
+	for {
 		r, err = c.sendOnce(ctx, q, body)
-		next := max(pause, r.retryAfter)
+		switch {
+		case !rules.NothingWritten(err):
+			mayHaveWritten = true
+		case mayHaveWritten: // the reason holds for this attempt, but not for an earlier one
+			err = &driver.Error{Class: driver.ClassOf(err), Text: err.Error(), Cause: err}
+		}
+		next := max(pauses.Next(), r.retryAfter)
 		if class := driver.ClassOf(err); q.once || class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
 			return r, err
 		}
@@ -105,7 +116,8 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 func (c *Server) sendOnce(ctx context.Context, q call, body []byte) (r response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, max(q.limit, longestCall))
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, q.method, c.url+q.path, bytes.NewReader(body))
+	var connection connectionTrace
+	request, err := http.NewRequestWithContext(connection.attach(ctx), q.method, c.url+q.path, bytes.NewReader(body))
 	if err != nil {
 		return r, driver.Errorf(driver.ErrInvalid, "the request can't be sent: %w", err)
 	}
@@ -121,8 +133,7 @@ func (c *Server) sendOnce(ctx context.Context, q call, body []byte) (r response,
 	r.elapsed = wait.Start().Elapsed
 	answer, err := c.HTTP.Do(request)
 	if err != nil {
-		return r, driver.Errorf(driver.ErrUnavailable, "no response from %s%s: %w%s", c.url, spelling.Hint(c.url), cause(err),
-			cmp.Or(secret.AuthorityHint(err), "; check that the server is running"))
+		return r, c.noResponse(err, connection.neverMade())
 	}
 	defer answer.Body.Close()
 	r.status = answer.StatusCode
@@ -138,6 +149,34 @@ func (c *Server) sendOnce(ctx context.Context, q call, body []byte) (r response,
 	return r, r.error(c.url, answer.Header.Get("X-Request-Id"))
 }
 
+// connectionTrace finds out whether a request got a connection.
+type connectionTrace struct{ wanted, got atomic.Bool }
+
+func (t *connectionTrace) attach(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { t.wanted.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { t.got.Store(true) },
+	})
+}
+
+// neverMade reports whether the request certainly wasn't sent. A dial error doesn't prove that, because net/http can
+// have sent the request on another connection before. A program's own transport can report nothing, and proves nothing.
+func (t *connectionTrace) neverMade() bool { return t.wanted.Load() && !t.got.Load() }
+
+// noResponse returns the error of a request that net/http ended with err.
+func (c *Server) noResponse(err error, neverSent bool) error {
+	advice := cmp.Or(secret.AuthorityHint(err), "; check that the server is running")
+	failure := &driver.Error{
+		Class: driver.ErrUnavailable,
+		Text:  fmt.Sprintf("no response from %s%s: %v%s", c.url, spelling.Hint(c.url), cause(err), advice),
+		Cause: cause(err),
+	}
+	if neverSent {
+		failure.Reason = rules.ReasonUnreachable
+	}
+	return failure
+}
+
 // cause removes what net/http adds to an error: the method, and the URL with the operation's ID.
 func cause(err error) error {
 	if outer := (*url.Error)(nil); errors.As(err, &outer) {
@@ -151,9 +190,9 @@ func (r response) error(server, requestID string) error {
 	class := driver.Class(strings.ReplaceAll(path.Base(r.problem.Type), "-", " "))
 	switch {
 	case driver.ExitCode(class) != driver.ExitCode(errors.New("")): // it is one of ours
-		err := &driver.Error{Class: class, Text: r.problem.Detail}
-		if class == driver.ErrRefused && r.status == http.StatusConflict {
-			err.Reason = rules.ReasonUsed // so that driver.HTTPStatus returns the same status again
+		err := &driver.Error{Class: class, Reason: r.problem.Reason, Text: r.problem.Detail}
+		if class == driver.ErrRefused && r.status == http.StatusConflict && driver.HTTPStatus(err) != r.status {
+			err.Reason = rules.ReasonUsed // an older server sends no reason, and a newer one can send an unknown one
 		}
 		return err
 	case r.status/100 == 3:
@@ -161,7 +200,12 @@ func (r response) error(server, requestID string) error {
 	case r.status == http.StatusUnauthorized:
 		return driver.Errorf(driver.ErrRefused, "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired", server)
 	case r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError:
-		return driver.Errorf(driver.ErrUnavailable, "the server %s can't answer now, and its status is %d; repeat the call", server, r.status)
+		text := fmt.Sprintf("the server %s can't answer now, and its status is %d; repeat the call", server, r.status)
+		err := &driver.Error{Class: driver.ErrUnavailable, Text: text}
+		if r.problem.Type == "/problems/too-many-requests" { // a proxy can have passed the request on before its own 429
+			err.Reason = rules.ReasonOverloaded
+		}
+		return err
 	case r.status == http.StatusInternalServerError:
 		return driver.Errorf("", "the server %s has an internal error; its log says more about the request %s", server, requestID)
 	}

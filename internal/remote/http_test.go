@@ -1,0 +1,122 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+func problem(status int, name, reason string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(status)
+		fmt.Fprintf(w, `{"type":"/problems/%s","status":%d,"reason":%q}`, name, status, reason)
+	}
+}
+
+// attempts sends one call, whose attempts get these responses in order. For nil, the connection is refused.
+func attempts(t *testing.T, responses ...http.HandlerFunc) error {
+	t.Helper()
+	var made atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		responses[made.Load()-1](w, r)
+	}))
+	defer server.Close()
+	closed := make(chan struct{})
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		n := int(made.Add(1))
+		if n == len(responses) {
+			close(closed)
+		}
+		if responses[n-1] == nil {
+			return nil, errors.New("connection refused")
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	h := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
+	c, err := New(server.URL, "token-0123456789abcdef", h, closed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.send(t.Context(), call{method: http.MethodPost, path: "/v1/operations", body: struct{}{}})
+	return err
+}
+
+func TestNothingWrittenHoldsForEachAttempt(t *testing.T) {
+	var (
+		tooMany     = problem(429, "too-many-requests", "")
+		overloaded  = problem(503, "not-confirmed", rules.ReasonOverloaded)
+		unconfirmed = problem(503, "not-confirmed", "")
+		lost        = func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+		proxy       = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(429) }
+	)
+	for _, c := range []struct {
+		name      string
+		responses []http.HandlerFunc
+		class     driver.Class
+		reason    string // empty if something can have been written
+	}{
+		{"no connection", []http.HandlerFunc{nil, nil}, driver.ErrUnavailable, rules.ReasonUnreachable},
+		{"the server's 429", []http.HandlerFunc{nil, tooMany}, driver.ErrUnavailable, rules.ReasonOverloaded},
+		{"an overloaded store", []http.HandlerFunc{tooMany, overloaded}, driver.ErrNotConfirmed, rules.ReasonOverloaded},
+		{"a proxy's 429", []http.HandlerFunc{proxy}, driver.ErrUnavailable, ""},
+		{"lost last", []http.HandlerFunc{nil, lost}, driver.ErrUnavailable, ""},
+		{"lost, then no connection", []http.HandlerFunc{lost, nil}, driver.ErrUnavailable, ""},
+		{"lost, then 429 twice", []http.HandlerFunc{lost, tooMany, tooMany}, driver.ErrUnavailable, ""},
+		{"unconfirmed, then overloaded", []http.HandlerFunc{unconfirmed, overloaded}, driver.ErrNotConfirmed, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			err := attempts(t, c.responses...)
+			if driver.ClassOf(err) != c.class || rules.NothingWritten(err) != (c.reason != "") {
+				t.Errorf("got the class %q and the reason %q", driver.ClassOf(err), driver.ReasonOf(err))
+			}
+			if c.reason != "" && driver.ReasonOf(err) != c.reason {
+				t.Errorf("got the reason %q, want %q", driver.ReasonOf(err), c.reason)
+			}
+		})
+	}
+}
+
+type failingTransport struct{}
+
+func (failingTransport) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+}
+
+func TestOwnTransportProvesNothing(t *testing.T) {
+	c, err := New("http://pawl.example", "token-0123456789abcdef", &http.Client{Transport: failingTransport{}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.send(t.Context(), call{method: http.MethodPost, path: "/v1/operations", once: true})
+	if !errors.Is(err, driver.ErrUnavailable) || rules.NothingWritten(err) {
+		t.Errorf("got %v with the reason %q", err, driver.ReasonOf(err))
+	}
+}
+
+func TestRefusalKeepsItsStatus(t *testing.T) {
+	for _, c := range []struct {
+		status     int
+		sent, want string
+	}{
+		{409, rules.ReasonRevoked, rules.ReasonRevoked},
+		{409, "", rules.ReasonUsed},
+		{409, "of_a_newer_server", rules.ReasonUsed},
+		{403, rules.ReasonGrant, rules.ReasonGrant},
+		{403, "", "refused"},
+	} {
+		err := attempts(t, problem(c.status, "refused", c.sent))
+		if driver.HTTPStatus(err) != c.status || driver.ReasonOf(err) != c.want {
+			t.Errorf("%d %q: got %d %q", c.status, c.sent, driver.HTTPStatus(err), driver.ReasonOf(err))
+		}
+	}
+}
