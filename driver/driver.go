@@ -19,6 +19,10 @@ import (
 // If a write wasn't acknowledged as durable, the error is ErrNotConfirmed from Admit, and
 // ErrUnavailable from the others. An error without a class is an internal error, such as a violated
 // constraint.
+//
+// If it is certain that a call has written nothing and never will, [Error.Reason] can say so: "overloaded" if the call
+// didn't get its turn or a connection in time, "unreachable" if no connection could be made, and "closed" after Close.
+// Pawl then needn't look for the row. If in doubt, give none of these reasons.
 type Writer interface {
 	// Admit inserts the operation if its grant's terms hold, and returns it. If it returns false,
 	// nothing was written, and Find tells why. See [NewOperation] for the terms.
@@ -171,7 +175,8 @@ type NewOperation struct {
 	Permission bool
 
 	// Fence replaces the fence 1, unless it is zero. It is a random number below 2^52, by which a process recognizes its
-	// own row after a lost confirmation. It is always zero unless the store has [Identity.TakesFence].
+	// own row after a lost confirmation. It is always zero unless the store has [Identity.TakesFence], and
+	// in PerformTx.
 	Fence uint64
 }
 

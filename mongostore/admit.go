@@ -10,7 +10,7 @@ import (
 
 // Admit implements driver.Store.
 func (s *Store) Admit(ctx context.Context, n driver.NewOperation) (o driver.Operation, ok bool, err error) {
-	ok, err = call(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (ok bool, err error) {
+	ok, err = callOne(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (ok bool, err error) {
 		o, ok, err = s.admit(ctx, n)
 		return ok, err
 	})
@@ -63,7 +63,7 @@ func (s *Store) terms(n driver.NewOperation, r *row, v view) (expiry time.Time, 
 
 // Revoke implements driver.Store.
 func (s *Store) Revoke(ctx context.Context, revocation driver.Revocation) (bool, error) {
-	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+	return callOne(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
 		return s.edit(ctx, revocation.ID, revocation.Use.Issuer != s.identity.Realm, func(r *row, v *view) (bool, error) {
 			if revocation.StoreID != v.StoreID || r.Operation != nil { // [R1]
 				return false, nil

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // longestCall limits a call whose context has no deadline.
@@ -18,12 +21,50 @@ const longestCall = time.Minute
 
 // call runs one call of the store's API. If MongoDB doesn't confirm, the error has the class lost.
 func call[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context) (T, error)) (none T, _ error) {
-	if err := s.enter(); err != nil {
-		return none, classify(err, lost)
+	if !s.enter() {
+		return none, &driver.Error{Class: lost, Reason: rules.ReasonClosed, Text: "the store is closed"}
 	}
 	defer s.running.Done()
 	result, err := do(mongo.NewSessionContext(ctx, nil)) // the caller can be in a transaction of its own
 	return result, classify(err, lost)
+}
+
+// callOne is a call that writes at most one row, and ends with the first write that can have taken effect. So if its last
+// command wasn't sent, the error says that nothing was written.
+func callOne[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context) (T, error)) (T, error) {
+	return call(ctx, s, lost, func(ctx context.Context) (T, error) {
+		result, err := do(ctx)
+		return result, nothingBefore(err, lost)
+	})
+}
+
+// nothingBefore is classify for the error of a command before which its call has written nothing.
+func nothingBefore(err error, lost driver.Class) error {
+	reason := whyUnsent(err)
+	if reason == "" {
+		return err
+	}
+	err = classify(err, lost)
+	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == lost {
+		return &driver.Error{Class: lost, Reason: reason, Text: e.Text, Cause: e.Cause}
+	}
+	return err
+}
+
+// whyUnsent returns why a command didn't leave the process, or "" if it can have. That doesn't hold for a commit, which
+// the driver repeats by itself.
+func whyUnsent(err error) string {
+	if err == nil {
+		return ""
+	}
+	network, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, errNoTurn), errors.As(err, new(topology.WaitQueueTimeoutError)):
+		return rules.ReasonOverloaded
+	case errors.As(err, new(topology.ServerSelectionError)), network != nil && network.Op == "dial":
+		return rules.ReasonUnreachable
+	}
+	return ""
 }
 
 // viewed is a call that begins with a view.
@@ -43,15 +84,15 @@ func (s *Store) do(ctx context.Context, do func(context.Context) error) error {
 	return err
 }
 
-// enter makes Close wait for running.Done.
-func (s *Store) enter() error {
+// enter makes Close wait for running.Done. It returns false if the store is closed.
+func (s *Store) enter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.life.Err() != nil {
-		return failure("the store is closed")
+		return false
 	}
 	s.running.Add(1)
-	return nil
+	return true
 }
 
 // run runs a command, and decodes its response into to, unless that is nil.
@@ -121,6 +162,8 @@ func hasCode(err error, code int) bool {
 type failure string
 
 func (f failure) Error() string { return string(f) }
+
+const errNoTurn = failure("the request didn't get its turn at MongoDB in time, and nothing was written; repeat it")
 
 // theirs is an error of the caller's function, which the caller gets back unchanged.
 type theirs struct{ error }

@@ -11,7 +11,10 @@ import (
 
 // Change implements driver.Store.
 func (s *Store) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	return s.do(ctx, func(ctx context.Context) error { return s.change(ctx, id, s.hold, decide) })
+	_, err := callOne(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (any, error) {
+		return nil, s.change(ctx, id, s.hold, decide)
+	})
+	return err
 }
 
 func (s *Store) change(ctx context.Context, id driver.OperationID, get func(context.Context, driver.OperationID) (*row, error), decide driver.Decision) error {

@@ -12,8 +12,10 @@ import (
 	"github.com/google/uuid"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -153,6 +155,23 @@ func pin(s *Store) {
 	r := *s.latest.Load()
 	r.sent, r.Cluster.T = r.sent.Add(time.Hour), r.Cluster.T+3600
 	s.latest.Store(&r)
+}
+
+// nothingWritten checks that an error has a reason only if its request didn't leave the process.
+func nothingWritten(t *testing.T, uri string) {
+	s, w := openWired(t, uri, Options{client: options.Client().SetServerSelectionTimeout(time.Second)})
+	admit(t, s, keyed(s, "for a reading"))
+	pin(s)
+	reason := func() string {
+		_, _, err := s.Admit(t.Context(), keyed(s, "key"))
+		return driver.ReasonOf(err)
+	}
+	w.refuse.Store(true)
+	w.keeping.Store(new("bulkWrite"))
+	equal(t, "the reason of a write that is on its way", reason(), string(driver.ErrNotConfirmed))
+	equal(t, "the reason without a connection", reason(), rules.ReasonUnreachable)
+	must(t, s.Close())
+	equal(t, "the reason after Close", reason(), rules.ReasonClosed)
 }
 
 // lostCollection repeats a used key before the instance has read the settings again.

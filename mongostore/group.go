@@ -2,6 +2,7 @@ package mongostore
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 	"sync"
@@ -69,8 +70,23 @@ func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
 	case <-m.done:
 		return m.answer, m.err
 	case <-ctx.Done():
-		return none, ctx.Err()
 	}
+	if q.withdraw(m) {
+		return none, errors.Join(errNoTurn, ctx.Err())
+	}
+	return none, ctx.Err()
+}
+
+// withdraw takes a question out of the queue. It returns false if the question is in a group already.
+func (q *queue[Q, A]) withdraw(m *member[Q, A]) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	at := slices.Index(q.waiting, m)
+	if at < 0 {
+		return false
+	}
+	q.waiting = slices.Delete(q.waiting, at, at+1)
+	return true
 }
 
 // serve sends groups until no question waits.
@@ -84,7 +100,7 @@ func (q *queue[Q, A]) next() []*member[Q, A] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.waiting) > 0 && time.Since(q.waiting[0].since) > q.store.identity.Timings.StoreCallTimeout {
-		q.waiting[0].err = failure("the request waited too long for MongoDB, and nothing was written; repeat it")
+		q.waiting[0].err = errNoTurn
 		close(q.waiting[0].done)
 		q.waiting = q.waiting[1:]
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // stuck is a queue whose groups get no response until release is closed.
@@ -81,4 +83,15 @@ func TestQueue_CallerLeaves(t *testing.T) {
 			equal(t, "the callers that returned", q.failed.Load(), int64(1))
 		})
 	}
+}
+
+func TestQueue_CallerLeavesBeforeItsTurn(t *testing.T) {
+	withStuckQueue(t, func(t *testing.T, q *stuck) {
+		q.arrive(t.Context(), t, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err := q.ask(ctx, 0)
+		equal(t, "the reason", whyUnsent(err), rules.ReasonOverloaded)
+		equal(t, "the questions that wait", len(q.waiting), 0)
+	})
 }

@@ -31,7 +31,7 @@ func reporterOf(o *driver.Operation) []byte {
 
 // Report implements driver.Reporter.
 func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+	return callOne(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
 		_, ok, err := s.report(ctx, r)
 		return ok, err
 	})

@@ -49,7 +49,10 @@ func (s *Store) join(m settings) (problems []string) {
 	note(&problems, s.options.Realm != "" && s.options.Realm != m.Realm, "Realm is %q, and the store's is %q; leave it out, or correct the connection string", s.options.Realm, m.Realm)
 	note(&problems, differ != nil, "%v", differ)
 	note(&problems, differ == nil && invalid != nil, "the timings don't fit together with those in the store: %v", invalid)
-	s.identity, s.agreed = driver.Identity{StoreID: m.StoreID, Realm: m.Realm, Secret: m.Secret, TokenKey: m.TokenKey, Timings: joined}, m.Timings
+	s.identity = driver.Identity{
+		StoreID: m.StoreID, Realm: m.Realm, Secret: m.Secret, TokenKey: m.TokenKey, Timings: joined, TakesFence: true,
+	}
+	s.agreed = m.Timings
 	return problems
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -61,7 +62,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 	for name, test := range map[string]func(*testing.T, string){
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
 		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
-		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime,
+		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime, "nothing written": nothingWritten,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -117,6 +118,7 @@ func openWired(t *testing.T, uri string, o Options) (*Store, *wire) {
 // wire is a store's way to MongoDB, which a test can disturb.
 type wire struct {
 	down, lose atomic.Bool
+	refuse     atomic.Bool            // new connections
 	keeping    atomic.Pointer[string] // the command that doesn't arrive until deliver
 
 	mu      sync.Mutex
@@ -125,6 +127,9 @@ type wire struct {
 }
 
 func (w *wire) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if w.refuse.Load() {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
+	}
 	c, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err

@@ -109,7 +109,7 @@ func (s *Store) seat(ctx context.Context, until time.Time) (bson.ObjectID, error
 func (t *transaction) run(ctx context.Context, do func(context.Context, *transaction) error) error {
 	v, err := t.s.view(ctx)
 	if err != nil {
-		return err
+		return nothingBefore(err, driver.ErrNotConfirmed)
 	}
 	s, until := t.s, v.now.Add(time.Hour) // purge deletes a seat that is no longer used
 	seat, err := s.seat(ctx, until)
@@ -117,7 +117,7 @@ func (t *transaction) run(ctx context.Context, do func(context.Context, *transac
 		t.session, err = s.client.StartSession()
 	}
 	if err != nil {
-		return err
+		return nothingBefore(err, driver.ErrNotConfirmed)
 	}
 	seated := false
 	defer func() { // also after a panic

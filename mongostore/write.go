@@ -37,9 +37,7 @@ func (s *Store) writeAll(ctx context.Context, group []write) ([]outcome, error) 
 	size := 0
 	for i, w := range group {
 		if size += len(w); size > largestCommand && i > 0 {
-			head, err := s.writeAll(ctx, group[:i])
-			rest, restErr := s.writeAll(ctx, group[i:])
-			return append(head, rest...), cmp.Or(err, restErr)
+			return s.writeParts(ctx, group[:i], group[i:])
 		}
 		if w.Index(0).Key() == "insert" {
 			inserts = append(inserts, i)
@@ -70,6 +68,19 @@ func (s *Store) writeAll(ctx context.Context, group []write) ([]outcome, error) 
 		outcomes[order[o.Idx]] = o
 	}
 	return outcomes, nil
+}
+
+// writeParts sends a group that is too large for one command.
+func (s *Store) writeParts(ctx context.Context, head, rest []write) ([]outcome, error) {
+	first, err := s.writeAll(ctx, head)
+	if err != nil {
+		return nil, err
+	}
+	second, err := s.writeAll(ctx, rest)
+	if whyUnsent(err) != "" { // all members get the error, and the first ones were written
+		return nil, failure("MongoDB didn't confirm the request; repeat it")
+	}
+	return append(first, second...), err
 }
 
 func (s *Store) namespace() string { return s.db.Name() + "." + s.options.Collection }

@@ -54,9 +54,10 @@ func (s *Store) admission(operation driver.NewOperation) *admission {
 		return nil
 	}
 	n.Lease, n.CallWindow = n.Lease.Truncate(time.Microsecond), n.CallWindow.Truncate(time.Microsecond) // as the server keeps them
+	args := append(requestArgs(&n.ID, &n.Use, &n.Intent, &n.Caller),
+		&n.Lease, &n.CallWindow, n.Permission, (*moment)(&n.IssuedAt), (*moment)(&n.ExpiresAt), int64(max(1, n.Fence)))
 	a.request = request{
-		name: name, lost: driver.ErrNotConfirmed, id: n.ID, args: append(
-			requestArgs(&n.ID, &n.Use, &n.Intent, &n.Caller), &n.Lease, &n.CallWindow, n.Permission, (*moment)(&n.IssuedAt), (*moment)(&n.ExpiresAt)),
+		name: name, lost: driver.ErrNotConfirmed, id: n.ID, args: args,
 		read: func(c columns) { a.created, a.expiry = c.time(), c.time() },
 	}
 	return a
@@ -64,7 +65,7 @@ func (s *Store) admission(operation driver.NewOperation) *admission {
 
 // requestArgs returns pointers, because each value would need an allocation.
 func requestArgs(id *driver.OperationID, u *driver.Use, i *driver.Intent, c *driver.Caller) []any {
-	return append(make([]any, 0, 16), (*[16]byte)(id), &u.Issuer, &u.Namespace, &u.Name, &i.Kind, &i.Details,
+	return append(make([]any, 0, 17), (*[16]byte)(id), &u.Issuer, &u.Namespace, &u.Name, &i.Kind, &i.Details,
 		&c.IdentityProvider, &c.Tenant, &c.Principal, strings.Join(c.Scopes, "\n"), &c.Generation)
 }
 

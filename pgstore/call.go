@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // call runs do on a connection of the pool. The caller's context ends the caller's wait, and never a
@@ -124,7 +125,7 @@ func (s *Store) enter(lost driver.Class) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return driver.Errorf(lost, "the store is closed")
+		return &driver.Error{Class: lost, Reason: rules.ReasonClosed, Text: "the store is closed"}
 	}
 	s.running.Add(1)
 	return nil
@@ -140,7 +141,7 @@ func (s *Store) acquire(ctx context.Context, lost driver.Class) (*pgxpool.Conn, 
 	conn, err := s.pool.Acquire(ctx)
 	if err != nil {
 		s.running.Done()
-		return nil, classify(err, lost)
+		return nil, noConnection(err, lost)
 	}
 	return conn, nil
 }

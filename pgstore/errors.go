@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -67,6 +68,27 @@ func classify(err error, lost driver.Class) error {
 		return fmt.Errorf("the driver refused a statement of the store: %w", err)
 	}
 	return &driver.Error{Class: lost, Text: "PostgreSQL didn't confirm the request (" + brief(err) + "); repeat it", Cause: err}
+}
+
+// noConnection is classify for the error of a pool. Nothing was sent.
+func noConnection(err error, lost driver.Class) error {
+	reason := rules.ReasonUnreachable
+	if err == context.DeadlineExceeded || err == context.Canceled { // the pool wraps the errors of a new connection
+		reason = rules.ReasonOverloaded
+	}
+	err = classify(err, lost)
+	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == lost {
+		return &driver.Error{Class: lost, Reason: reason, Text: e.Text, Cause: e.Cause}
+	}
+	return err
+}
+
+// overloaded is the error of a request that didn't get its turn, and so was never sent. cause can be nil.
+func overloaded(lost driver.Class, cause error) error {
+	return &driver.Error{
+		Class: lost, Reason: rules.ReasonOverloaded, Cause: cause,
+		Text: "the request didn't get its turn at PostgreSQL in time, and nothing was written; repeat it",
+	}
 }
 
 // isOutage reports whether an error that isn't the server's is a matter of the network or of time.

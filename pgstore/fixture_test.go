@@ -232,3 +232,10 @@ func parsed(t *testing.T, dsn string) *pgx.ConnConfig {
 	}
 	return config
 }
+
+func wantReason(t *testing.T, err error, want string) {
+	t.Helper()
+	if got := driver.ReasonOf(err); got != want {
+		t.Errorf("the error %v has the reason %q, want %q", err, got, want)
+	}
+}

@@ -139,8 +139,23 @@ func (q *queue) follow(ctx context.Context, r *request) error {
 	case <-r.done:
 		return r.err
 	case <-ctx.Done():
-		return left(ctx, r.lost)
 	}
+	if q.withdraw(r) {
+		return overloaded(r.lost, context.Cause(ctx))
+	}
+	return left(ctx, r.lost)
+}
+
+// withdraw takes a request out of the queue. It returns false if the request is in a group already.
+func (q *queue) withdraw(r *request) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	at := slices.Index(q.waiting, r)
+	if at < 0 {
+		return false
+	}
+	q.waiting = slices.Delete(q.waiting, at, at+1)
+	return true
 }
 
 // serve sends groups until no request waits.
@@ -200,22 +215,31 @@ func (q *queue) next() (group []*request) {
 // write sends a group, and writes the answers into its members.
 func (q *queue) write(group []*request) {
 	conn, err := q.store.pool.Acquire(context.Background())
-	if group = q.inTime(group); err == nil && len(group) > 0 {
-		err = q.store.finish(conn.Conn(), func(ctx context.Context) error {
-			on := q.store.session(conn.Conn())
-			err := q.store.exec(ctx, on, group)
-			if server, ok := errors.AsType[*pgconn.PgError](err); ok && server.SeverityUnlocalized == "ERROR" && !on.conn.IsClosed() {
-				if on.conn.PgConn().TxStatus() != 'I' {
-					_ = on.send(ctx, on.cancel) // fault gets the same error
-				}
-				err = cmp.Or(q.store.fault(ctx, on), errRefused)
+	if err != nil {
+		for _, r := range group {
+			r.err = noConnection(err, r.lost)
+		}
+		return
+	}
+	defer conn.Release()
+	group = q.inTime(group)
+	if len(group) == 0 {
+		return
+	}
+	err = q.store.finish(conn.Conn(), func(ctx context.Context) error {
+		on := q.store.session(conn.Conn())
+		err := q.store.exec(ctx, on, group)
+		if server, ok := errors.AsType[*pgconn.PgError](err); ok && server.SeverityUnlocalized == "ERROR" && !on.conn.IsClosed() {
+			if on.conn.PgConn().TxStatus() != 'I' {
+				_ = on.send(ctx, on.cancel) // fault gets the same error
 			}
-			return err
-		})
-	}
-	if conn != nil {
-		conn.Release()
-	}
+			if err := q.store.fault(ctx, on); err != nil {
+				return err
+			}
+			return errRefused
+		}
+		return err
+	})
 	for _, r := range group {
 		if err != nil {
 			r.found, r.err = false, classify(err, r.lost)
@@ -232,7 +256,7 @@ func (q *queue) inTime(group []*request) []*request {
 	}
 	return slices.DeleteFunc(slices.Clone(group), func(r *request) bool {
 		if late(r) {
-			r.err = driver.Errorf(r.lost, "the request waited too long for the server, and nothing was written; repeat it")
+			r.err = overloaded(r.lost, nil)
 		}
 		return late(r)
 	})

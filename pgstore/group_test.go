@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -95,15 +96,48 @@ func TestGroup(t *testing.T) {
 	}
 	left := keyed(g.s)
 	ctx, leave := context.WithCancel(t.Context())
-	g.together(t, leave,
+	gone := make(chan struct{})
+	g.together(t, func() { leave(); <-gone },
 		g.admits(t, issued(t, g.s), true, ""), g.admits(t, used, false, ""), g.admits(t, unknown, false, ""), g.admits(t, issued(t, g.s), true, ""),
 		g.admits(t, keyed(g.s), true, ""), g.admits(t, keyed(g.s), true, ""),
 		report(reported, true), report(lost, false),
 		func() {
+			defer close(gone)
 			_, _, err := g.s.Admit(ctx, left)
 			wantError(t, err, driver.ErrNotConfirmed, "repeat it")
+			wantReason(t, err, rules.ReasonOverloaded)
 		})
-	refuses(t, g.s, left, "") // it was sent all the same
+	mustAdmit(t, g.s, left) // it wasn't sent
+}
+
+// TestNothingWritten: an error has a reason only if its request didn't leave the process.
+func TestNothingWritten(t *testing.T) {
+	g := startGrouping(t)
+	sent, unsent := keyed(g.s), keyed(g.s)
+	ctx, leave := context.WithCancel(t.Context())
+	gone := make(chan struct{})
+	g.behind(&g.s.writes, func() {
+		defer close(gone)
+		_, _, err := g.s.Admit(ctx, sent)
+		wantReason(t, err, string(driver.ErrNotConfirmed))
+	}, func() {
+		leave()
+		<-gone
+	})
+	refuses(t, g.s, sent, "")
+
+	g.network.SetDown(true)
+	g.s.pool.Reset()
+	_, _, err := g.s.Admit(t.Context(), unsent)
+	wantReason(t, err, rules.ReasonUnreachable)
+	wantReason(t, g.s.Change(t.Context(), sent.ID, addTakeover), rules.ReasonUnreachable)
+	wantReason(t, g.s.InTx(t.Context(), nil), rules.ReasonUnreachable)
+	g.network.SetDown(false)
+	mustAdmit(t, g.s, unsent)
+
+	wantError(t, g.s.Close(), "")
+	_, _, err = g.s.Admit(t.Context(), keyed(g.s))
+	wantReason(t, err, rules.ReasonClosed)
 }
 
 // TestGroupOfReads: several callers read the same operation, and others another one.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // turn lets one request at a time wait at the server for a locked row. The others wait here, without a connection.
@@ -50,7 +51,10 @@ func occupy(ctx context.Context, places chan<- struct{}, lost driver.Class) erro
 	case places <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return &driver.Error{Class: lost, Text: "another transaction has locked the operation, and nothing was written; repeat the request", Cause: ctx.Err()}
+		return &driver.Error{
+			Class: lost, Reason: rules.ReasonOverloaded, Cause: ctx.Err(),
+			Text: "another transaction has locked the operation, and nothing was written; repeat the request",
+		}
 	}
 }
 

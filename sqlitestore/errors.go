@@ -11,6 +11,7 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // outage is why the store can't confirm anything now, as callers may read it.
@@ -28,6 +29,23 @@ const (
 
 // errUncertain is the error of a commit that can have happened.
 var errUncertain = errors.New("the commit was not acknowledged")
+
+// unbegun is the error of a call whose transaction never began, so that nothing was written.
+type unbegun struct{ error }
+
+// Unwrap returns why the transaction didn't begin.
+func (u unbegun) Unwrap() error { return u.error }
+
+// reasonOf returns the exact reason of an outage, if it is certain that nothing was written.
+func reasonOf(err error) string {
+	switch {
+	case !errors.As(err, new(unbegun)):
+		return ""
+	case isBusy(err), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return rules.ReasonOverloaded
+	}
+	return rules.ReasonUnreachable
+}
 
 // code returns the primary result code of an engine's error, and 0 for any other error.
 func code(err error) int {
@@ -65,7 +83,10 @@ func answer(err error, class driver.Class) error {
 	case err == nil || driver.ClassOf(err) != "":
 		return err
 	case isOutage(err):
-		return &driver.Error{Class: class, Text: "the SQLite store didn't confirm the call: " + explain(err) + "; repeat the same call", Cause: err}
+		return &driver.Error{
+			Class: class, Reason: reasonOf(err), Cause: err,
+			Text: "the SQLite store didn't confirm the call: " + explain(err) + "; repeat the same call",
+		}
 	}
 	return fmt.Errorf("sqlitestore: %w", err)
 }

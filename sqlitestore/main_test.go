@@ -223,3 +223,10 @@ func names(prefix string, n int) (all []string) {
 	}
 	return all
 }
+
+func wantReason(t *testing.T, err error, want string) {
+	t.Helper()
+	if got := driver.ReasonOf(err); got != want {
+		t.Errorf("the error %v has the reason %q, want %q", err, got, want)
+	}
+}

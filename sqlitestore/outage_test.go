@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -67,8 +68,8 @@ func TestErrorAtTheCommit(t *testing.T) { // [A6]
 		}})
 		issue(t, s, "ticket-1")
 		fail = true
-		if _, ok, err := s.Admit(t.Context(), request(s, "ticket-1")); ok || driver.ClassOf(err) != driver.ErrNotConfirmed {
-			t.Errorf("Admit returned %v and %v, want ErrNotConfirmed", ok, err)
+		if _, ok, err := s.Admit(t.Context(), request(s, "ticket-1")); ok || driver.ReasonOf(err) != string(driver.ErrNotConfirmed) {
+			t.Errorf("Admit returned %v and %v, want ErrNotConfirmed without another reason", ok, err)
 		}
 		if admitted(t, s, "ticket-1") == happened {
 			t.Errorf("the commit happened = %v, and the same request was admitted = %v", happened, !happened)
@@ -93,6 +94,8 @@ func TestReplacedFile(t *testing.T) { // [A3]
 		if driver.ClassOf(err) != driver.ErrNotConfirmed || driver.ClassOf(findErr) != driver.ErrUnavailable || driver.ClassOf(txErr) != driver.ErrNotConfirmed {
 			t.Errorf("after the file was %s, the errors are %v, %v, and %v", what, err, findErr, txErr)
 		}
+		wantReason(t, err, rules.ReasonUnreachable)
+		wantReason(t, txErr, rules.ReasonUnreachable)
 	}
 	if err := os.Rename(path, path+".moved"); err != nil {
 		t.Skipf("this system doesn't move open files: %v", err)
@@ -261,7 +264,7 @@ func TestCase_CA11_OtherConstraint(t *testing.T) { // [A7]
 func TestCase_CA9_CallerLeaves(t *testing.T) { // [A3]
 	s := openStore(t, newPath(t), nil, hooks{})
 	issue(t, s, "early", "late")
-	leave := func(name string, wait func()) {
+	leave := func(name, reason string, wait func()) {
 		ctx, cancel := context.WithCancel(t.Context())
 		left := make(chan error)
 		n := request(s, name)
@@ -272,13 +275,15 @@ func TestCase_CA9_CallerLeaves(t *testing.T) { // [A3]
 		}()
 		wait()
 		cancel()
-		if err := <-left; driver.ClassOf(err) != driver.ErrNotConfirmed {
+		err := <-left
+		if driver.ClassOf(err) != driver.ErrNotConfirmed {
 			t.Errorf("Admit returned %v, want ErrNotConfirmed", err)
 		}
+		wantReason(t, err, reason)
 		n.Caller.Scopes[0] = "changed"
 	}
 	release := hold(t, s)
-	leave("early", func() { waiting(s, 1) })
+	leave("early", rules.ReasonOverloaded, func() { waiting(s, 1) })
 	release()
 	if !admitted(t, s, "early") {
 		t.Error("a call that hadn't begun used the grant")
@@ -295,7 +300,7 @@ func TestCase_CA9_CallerLeaves(t *testing.T) { // [A3]
 		})
 	}()
 	waiting(s, 1)
-	leave("late", func() {
+	leave("late", string(driver.ErrNotConfirmed), func() {
 		waiting(s, 2)
 		release()
 		<-began

@@ -34,11 +34,11 @@ func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx *Tx, i
 	case s.lent <- struct{}{}: // one at a time, because the others would keep the readers' connections
 		defer func() { <-s.lent }()
 	case <-ctx.Done():
-		return answer(ctx.Err(), driver.ErrNotConfirmed)
+		return answer(unbegun{ctx.Err()}, driver.ErrNotConfirmed)
 	}
 	t, err := s.begin(ctx)
 	if err != nil {
-		return answer(err, driver.ErrNotConfirmed)
+		return answer(unbegun{err}, driver.ErrNotConfirmed)
 	}
 	committed := false
 	defer func() { t.end(committed) }()

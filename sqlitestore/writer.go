@@ -77,6 +77,18 @@ func (w *writer) join(j *job) {
 	w.joining = append(w.joining, j)
 }
 
+// withdraw takes a job out of the queue. It returns false if the job is in a group already.
+func (w *writer) withdraw(j *job) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	at := slices.Index(w.queue, j)
+	if at < 0 {
+		return false
+	}
+	w.queue = slices.Delete(w.queue, at, at+1)
+	return true
+}
+
 // take returns what waits. If that is nothing, another goroutine can write.
 func (w *writer) take() []*job {
 	w.mu.Lock()
@@ -120,7 +132,7 @@ func (w *writer) do(group []*job) {
 			err = context.DeadlineExceeded
 		}
 		if err != nil {
-			j.done <- err
+			j.done <- unbegun{err}
 		}
 		return err != nil
 	})
@@ -149,11 +161,11 @@ func (w *writer) transact(group []*job) (err error) {
 	ctx := context.Background() // a caller's would reach statements that write [A3]
 	if w.conn == nil {
 		if w.conn, err = w.files.connect(ctx); err != nil {
-			return err
+			return unbegun{err}
 		}
 	}
 	if err := w.files.inPlace(w.conn); err != nil {
-		return err // a new connection would begin a new log; this one saves its log when the store closes
+		return unbegun{err} // a new connection would begin a new log; this one saves its log when the store closes
 	}
 	defer func() {
 		if err != nil {
@@ -161,7 +173,7 @@ func (w *writer) transact(group []*job) (err error) {
 		}
 	}()
 	if err := w.files.lock(ctx, w.conn); err != nil {
-		return err
+		return unbegun{err}
 	}
 	runs := make([]func(*txn) error, len(group))
 	for i, j := range group {
@@ -230,8 +242,11 @@ func (s *Store) run(ctx context.Context, class driver.Class, f func(*txn) error)
 	case err := <-j.done:
 		return answer(err, class)
 	case <-ctx.Done():
-		return answer(ctx.Err(), class)
 	}
+	if s.writer.withdraw(j) {
+		return answer(unbegun{ctx.Err()}, class)
+	}
+	return answer(ctx.Err(), class)
 }
 
 // newJob returns a job that doesn't wait for its turn longer than its caller would. Otherwise, it would run long after an

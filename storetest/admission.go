@@ -11,6 +11,7 @@ import (
 func admissionChecks() checks {
 	return checks{
 		"admission writes the row":                           admissionWritesRow,
+		"admission writes the fence that it is given":        admissionWritesFence,
 		"C-B4 each field of a stored grant must be equal":    storedGrantFields,
 		"C-B8 a stored grant expires after the leeway":       storedGrantExpires,
 		"signed grants have limits on the store's clock":     signedGrantLimits,
@@ -41,6 +42,48 @@ func admissionWritesRow(w *world) {
 			w.equal("the time of the admission", w.operation(stored.ID).CreatedAt, w.now())
 		}
 	}
+}
+
+func admissionWritesFence(w *world) {
+	if !w.a.Identity().TakesFence {
+		w.Skip("the store doesn't have Identity.TakesFence")
+	}
+	k := w.find(w.issued("for its times").ID)
+	var all []driver.NewOperation
+	for _, name := range []string{"a", "b", "c", "d"} {
+		all = append(all, w.issued(name), w.keyed(name), w.signed(name, k.Epoch.Since, k.Grant.ExpiresAt))
+	}
+	for i := range all {
+		all[i].Fence = 1<<52 - 1 - uint64(i)
+		all[i].Permission = i%2 == 0
+	}
+	admitted := make([]driver.Operation, len(all))
+	errs := make([]error, len(all))
+	race(len(all), func(i int) { // a store can send them as one group
+		admitted[i], _, errs[i] = w.a.Admit(w.Context(), all[i])
+	})
+	for i, n := range all {
+		w.must(errs[i])
+		o := admitted[i]
+		permitted := uint64(0)
+		if n.Permission {
+			permitted = n.Fence
+		}
+		w.equal("the fence and the permitted one", []uint64{o.Fence, o.Permitted}, []uint64{n.Fence, permitted})
+		w.equal("the row", w.operation(n.ID), o)
+		n.Fence--
+		w.notAdmitted("a rival with another fence", n)
+	}
+
+	reporter, ok := w.a.(driver.Reporter)
+	if !ok {
+		return
+	}
+	o := admitted[0]
+	report := driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed}
+	_, err := reporter.Report(w.Context(), report)
+	w.must(err)
+	w.equal("the fence after a final outcome", w.operation(o.ID).Fence, o.Fence+1)
 }
 
 // others returns texts that a sloppy comparison takes for s.

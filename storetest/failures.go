@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func failureChecks() checks {
@@ -77,6 +78,7 @@ func lostResponses(w *world) { // [A6]
 	_, ok, err := w.a.Admit(ctx, n)
 	w.class("Admit", err, driver.ErrNotConfirmed)
 	w.equal("admitted", ok, false)
+	w.equal("whether the error says that nothing was written", rules.NothingWritten(err), false)
 	o := w.operation(n.ID)
 	w.notAdmitted("a repeated admission", n)
 

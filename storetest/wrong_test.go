@@ -24,6 +24,8 @@ const pause = "s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock(); "
 var wrongStores = []wrong{
 	{"a map for each handle", "return s }, //", "s, _ = memstore.New(&memstore.Options{Now: clock.Now}); return s }, //", "admission writes"},
 	{"reads, then writes", "o := n.At(", pause + "o := n.At(", "C-A1"},
+	{"ignores the fence that it is given", "o := n.At(", "n.Fence = 0; o := n.At(", "admission writes the fence"},
+	{"permits the fence 1", "s.at(n.ID).operation = clone(o)", "o.Permitted = min(1, o.Permitted); s.at(n.ID).operation = clone(o)", "admission writes the fence"},
 	{"a repeated admission replaces the row", "!ok || s.operation(n.ID) != nil", "!ok", "C-A5"},
 	{"admits for another store ID", "if n.StoreID != s.identity.StoreID", "if false", "C-F17"},
 	{"issues for another store ID", "i.StoreID != s.identity.StoreID ||", "", "C-F17"},
@@ -108,7 +110,7 @@ var wrongStores = []wrong{
 	{"approvals: erases no request", "clone(*o), nil, nil", "clone(*o), nil, r.request", "requests are erased"},
 	{"approvals: purges a request at its expiry", "r.request.AnswerBy.Add(t.RetainOperations)", "r.request.AnswerBy", "requests are erased"},
 
-	{"a closed store says that nothing was admitted", "return time.Time{}, driver.Errorf(class,", "return time.Time{}, driver.Errorf(driver.ErrRefused,", "a closed store"},
+	{"a closed store says that nothing was admitted", "Class: class, Reason: rules.ReasonClosed", "Class: driver.ErrRefused, Reason: rules.ReasonClosed", "a closed store"},
 }
 
 // TestSuiteCatchesWrongStores builds all wrong stores into one program, and runs on each the check that must
