@@ -3,6 +3,7 @@ package service
 import (
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
@@ -23,7 +24,32 @@ import (
 //     ErrExpired, 422 for ErrKeyReused, 424 for ErrFailed, and 503 with Retry-After for ErrNotConfirmed and
 //     ErrUnavailable.
 //   - An error that isn't one of Pawl's: 500, without its text.
+//
+// With the status 500 or 503, an error's text can name a store's hosts, files, and settings. The response then has
+// only advice, and the request's ID if you set the response's header X-Request-Id. If the error is one of Pawl's,
+// Answer logs its text with slog.Default.
 func Answer(w http.ResponseWriter, op pawl.Operation, err error) {
+	if driver.ClassOf(err) != "" { // any other error can hold a token or a provider's text [S2]
+		logHidden(w, err)
+	}
+	respond(w, op, err)
+}
+
+// logHidden logs an error if its response lacks its text.
+func logHidden(w http.ResponseWriter, err error) {
+	_, hidden := api.Explain(err)
+	if !hidden {
+		return
+	}
+	attrs := []any{"reason", driver.ReasonOf(err), "error", err.Error()}
+	if id := w.Header().Get(requestIDHeader); id != "" {
+		attrs = append(attrs, "request", id)
+	}
+	slog.Warn("pawl: request failed", attrs...)
+}
+
+// respond is Answer for the API's own routes, which have their own log.
+func respond(w http.ResponseWriter, op pawl.Operation, err error) {
 	status := driver.HTTPStatus(err)
 	if status == http.StatusServiceUnavailable || status == http.StatusAccepted {
 		w.Header().Set("Retry-After", retryAfter(op.Status))
@@ -35,19 +61,29 @@ func Answer(w http.ResponseWriter, op pawl.Operation, err error) {
 	case err == nil:
 		write(w, status, body)
 	case status == http.StatusAccepted && op.ID != "":
-		body.Detail = err.Error()
+		body.Detail = detail(w, err)
 		write(w, status, body)
 	case driver.ClassOf(err) == "":
-		writeProblem(w, api.Problem{Status: status, Title: "internal error", Operation: body})
+		writeProblem(w, api.Problem{Status: status, Title: "internal error", Detail: detail(w, err), Operation: body})
 	default:
 		writeProblem(w, api.Problem{
 			Status:    status,
 			Title:     string(driver.ClassOf(err)),
-			Detail:    err.Error(),
+			Detail:    detail(w, err),
 			Reason:    reasonForCaller(err),
 			Operation: body,
 		})
 	}
+}
+
+// detail returns what a client reads of an error, and where an operator finds the rest.
+func detail(w http.ResponseWriter, err error) string {
+	text, hidden := api.Explain(err)
+	id := w.Header().Get(requestIDHeader)
+	if hidden && id != "" {
+		return text + "; the server's log says more about the request " + id
+	}
+	return text
 }
 
 // reasonForCaller returns the reason of an error, or "" if the class says as much. Another caller's grant has the

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 )
 
@@ -27,7 +28,7 @@ func revoke(x exchange, body api.Revocation) error {
 	return x.answer(statusBody{pawl.StatusRevoked}, x.session.Revoke(x.Context(), body))
 }
 
-func execute(x exchange, body api.Request) error {
+func (a *API) execute(x exchange, body api.Request) error {
 	ctx, cancel := context.WithTimeout(x.Context(), longestExecute)
 	defer cancel()
 	op, err := x.session.Execute(ctx, body)
@@ -37,7 +38,10 @@ func execute(x exchange, body api.Request) error {
 	if errors.Is(err, pawl.ErrPending) {
 		x.w.Header().Set("Location", "operations/"+op.ID) // relative, because the API can be mounted anywhere
 	}
-	Answer(x.w, op.Read(), err)
+	if driver.HTTPStatus(err) >= http.StatusInternalServerError {
+		a.note(x.Context(), x.Pattern, err)
+	}
+	respond(x.w, op.Read(), err)
 	return nil
 }
 

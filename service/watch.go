@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
-	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -52,9 +52,9 @@ func (a *API) health(w http.ResponseWriter, _ *http.Request) {
 func (a *API) readiness(w http.ResponseWriter, _ *http.Request) {
 	switch {
 	case a.open.Err() != nil:
-		Answer(w, pawl.Operation{}, driver.Errorf(driver.ErrUnavailable, "the server is stopping; use another one"))
+		respond(w, pawl.Operation{}, api.Unavailable("the server is stopping; use another one"))
 	case !a.ready.Load():
-		Answer(w, pawl.Operation{}, driver.Errorf(driver.ErrUnavailable, "the store can't admit operations now; the server's log says why"))
+		respond(w, pawl.Operation{}, api.Unavailable("the store can't admit operations now; the server's log says why"))
 	default:
 		write(w, http.StatusOK, stateBody{"ready"})
 	}

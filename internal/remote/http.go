@@ -198,7 +198,8 @@ func (r response) error(server, requestID string) error {
 	case r.status/100 == 3:
 		return driver.Errorf(driver.ErrMisconfigured, "%s redirects the request with the status %d; use the URL that it leads to, such as the one with https", server, r.status)
 	case r.status == http.StatusUnauthorized:
-		return driver.Errorf(driver.ErrRefused, "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired", server)
+		const text = "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired"
+		return rules.Refused(api.ReasonUnauthorized, text, server)
 	case r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError:
 		text := fmt.Sprintf("the server %s can't answer now, and its status is %d; repeat the call", server, r.status)
 		err := &driver.Error{Class: driver.ErrUnavailable, Text: text}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/canonical"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -27,14 +28,29 @@ type answer struct {
 
 const callAgain = "Call this tool again with the same arguments to get the result; it won't run twice."
 
-func refusal(err error) answer {
+// explain returns what an agent may read of an error, and whether only the log may have the rest. An agent learns
+// neither a store's text nor the address of the Pawl server.
+func explain(err error) (text string, hidden bool) {
 	if wrong, ok := errors.AsType[*canonical.Error](err); ok && wrong.Reason == canonical.ReasonTooLarge {
-		err = fmt.Errorf("a call that waits can have at most %d KiB of arguments; split it into smaller calls", rules.MaxDetails>>10)
+		const tooLarge = "a call that waits can have at most %d KiB of arguments; split it into smaller calls"
+		return fmt.Sprintf(tooLarge, rules.MaxDetails>>10), false
+	}
+	if driver.ReasonOf(err) == api.ReasonUnauthorized {
+		return "the Pawl server doesn't accept the bearer token; tell an operator", true
+	}
+	return api.Explain(err)
+}
+
+// refusal answers a call that has no request, or whose request can't be read.
+func (h *Holder) refusal(err error) answer {
+	text, hidden := explain(err)
+	if hidden {
+		h.options.Logger.Warn("pawl: a tool call failed", "error", err)
 	}
 	if class := driver.ClassOf(err); class == driver.ErrUnavailable || class == driver.ErrNotConfirmed {
-		return answer{note: fmt.Sprintf("the status of this call can't be read now: %v. %s", err, callAgain)}
+		return answer{note: fmt.Sprintf("the status of this call can't be read now: %s. %s", text, callAgain)}
 	}
-	return answer{note: fmt.Sprintf("this call can't be put to a person, and started nothing: %v.", err)}
+	return answer{note: fmt.Sprintf("this call can't be put to a person, and started nothing: %s.", text)}
 }
 
 func (h *Holder) answer(p progress) answer {
@@ -64,7 +80,8 @@ func (h *Holder) answer(p progress) answer {
 		a.note = fmt.Sprintf("the outcome of the request %s is unknown: %q. The action may have happened, so a repeat of this call runs nothing until a person has found out. %s", r.ID, r.Reason, h.where("resolve", "operations", r))
 	}
 	if p.problem != nil {
-		a.note += fmt.Sprintf(" That status can be out of date: %v.", p.problem)
+		text, _ := explain(p.problem) // the job has logged it
+		a.note += fmt.Sprintf(" That status can be out of date: %s.", text)
 	}
 	return a
 }

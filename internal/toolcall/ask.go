@@ -89,7 +89,7 @@ func (h *Holder) firstNumber(ctx context.Context, a action) (int, error) {
 	select {
 	case <-h.scanned:
 	case <-ctx.Done():
-		return 0, driver.Errorf(driver.ErrUnavailable, "the earlier requests are still being read")
+		return 0, api.Unavailable("the earlier requests are still being read")
 	}
 	h.mu.Lock()
 	number, unread := max(1, h.latest[a.name]), h.unread

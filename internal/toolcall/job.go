@@ -104,12 +104,22 @@ func (h *Holder) advance(j *job) bool {
 		return false
 	}
 	j.update(func(p *progress) {
-		if err != nil && p.problem == nil {
+		if err != nil && !sameProblem(err, p.problem) {
 			h.options.Logger.Warn("pawl: a tool call is delayed", "operation", j.operation, "error", err)
 		}
 		p.problem, r = err, p.request
 	})
 	return inProgress(r) && driver.ClassOf(err) != driver.ErrNotFound
+}
+
+// sameProblem reports whether an agent reads the same of two errors, so that the log needs only the first.
+func sameProblem(err, before error) bool {
+	if before == nil {
+		return false
+	}
+	text, _ := explain(err)
+	earlier, _ := explain(before)
+	return text == earlier
 }
 
 // admit runs an approved call, unless another process is faster.
@@ -138,7 +148,7 @@ func (h *Holder) reach(j *job) (tool, error) {
 	v, _ := j.state()
 	t, err := h.lookUp(h.open, v.server, Read[details](j.intent.Details).Tool)
 	if err != nil { // it can have the server's text [S2]
-		return t, driver.Errorf(driver.ErrUnavailable, "the MCP server doesn't answer, or no longer lists the tool")
+		return t, api.Unavailable("the MCP server doesn't answer, or no longer lists the tool")
 	}
 	return t, nil
 }

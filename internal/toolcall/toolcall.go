@@ -197,12 +197,12 @@ func (h *Holder) Call(ctx context.Context, s Server, from api.From, params Objec
 	}
 	a, again, err := h.actionOf(from, Read[string](params["name"]), arguments)
 	if err != nil {
-		return refusal(err).encode(params)
+		return h.refusal(err).encode(params)
 	}
 	r, err := h.ask(ctx, a, again)
 	switch {
 	case err != nil:
-		return refusal(err).encode(params)
+		return h.refusal(err).encode(params)
 	case !inProgress(r):
 		return h.answer(progress{request: r}).encode(params)
 	}

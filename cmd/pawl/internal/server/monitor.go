@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/pawl-go/pawl"
-	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -39,7 +39,7 @@ func (p *process) monitoring() http.Handler {
 	// A probe of the API's address judges the certificate itself. A probe of this address doesn't see it.
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		if problem := p.callers.Load().certificateProblem(); problem != "" {
-			service.Answer(w, pawl.Operation{}, driver.Errorf(driver.ErrUnavailable, "%s", problem))
+			service.Answer(w, pawl.Operation{}, api.Unavailable(problem))
 			return
 		}
 		p.api.ServeHTTP(w, r)

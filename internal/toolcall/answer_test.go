@@ -1,0 +1,86 @@
+package toolcall
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// failingBackend has one request that waits. It fails in the call whose name is in.
+type failingBackend struct {
+	Backend
+	in  string
+	err error
+}
+
+func (b failingBackend) fail(call string) error {
+	if call == b.in {
+		return b.err
+	}
+	return nil
+}
+
+func (b failingBackend) Ask(context.Context, api.Ask) (api.Waiting, error) {
+	return api.Waiting{}, b.fail("asking")
+}
+
+func (b failingBackend) Reviews(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error) {
+	return api.ReviewList{}, b.fail("scanning")
+}
+
+func (b failingBackend) Review(_ context.Context, id string, _ *api.Caller) (approvals.Review, error) {
+	const operation = "the operation"
+	if id == operation {
+		return approvals.Review{}, b.fail("waiting")
+	}
+	return approvals.Review{ID: id, OperationID: operation, Status: rules.RequestWaiting}, nil
+}
+
+func (failingBackend) ResumeTask(context.Context, string, api.From) (api.Resumed, error) {
+	return api.Resumed{}, rules.NotFound()
+}
+
+func TestAgentReadsNoStoreText(t *testing.T) {
+	const host = "db7.internal"
+	for _, fault := range []error{
+		driver.Errorf(driver.ErrUnavailable, "no connection to %s", host),
+		driver.Errorf(driver.ErrNotConfirmed, "no response from %s", host),
+		driver.Errorf(driver.ErrMisconfigured, "the role lacks a right on %s", host),
+		errors.New("the driver refused a statement on " + host),
+		rules.Refused(api.ReasonUnauthorized, "the server %s doesn't accept the bearer token", host),
+	} {
+		for _, in := range []string{"scanning", "asking", "waiting"} {
+			answer, log := callOnce(t, failingBackend{in: in, err: fault})
+			if strings.Contains(answer, host) || !strings.Contains(log, host) {
+				t.Errorf("%q while %s: the answer is %s, and the log %s", fault, in, answer, log)
+			}
+		}
+	}
+	answer, _ := callOnce(t, failingBackend{in: "asking", err: driver.Errorf(driver.ErrInvalid, "the amount is missing")})
+	if !strings.Contains(answer, "the amount is missing") {
+		t.Errorf("an error about the call lost its text: %s", answer)
+	}
+}
+
+func callOnce(t *testing.T, b Backend) (answer, log string) {
+	var logged bytes.Buffer
+	synctest.Test(t, func(t *testing.T) {
+		h, err := New(t.Context(), b, Options{Name: "billing", Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Close()
+		h.Start(nil)
+		answer = string(h.Call(t.Context(), nil, api.From{}, Object{"name": JSON("credit")}))
+	})
+	return answer, logged.String()
+}
