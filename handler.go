@@ -3,7 +3,9 @@ package pawl
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
@@ -94,8 +96,9 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	if timer != nil {
 		h.Timings = timer.Timings()
 	}
-	for name, found := range map[string]bool{"Find": finder != nil, "Precheck": precheck != nil, "Timings": timer != nil} {
-		if err := checkMethod(p, name, found); err != nil {
+	found := map[string]bool{"Find": finder != nil, "Precheck": precheck != nil, "Timings": timer != nil}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if err := checkMethod(p, name, found[name]); err != nil {
 			return h, err
 		}
 	}

@@ -44,6 +44,7 @@ package jwtauth
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -123,7 +124,8 @@ func New(providers ...IdentityProvider) (service.Authenticator, error) {
 				p.Rights["pawl:"+string(r)] = []service.Right{r}
 			}
 		}
-		for scope, rights := range p.Rights {
+		for _, scope := range slices.Sorted(maps.Keys(p.Rights)) {
+			rights := p.Rights[scope]
 			for _, r := range rights {
 				if known := append(service.AllRights(), service.Approve); !slices.Contains(known, r) {
 					return nil, driver.Errorf(driver.ErrMisconfigured, "the scope %q gives the right %q; the rights are %q", scope, r, known)

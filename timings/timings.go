@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -256,7 +257,8 @@ func (a Agreed) Timings() (t Timings, err error) {
 		}
 		delete(left, f.name)
 	}
-	for name := range left {
+	if len(left) > 0 {
+		name := slices.Sorted(maps.Keys(left))[0]
 		return t, fmt.Errorf("instances don't agree on a duration %q, but on %s", name, strings.Join(names, ", "))
 	}
 	return t, nil

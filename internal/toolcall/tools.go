@@ -137,7 +137,7 @@ func (h *Holder) checkNames() {
 	h.mu.Lock()
 	tools := slices.Collect(maps.Keys(h.tools))
 	h.mu.Unlock()
-	for _, pattern := range slices.AppendSeq(h.options.patterns(), maps.Keys(h.options.Kinds)) {
+	for _, pattern := range append(h.options.patterns(), slices.Sorted(maps.Keys(h.options.Kinds))...) {
 		if !slices.ContainsFunc(tools, func(name string) bool { return matches(name, pattern) }) {
 			h.options.Logger.Warn("pawl: the MCP server has no such tool; check its spelling", "tool", pattern)
 		}

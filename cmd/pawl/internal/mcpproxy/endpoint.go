@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -228,8 +229,9 @@ func setArguments(h http.Header, schema, value jsontext.Value) {
 	if name := toolcall.Read[string](described["x-mcp-header"]); name != "" {
 		setHeader(h, "Mcp-Param-"+name, value)
 	}
-	for name, schema := range toolcall.Members(described["properties"]) {
-		setArguments(h, schema, members[name])
+	properties := toolcall.Members(described["properties"])
+	for _, name := range slices.Sorted(maps.Keys(properties)) { // two of them can name the same header
+		setArguments(h, properties[name], members[name])
 	}
 }
 

@@ -46,7 +46,8 @@ func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, e
 		if err != nil {
 			return nil, err
 		}
-		for _, path := range p.file.SecretFiles {
+		for _, name := range sorted(p.file.SecretFiles) {
+			path := p.file.SecretFiles[name]
 			text, err := p.secret(path)
 			if err != nil {
 				return nil, driver.Errorf(driver.ErrMisconfigured, "the secret in %s, for the kind %s, can't be used: %w", path, kind, err)

@@ -53,7 +53,8 @@ func (p *Provider) newFiller(o driver.Operation, secret func(path string) (strin
 		}
 		f.values[ofDetails+name] = details[name]
 	}
-	for name, path := range p.file.SecretFiles {
+	for _, name := range sorted(p.file.SecretFiles) {
+		path := p.file.SecretFiles[name]
 		text, err := secret(path)
 		if err != nil {
 			f.fail("the file of %s can't be used; run pawl check", ofSecrets+name)
@@ -84,7 +85,8 @@ func (f *filler) request(r config.ProviderRequest) (*http.Request, error) {
 			templates[http.CanonicalHeaderKey(name)] = headers[name]
 		}
 	}
-	for name, template := range templates {
+	for _, name := range sorted(templates) {
+		template := templates[name]
 		header.Set(name, f.header(name, template))
 	}
 	request, err := http.NewRequest(cmp.Or(r.Method, http.MethodPost), address, bytes.NewReader(body))
@@ -145,7 +147,8 @@ func (f *filler) header(header, template string) string {
 
 func (f *filler) form(templates map[string]string) string {
 	form := url.Values{}
-	for name, template := range templates {
+	for _, name := range sorted(templates) {
+		template := templates[name]
 		form.Set(f.fixed(name), f.text(template, unchanged))
 	}
 	return strings.ReplaceAll(form.Encode(), "+", "%20") // not all servers read + in a query as a space
@@ -155,7 +158,8 @@ func (f *filler) json(template any) any {
 	switch t := template.(type) {
 	case map[string]any:
 		object := map[string]any{}
-		for name, member := range t {
+		for _, name := range sorted(t) {
+			member := t[name]
 			object[f.fixed(name)] = f.json(member)
 		}
 		return object

@@ -137,7 +137,8 @@ func (p *Provider) intentOf(record json.RawMessage, kind string) (driver.Intent,
 	for name := range p.example {
 		details[name] = nil
 	}
-	for name, at := range p.file.Record.Details {
+	for _, name := range sorted(p.file.Record.Details) {
+		at := p.file.Record.Details[name]
 		if details[name] = place.Find(record, at); details[name] == nil {
 			return driver.Intent{}, unclear("the provider's record has no detail at %q", at)
 		}

@@ -90,7 +90,8 @@ func (s *standIn) respondToLookup() (status uint, body any, note string) {
 func (s *standIn) record() any {
 	places, record := s.file.Record, map[string]any{}
 	put(record, places.Result, "RESULT")
-	for name, at := range places.Details {
+	for _, name := range sorted(places.Details) {
+		at := places.Details[name]
 		if put(record, at, s.example[name]); s.otherDetails {
 			put(record, at, "not "+string(s.example[name]))
 		}

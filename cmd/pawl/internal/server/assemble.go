@@ -71,7 +71,8 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 // route sets the handler, with the webhooks of providers beside the API.
 func (p *process) route(gate *pawl.Gate) error {
 	mux := http.NewServeMux()
-	for name, w := range p.started.Webhooks {
+	for _, name := range slices.Sorted(maps.Keys(p.started.Webhooks)) {
+		w := p.started.Webhooks[name]
 		l, err := secretsIn(w.SecretFile, p.warn)
 		if err != nil {
 			return err
@@ -156,7 +157,8 @@ func signedGrants(c config.Config, realm string, o *service.Options) error {
 		o.Signer = own
 	}
 	var others []jwtgrant.Issuer
-	for name, keys := range c.GrantIssuers {
+	for _, name := range slices.Sorted(maps.Keys(c.GrantIssuers)) {
+		keys := c.GrantIssuers[name]
 		others = append(others, jwtgrant.Issuer{Name: name, Keys: keys})
 	}
 	if own != nil || others != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -39,7 +40,8 @@ func openCallers(c config.Config, last *callers, warn func(...string)) (*callers
 	if a.people, err = openPeople(c, last, warn); err != nil {
 		return nil, err
 	}
-	for name, credential := range c.Credentials {
+	for _, name := range slices.Sorted(maps.Keys(c.Credentials)) {
+		credential := c.Credentials[name]
 		if err := a.add(name, credential, warn); err != nil {
 			return nil, err
 		}
@@ -56,7 +58,8 @@ func openCallers(c config.Config, last *callers, warn func(...string)) (*callers
 		return a, nil
 	}
 	var providers []jwtauth.IdentityProvider
-	for issuer, p := range c.IdentityProviders {
+	for _, issuer := range slices.Sorted(maps.Keys(c.IdentityProviders)) {
+		p := c.IdentityProviders[issuer]
 		providers = append(providers, providerOf(issuer, p))
 	}
 	if providers != nil {
