@@ -67,6 +67,15 @@ func (q *quotas) leave(u *quota) {
 	u.running--
 }
 
+// crowded reports whether more than half of an account's requests are in use. Requests that only wait for people must
+// leave the rest to those that start actions and report outcomes.
+func (q *quotas) crowded(who account) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	u := q.of[who]
+	return u != nil && u.running > runningAtOnce/2
+}
+
 // forget deletes quotas that are the same as new ones.
 func (q *quotas) forget() {
 	q.mu.Lock()

@@ -1,7 +1,12 @@
 package api
 
 import (
+	"context"
+	"time"
+
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Ask asks people for an approval.
@@ -31,6 +36,16 @@ type Waiting struct {
 	OperationID string `json:"operation_id"`
 	Status      string `json:"status"`
 	Detail      string `json:"detail"`
+}
+
+// AwaitReview reads a request until it no longer waits, the wait is over, ctx ends, or closed is closed.
+func AwaitReview(
+	ctx context.Context, closed <-chan struct{}, patience time.Duration, read func() (approvals.Review, error),
+) (approvals.Review, error) {
+	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: 250 * time.Millisecond} // a person watches the action start
+	return await(ctx, closed, patience, pauses, read, func(r approvals.Review) bool {
+		return r.Status == rules.RequestWaiting
+	})
 }
 
 // ReviewList is one page of the requests that a person sees.

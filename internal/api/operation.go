@@ -70,12 +70,26 @@ func StatusError(o pawl.Operation) error {
 
 // Await reads an operation until its outcome is known, the wait is over, ctx ends, or closed is closed.
 func Await(ctx context.Context, closed <-chan struct{}, patience time.Duration, read func() (Operation, error)) (Operation, error) {
+	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
+	return await(ctx, closed, patience, pauses, read, func(o Operation) bool {
+		return driver.ClassOf(StatusError(o.Operation)) == driver.ErrPending
+	})
+}
+
+// await reads something until it is no longer pending, a read fails, the wait is over, ctx ends, or closed is closed.
+func await[T any](
+	ctx context.Context, closed <-chan struct{}, patience time.Duration, pauses wait.Backoff,
+	read func() (T, error), pending func(T) bool,
+) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		o, err := read()
-		if err != nil || driver.ClassOf(StatusError(o.Operation)) != driver.ErrPending || !wait.SleepUnless(ctx, closed, pause) {
-			return o, err
+	for {
+		v, err := read()
+		if err != nil || !pending(v) {
+			return v, err
+		}
+		if !pauses.Sleep(ctx, closed) {
+			return v, nil
 		}
 	}
 }

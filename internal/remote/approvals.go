@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
@@ -25,8 +26,11 @@ func (c *Server) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	waiting, err := c.ask(ctx, body)
 	polling, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for pause := ShortestPause; driver.ClassOf(err) == driver.ErrPending && wait.SleepUnless(polling, c.closed, pause); pause = min(2*pause, time.Second) {
-		switch r, failed := c.Review(polling, waiting.OperationID, body.Caller); { // a repeated question would renew an expired request
+	pauses := wait.Backoff{First: ShortestPause, Longest: time.Second}
+	for driver.ClassOf(err) == driver.ErrPending && pauses.Sleep(polling, c.closed) {
+		// A repeated question would renew an expired request.
+		r, failed := c.AwaitReview(polling, waiting.OperationID, body.Caller, longestPoll)
+		switch {
 		case driver.ClassOf(failed) == driver.ErrUnavailable || r.Status == rules.RequestWaiting:
 		case r.Status == rules.RequestExpired:
 			return api.Waiting{}, rules.RequestExpiry(r.ID, r.Reason)
@@ -48,11 +52,75 @@ func (c *Server) ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 
 // Review returns a request by its own ID or its operation's.
 func (c *Server) Review(ctx context.Context, id string, caller *api.Caller) (approvals.Review, error) {
-	if err := rules.CheckID("the request's ID", id); err != nil {
+	q, err := reviewCall(id, caller)
+	if err != nil {
 		return approvals.Review{}, err
 	}
+	return read[approvals.Review](c.send(ctx, q))
+}
+
+func reviewCall(id string, caller *api.Caller) (call, error) {
+	if err := rules.CheckID("the request's ID", id); err != nil {
+		return call{}, err
+	}
 	path := "/v1/approvals/" + strings.ReplaceAll(url.PathEscape(id), ".", "%2E") // no ID becomes another path
-	return read[approvals.Review](c.send(ctx, call{method: http.MethodGet, path: path, header: naming(caller)}))
+	return call{method: http.MethodGet, path: path, header: naming(caller)}, nil
+}
+
+// The limits on long polls for answers.
+const (
+	longestPoll = 20 * time.Second // many proxies give up after 30 seconds
+	mostPolls   = 32               // at the same time; each holds a connection, and a part of the credential's quota
+	tryPollsIn  = 5 * time.Minute  // after a server refused one; it can have been upgraded by then
+)
+
+// AwaitReview is Review, but lets the server wait up to patience while the request waits for people. It can return
+// earlier, also immediately, so pause before you repeat it.
+func (c *Server) AwaitReview(ctx context.Context, id string, caller *api.Caller, patience time.Duration) (approvals.Review, error) {
+	refused := c.pollRefused.Load()
+	if patience <= 0 || refused != nil && refused.Elapsed() < tryPollsIn {
+		return c.Review(ctx, id, caller)
+	}
+	select {
+	case c.polls <- struct{}{}:
+	default:
+		return c.Review(ctx, id, caller)
+	}
+	r, failed := c.pollReview(ctx, id, caller, min(patience, longestPoll))
+	<-c.polls
+	if failed == nil {
+		return r, nil
+	}
+	// A proxy can end a long poll, and an older server refuses the parameter. Only a plain read tells what is wrong.
+	r, err := c.Review(ctx, id, caller)
+	if err == nil && driver.ClassOf(failed) == driver.ErrInvalid {
+		c.pollRefused.Store(new(wait.Start()))
+	}
+	return r, err
+}
+
+// pollReview sends one long poll, and cancels it if the client is closed.
+func (c *Server) pollReview(ctx context.Context, id string, caller *api.Caller, patience time.Duration) (approvals.Review, error) {
+	q, err := reviewCall(id, caller)
+	if err != nil {
+		return approvals.Review{}, err
+	}
+	q.path += "?wait=" + api.Duration(patience)
+	q.limit = patience + longestCall
+	q.once = true
+
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() {
+		select {
+		case <-c.closed:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return read[approvals.Review](c.send(ctx, q))
 }
 
 // Reviews lists requests. An empty list of kinds selects all.

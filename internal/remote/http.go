@@ -44,6 +44,9 @@ type Server struct {
 	HTTP       *http.Client
 	url, token string
 	closed     <-chan struct{}
+
+	polls       chan struct{}                  // has a value for each long poll for an answer
+	pollRefused atomic.Pointer[wait.Stopwatch] // since a server last refused one; nil if none has
 }
 
 // New returns the server at a URL, and sends nothing. h can be nil. After closed is closed, only reports are repeated.
@@ -58,7 +61,13 @@ func New(server, token string, h *http.Client, closed <-chan struct{}) (*Server,
 	if h == nil {
 		h = httpclient.New()
 	}
-	return &Server{httpclient.KeepMethod(h), strings.TrimRight(server, "/"), token, closed}, nil
+	return &Server{
+		HTTP:   httpclient.KeepMethod(h),
+		url:    strings.TrimRight(server, "/"),
+		token:  token,
+		closed: closed,
+		polls:  make(chan struct{}, mostPolls),
+	}, nil
 }
 
 // call is a request that can be repeated.

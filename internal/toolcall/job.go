@@ -87,7 +87,7 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 
 // advance does what a job can do now, and reports whether there is more to do.
 func (h *Holder) advance(j *job) bool {
-	r, err := h.backend.Review(h.open, j.operation, j.from.Caller)
+	r, err := h.read(j)
 	if err == nil {
 		j.update(func(p *progress) { p.request = r })
 	}
@@ -110,6 +110,24 @@ func (h *Holder) advance(j *job) bool {
 		p.problem, r = err, p.request
 	})
 	return inProgress(r) && driver.ClassOf(err) != driver.ErrNotFound
+}
+
+// awaiter is a [Backend] on a server, where each read is a request.
+type awaiter interface {
+	AwaitReview(ctx context.Context, id string, c *api.Caller, patience time.Duration) (approvals.Review, error)
+}
+
+// read returns a job's request. While a call waits for people, a server waits for them too. Jobs without a call
+// don't make it wait, because there can be many of them, for days.
+func (h *Holder) read(j *job) (approvals.Review, error) {
+	v, p := j.state()
+	server, remote := h.backend.(awaiter)
+	// After a problem, the call must hear soon that it is over.
+	if !remote || !v.waits() || p.request.Status != rules.RequestWaiting || p.problem != nil {
+		return h.backend.Review(h.open, j.operation, j.from.Caller)
+	}
+	deadline, _ := v.waiting.Deadline()
+	return server.AwaitReview(h.open, j.operation, j.from.Caller, time.Until(deadline))
 }
 
 // sameProblem reports whether an agent reads the same of two errors, so that the log needs only the first.

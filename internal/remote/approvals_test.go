@@ -1,0 +1,244 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/toolcall"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/service"
+)
+
+// office is a server in memory, so that it runs on the test's clock, and a client of it.
+type office struct {
+	t      *testing.T
+	api    *service.API
+	desk   *approvals.Desk
+	client *Server
+	closed chan struct{}
+
+	older    bool          // the server refuses the parameter wait
+	cutAfter time.Duration // a proxy ends each request after this time
+
+	requests, questions, open atomic.Int32
+}
+
+func newOffice(t *testing.T) *office {
+	const token = "token-0123456789abcdef"
+	o := &office{t: t, closed: make(chan struct{}), cutAfter: time.Hour}
+	quiet := slog.New(slog.DiscardHandler)
+	store, err := memstore.New(nil)
+	o.check(err)
+	gate, err := pawl.New(t.Context(), store, &pawl.Config{Passive: true, Logger: quiet})
+	o.check(err)
+	o.desk, err = approvals.New(t.Context(), gate, approvals.Rule{Kind: "mcp.call", AnswerWithin: 2 * time.Minute})
+	o.check(err)
+	tokens := service.Tokens{
+		service.HashToken(token): {Caller: pawl.Caller{Principal: "alice"}, Rights: []service.Right{service.Execute}},
+	}
+	o.api, err = service.New(t.Context(), gate, tokens.Authenticate, &service.Options{Approvals: o.desk, Logger: quiet})
+	o.check(err)
+	t.Cleanup(func() {
+		o.api.Stop()
+		o.check(gate.Close())
+	})
+	o.client, err = New("http://pawl.example", token, &http.Client{Transport: o}, o.closed)
+	o.check(err)
+	return o
+}
+
+func (o *office) check(err error) {
+	o.t.Helper()
+	if err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
+	o.requests.Add(1)
+	if r.Method == http.MethodPost && r.URL.Path == "/v1/approvals" {
+		o.questions.Add(1)
+	}
+	o.open.Add(1)
+	defer o.open.Add(-1)
+	ctx, cancel := context.WithTimeout(r.Context(), o.cutAfter)
+	defer cancel()
+	r = r.Clone(ctx)
+	if o.older {
+		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "wait=", "unknown=", 1)
+	}
+	w := httptest.NewRecorder()
+	o.api.ServeHTTP(w, r)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return w.Result(), nil
+}
+
+func (o *office) ask(wait string) error {
+	_, err := o.client.Ask(o.t.Context(), api.Ask{ID: "d", Intent: api.Intent{Kind: "mcp.call", Details: []byte("{}")}, Wait: wait})
+	return err
+}
+
+// answerAfter has Bob answer the only request.
+func (o *office) answerAfter(d time.Duration, yes bool) {
+	answer := o.desk.Deny
+	if yes {
+		answer = o.desk.Approve
+	}
+	time.AfterFunc(d, func() {
+		bob := pawl.Caller{Principal: "bob"}
+		list, _, err := o.desk.List(o.t.Context(), bob, approvals.Filter{})
+		if err == nil {
+			_, err = answer(o.t.Context(), bob, list[0].Seen, "")
+		}
+		if err != nil {
+			o.t.Error(err)
+		}
+	})
+}
+
+func (o *office) wantRequests(most int32) {
+	o.t.Helper()
+	o.t.Logf("%d requests", o.requests.Load())
+	if o.requests.Load() > most {
+		o.t.Errorf("want at most %d", most)
+	}
+}
+
+func TestAskLetsTheServerWait(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		prepare             func(*office)
+		want                error
+		requests, questions int32
+	}{
+		{"approved", func(o *office) { o.answerAfter(time.Minute, true) }, nil, 6, 2},
+		{"denied", func(o *office) { o.answerAfter(time.Minute, false) }, pawl.ErrRefused, 6, 2},
+		{"expired, and not renewed", func(*office) {}, pawl.ErrExpired, 8, 1},
+		{"an older server", func(o *office) {
+			o.older = true
+			o.answerAfter(time.Minute, true)
+		}, nil, 67, 2},
+		{"a proxy that ends long polls", func(o *office) {
+			o.cutAfter = 5 * time.Second
+			o.answerAfter(time.Minute, true)
+		}, nil, 25, 2},
+		{"the client is closed", func(o *office) {
+			time.AfterFunc(time.Second, func() { close(o.closed) })
+			o.answerAfter(10*time.Second, true) // the long poll would see it
+		}, pawl.ErrPending, 3, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOffice(t)
+				c.prepare(o)
+				if err := o.ask("1h"); !errors.Is(err, c.want) {
+					t.Errorf("got %v, want %v", err, c.want)
+				}
+				o.wantRequests(c.requests)
+				if n := o.questions.Load(); n != c.questions {
+					t.Errorf("asked %d times, want %d", n, c.questions)
+				}
+			})
+		})
+	}
+}
+
+// holder returns what pawl mcp --server and mcpgate.Connect run on.
+func (o *office) holder() *toolcall.Holder {
+	options := toolcall.Options{Name: "billing", Wait: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)}
+	h, err := toolcall.New(o.t.Context(), o.client, options)
+	o.check(err)
+	o.t.Cleanup(func() { o.check(h.Close()) })
+	h.Start(nil)
+	return h
+}
+
+func (o *office) callTool(h *toolcall.Holder, amount int) string {
+	params := toolcall.Object{"name": toolcall.JSON("credit"), "arguments": toolcall.JSON(map[string]int{"amount": amount})}
+	return string(h.Call(o.t.Context(), nil, api.From{}, params))
+}
+
+func TestHeldCallLetsTheServerWait(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		older, denied bool
+		want          string
+		requests      int32
+	}{
+		{name: "no answer", want: "not done yet", requests: 4},
+		{name: "denied", denied: true, want: "was denied", requests: 4},
+		{name: "denied on an older server", older: true, denied: true, want: "was denied", requests: 32},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOffice(t)
+				o.older = c.older
+				if c.denied {
+					o.answerAfter(5*time.Second, false)
+				}
+				if answer := o.callTool(o.holder(), 1); !strings.Contains(answer, c.want) || strings.Contains(answer, "out of date") {
+					t.Errorf("got %s", answer)
+				}
+				o.wantRequests(c.requests)
+			})
+		})
+	}
+}
+
+func TestManyHeldCallsKeepFewRequestsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		h := o.holder()
+		var calls sync.WaitGroup
+		for amount := range 2 * mostPolls {
+			calls.Go(func() { o.callTool(h, amount) })
+		}
+		synctest.Wait()
+		if n := o.open.Load(); n != mostPolls {
+			t.Errorf("%d requests are open, want %d", n, mostPolls)
+		}
+		calls.Wait()
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		if n := o.open.Load(); n != 0 {
+			t.Errorf("%d requests are open for jobs without a call", n)
+		}
+	})
+}
+
+// TestWaitingLeavesHalfOfTheQuota: many programs share one credential, so only the server sees all their long polls.
+func TestWaitingLeavesHalfOfTheQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		if err := o.ask(""); !errors.Is(err, pawl.ErrPending) {
+			t.Fatal(err)
+		}
+		var polls sync.WaitGroup
+		for range 600 {
+			polls.Go(func() {
+				if _, err := o.client.pollReview(t.Context(), "d", nil, time.Second); err != nil {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+		if n := o.open.Load(); n != 500 {
+			t.Errorf("%d requests are open, want 500", n)
+		}
+		polls.Wait()
+	})
+}
