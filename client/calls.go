@@ -71,7 +71,8 @@ func (c *Client) Status(ctx context.Context, r pawl.Request) (pawl.Operation, er
 // Wait is Status, but waits until the outcome is known or ctx ends.
 func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, err error) {
 	const longestPoll = 30 * time.Second
-	for pause := remote.ShortestPause; ; pause = min(2*pause, remote.LongestPause) {
+	pauses := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
+	for {
 		latest, latestErr := c.Status(ctx, r)
 		class := driver.ClassOf(latestErr)
 		if op.ID == "" || class != driver.ErrUnavailable { // an outage doesn't hide what was known before
@@ -86,7 +87,7 @@ func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, e
 				continue // Status reads it, and compares the intent
 			}
 		}
-		if !wait.SleepUnless(ctx, c.open.Done(), pause) {
+		if !pauses.Sleep(ctx, c.open.Done()) {
 			return op, err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const (
@@ -166,12 +167,8 @@ func (s *Sender) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			s.log.LogAttrs(ctx, slog.LevelWarn, "pawl: webhooks not sent, or not accepted", slog.String("error", err.Error()))
 		}
-		if done > 0 {
-			continue
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
+		if done == 0 {
+			wait.Sleep(ctx, time.Second)
 		}
 	}
 }
@@ -195,13 +192,13 @@ func (s *Sender) send(ctx context.Context) (done int, err error) {
 
 // deliver sends one webhook, and writes whether it was accepted.
 func (s *Sender) deliver(ctx context.Context, n message) error {
-	problem, wait := s.post(ctx, n)
-	pause := min(5*time.Second<<min(n.attempts-1, 10), time.Hour)
+	problem, retryAfter := s.post(ctx, n)
+	pause := wait.Backoff{First: 5 * time.Second, Longest: time.Hour}.After(n.attempts)
 	pause = pause/2 + rand.N(pause/2)
 	if ctx.Err() != nil {
 		pause = 0
 	}
-	err := n.answer(context.WithoutCancel(ctx), problem, max(pause, wait))
+	err := n.answer(context.WithoutCancel(ctx), problem, max(pause, retryAfter))
 	if err == nil && problem != "" {
 		err = fmt.Errorf("%s of operation %s, attempt %d: %s", n.event, n.data.ID, n.attempts, problem)
 	}
@@ -209,7 +206,7 @@ func (s *Sender) deliver(ctx context.Context, n message) error {
 }
 
 // post sends one webhook. It returns why the receiver didn't accept it, or "", and how long the receiver wants no retry.
-func (s *Sender) post(ctx context.Context, n message) (problem string, wait time.Duration) {
+func (s *Sender) post(ctx context.Context, n message) (problem string, retryAfter time.Duration) {
 	now := time.Now()
 	body, err := n.body(s.chat, now)
 	if err != nil {

@@ -99,12 +99,17 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known) (none driver.St
 func (d *Desk) await(ctx context.Context, q *driver.Request, r Request, k driver.Known) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		err := d.result(q, k)
-		if driver.ClassOf(err) != driver.ErrPending || !wait.SleepUnless(ctx, cmp.Or(r.Stop, d.gate.Closed()), pause) {
-			return err
+	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
+	for {
+		result := d.result(q, k)
+		if driver.ClassOf(result) != driver.ErrPending {
+			return result
 		}
-		if latest, err := d.find(ctx, q.ID); err == nil { // the request outlasts an outage
+		if !pauses.Sleep(ctx, cmp.Or(r.Stop, d.gate.Closed())) {
+			return result
+		}
+		latest, err := d.find(ctx, q.ID)
+		if err == nil { // the request outlasts an outage
 			k = latest
 		}
 	}

@@ -19,21 +19,31 @@ const scanEvery = time.Minute
 func (h *Holder) scanning(s Server) {
 	var newest time.Time
 	tried := sync.OnceFunc(func() { close(h.scanned) })
-	for pause, first := time.Duration(0), true; pause == 0 || wait.Sleep(h.open, pause); {
+	pauses := wait.Backoff{First: pauseWhileHeld, Longest: pauseAfterError} // calls fail until the first scan succeeds
+	complete, failing := false, false
+	for {
 		found, err := h.scan(s, newest)
-		if first {
+		if !complete {
 			h.mu.Lock()
 			h.unread = err
 			h.mu.Unlock()
 		}
-		if tried(); err == nil {
-			newest, pause, first = found, scanEvery, false
-			continue
+		tried()
+		pause := scanEvery
+		if err == nil {
+			newest = found
+			complete = true
+			pauses.Reset()
+		} else {
+			pause = pauses.Next()
 		}
-		if pause != pauseAfterError && h.open.Err() == nil {
+		if err != nil && !failing && h.open.Err() == nil {
 			h.options.Logger.Warn("pawl: cannot read the requests for approval", "error", err)
 		}
-		pause = pauseAfterError
+		failing = err != nil
+		if !wait.Sleep(h.open, pause) {
+			return
+		}
 	}
 }
 

@@ -34,6 +34,16 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
+// After returns the pause after a number of attempts, for a loop whose attempts a store counts.
+func (b Backoff) After(attempts int) time.Duration {
+	b.Reset()
+	pause := b.Next()
+	for n := 1; n < attempts && pause < b.Longest; n++ {
+		pause = b.Next()
+	}
+	return pause
+}
+
 // Sleep sleeps for the next pause, as [SleepUnless] does.
 func (b *Backoff) Sleep(ctx context.Context, stop <-chan struct{}) bool {
 	return SleepUnless(ctx, stop, b.Next())
