@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -136,69 +137,63 @@ func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *
 		return
 	}
 	x.admitted <- t.Operation
-	var op pawl.Operation
-	early := func() { x.respond(t.Operation, api.StatusError(t.Operation)) }
+	owner := c.own(ctx, t, func() { x.respond(t.Operation, api.StatusError(t.Operation)) })
+	var result worker.Result // its events have the errors
 	if registered, ok := c.handlers[t.Operation.Kind]; h != nil {
-		op = c.perform(ctx, t, *h, early)
+		result, _ = owner.Run(ctx, c.action(ctx, t, *h))
 	} else if ok {
-		op = c.perform(ctx, t, registered, early)
+		result, _ = owner.Run(ctx, c.action(ctx, t, registered))
 	} else {
-		op, _ = c.conclude(ctx, t, api.Outcome{Status: "not_sent", Reason: "the program that started the operation has no handler for its kind"}, early)
+		result, _ = owner.GiveBack(ctx, "the program that started the operation has no handler for its kind")
 	}
+	op := result.Operation.Read()
 	x.respond(op, api.StatusError(op))
 }
 
-// perform calls the provider once, if the server permits it, and reports the outcome.
-func (c *Client) perform(ctx context.Context, t Task, h core.Handler, early func()) pawl.Operation {
-	var out api.Outcome
-	var err error
-	if t.CallWithin == 0 {
-		before := t
-		t, err = c.StartTask(ctx, t.Operation.ID, t.Token)
-		if driver.ClassOf(err) == driver.ErrNotOwner && before.MayHaveBeenCalled && before.elapsed() < before.FinishWithin {
-			return c.handOver(ctx, before, "a call may have reached the provider, and no other one is allowed")
-		}
-		if err != nil {
-			t = before
-		}
+// own returns this process as the owner of a task. A success or failure that only this process knows is reported again
+// until the server confirms it, or the client closes. delayed is called before each repetition.
+func (c *Client) own(ctx context.Context, t Task, delayed func()) *worker.Owner {
+	return &worker.Owner{
+		Backend: c.server,
+		Task:    t.body,
+		Repeat: func(out api.Outcome, _ error) bool {
+			delayed()
+			final := out.Status == api.Succeeded || out.Status == api.Failed
+			return final && wait.Sleep(c.open, remote.LongestPause)
+		},
+		Tell: func(event string, elapsed time.Duration, err error) { c.tell(ctx, event, t, elapsed, err) },
 	}
-	if elapsed := t.elapsed(); err != nil || elapsed > t.CallWithin { // [O5]
-		out = api.Outcome{Status: "not_sent", Reason: "the server didn't permit the call in time"}
-		if err == nil {
-			err = driver.Errorf(driver.ErrUnavailable, "the server's permission took %v, and can be used for %v; the operation is tried again; if that happens often, raise FirstCallWithin on the server", elapsed, t.CallWithin)
-		}
-		c.tell(ctx, core.EventCall, t, elapsed, err)
-	} else {
-		called, err := h.Call(ctx, t.call, min(timingsOf(h).CallTimeout, t.FinishWithin-elapsed)) // [E1]
-		c.tell(ctx, core.EventCall, t, t.elapsed()-elapsed, err)
-		out = api.OutcomeOf(called)
-	}
-	op, _ := c.conclude(ctx, t, out, early)
-	return op
 }
 
-// conclude reports an outcome. A success or failure that only this process knows is reported again until the
-// server confirms it, or the client closes. After the first attempt, conclude calls early, unless it is nil.
-func (c *Client) conclude(ctx context.Context, t Task, out api.Outcome, early func()) (pawl.Operation, error) {
-	final := out.Status == "succeeded" || out.Status == "failed"
-	for {
-		elapsed := wait.Start().Elapsed
-		op, err := c.report(ctx, t.Operation.ID, t.Token, out)
-		c.tell(ctx, core.EventReport, t, elapsed(), err)
-		if err == nil {
-			return op, nil
-		}
-		if early != nil {
-			early()
-		}
-		switch driver.ClassOf(err) {
-		case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrInvalid: // they are about this report
-			return t.Operation, err
-		}
-		if !final || !wait.SleepUnless(ctx, c.open.Done(), remote.LongestPause) { // all others can pass, such as that of an expired token, or of a proxy
-			return t.Operation, err
-		}
+// action returns how a handler performs a task.
+func (c *Client) action(ctx context.Context, t Task, h core.Handler) worker.Action {
+	kind := timingsOf(h)
+	a := worker.Action{Timeout: kind.CallTimeout, Promise: h.Timings.Provider.Complete()}
+	a.Call = func(calling context.Context, limit time.Duration) api.Outcome {
+		watch := wait.Start()
+		out, err := h.Call(calling, t.call, limit)
+		c.tell(ctx, core.EventCall, t, watch.Elapsed(), err)
+		return api.OutcomeOf(out)
 	}
+	if h.Find == nil {
+		return a
+	}
+	a.Lookup = &worker.Lookup{
+		Intent:     t.call.Operation.Intent,
+		Timeout:    kind.FindTimeout,
+		FirstLease: kind.ExecutionLease,
+		Find: func(ctx context.Context, limit time.Duration) (driver.Intent, rules.Outcome, error) {
+			return h.LookUp(ctx, t.call, limit)
+		},
+		Observe: func(ctx context.Context, theirs driver.Intent, out rules.Outcome) error {
+			return c.server.Observe(ctx, t.Operation.ID, api.Observation{
+				Intent:  api.Intent{Kind: theirs.Kind, Details: []byte(theirs.Details)},
+				Outcome: api.OutcomeOf(out),
+				From:    api.By(pawl.Caller{Principal: "lookup"}),
+			})
+		},
+	}
+	return a
 }
 
 func timingsOf(h core.Handler) timings.Timings { return timings.Timings{}.Filled().For(h.Timings) }

@@ -27,8 +27,8 @@ type Task struct {
 	CallWithin        time.Duration // start the call by then, or don't call; zero: call StartTask first
 	FinishWithin      time.Duration // end the call by then
 
-	call    core.Call            // for a handler
-	elapsed func() time.Duration // since the durations began
+	call core.Call // for a handler
+	body api.Task
 }
 
 // AdmitTask starts an operation that this program performs. With start, the task allows one call to the provider,
@@ -92,7 +92,7 @@ func taskOf(b api.Task, err error) (Task, error) {
 		MayHaveBeenCalled: b.Task.MayHaveBeenCalled,
 		CallWithin:        time.Duration(b.Task.CallWithin) * time.Millisecond,
 		FinishWithin:      time.Duration(b.Task.FinishWithin) * time.Millisecond,
-		elapsed:           b.Elapsed,
+		body:              b,
 	}
 	id, err := uuid.Parse(t.Operation.ID)
 	t.call = core.Call{Attempt: t.Attempt, Operation: driver.Operation{ID: id, Intent: intent, Caller: driver.Caller(t.Caller)}}

@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/secret"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 // backendFlags name what a command works on: a store, or a server.
@@ -99,9 +100,8 @@ type backend interface {
 	Answer(context.Context, api.Answer) (approvals.Review, error)
 	Withdraw(context.Context, api.Withdrawal) (approvals.Review, error)
 
+	worker.Backend
 	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
-	StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
-	ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error)
 	RecoverTasks(context.Context, api.Recovery) ([]api.Task, error)
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
 }

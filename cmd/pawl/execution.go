@@ -16,6 +16,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 // execution is one run of a command that this process owns.
@@ -62,7 +64,7 @@ func (x *execution) run() rules.Outcome {
 }
 
 // wait waits for the command's end. It passes on signals, and stops a command that takes too long.
-func (x execution) wait(send func(os.Signal)) error {
+func (x *execution) wait(send func(os.Signal)) error {
 	ended := make(chan error, 1)
 	go func() { ended <- x.command.Wait() }()
 	timer := time.NewTimer(x.timeout)
@@ -103,38 +105,63 @@ func environment(t task) []string {
 	return env
 }
 
-// record reports the outcome until the backend confirms it, or a signal comes.
-func (x execution) record(ctx context.Context, b backend, out rules.Outcome) error {
-	report := api.OutcomeOf(out)
-	if out.Type == rules.OutcomeUnknown {
-		report.Status = api.NeedsReconciliation
+// perform runs the command if the backend permits it, and reports the outcome. It returns nil only if the action happened.
+func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
+	owner.Repeat = x.repeat()
+	var out rules.Outcome
+	ended, err := owner.Run(context.WithoutCancel(ctx), worker.Action{
+		Timeout: x.timeout + killAfter,
+		Whole:   true,
+		Call: func(context.Context, time.Duration) api.Outcome {
+			out = rules.Outcome{Type: rules.OutcomeNotSent, Reason: "interrupted before the command started"}
+			if ctx.Err() == nil && len(x.signals) == 0 {
+				out = x.run()
+			}
+			report := api.OutcomeOf(out)
+			if out.Type == rules.OutcomeUnknown { // no program can find out what a command did
+				report.Status = api.NeedsReconciliation
+			}
+			return report
+		},
+	})
+	switch {
+	case ended.Uncalled != nil && err != nil:
+		return err
+	case ended.Uncalled != nil:
+		return ended.Uncalled
+	case out.Type == rules.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
+		return unknown(x.task.ID, fmt.Sprintf("the command ended with %v, and", x.command.ProcessState))
+	case err != nil:
+		return x.unrecorded(out, err)
+	case x.broken:
+		return driver.Errorf(driver.ErrInvalid, "%s; nothing ran; repair the command, and run it under the same grant or key", out.Reason)
+	case out.Type == rules.OutcomeNotSent:
+		return driver.Errorf(driver.ErrUnavailable, "%s; nothing ran; repeat the same command in a few seconds", out.Reason)
 	}
-	for pause := time.Second; ; pause = min(2*pause, 30*time.Second) {
-		o, err := x.task.report(ctx, b, report)
-		switch {
-		case err == nil && x.broken:
-			return driver.Errorf(driver.ErrInvalid, "%s; nothing ran; repair the command, and run it under the same grant or key", out.Reason)
-		case err == nil && out.Type == rules.OutcomeNotSent:
-			return driver.Errorf(driver.ErrUnavailable, "%s; nothing ran; repeat the same command in a few seconds", out.Reason)
-		case out.Type == rules.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
-			return unknown(x.task.ID, fmt.Sprintf("the command ended with %v, and", x.command.ProcessState))
-		case err == nil:
-			return api.StatusError(o.Operation)
-		case driver.ClassOf(err) != driver.ErrUnavailable:
-			return x.unrecorded(out, err)
+	return api.StatusError(ended.Operation.Operation)
+}
+
+// repeat returns the rule for reports: they are repeated while the backend is unavailable, until a signal comes.
+func (x *execution) repeat() func(api.Outcome, error) bool {
+	pauses := wait.Backoff{First: time.Second, Longest: 30 * time.Second}
+	return func(out api.Outcome, err error) bool {
+		if driver.ClassOf(err) != driver.ErrUnavailable {
+			return false
 		}
-		fmt.Fprintf(os.Stderr, "pawl: %v; the command's outcome is %q, and isn't recorded yet; trying again in %v\n", err, out.Type, pause)
+		pause := pauses.Next()
+		fmt.Fprintf(os.Stderr, "pawl: %v; the command's outcome is %q, and isn't recorded yet; trying again in %v\n", err, out.Status, pause)
 		select {
 		case <-time.After(pause):
+			return true
 		case <-x.signals:
-			return x.unrecorded(out, err)
+			return false
 		}
 	}
 }
 
 // unrecorded is the error if an outcome can't be recorded, for example because the bearer token expired during the run. The
 // class of err would say that nothing ran.
-func (x execution) unrecorded(out rules.Outcome, err error) error {
+func (x *execution) unrecorded(out rules.Outcome, err error) error {
 	return driver.Errorf(driver.ErrPending, "the command's outcome is %q, and isn't recorded: %w; don't approve the action again, and record the outcome with: pawl resolve %s", out.Type, err, x.task.ID)
 }
 

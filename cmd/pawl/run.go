@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 type runCommand struct {
@@ -76,11 +76,11 @@ func (c *runCommand) Run(ctx context.Context) error {
 			return err
 		}
 		t, err := admit(ctx, b, r)
-		if t.ID != "" && t.Token == "" {
-			if c.Ask && t.Status == pawl.StatusSucceeded {
+		if t.Operation.ID != "" && t.Task.Token == "" {
+			if c.Ask && t.Operation.Status == pawl.StatusSucceeded {
 				defer fmt.Fprintln(os.Stderr, "pawl: to run it as another action, give that a new ID with --grant")
 			}
-			return before(t)
+			return before(taskOf(t))
 		}
 		if err != nil {
 			return err
@@ -93,15 +93,8 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if !signal.Ignored(syscall.SIGHUP) { // as under nohup
 			signal.Notify(signals, syscall.SIGHUP)
 		}
-		if t, err = permit(context.WithoutCancel(ctx), b, t, c.timeout); err != nil {
-			return err
-		}
-		x := execution{task: t, command: command, signals: signals, timeout: c.Timeout}
-		out := rules.Outcome{Type: rules.OutcomeNotSent, Reason: "interrupted before the command started"}
-		if ctx.Err() == nil && len(signals) == 0 {
-			out = x.run()
-		}
-		return x.record(context.WithoutCancel(ctx), b, out)
+		x := execution{task: taskOf(t), command: command, signals: signals, timeout: c.Timeout}
+		return x.perform(ctx, worker.Owner{Backend: b, Task: t})
 	})
 }
 

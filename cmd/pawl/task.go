@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 // taskCommand has the commands for scripts that perform the action themselves.
@@ -32,28 +33,21 @@ type task struct {
 	Attempt           int    `json:"attempt,omitempty"`
 	MayHaveBeenCalled bool   `json:"may_have_been_called"`       // an earlier attempt can have performed the action
 	FinishWithin      int64  `json:"finish_within_ms,omitempty"` // the action must end by then
-
-	startWithin time.Duration // counted from before the permission was asked for
 }
 
-// taskOf returns a task as the commands print it, and passes the error on.
-func taskOf(body api.Task, err error) (task, error) {
+// taskOf returns a task as the commands print it.
+func taskOf(body api.Task) task {
 	t := body.Task
 	return task{
 		Operation: body.Operation, Principal: t.Caller.Principal, Tenant: t.Caller.Tenant, IdentityProvider: t.Caller.IdentityProvider,
-		Token: t.Token, Attempt: t.Attempt, MayHaveBeenCalled: t.MayHaveBeenCalled,
-		FinishWithin: t.FinishWithin, startWithin: time.Duration(t.CallWithin) * time.Millisecond,
-	}, err
+		Token: t.Token, Attempt: t.Attempt, MayHaveBeenCalled: t.MayHaveBeenCalled, FinishWithin: t.FinishWithin,
+	}
 }
 
 // admit returns a task without permission to start. If an earlier request may have performed the action, it returns the operation
 // without a token, and ErrRefused.
-func admit(ctx context.Context, b backend, r api.Request) (task, error) {
-	return taskOf(b.AdmitTask(ctx, api.TaskRequest{Request: r, Start: new(false)}))
-}
-
-func (t task) report(ctx context.Context, b backend, out api.Outcome) (api.Operation, error) {
-	return b.ReportTask(ctx, t.ID, api.TaskReport{Token: t.Token, Outcome: out})
+func admit(ctx context.Context, b backend, r api.Request) (api.Task, error) {
+	return b.AdmitTask(ctx, api.TaskRequest{Request: r, Start: new(false)})
 }
 
 // useFlags say what an action runs under, and for whom.
@@ -116,14 +110,23 @@ func (c *admitCommand) Run(ctx context.Context) error {
 	c.timeout = c.Timeout
 	return c.open(ctx, func(b backend) error {
 		t, err := admit(ctx, b, r)
-		if err == nil && !c.NoStart {
-			t, err = permit(context.WithoutCancel(ctx), b, t, c.Timeout)
+		if err != nil {
+			return cmp.Or(taskOf(t).print(), ctx.Err(), err)
 		}
-		lost := cmp.Or(t.print(), ctx.Err())
-		if err == nil && lost != nil { // the task is lost, so the same command must get it again
-			_, err = t.report(context.WithoutCancel(ctx), b, api.Outcome{Status: api.NotSent, Reason: "the task couldn't be printed"})
+		owner, work := worker.Owner{Backend: b, Task: t}, context.WithoutCancel(ctx)
+		if !c.NoStart {
+			if err := owner.Permit(work, c.Timeout); err != nil {
+				return err
+			}
 		}
-		return cmp.Or(lost, err)
+		lost := taskOf(owner.Task).print()
+		if lost == nil {
+			lost = ctx.Err()
+		}
+		if lost != nil { // the same command must get the task again
+			_, _ = owner.GiveBack(work, "the task couldn't be printed")
+		}
+		return lost
 	})
 }
 
@@ -135,34 +138,16 @@ func (t task) print() error {
 	return output{JSON: true}.print(t, nil)
 }
 
-// permit asks for permission to perform the action now. If the permission can't be used, the task is given
-// back, and the same request gets it again.
-func permit(ctx context.Context, b backend, t task, timeout time.Duration) (task, error) {
-	sinceAsked := wait.Start().Elapsed
-	started, err := taskOf(b.StartTask(ctx, t.ID, api.TaskStart{Token: t.Token}))
-	elapsed := sinceAsked()
-	switch finish := time.Duration(started.FinishWithin) * time.Millisecond; {
-	case driver.ClassOf(err) == driver.ErrUnavailable:
-	case err != nil:
-		return task{}, err
-	case elapsed > started.startWithin:
-		err = driver.Errorf(driver.ErrUnavailable, "permission to start took %v, and it must take at most %v; nothing ran; repeat the same command", elapsed.Round(time.Millisecond), started.startWithin)
-	case finish < timeout:
-		err = driver.Errorf(driver.ErrMisconfigured, "the action can take %v, by --timeout or its default, and the server gives the kind %s only %v; nothing ran; repeat the command with a shorter --timeout, or raise the kind's call_timeout on the server", timeout, t.Kind, finish.Truncate(time.Second))
-	default:
-		return started, nil
-	}
-	_, notSent := t.report(ctx, b, api.OutcomeOf(rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the permission couldn't be used: " + err.Error()}))
-	return task{}, cmp.Or(notSent, err)
-}
-
 // currentTask returns the task that an earlier command printed. It has a secret, so no argument names it: other
 // users can read those.
-func currentTask() (t task, err error) {
+func currentTask() (body api.Task, _ error) {
+	var t task
 	if json.Unmarshal([]byte(os.Getenv("PAWL_TASK")), &t) != nil || t.Token == "" {
-		err = driver.Errorf(driver.ErrInvalid, `the environment variable PAWL_TASK must have the output of pawl task admit or recover: export PAWL_TASK="$(pawl task admit …)"`)
+		return body, driver.Errorf(driver.ErrInvalid, `the environment variable PAWL_TASK must have the output of pawl task admit or recover: export PAWL_TASK="$(pawl task admit …)"`)
 	}
-	return t, err
+	body.Operation, body.Task.Token = t.Operation, t.Token
+	body.Elapsed = wait.Start().Elapsed
+	return body, nil
 }
 
 type startCommand struct {
@@ -176,8 +161,11 @@ func (c *startCommand) Run(ctx context.Context) error {
 		return err
 	}
 	return c.open(ctx, func(b backend) error {
-		started, err := permit(ctx, b, t, 1)
-		return cmp.Or(started.print(), err)
+		owner := worker.Owner{Backend: b, Task: t}
+		if err := owner.Permit(ctx, 0); err != nil {
+			return err
+		}
+		return taskOf(owner.Task).print()
 	})
 }
 
@@ -203,11 +191,12 @@ func (c *reportCommand) Run(ctx context.Context) error {
 		return driver.Errorf(driver.ErrInvalid, "only a success has a result; use --reason")
 	}
 	return c.open(ctx, func(b backend) error {
-		o, err := t.report(ctx, b, out)
+		owner := worker.Owner{Backend: b, Task: t}
+		reported, err := owner.Report(ctx, out)
 		if err != nil {
 			return err
 		}
-		return c.printFields(o)
+		return c.printFields(reported.Operation)
 	})
 }
 
@@ -228,7 +217,6 @@ func (c *recoverCommand) Run(ctx context.Context) error {
 		if len(taken) == 0 {
 			return cmp.Or(err, driver.Errorf(driver.ErrNotFound, "no operation of the kind %s is stalled now", c.Kind))
 		}
-		t, _ := taskOf(taken[0], nil) // it is the caller's, also along with an error
-		return t.print()
+		return taskOf(taken[0]).print() // it is the caller's, even along with an error
 	})
 }

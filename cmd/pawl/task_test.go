@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 // permitting is a backend that answers a request for permission, and keeps the reports.
@@ -31,6 +32,7 @@ func (p *permitting) ReportTask(_ context.Context, _ string, r api.TaskReport) (
 // TestPermit: a permission that can't be used is given back, so that no later run takes it for a call [O5].
 func TestPermit(t *testing.T) {
 	var usable api.Task
+	usable.Elapsed = func() time.Duration { return time.Millisecond }
 	usable.Task.FinishWithin, usable.Task.CallWithin = 10_000, 60_000
 	late, short := usable, usable
 	late.Task.CallWithin, short.Task.FinishWithin = 0, 9_999
@@ -46,7 +48,8 @@ func TestPermit(t *testing.T) {
 		{"not confirmed", permitting{err: driver.ErrUnavailable}, driver.ErrUnavailable, true},
 		{"refused", permitting{err: driver.ErrNotOwner}, driver.ErrNotOwner, false},
 	} {
-		_, err := permit(t.Context(), &c.backend, task{}, 10*time.Second)
+		owner := worker.Owner{Backend: &c.backend, Task: api.Task{Elapsed: usable.Elapsed}}
+		err := owner.Permit(t.Context(), 10*time.Second)
 		if driver.ClassOf(err) != driver.ClassOf(c.want) {
 			t.Errorf("%s: the error is %v, want %v", c.name, err, c.want)
 		}
@@ -58,8 +61,10 @@ func TestPermit(t *testing.T) {
 
 // TestRecord_Refused: if the outcome can't be recorded, the error names it, and not as something that never ran.
 func TestRecord_Refused(t *testing.T) {
-	b := refusing{}
-	err := execution{task: task{}}.record(t.Context(), b, rules.Outcome{Type: rules.OutcomeSucceeded})
+	permitted := api.Task{Elapsed: func() time.Duration { return 0 }}
+	permitted.Task.CallWithin, permitted.Task.FinishWithin = 1_000, 3_600_000
+	x := execution{command: exec.Command("go", "version"), timeout: time.Minute}
+	err := x.perform(t.Context(), worker.Owner{Backend: refusing{}, Task: permitted})
 	if driver.ClassOf(err) != driver.ErrPending || !strings.Contains(err.Error(), `"succeeded"`) || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("got %q, %v", driver.ClassOf(err), err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // ResumeTask takes over the caller's own tool call if it has stalled. Operations of other kinds can belong to a handler or a worker,
@@ -24,8 +25,9 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 	case o.Status.Settled():
 		r.SettledFor = max(0, k.Now.Sub(o.SettledAt).Milliseconds())
 	default:
+		watch := wait.Start()
 		if task, taken := s.gates.tasks.ResumeTask(ctx, k); taken {
-			r.Task = new(viewTask(task))
+			r.Task = new(viewTask(task, watch))
 		}
 	}
 	return r, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // AdmitTask starts an operation that the caller performs. If an earlier request started it, even one of the same client, its call
@@ -24,11 +25,12 @@ func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (v api.Ta
 	if err != nil {
 		return v, err
 	}
+	watch := wait.Start()
 	task, fresh, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start)
 	switch {
 	case err != nil:
 	case fresh:
-		v = viewTask(task)
+		v = viewTask(task, watch)
 	default:
 		const used = "an earlier request started this operation; don't call the provider"
 		v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
@@ -42,9 +44,10 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 	if err := cmp.Or(s.Need(Execute), s.checkOwner(operationID, token)); err != nil {
 		return api.Task{}, err
 	}
+	watch := wait.Start()
 	task, err := s.gates.tasks.StartTask(ctx, token)
 	if err != nil || task.FinishWithin >= time.Millisecond {
-		return viewTask(task), err
+		return viewTask(task, watch), err
 	}
 	// Take the permission back, as a gate does when it is too late for a call.
 	const late = "too little of the lease was left for a call"
@@ -88,16 +91,19 @@ func (s *Session) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Ta
 	case body.Limit < 1 || body.Limit > 100:
 		return nil, invalid("the limit is %d; it must be 1 to 100", body.Limit)
 	}
+	watch := wait.Start()
 	taken, err := s.gates.tasks.RecoverTasks(ctx, body.Kinds, by.Principal, body.Limit)
 	tasks := []api.Task{}
 	for _, t := range taken {
-		tasks = append(tasks, viewTask(t))
+		tasks = append(tasks, viewTask(t, watch))
 	}
 	return tasks, err
 }
 
-func viewTask(t core.Task) (v api.Task) {
+// viewTask returns the body of a task. The stopwatch was started before the store was asked.
+func viewTask(t core.Task, watch wait.Stopwatch) (v api.Task) {
 	o := t.Operation
+	v.Elapsed = watch.Elapsed
 	v.Operation, _ = view(o, nil)
 	v.Task.Token, v.Task.Attempt, v.Task.MayHaveBeenCalled = string(t.Token), o.Takeovers+1, t.MayHaveBeenCalled
 	v.Task.Intent = api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)}

@@ -32,27 +32,22 @@ func (g *Gate) permit(ctx context.Context, op driver.Operation, h *handler) (dri
 	next, err := g.change(ctx, op.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		return rules.Permit(o, rules.OwnerOf(op), h.Timings.Provider, now)
 	})
-	late := asked.Elapsed() > g.callWithin(h)
-	switch reason := driver.ReasonOf(err); {
-	case err == nil && !late:
+	if err == nil && asked.Elapsed() <= g.callWithin(h) {
 		return next, true
-	case reason == rules.ReasonNotOwner:
-		return g.current(ctx, op), false
-	case reason == rules.ReasonCallWindow && op.Standing == 0: // [E5] no call can have left
-		return g.conclude(ctx, op, rules.Outcome{Type: rules.OutcomeFailed, Reason: neverStarted}), false
-	case reason == rules.ReasonCallWindow:
-		return g.handOver(ctx, op, "a call may have reached the provider, and the time for another one is over"), false
-	case reason == rules.ReasonNoPromise:
-		return g.handOver(ctx, op, "a call may have reached the provider, which doesn't promise to recognize its key"), false
 	}
-	// The permission wasn't confirmed, or it came too late to use. No call was made.
-	out := rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the store didn't permit the call in time"}
-	after, _ := g.report(ctx, op, out, pauseAfter(op, out))
-	return after, false
+	return g.record(ctx, op, rules.WithoutPermission(situation(op, h), err)), false
 }
 
-// neverStarted is why an operation failed that no process called the provider for in time.
-const neverStarted = "never started: the time for provider calls is over"
+// record writes the outcome of a step, if it has one, and returns the operation as it is then.
+func (g *Gate) record(ctx context.Context, op driver.Operation, step rules.Step) driver.Operation {
+	switch step.Move {
+	case rules.MoveLeave:
+		return g.current(ctx, op)
+	case rules.MoveReport:
+		return g.conclude(ctx, op, step.Outcome)
+	}
+	return g.handOver(ctx, op, step.Outcome.Reason)
+}
 
 // callWithin is how soon a call must follow its permission, also if the admission gave none.
 func (g *Gate) callWithin(h *handler) time.Duration {

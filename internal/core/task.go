@@ -121,7 +121,7 @@ func (g *Gate) StartTask(ctx context.Context, token rules.Token) (Task, error) {
 	op, now, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		c, err := rules.Permit(o, by, g.taskHandler(o.Intent.Kind).Timings.Provider, now)
 		if driver.ReasonOf(err) == rules.ReasonCallWindow && o.Standing == 0 { // [E5] no call can have left
-			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: neverStarted}, 0, now)
+			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted}, 0, now)
 		}
 		return c, err
 	})

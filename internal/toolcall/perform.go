@@ -9,10 +9,10 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 // Names in _meta.
@@ -26,51 +26,42 @@ const lostResponse = "the tool may have run, but its response was lost or came t
 
 // perform calls the tool of a task if the store permits it, and records the outcome. Close doesn't end the call [E1].
 func (h *Holder) perform(j *job, t api.Task) error {
-	ctx := context.WithoutCancel(h.open)
 	j.update(func(p *progress) { p.request.Status, p.problem = string(t.Operation.Status), nil })
-	result, out := h.attempt(ctx, j, t)
-	for {
-		op, err := h.backend.ReportTask(ctx, j.operation, api.TaskReport{Token: t.Task.Token, Outcome: out})
-		if err == nil {
-			j.update(func(p *progress) {
-				p.request.Status, p.request.Result, p.request.Reason, p.result = string(op.Status), op.Result, op.Reason, result
-			})
-			return nil
-		}
-		switch driver.ClassOf(err) {
-		case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrInvalid:
+	var described tool
+	var result jsontext.Value
+	name := Read[details](j.intent.Details).Tool
+	owner := worker.Owner{
+		Backend: h.backend,
+		Task:    t,
+		Repeat:  func(api.Outcome, error) bool { return wait.Sleep(h.open, pauseAfterError) }, // only this process knows the outcome
+	}
+	ended, err := owner.Run(context.WithoutCancel(h.open), worker.Action{
+		Timeout: h.options.Timeout,
+		Promise: matches(name, h.options.Idempotent...),
+		Doubt:   lostResponse,
+		Ready: func() (err error) {
+			described, err = h.reach(j)
 			return err
-		}
-		if !wait.Sleep(h.open, pauseAfterError) { // only this process knows the outcome
-			return err
-		}
-	}
-}
-
-func (h *Holder) attempt(ctx context.Context, j *job, t api.Task) (result jsontext.Value, _ api.Outcome) {
-	name, called := Read[details](j.intent.Details).Tool, t.Task.MayHaveBeenCalled
-	if called && !matches(name, h.options.Idempotent...) { // [E5]
-		return nil, outcome(api.NeedsReconciliation, lostResponse)
-	}
-	described, err := h.reach(j)
+		},
+		Call: func(ctx context.Context, limit time.Duration) api.Outcome {
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
+			var err error
+			result, err = j.call(ctx, t, described)
+			if err != nil {
+				result = JSON(Object{}) // so that the first answer isn't marked as a repeat
+			}
+			return h.judge(name, t.Task.MayHaveBeenCalled, result, err)
+		},
+	})
 	if err != nil {
-		return nil, outcome(api.NotSent, err.Error())
+		return err
 	}
-	elapsed := wait.Start().Elapsed
-	t, err = h.backend.StartTask(ctx, j.operation, api.TaskStart{Token: t.Task.Token})
-	switch {
-	case called && driver.ClassOf(err) == driver.ErrNotOwner:
-		return nil, outcome(api.NeedsReconciliation, lostResponse+", and the timings of its kind allow no other call")
-	case err != nil || elapsed().Milliseconds() > t.Task.CallWithin: // [O5]
-		return nil, outcome(api.NotSent, "the store didn't permit the call in time")
-	}
-	ctx, cancel := context.WithTimeout(ctx, min(h.options.Timeout, time.Duration(t.Task.FinishWithin)*time.Millisecond-elapsed()))
-	defer cancel()
-	result, err = j.call(ctx, t, described)
-	if err != nil {
-		result = JSON(Object{}) // so that the first answer isn't marked as a repeat
-	}
-	return result, h.judge(name, called, result, err)
+	op := ended.Operation
+	j.update(func(p *progress) {
+		p.request.Status, p.request.Result, p.request.Reason, p.result = string(op.Status), op.Result, op.Reason, result
+	})
+	return nil
 }
 
 // judge returns what a response proves. called says that an earlier call can have reached the tool.

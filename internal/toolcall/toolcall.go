@@ -23,11 +23,14 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/worker"
 	"github.com/pawl-go/pawl/timings"
 )
 
 // Backend has the calls of an access.Session: in this process, or on a server.
 type Backend interface {
+	worker.Backend
+
 	// Ask creates a request, or repeats it.
 	Ask(context.Context, api.Ask) (api.Waiting, error)
 	// Review returns one request.
@@ -38,10 +41,6 @@ type Backend interface {
 	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
 	// ResumeTask takes over a stalled call.
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
-	// StartTask permits one call to the tool.
-	StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
-	// ReportTask records the outcome.
-	ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error)
 }
 
 // Server sends one request to an MCP server, and returns its result. The error is an *Error if the server answered with one.

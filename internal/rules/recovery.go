@@ -1,0 +1,99 @@
+package rules
+
+import "github.com/pawl-go/pawl/driver"
+
+// This file decides what an owner does next, in the gate and in other programs.
+
+// Move is what an owner does next. The zero value leaves the operation to a person.
+type Move uint8
+
+// The moves.
+const (
+	MoveHandOver Move = iota // leave the operation to a person, with the reason of the step's outcome
+	MoveLeave                // write nothing, because the operation isn't this owner's to change
+	MoveReport               // report the step's outcome
+	MoveObserve              // record the step's outcome, if the provider has the approved intent
+	MoveLookUp               // ask the provider for the outcome
+	MoveCall                 // ask for permission, and call the provider
+)
+
+// Step is a move, and the outcome that it records.
+type Step struct {
+	Move    Move
+	Outcome Outcome
+}
+
+func handOver(reason string) Step { return Step{Move: MoveHandOver, Outcome: Outcome{Reason: reason}} }
+
+func report(t OutcomeType, reason string) Step {
+	return Step{Move: MoveReport, Outcome: Outcome{Type: t, Reason: reason}}
+}
+
+// Situation is what an owner knows about its operation and its handler.
+type Situation struct {
+	Called  bool // an earlier owner's call can have reached the provider
+	Finds   bool // the handler can ask the provider for an outcome
+	Promise bool // the provider recognizes repeated calls
+	Young   bool // the first owner's lease wouldn't be over yet, so its call can well be on the way
+}
+
+// FirstStep decides how an owner begins. It calls only if no call can have left, or if the provider recognizes repeated
+// calls [E5].
+func FirstStep(s Situation) Step {
+	switch {
+	case !s.Called:
+		return Step{Move: MoveCall}
+	case s.Finds:
+		return Step{Move: MoveLookUp}
+	case s.Promise:
+		return Step{Move: MoveCall}
+	}
+	return handOver("a call may have reached the provider, and the handler has no Find")
+}
+
+// AfterLookup decides what follows from the provider's answer. If failed is true, there was none.
+func AfterLookup(s Situation, answer Outcome, failed bool) Step {
+	switch {
+	case failed || answer.Type == OutcomeUnknown || answer.Type == OutcomeNotSent:
+		return report(OutcomeUnknown, "the provider didn't answer a lookup")
+	case answer.Type != OutcomeAbsent:
+		return Step{Move: MoveObserve, Outcome: answer}
+	case s.Promise:
+		return Step{Move: MoveCall}
+	case s.Young:
+		return report(OutcomeUnknown, "the provider doesn't have the call yet")
+	}
+	return handOver("the provider has no such call, but an earlier one can still arrive") // [E2]
+}
+
+// AfterObservation decides what follows after the provider's final answer was recorded, and left this status.
+func AfterObservation(status driver.Status) Step {
+	if status.Open() {
+		return handOver("the provider reports a failure, but another call can have succeeded")
+	}
+	return Step{Move: MoveLeave}
+}
+
+// NeverStarted is why an operation failed that no process called the provider for in time.
+const NeverStarted = "never started: the time for provider calls is over"
+
+// WithoutPermission decides what an owner does that got no permission which it can use. why is the refusal, or the reason
+// why there was no answer in time.
+func WithoutPermission(s Situation, why error) Step {
+	switch reason := driver.ReasonOf(why); {
+	case reason == ReasonCallWindow && !s.Called: // [E5] no call can have left
+		return report(OutcomeFailed, NeverStarted)
+	case reason == ReasonCallWindow:
+		return handOver("a call may have reached the provider, and the time for another one is over")
+	case reason == ReasonNoPromise && s.Called:
+		return handOver("a call may have reached the provider, which doesn't promise to recognize its key")
+	}
+	switch driver.ClassOf(why) {
+	case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrRefused, driver.ErrInvalid:
+		return Step{Move: MoveLeave}
+	}
+	return report(OutcomeNotSent, "the store didn't permit the call in time") // the permission can stand
+}
+
+// Final reports whether an outcome is a success or a failure.
+func (o Outcome) Final() bool { return o.Type == OutcomeSucceeded || o.Type == OutcomeFailed }
