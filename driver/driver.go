@@ -154,7 +154,8 @@ type TxPerformer[T any] interface {
 //     the present epoch, and now is before its expiry + AdmissionLeeway. Its expiry becomes GrantExpiry.
 //   - If Terms is TermsSigned: IssuedAt is not before Epoch.Since and at most IssueSkew ahead of now;
 //     ExpiresAt - IssuedAt is at most MaxGrantLifetime; and now is before ExpiresAt + AdmissionLeeway.
-//     If MaxGrantLifetime was raised, the old value still applies to grants issued before the raise.
+//     If MaxGrantLifetime was raised, the old value still applies to grants issued before the raise,
+//     and Find returns it in Known.Limits.
 //   - If Terms is TermsNone, Use is a key, and there is nothing to check.
 //   - There is no row with this ID. If there is one, nothing is written.
 //

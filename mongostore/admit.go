@@ -3,9 +3,9 @@ package mongostore
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Admit implements driver.Store.
@@ -19,17 +19,14 @@ func (s *Store) Admit(ctx context.Context, n driver.NewOperation) (o driver.Oper
 
 func (s *Store) admit(ctx context.Context, n driver.NewOperation) (o driver.Operation, _ bool, _ error) {
 	ok, err := s.edit(ctx, n.ID, n.Terms != driver.TermsStored, func(r *row, v *view) (bool, error) {
-		expiry, ok := s.terms(n, r, *v)
-		if !ok || n.StoreID != v.StoreID || r.Operation != nil { // [A1, A7, A9]
+		k := s.known(r, *v)
+		if rules.FailedTerm(&s.identity, &n, k, slices.Contains(v.Guarded, n.Intent.Kind)) != "" { // [A7, A9]
 			return false, nil
 		}
-		if end := expiry.Add(s.identity.Timings.AdmissionLeeway); n.Terms != driver.TermsNone { // [A4]
-			if !v.now.Before(end) {
-				return false, nil
-			}
-			if end.Before(v.until) && s.options.now == nil { // the shard doesn't know a test's clock
-				v.until = end
-			}
+		expiry := rules.GrantExpiry(&n, k)
+		end := expiry.Add(s.identity.Timings.AdmissionLeeway)
+		if n.Terms != driver.TermsNone && end.Before(v.until) && s.options.now == nil { // the shard doesn't know a test's clock
+			v.until = end // [A4]
 		}
 		o = n.At(v.now, expiry)
 		r.Operation, r.Epoch = &o, v.Epoch.Number
@@ -41,24 +38,13 @@ func (s *Store) admit(ctx context.Context, n driver.NewOperation) (o driver.Oper
 	return o, true, nil
 }
 
-// terms checks all terms of the grant except its expiry, which it returns.
-func (s *Store) terms(n driver.NewOperation, r *row, v view) (expiry time.Time, ok bool) {
-	t, g, guarded := &s.identity.Timings, r.Grant, slices.Contains(v.Guarded, n.Intent.Kind)
-	switch {
-	case n.Terms == driver.TermsStored && g != nil:
-		return g.ExpiresAt, g.Use == n.Use && g.Intent == n.Intent && g.For.SameIdentity(n.Caller) && // [A5]
-			g.Epoch == v.Epoch.Number && // [A12]
-			(!guarded || r.Request != nil && r.Request.ApprovedAt.Equal(g.IssuedAt)) // [Q5]
-	case guarded: // [Q5]
-		return expiry, false
-	case n.Terms == driver.TermsSigned:
-		lifetime := n.ExpiresAt.Sub(n.IssuedAt)
-		return n.ExpiresAt, !n.Use.IsKey() &&
-			!n.IssuedAt.Before(v.Epoch.Since) && // [A12]
-			!n.IssuedAt.After(v.now.Add(t.IssueSkew)) && lifetime <= t.MaxGrantLifetime && // [A4]
-			(!n.IssuedAt.Before(v.RaisedAt) || lifetime <= v.LifetimeBefore) // [P1]
+// known returns what is known about a row, with all that the terms of an admission need.
+func (s *Store) known(r *row, v view) driver.Known {
+	k := r.known(v)
+	if !v.RaisedAt.IsZero() {
+		k.Limits = rules.LimitsWith(&s.identity, driver.FormerLifetime{Before: v.RaisedAt, Max: v.LifetimeBefore})
 	}
-	return expiry, n.Terms == driver.TermsNone && n.Use.IsKey()
+	return k
 }
 
 // Revoke implements driver.Store.

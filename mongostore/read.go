@@ -101,7 +101,7 @@ func (s *Store) Find(ctx context.Context, id driver.OperationID) (driver.Known, 
 
 func (s *Store) find(ctx context.Context, id driver.OperationID) (k driver.Known, err error) {
 	_, err = s.edit(ctx, id, false, func(r *row, v *view) (bool, error) {
-		k = r.known(*v)
+		k = s.known(r, *v)
 		return false, nil
 	})
 	return k, err

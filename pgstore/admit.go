@@ -121,6 +121,10 @@ func (s *Store) Find(ctx context.Context, id driver.OperationID) (driver.Known, 
 func (s *Store) find(id *driver.OperationID) (*request, *driver.Known) {
 	k := &driver.Known{}
 	return &request{
-		name: "find", lost: driver.ErrUnavailable, id: *id, args: []any{(*[16]byte)(id)}, read: func(c columns) { *k = c.knownRequest() },
+		name: "find", lost: driver.ErrUnavailable, id: *id, args: []any{(*[16]byte)(id)},
+		read: func(c columns) {
+			*k = c.knownRequest()
+			k.Limits = s.limits
+		},
 	}, k
 }

@@ -43,10 +43,25 @@ func (s *Store) snapshot(ctx context.Context, f func(*txn) error) error {
 // Find implements driver.Store.
 func (s *Store) Find(ctx context.Context, id driver.OperationID) (known driver.Known, err error) {
 	err = s.read(ctx, func(t *txn) (err error) {
-		known, err = t.known(id)
+		known, err = s.find(t, id)
 		return err
 	})
 	return known, err
+}
+
+// find returns what is known under an ID. It adds the limits for grants unless they are those of the store's identity.
+// Another process can have changed them since the store was opened.
+func (s *Store) find(t *txn, id driver.OperationID) (driver.Known, error) {
+	known, err := t.known(id)
+	if err != nil {
+		return known, err
+	}
+	opened, now := &s.identity.Timings, t.limits
+	if len(now.Former) > 0 || now.MaxGrantLifetime != opened.MaxGrantLifetime ||
+		now.AdmissionLeeway != opened.AdmissionLeeway || now.IssueSkew != opened.IssueSkew {
+		known.Limits = now
+	}
+	return known, nil
 }
 
 // Entries implements driver.Store.

@@ -156,7 +156,7 @@ func (t *transaction) run(_ context.Context, class driver.Class, f func(*txn) er
 
 // Admit implements driver.Writer.
 func (t *transaction) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
-	return admit(ctx, t, n)
+	return t.store.admit(ctx, t, n)
 }
 
 // Change implements driver.Writer.
@@ -166,5 +166,5 @@ func (t *transaction) Change(ctx context.Context, id driver.OperationID, decide 
 
 // Find implements driver.Writer.
 func (t *transaction) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
-	return write(ctx, t, driver.ErrUnavailable, func(x *txn) (driver.Known, error) { return x.known(id) })
+	return write(ctx, t, driver.ErrUnavailable, func(x *txn) (driver.Known, error) { return t.store.find(x, id) })
 }

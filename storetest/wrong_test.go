@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// wrong is a store with one mistake: package memstore, with one piece of its source replaced.
+// wrong is a store with one mistake: package memstore with a copy of the terms of admission, and with one piece of
+// that source replaced.
 type wrong struct {
 	name     string
 	old, new string
@@ -26,26 +27,26 @@ var wrongStores = []wrong{
 	{"reads, then writes", "o := n.At(", pause + "o := n.At(", "C-A1"},
 	{"ignores the fence that it is given", "o := n.At(", "n.Fence = 0; o := n.At(", "admission writes the fence"},
 	{"permits the fence 1", "s.at(n.ID).operation = clone(o)", "o.Permitted = min(1, o.Permitted); s.at(n.ID).operation = clone(o)", "admission writes the fence"},
-	{"a repeated admission replaces the row", "!ok || s.operation(n.ID) != nil", "!ok", "C-A5"},
-	{"admits for another store ID", "if n.StoreID != s.identity.StoreID", "if false", "C-F17"},
+	{"a repeated admission replaces the row", "if k.Operation != nil { // one row", "if false { // one row", "C-A5"},
+	{"admits for another store ID", "if n.StoreID != store.StoreID", "if false", "C-F17"},
 	{"issues for another store ID", "i.StoreID != s.identity.StoreID ||", "", "C-F17"},
 	{"revokes for another store ID", "r.StoreID != s.identity.StoreID ||", "", "C-F17"},
 	{"shares memory with the caller", "s.at(n.ID).operation = clone(o)", "s.at(n.ID).operation = &o", "C-B13"},
 
-	{"stored grant: any grant", "g.Use == n.Use &&", "", "C-B4"},
-	{"stored grant: names are joined", "g.Use == n.Use", "g.Use.Issuer+g.Use.Namespace+g.Use.Name == n.Use.Issuer+n.Use.Namespace+n.Use.Name", "C-B4"},
-	{"stored grant: any intent", "g.Intent == n.Intent &&", "", "C-B4"},
-	{"stored grant: any identity", "g.For.SameIdentity(n.Caller) &&", "", "C-B4"},
-	{"stored grant: any epoch", "g.Epoch == s.epoch.Number && // [A12]", "", "C-A23"},
-	{"stored grant: no deadline", "now.Before(g.ExpiresAt.Add(t.AdmissionLeeway))", "true", "C-B8"},
-	{"stored grant: the deadline is included", "now.Before(g.ExpiresAt.Add(t.AdmissionLeeway))", "!now.After(g.ExpiresAt.Add(t.AdmissionLeeway))", "C-B8"},
-	{"stored grant: no leeway", "now.Before(g.ExpiresAt.Add(t.AdmissionLeeway))", "now.Before(g.ExpiresAt)", "C-B8"},
-	{"stored grant: the deadline on the process's clock", "now.Before(g.ExpiresAt.Add(", "time.Now().Before(g.ExpiresAt.Add(", "C-B8"},
-	{"signed grant: any epoch", "!n.IssuedAt.Before(s.epoch.Since) &&", "", "signed grants"},
-	{"signed grant: issued at any time", "!n.IssuedAt.After(now.Add(t.IssueSkew)) &&", "", "signed grants"},
-	{"signed grant: any lifetime", "n.ExpiresAt.Sub(n.IssuedAt) <= t.MaxGrantLifetime &&", "", "signed grants"},
-	{"signed grant: no deadline", "now.Before(n.ExpiresAt.Add(t.AdmissionLeeway))", "true", "signed grants"},
-	{"a grant counts as a key", "return time.Time{}, n.Use.IsKey()", "return time.Time{}, true", "keys admit"},
+	{"stored grant: any grant", "|| g.Use != n.Use", "", "C-B4"},
+	{"stored grant: names are joined", "g.Use != n.Use", "g.Use.Issuer+g.Use.Namespace+g.Use.Name != n.Use.Issuer+n.Use.Namespace+n.Use.Name", "C-B4"},
+	{"stored grant: any intent", "g.Intent != n.Intent", "false", "C-B4"},
+	{"stored grant: any identity", "!g.For.SameIdentity(n.Caller)", "false", "C-B4"},
+	{"stored grant: any epoch", "g.Epoch != k.Epoch.Number", "false", "C-A23"},
+	{"stored grant: no deadline", "tooLate(g.ExpiresAt, limits.AdmissionLeeway, k.Now)", "false", "C-B8"},
+	{"stored grant: the deadline is included", "!now.Before(expiry.Add(leeway))", "now.After(expiry.Add(leeway))", "C-B8"},
+	{"stored grant: no leeway", "tooLate(g.ExpiresAt, limits.AdmissionLeeway,", "tooLate(g.ExpiresAt, 0,", "C-B8"},
+	{"stored grant: the deadline on the process's clock", "g.ExpiresAt, limits.AdmissionLeeway, k.Now", "g.ExpiresAt, limits.AdmissionLeeway, time.Now()", "C-B8"},
+	{"signed grant: any epoch", "n.IssuedAt.Before(k.Epoch.Since)", "false", "signed grants"},
+	{"signed grant: issued at any time", "n.IssuedAt.After(k.Now.Add(limits.IssueSkew))", "false", "signed grants"},
+	{"signed grant: any lifetime", "n.ExpiresAt.Sub(n.IssuedAt) > longestLifetime(limits, n.IssuedAt)", "false", "signed grants"},
+	{"signed grant: no deadline", "tooLate(n.ExpiresAt, limits.AdmissionLeeway, k.Now)", "false", "signed grants"},
+	{"a grant counts as a key", "driver.TermsNone && n.Use.IsKey()", "driver.TermsNone", "keys admit"},
 
 	{"revokes a used grant", "|| s.operation(r.ID) != nil", "", "C-C2"},
 	{"reads, then revokes", "s.at(r.ID).operation =", pause + "s.at(r.ID).operation =", "C-C1"},
@@ -93,10 +94,10 @@ var wrongStores = []wrong{
 	{"notices: a late answer counts", "|| r.notices[n.Event].Attempts != n.Attempts", "", "an answer counts only"},
 	{"notices: two senders take the same", "for i := range taken {", pause + "for i := range taken {", "many senders"},
 
-	{"approvals: a key passes the guard", "guarded && n.Terms != driver.TermsStored", "guarded && n.Terms == driver.TermsSigned", "a guarded kind"},
-	{"approvals: a signed grant passes the guard", "guarded && n.Terms != driver.TermsStored", "guarded && n.Terms == driver.TermsNone", "a guarded kind"},
-	{"approvals: any grant passes the guard", "(!guarded ||", "(true ||", "a guarded kind"},
-	{"approvals: a request counts as approved", "&& r.request.ApprovedAt.Equal(g.IssuedAt)", "", "a guarded kind"},
+	{"approvals: a key passes the guard", "&& guarded &&", "&& guarded && n.Terms != driver.TermsNone &&", "a guarded kind"},
+	{"approvals: a signed grant passes the guard", "&& guarded &&", "&& guarded && n.Terms != driver.TermsSigned &&", "a guarded kind"},
+	{"approvals: any grant passes the guard", "return k.Request != nil &&", "return k.Request == nil ||", "a guarded kind"},
+	{"approvals: a request counts as approved", "&& k.Request.ApprovedAt.Equal(k.Grant.IssuedAt)", "", "a guarded kind"},
 	{"approvals: issues a guarded kind", "|| slices.Contains(s.guarded, i.Intent.Kind)", "", "a guarded kind"},
 	{"approvals: issues under a request's ID", "|| known.Request != nil", "", "a guarded kind"},
 	{"approvals: new rules free the other kinds", "append(s.guarded, kinds...)", "kinds", "a guarded kind"},
@@ -149,6 +150,8 @@ func overlay(t *testing.T, dir string) string {
 	if err != nil || len(sources) == 0 {
 		t.Fatal("package memstore isn't there:", err)
 	}
+	sources = append(sources, "../internal/rules/terms.go")
+	ownTerms := strings.NewReplacer("package rules", "package memstore", "rules.FailedTerm(", "FailedTerm(")
 	here, err := filepath.Abs("wrong")
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +173,7 @@ func overlay(t *testing.T, dir string) string {
 			}
 			name := filepath.Base(source)
 			found += strings.Count(string(b), w.old)
-			text := strings.Replace(string(b), w.old, w.new, 1)
+			text := ownTerms.Replace(strings.Replace(string(b), w.old, w.new, 1))
 			if name == "suite_test.go" {
 				text = strings.Replace(text, `"github.com/pawl-go/pawl/memstore"`, fmt.Sprintf(`memstore "github.com/pawl-go/pawl/storetest/wrong/wrong%d"`, i), 1)
 				write(fmt.Sprintf("wrong%d_test.go", i), strings.Replace(text, "TestSuite(", fmt.Sprintf("TestWrong%d(", i), 1))

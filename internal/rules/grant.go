@@ -40,5 +40,5 @@ func NextID(id string) string {
 
 // HasExpired reports whether it is too late to admit a grant with this expiry.
 func HasExpired(store driver.Identity, expiry, now time.Time) bool {
-	return !now.Before(expiry.Add(store.Timings.AdmissionLeeway))
+	return tooLate(expiry, store.Timings.AdmissionLeeway, now)
 }

@@ -26,38 +26,69 @@ type Target struct {
 }
 
 // Explain says why a request was not admitted, from what the store knows now [A7]. If the same caller
-// made the same request before, it returns that operation.
+// made the same request before, it returns that operation. It doesn't know which kinds are guarded: if the error is
+// ErrNotConfirmed and [FromRequest] is false, find that out next.
 func (v View) Explain(t Target, k driver.Known) (driver.Operation, error) {
-	expires := t.Signed.ExpiresAt
-	if k.Grant != nil && t.Terms == driver.TermsStored {
-		expires = k.Grant.ExpiresAt
-	}
 	if k.Operation != nil {
 		return v.ExplainUsed(t, *k.Operation)
 	}
-	switch t.Terms {
-	case driver.TermsStored:
-		if k.Grant == nil {
-			return driver.Operation{}, v.WithoutGrant(t, k)
-		}
-		if !k.Grant.For.SameIdentity(t.Caller) || !v.Limits.Allow(t.Caller.Tenant, k.Grant.Intent.Kind, t.Use.Issuer) {
-			return driver.Operation{}, NotFor(t.Caller, k.Grant.For, NotGranted(t.Use))
-		}
-		if k.Grant.Intent != t.Intent {
-			return driver.Operation{}, WithTypes(k.Grant.Intent, t.Intent, Refused(ReasonIntent, "what was approved as %s differs from what this request asks for; nothing ran; ask for a new approval of what is wanted now", Quoted(t.Use.Name)))
-		}
-		if k.Grant.Epoch != k.Epoch.Number {
-			return driver.Operation{}, Refused(ReasonEpoch, "grant %s was invalidated by an operator; issue the same approval again, or ask for it again", Quoted(t.Use.Name))
-		}
-	case driver.TermsSigned:
-		if err := v.explainSigned(t.Signed, k); err != nil {
-			return driver.Operation{}, err
-		}
+	if t.Terms == driver.TermsStored && k.Grant != nil && !v.Limits.Allow(t.Caller.Tenant, k.Grant.Intent.Kind, t.Use.Issuer) { // [S1]
+		return driver.Operation{}, NotFor(t.Caller, k.Grant.For, NotGranted(t.Use))
 	}
-	if t.Terms != driver.TermsNone && HasExpired(*v.Store, expires, k.Now) {
-		return driver.Operation{}, expired(t.Use)
+	n := driver.NewOperation{
+		StoreID: v.Store.StoreID, ID: t.ID, Use: t.Use, Intent: t.Intent, Caller: t.Caller,
+		Terms: t.Terms, IssuedAt: t.Signed.IssuedAt, ExpiresAt: t.Signed.ExpiresAt,
 	}
-	return driver.Operation{}, NotConfirmed(nil)
+	failed := FailedTerm(v.Store, &n, k, false)
+	if failed == "" { // the store has changed since it refused
+		return driver.Operation{}, NotConfirmed(nil)
+	}
+	return driver.Operation{}, v.explainTerm(failed, t, k)
+}
+
+// explainTerm returns the refusal of a request that fails a term.
+func (v View) explainTerm(failed Term, t Target, k driver.Known) error {
+	limits := limitsOf(v.Store, k)
+	switch failed {
+	case termGrant:
+		return v.WithoutGrant(t, k)
+	case termCaller:
+		return NotFor(t.Caller, k.Grant.For, NotGranted(t.Use))
+	case termIntent:
+		return WithTypes(k.Grant.Intent, t.Intent, Refused(ReasonIntent,
+			"what was approved as %s differs from what this request asks for; nothing ran; ask for a new approval of what is wanted now",
+			Quoted(t.Use.Name)))
+	case termEpoch:
+		return invalidated(t, k.Epoch)
+	case termIssued:
+		return Refused(ReasonFuture,
+			"the grant's issue time is more than %v ahead of the store's clock; check the issuer's clock", limits.IssueSkew)
+	case termLifetime:
+		return lastsTooLong(t.Signed, limits)
+	case termExpiry:
+		return expired(t.Use)
+	}
+	return NotGranted(t.Use)
+}
+
+func invalidated(t Target, epoch driver.Epoch) error {
+	if t.Terms == driver.TermsStored {
+		return Refused(ReasonEpoch,
+			"grant %s was invalidated by an operator; issue the same approval again, or ask for it again", Quoted(t.Use.Name))
+	}
+	return Refused(ReasonEpoch,
+		"the grant was issued at %s, and this store accepts none from before %s; sign it again with the same ID",
+		t.Signed.IssuedAt.Format(time.RFC3339), epoch.Since.Format(time.RFC3339))
+}
+
+func lastsTooLong(s driver.SignedGrant, limits driver.GrantLimits) error {
+	lifetime := s.ExpiresAt.Sub(s.IssuedAt)
+	if lifetime > limits.MaxGrantLifetime {
+		return Refused(ReasonLifetime, "the grant lasts for %v; at most %v are allowed", lifetime, limits.MaxGrantLifetime)
+	}
+	return Refused(ReasonLifetime,
+		"the grant lasts for %v, and at most %v were allowed when it was issued; sign it again with the same ID",
+		lifetime, longestLifetime(limits, s.IssuedAt))
 }
 
 // ExplainUsed returns the operation under a request's ID if it is that request's, and otherwise the refusal.
@@ -78,19 +109,6 @@ func (v View) ExplainUsed(t Target, o driver.Operation) (driver.Operation, error
 		return driver.Operation{}, Refused(ReasonSession, "the caller's session changed since operation %s was started; read it with Status", o.ID)
 	}
 	return o, nil // [A8] also after the grant expired
-}
-
-func (v View) explainSigned(s driver.SignedGrant, k driver.Known) error {
-	t := v.Store.Timings
-	switch {
-	case s.IssuedAt.Before(k.Epoch.Since):
-		return Refused(ReasonEpoch, "the grant was issued at %s, and this store accepts none from before %s; sign it again with the same ID", s.IssuedAt.Format(time.RFC3339), k.Epoch.Since.Format(time.RFC3339))
-	case s.IssuedAt.After(k.Now.Add(t.IssueSkew)):
-		return Refused(ReasonFuture, "the grant's issue time is more than %v ahead of the store's clock; check the issuer's clock", t.IssueSkew)
-	case s.ExpiresAt.Sub(s.IssuedAt) > t.MaxGrantLifetime:
-		return Refused(ReasonLifetime, "the grant lasts for %v; at most %v are allowed", s.ExpiresAt.Sub(s.IssuedAt), t.MaxGrantLifetime)
-	}
-	return nil
 }
 
 // WithoutGrant returns the refusal of a request whose grant doesn't exist. Only its asker learns of a request for approval [S1].

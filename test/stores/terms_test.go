@@ -1,0 +1,174 @@
+package stores_test
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
+)
+
+type credit struct {
+	Amount string `json:"amount"`
+}
+
+func (credit) Kind() string { return "credit.create" }
+
+type billing struct{}
+
+func (billing) Perform(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+	return pawl.Succeeded("cr_1"), nil
+}
+
+// trusting accepts each grant. A token is its JSON.
+type trusting struct{}
+
+func (v trusting) Verify(_ context.Context, token string) (driver.SignedGrant, error) {
+	return v.Read(token)
+}
+
+func (trusting) Read(token string) (driver.SignedGrant, error) {
+	var g driver.SignedGrant
+	err := json.Unmarshal([]byte(token), &g)
+	return g, err
+}
+
+// shop is a gate on a store.
+type shop struct {
+	*testing.T
+	store driver.Store
+	gate  *pawl.Gate
+}
+
+func newShop(t *testing.T, store driver.Store) shop {
+	gate, err := pawl.New(t.Context(), store, &pawl.Config{Verifier: trusting{}, Logger: quiet()}, pawl.Handle(billing{}))
+	must(t, err)
+	t.Cleanup(func() { _ = gate.Close() })
+	return shop{T: t, store: store, gate: gate}
+}
+
+func request(under pawl.SingleUse) pawl.Request {
+	return pawl.Request{Under: under, Caller: pawl.Caller{Principal: "ana"}, Intent: credit{Amount: "250.00"}}
+}
+
+// clock returns the store's time and epoch.
+func (s shop) clock() driver.Known {
+	k, err := s.store.Find(s.Context(), driver.OperationID{})
+	must(s.T, err)
+	return k
+}
+
+func (s shop) signed(id string, issued time.Time, lifetime time.Duration) pawl.Request {
+	token, err := json.Marshal(driver.SignedGrant{
+		Issuer: "https://issuer.example", ID: id, Realm: s.store.Identity().Realm, For: driver.Caller{Principal: "ana"},
+		Intent:   driver.Intent{Kind: "credit.create", Details: `{"amount":"250.00"}`},
+		IssuedAt: issued, ExpiresAt: issued.Add(lifetime),
+	})
+	must(s.T, err)
+	return request(pawl.Token(token))
+}
+
+func (s shop) issued(id string, lifetime time.Duration) pawl.Request {
+	r := request(nil)
+	grant, err := s.gate.Issue(s.Context(), pawl.Approval{ID: id, By: "bob", For: r.Caller, Intent: r.Intent, Lifetime: lifetime})
+	must(s.T, err)
+	r.Under = grant
+	return r
+}
+
+// ask puts a request that waits beside a grant.
+func (s shop) ask(id string) {
+	identity := s.store.Identity()
+	use := driver.Use{Issuer: identity.Realm, Name: id}
+	operation := rules.OperationID(identity.Secret, use, driver.Caller{Principal: "ana"})
+	_, err := s.store.(driver.Approver).Consider(s.Context(), operation, func(k driver.Known) (driver.Step, error) {
+		return driver.Step{StoreID: identity.StoreID, Grant: k.Grant, Request: &driver.Request{
+			ID: operation, Use: use, For: k.Grant.For, Intent: k.Grant.Intent,
+			AskedAt: k.Now, Epoch: k.Epoch.Number, AnswerBy: k.Now.Add(time.Hour),
+		}}, nil
+	})
+	must(s.T, err)
+}
+
+// ends checks the reason of a request's error. It asks twice, because the gate reads first for a repeated request.
+func (s shop) ends(what string, r pawl.Request, reason string) {
+	s.Helper()
+	for range 2 {
+		_, err := s.gate.Execute(s.Context(), r)
+		if got := driver.ReasonOf(err); got != reason {
+			s.Errorf("%s: the error %v has the reason %q, want %q", what, err, got, reason)
+		}
+	}
+}
+
+// short returns timings by which a new store accepts signed grants immediately, and MongoDB soon has a new rule.
+func short(lifetime time.Duration) timings.Timings {
+	return timings.Timings{
+		MaxGrantLifetime: lifetime, IssueSkew: timings.None, AdmissionLeeway: timings.None,
+		AdmissionBound: 3 * time.Second, ClockStepBound: timings.None,
+	}
+}
+
+// TestEachTermHasItsRefusal: no term that a store refuses by ends as "repeat the request" [A4, A9, A12, Q5].
+func TestEachTermHasItsRefusal(t *testing.T) {
+	eachStore(t, func(t *testing.T, o opener) {
+		first := o.open(t, short(time.Hour))
+		k, err := first.Find(t.Context(), driver.OperationID{})
+		must(t, err)
+		must(t, first.Close())
+		beforeRaise := k.Epoch.Since
+
+		s := newShop(t, o.open(t, short(3*time.Hour)))
+		now := s.clock().Now
+		s.ends("too long before the raise", s.signed("a", beforeRaise, 2*time.Hour), rules.ReasonLifetime)
+		s.ends("short enough before the raise", s.signed("b", beforeRaise, time.Hour), "")
+		s.ends("too long", s.signed("c", now, 4*time.Hour), rules.ReasonLifetime)
+		s.ends("from the future", s.signed("d", now.Add(time.Hour), time.Hour), rules.ReasonFuture)
+		s.ends("from before the store", s.signed("e", beforeRaise.Add(-time.Second), time.Hour), rules.ReasonEpoch)
+		s.ends("signed and expired", s.signed("f", beforeRaise, time.Microsecond), string(driver.ErrExpired))
+
+		s.ends("no grant", request(pawl.Grant{ID: "none"}), rules.ReasonGrant)
+		other := s.issued("other", time.Hour)
+		other.Intent = credit{Amount: "999.00"}
+		s.ends("another intent", other, rules.ReasonIntent)
+		other = request(other.Under)
+		other.Caller.Principal = "eve"
+		s.ends("another caller", other, rules.ReasonGrant)
+
+		earlier, beside := s.issued("earlier", time.Hour), s.issued("beside", time.Hour)
+		must(t, s.store.(driver.Approver).Guard(t.Context(), []string{"credit.create"}))
+		s.ask("beside")
+		s.ends("guarded, under a key", request(pawl.Key("order-17")), rules.ReasonUnapproved)
+		s.ends("guarded, under a signed grant", s.signed("g", now, time.Hour), rules.ReasonUnapproved)
+		s.ends("guarded, under an earlier grant", earlier, rules.ReasonUnapproved)
+		s.ends("guarded, with a request that didn't issue the grant", beside, rules.ReasonUnapproved)
+
+		_, err = s.store.RaiseEpoch(t.Context())
+		must(t, err)
+		s.ends("invalidated", earlier, rules.ReasonEpoch)
+	})
+}
+
+// TestTermsChangeWhileOpen: on SQLite, a running instance obeys what another process changes. The other stores lock it out.
+func TestTermsChangeWhileOpen(t *testing.T) {
+	path := newFile(t)
+	wide := short(3 * time.Hour)
+	wide.AdmissionLeeway = time.Hour
+	s := newShop(t, onSQLite(path).open(t, wide))
+	onSQLite(path).open(t, short(time.Hour))
+	since := s.clock().Epoch.Since
+	s.ends("a shorter lifetime", s.signed("a", since, 2*time.Hour), rules.ReasonLifetime)
+	s.ends("a shorter leeway", s.signed("b", since, time.Microsecond), string(driver.ErrExpired))
+
+	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(5000)")
+	must(t, err)
+	defer db.Close()
+	_, err = db.ExecContext(t.Context(), "UPDATE pawl_meta SET realm = 'another'")
+	must(t, err)
+	s.ends("another store", request(pawl.Key("order-17")), string(driver.ErrMisconfigured)) // [A1]
+}
