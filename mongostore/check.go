@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // deployment is what an examination found.
@@ -222,7 +223,7 @@ func (s *Store) count(ctx context.Context, f *driver.Facts, v view) (err error) 
 		f.Waiting, f.OldestWaiting, err = s.tally(ctx, local, v, "since", doc("phase", phaseWaiting))
 	}
 	if err == nil {
-		f.Stalled, _, err = s.tally(ctx, local, v, "since", doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-10*s.identity.Timings.RecoveryInterval))))
+		f.Stalled, _, err = s.tally(ctx, local, v, "since", doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-rules.StalledAfter(s.identity.Timings)))))
 	}
 	return err
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
 )
 
 type statusCommand struct {
@@ -57,9 +59,6 @@ func withNext(rows [][]string, next string) [][]string {
 	return append(rows, nil, []string{"next page: --cursor " + next})
 }
 
-// stalledFor is how long an operation must be due for recovery to count as stalled, as in driver.Facts.
-const stalledFor = 10 * time.Second
-
 // Run prints one page, or all of them as CSV.
 func (c *operationsCommand) Run(ctx context.Context) error {
 	since, until, err := api.ParsePeriod(c.Since, c.Until)
@@ -72,7 +71,7 @@ func (c *operationsCommand) Run(ctx context.Context) error {
 	return c.open(ctx, func(b backend) error {
 		f := admin.Filter{Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant, Cursor: c.Cursor, Since: since, Until: until}
 		if c.Stalled {
-			f.StalledFor = stalledFor
+			f.StalledFor = rules.StalledAfter(timings.Timings{}.Filled()) // a command doesn't know a server's timings
 		}
 		if c.CSV {
 			return api.WriteCSV(ctx, os.Stdout, b.Operations, f)

@@ -155,7 +155,8 @@ func (s *Session) selects(q Query, b driver.Brief, now time.Time) bool {
 
 // viewOf returns NeedsPerson, InProgress, or the settled status of an operation. All lists and counts use it.
 func (s *Session) viewOf(b driver.Brief, now time.Time) string {
-	switch stalled := now.Sub(b.RecoverAt) >= 10*s.gates.store.Identity().Timings.RecoveryInterval; { // as driver.Facts counts
+	stalled := rules.IsStalled(b.Status, b.RecoverAt, now, s.gates.store.Identity().Timings)
+	switch {
 	case b.Status == 0 || b.Status.Settled():
 		return b.Status.String()
 	case b.Status.Open() && !stalled:
