@@ -3,10 +3,10 @@ package mongostore
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Change implements driver.Store.
@@ -45,7 +45,8 @@ func (s *Store) change(ctx context.Context, id driver.OperationID, get func(cont
 // hold reads an operation, and makes other calls of Change wait for the row's next write. That only saves them attempts in
 // vain; the row's version keeps changes apart. So if a holder takes long, perhaps because it died, hold stops waiting.
 func (s *Store) hold(ctx context.Context, id driver.OperationID) (*row, error) {
-	for waited := time.Duration(0); ; {
+	waited, pauses := wait.Start(), backOff()
+	for {
 		var response struct{ Value *row }
 		err := run(ctx, s.db, doc("findAndModify", s.options.Collection, "hint", idIndex, "query", doc("_id", id, "phase", doc("$gte", phaseOpen)),
 			"update", doc("$set", doc("held", true)), "writeConcern", doc("w", 1, "j", false)), &response)
@@ -54,20 +55,18 @@ func (s *Store) hold(ctx context.Context, id driver.OperationID) (*row, error) {
 			return nil, err
 		case r == nil:
 			return s.read(ctx, id) // a former primary can lack the operation
-		case !r.Held || waited > s.identity.Timings.StoreCallTimeout/4:
+		case !r.Held || waited.Elapsed() > s.identity.Timings.StoreCallTimeout/4:
 			return r, nil
 		}
-		pause := backOff(waited)
-		if err := sleep(ctx, pause); err != nil {
-			return nil, err
+		if !pauses.Sleep(ctx, nil) {
+			return nil, ctx.Err()
 		}
-		waited += pause
 	}
 }
 
-// backOff returns the next pause of a call that waits for another one.
-func backOff(waited time.Duration) time.Duration {
-	return time.Millisecond + rand.N(min(waited, 100*time.Millisecond)+time.Millisecond)
+// backOff returns the pauses of a call that waits for another one.
+func backOff() wait.Backoff {
+	return wait.Backoff{First: time.Millisecond, Longest: 50 * time.Millisecond, Jitter: true}
 }
 
 func notFound(id driver.OperationID) error {

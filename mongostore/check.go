@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // deployment is what an examination found.
@@ -56,7 +57,7 @@ func (s *Store) survey(ctx context.Context) (*deployment, *reading, error) {
 
 // watch notices if the deployment becomes unsafe, or safe again [A11]. No write can check that.
 func (s *Store) watch() {
-	for sleep(s.life, 5*time.Second) == nil {
+	for wait.Sleep(s.life, 5*time.Second) {
 		_, _ = s.examine(s.life) // calls report an outage
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The read concerns.
@@ -56,7 +57,7 @@ func (s *Store) hurry(ctx context.Context, id any) (stop func()) {
 	}
 	waiting, stop := context.WithCancel(ctx)
 	s.running.Go(func() {
-		for ; pause < 50*time.Millisecond && sleep(waiting, pause) == nil; pause *= 2 {
+		for ; pause < 50*time.Millisecond && wait.Sleep(waiting, pause); pause *= 2 {
 			if !s.writes.idle() { // they write the journal too
 				continue
 			}

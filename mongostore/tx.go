@@ -78,16 +78,15 @@ func (s *Store) transact(ctx context.Context, do func(context.Context, *transact
 	ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
 	defer cancel()
 	_, err := call(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (any, error) {
-		for waited := time.Duration(0); ; {
+		pauses := backOff()
+		for {
 			t := &transaction{s: s}
 			if err := t.run(ctx, do); !t.again {
 				return nil, err
 			}
-			pause := backOff(waited)
-			if err := sleep(ctx, pause); err != nil {
-				return nil, err
+			if !pauses.Sleep(ctx, nil) {
+				return nil, ctx.Err()
 			}
-			waited += pause
 		}
 	})
 	return err

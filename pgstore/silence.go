@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // lookout gives up a host that has vanished, as soon as the connection string leads to a primary at another address.
@@ -105,13 +107,8 @@ func (l *lookout) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(lookEvery):
-				l.look(ctx)
-			}
+		for wait.Sleep(ctx, lookEvery) {
+			l.look(ctx)
 		}
 	})
 	return func() { cancel(); running.Wait() }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"modernc.org/sqlite"
+
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // statements holds the SQL, one statement a file.
@@ -286,17 +287,13 @@ func (f connector) whenFree(ctx context.Context, do func() error) error {
 	if !isBusy(err) {
 		return err
 	}
-	const longest = time.Millisecond
-	over := time.After(f.patience)
-	for wait := longest / 16; isBusy(err); wait = min(2*wait, longest) {
-		select {
-		case <-time.After(wait/2 + rand.N(wait)):
-			err = do()
-		case <-over:
-			return err
-		case <-ctx.Done():
+	waited := wait.Start()
+	pauses := wait.Backoff{First: time.Millisecond / 16, Longest: time.Millisecond, Jitter: true}
+	for isBusy(err) && waited.Elapsed() < f.patience {
+		if !pauses.Sleep(ctx, nil) {
 			return ctx.Err()
 		}
+		err = do()
 	}
 	return err
 }

@@ -4,6 +4,7 @@ package wait
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 )
 
@@ -24,6 +25,7 @@ func SleepUnless(ctx context.Context, stop <-chan struct{}, d time.Duration) boo
 // Backoff has the pauses between the attempts of one loop. They double from First to Longest.
 type Backoff struct {
 	First, Longest time.Duration
+	Jitter         bool // each pause is between a half and one and a half times as long, so that rivals don't keep meeting
 
 	last time.Duration
 }
@@ -31,6 +33,9 @@ type Backoff struct {
 // Next returns the next pause.
 func (b *Backoff) Next() time.Duration {
 	b.last = min(max(b.First, 2*b.last), b.Longest)
+	if b.Jitter && b.last > 0 {
+		return b.last/2 + rand.N(b.last)
+	}
 	return b.last
 }
 
