@@ -20,7 +20,10 @@ type wrong struct {
 }
 
 // pause lets other callers in, where a right store holds its lock.
-const pause = "s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock(); "
+const (
+	pause       = "s.pause(); "
+	pauseSource = `package memstore; import "time"; func (s *Store) pause() { s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock() }`
+)
 
 var wrongStores = []wrong{
 	{"a map for each handle", "return s }, //", "s, _ = memstore.New(&memstore.Options{Now: clock.Now}); return s }, //", "admission writes"},
@@ -165,6 +168,7 @@ func overlay(t *testing.T, dir string) string {
 		replace[filepath.Join(here, name)] = file
 	}
 	for i, w := range wrongStores {
+		write(fmt.Sprintf("wrong%d/pause.go", i), pauseSource)
 		found := 0
 		for _, source := range sources {
 			b, err := os.ReadFile(source)
