@@ -1,0 +1,157 @@
+package desk
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+func newDesk(t *testing.T, r Rule) *Desk {
+	t.Helper()
+	store, err := memstore.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gate, err := core.New(t.Context(), store, core.Config{Passive: true}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = gate.Close() })
+	r.Kind = "deploy"
+	d, err := New(gate, []Rule{r})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func person(name string, roles ...string) Person {
+	return Person{Caller: driver.Caller{Principal: name, Tenant: "a", Scopes: roles}, Answers: true}
+}
+
+// through returns the person with a credential, whose own principal is holder.
+func (p Person) through(credential, holder string) Person {
+	p.Credential = credential
+	p.Holder = holder
+	return p
+}
+
+func (p Person) with(change func(*Person)) Person {
+	change(&p)
+	return p
+}
+
+// waiting returns a request that a person has asked, with these entries after the question.
+func waiting(asker Person, entries ...driver.RequestEntry) driver.Known {
+	k := driver.Known{Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	k.Request = &driver.Request{
+		Use:      driver.Use{Namespace: "a", Name: "ticket-42"},
+		For:      asker.Caller,
+		Intent:   driver.Intent{Kind: "deploy", Details: "{}"},
+		AskedAt:  k.Now,
+		AnswerBy: k.Now.Add(time.Hour),
+		Log:      append([]driver.RequestEntry{asker.entry(k, rules.EntryAsked, "")}, entries...),
+	}
+	return k
+}
+
+func yesOf(p Person, rule string) driver.RequestEntry {
+	e := p.entry(driver.Known{}, rules.EntryYes, "")
+	e.Rule = rule
+	return e
+}
+
+func TestWhoMayAnswer(t *testing.T) { // [Q3]
+	alice, bob, carol := person("alice"), person("bob"), person("carol")
+	signsIn := func(p *Person) { p.SignsIn = true }
+	asked, askedByApp := waiting(alice), waiting(alice.through("app", ""))
+	approvedByApp := waiting(alice, yesOf(bob.through("app", ""), "deploy: 2 people"))
+	late := waiting(alice)
+	late.Now = late.Request.AnswerBy.Add(time.Microsecond)
+	for name, c := range map[string]struct {
+		rule   Rule
+		k      driver.Known
+		by     Person
+		reason string
+	}{
+		"another person":      {k: asked, by: bob},
+		"without the right":   {k: asked, by: bob.with(func(p *Person) { p.Answers = false }), reason: "role"},
+		"of another tenant":   {k: asked, by: bob.with(func(p *Person) { p.Tenant = "b" }), reason: "role"},
+		"with the role":       {rule: Rule{Role: "lead"}, k: asked, by: person("bob", "lead")},
+		"with another role":   {rule: Rule{Role: "lead"}, k: asked, by: person("bob", "Lead"), reason: "role"},
+		"a free action":       {rule: Rule{Free: true}, k: asked, by: bob, reason: "no_rule"},
+		"after the deadline":  {k: late, by: bob, reason: "expired"},
+		"the asker":           {k: asked, by: alice, reason: "own"},
+		"the asker, allowed":  {rule: Rule{SelfApproval: true}, k: asked, by: alice},
+		"the asker, in upper": {k: asked, by: person("ALICE"), reason: "own"},
+		"the asker, of another identity provider": {
+			k: asked, by: alice.with(func(p *Person) { p.IdentityProvider = "x" }), reason: "own",
+		},
+		"the asker's credential":            {k: askedByApp, by: bob.through("app", ""), reason: "own"},
+		"the same, if it signs people in":   {k: askedByApp, by: bob.through("app", "").with(signsIn)},
+		"another credential":                {k: askedByApp, by: bob.through("other", "")},
+		"a credential that the asker holds": {k: asked, by: bob.through("other", "alice"), reason: "own"},
+		"the holder of the asker's":         {k: waiting(alice.through("app", "bob")), by: bob, reason: "own"},
+		"own tokens under one name":         {k: waiting(alice.through("sso", "alice")), by: bob.through("sso", "bob")},
+		"the credential of an earlier yes": {
+			rule: Rule{People: 2}, k: approvedByApp, by: carol.through("app", ""), reason: "own",
+		},
+		"the same, under an earlier rule": {rule: Rule{People: 3}, k: approvedByApp, by: carol.through("app", "")},
+	} {
+		_, err := newDesk(t, c.rule).mayAnswer(c.by, c.k)
+		if driver.ReasonOf(err) != c.reason {
+			t.Errorf("%s: got %v, want the reason %q", name, err, c.reason)
+		}
+	}
+}
+
+func TestWhatCounts(t *testing.T) { // [Q4] [Q7]
+	const rule = "deploy: 2 people"
+	d := newDesk(t, Rule{People: 2})
+	alice, bob, carol := person("alice"), person("bob"), person("carol")
+	askedAgain := alice.entry(driver.Known{}, rules.EntryAsked, "")
+	for name, c := range map[string]struct {
+		k            driver.Known
+		answer, want string // Carol's, and what it changes
+	}{
+		"the first yes":            {waiting(alice), rules.EntryYes, "recorded"},
+		"the last yes":             {waiting(alice, yesOf(bob, rule)), rules.EntryYes, "granted by bob, carol"},
+		"her second yes":           {waiting(alice, yesOf(carol, rule)), rules.EntryYes, "nothing"},
+		"the same, in upper case":  {waiting(alice, yesOf(person("Carol"), rule)), rules.EntryYes, "nothing"},
+		"a yes under another rule": {waiting(alice, yesOf(bob, "deploy: 3 people")), rules.EntryYes, "recorded"},
+		"a yes before it was asked again": {
+			waiting(alice, yesOf(bob, rule), askedAgain), rules.EntryYes, "recorded",
+		},
+		"her yes before it was asked again": {
+			waiting(alice, yesOf(carol, rule), askedAgain, yesOf(bob, rule)), rules.EntryYes, "granted by bob, carol",
+		},
+		"a no after a yes":   {waiting(alice, yesOf(bob, rule)), rules.EntryNo, "revoked"},
+		"a no after her yes": {waiting(alice, yesOf(carol, rule)), rules.EntryNo, "revoked"},
+	} {
+		step, err := d.answer(c.k, carol, d.seen(c.k.Request, d.rules[0], carol), carol.entry(c.k, c.answer, ""))
+		if got := effectOf(step); err != nil || got != c.want {
+			t.Errorf("%s: got %s and %v, want %s", name, got, err, c.want)
+		}
+	}
+	k := waiting(alice)
+	step, err := d.answer(k, carol, d.seen(k.Request, d.rules[0], bob), carol.entry(k, rules.EntryYes, ""))
+	if driver.ClassOf(err) != driver.ErrExpired || effectOf(step) != "nothing" { // [Q2]
+		t.Errorf("a yes to what Bob saw: got %s and %v", effectOf(step), err)
+	}
+}
+
+func effectOf(s driver.Step) string {
+	switch {
+	case s.Revocation != nil:
+		return "revoked"
+	case s.Grant != nil:
+		return "granted by " + s.Grant.By
+	case s.Request != nil:
+		return "recorded"
+	}
+	return "nothing"
+}

@@ -1,0 +1,94 @@
+package desk
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+const longestGrant = 30 * 24 * time.Hour
+
+func mustParse(t *testing.T, list ...Rule) ruleSet {
+	t.Helper()
+	all, err := parseAll(list, longestGrant)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func TestWhichRuleApplies(t *testing.T) { // [Q7]
+	all := mustParse(t, // the number of people tells the rules apart
+		Rule{Kind: "credit", People: 3},
+		Rule{Kind: "credit", UpTo: "500.00 USD"},
+		Rule{Kind: "credit", UpTo: "20.00 USD", Free: true},
+		Rule{Kind: "credit", UpTo: "400.00 EUR", People: 2},
+		Rule{Kind: "refund", UpTo: "5000", Amount: "refund.cents"},
+	)
+	const none = -1
+	for _, c := range []struct {
+		kind, details string
+		people        int
+	}{
+		{"credit", `{"amount":"0.00","currency":"USD"}`, 0},
+		{"credit", `{"amount":"20.00","currency":"USD"}`, 0},
+		{"credit", `{"amount":"20","currency":"USD"}`, 0},
+		{"credit", `{"amount":"20.01","currency":"USD"}`, 1},
+		{"credit", `{"amount":"500.00","currency":"USD"}`, 1},
+		{"credit", `{"amount":"500.01","currency":"USD"}`, 3},
+		{"credit", `{"amount":"1.00","currency":"EUR"}`, 2},
+
+		// Whatever isn't clear gets the rule for any amount.
+		{"credit", `{"amount":"1.00","currency":"usd"}`, 3},
+		{"credit", `{"amount":"1.00"}`, 3},
+		{"credit", `{"currency":"USD"}`, 3},
+		{"credit", `{"amount":1,"currency":"USD"}`, 3},
+		{"credit", `{"amount":"-1.00","currency":"USD"}`, 3},
+		{"credit", `{"amount":"1.000","currency":"USD"}`, 3},
+		{"credit", `{"amount":"01.00","currency":"USD"}`, 3},
+		{"credit", `{"amount":"1e9","currency":"USD"}`, 3},
+		{"credit", `{"Amount":"900.00","amount":"1.00","currency":"USD"}`, 3},
+
+		{"refund", `{"refund":{"cents":5000}}`, 1},
+		{"refund", `{"refund":{"cents":"5000"}}`, 1},
+		{"refund", `{"refund":{"cents":5001}}`, none},
+		{"refund", `{"refund":{"cents":1.5}}`, none},
+		{"refund", `{"currency":"USD","refund":{"cents":1}}`, none},
+		{"refund", `{"refund":{"cents":1},"refund.cents":9000}`, none},
+		{"deploy", `{}`, none},
+	} {
+		r, err := all.of(driver.Intent{Kind: c.kind, Details: c.details})
+		got := r.People
+		if driver.ReasonOf(err) == "no_rule" {
+			got = none
+		}
+		if got != c.people {
+			t.Errorf("%s %s: got the rule %q and %v, want %d people", c.kind, c.details, r, err, c.people)
+		}
+	}
+}
+
+func TestRulesThatCantBeUsed(t *testing.T) {
+	for problem, list := range map[string][]Rule{
+		"its limit is":          {{Kind: "k", UpTo: "1,000 USD"}},
+		"a free action":         {{Kind: "k", Free: true, Role: "lead"}},
+		"it needs 11 people":    {{Kind: "k", People: mostPeople + 1}},
+		"the times to answer":   {{Kind: "k", StartWithin: longestGrant + time.Microsecond}},
+		"that can wait":         {{Kind: "k", MaxWaiting: -1}},
+		"its role has":          {{Kind: "k", Role: "lead "}},
+		"for the same actions":  {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "5.00"}},
+		"reads other members":   {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "9", Amount: "cents"}},
+		"at least as strict":    {{Kind: "k", UpTo: "5", People: 2}, {Kind: "k"}},
+		"(the asker counts)\" ": {{Kind: "k", SelfApproval: true}, {Kind: "k", UpTo: "5"}},
+		"give it a role too":    {{Kind: "k", UpTo: "5", Role: "lead"}, {Kind: "k", People: 2}},
+	} {
+		err := CheckRules(list, longestGrant)
+		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), problem) {
+			t.Errorf("got %v, want an error with %q", err, problem)
+		}
+	}
+	mustParse(t, Rule{Kind: "k", People: mostPeople, StartWithin: longestGrant}, Rule{Kind: "other", Free: true})
+}
