@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// If a guide links to Go files, the guide's Go code is from these files. Lines between can be left out.
+// A guide's Go code is from the Go files that the guide links to. Lines between can be left out.
 func TestGuides(t *testing.T) {
 	guides, err := filepath.Glob("../docs/guides/*.md")
 	if err != nil || len(guides) == 0 {
@@ -22,9 +22,6 @@ func TestGuides(t *testing.T) {
 		var program string
 		for _, from := range link.FindAllStringSubmatch(text, -1) {
 			program += read(t, filepath.Join(filepath.Dir(guide), from[1]))
-		}
-		if program == "" {
-			continue
 		}
 		for _, s := range snippet.FindAllStringSubmatch(text, -1) {
 			checked++

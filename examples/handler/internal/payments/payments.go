@@ -1,0 +1,61 @@
+// Package payments stands for the client library of a payment provider.
+package payments
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+)
+
+// The provider's definite refusals.
+var (
+	ErrDeclined = errors.New("the refund was declined")
+	ErrNotFound = errors.New("no refund has this key")
+)
+
+// Refund is a refund as the provider records it.
+type Refund struct{ ID, Order, Amount string }
+
+// Client calls the provider at a URL.
+type Client struct{ URL string }
+
+// CreateRefund sends one request for a refund under an idempotency key.
+func (c Client) CreateRefund(ctx context.Context, key, order, amount string) (Refund, error) {
+	body, err := json.Marshal(Refund{Order: order, Amount: amount})
+	if err != nil {
+		return Refund{}, err
+	}
+	return c.send(ctx, http.MethodPost, key, body)
+}
+
+// RefundByKey returns the refund that was created under an idempotency key.
+func (c Client) RefundByKey(ctx context.Context, key string) (Refund, error) {
+	return c.send(ctx, http.MethodGet, key, nil)
+}
+
+func (c Client) send(ctx context.Context, method, key string, body []byte) (r Refund, _ error) {
+	request, err := http.NewRequestWithContext(ctx, method, c.URL+"/refunds", bytes.NewReader(body))
+	if err != nil {
+		return r, err
+	}
+	request.Header.Set("Idempotency-Key", key)
+	request.GetBody = nil // otherwise, net/http can send the request twice
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return r, err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		err = json.NewDecoder(response.Body).Decode(&r)
+		return r, err
+	case http.StatusPaymentRequired:
+		return r, ErrDeclined
+	case http.StatusNotFound:
+		return r, ErrNotFound
+	}
+	return r, fmt.Errorf("the provider's status is %d", response.StatusCode)
+}

@@ -1,0 +1,96 @@
+// Command handler refunds one order with the handler of docs/guides/write-a-handler.md. Its argument is the provider's URL.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"os"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/examples/handler/internal/payments"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// Refund is the action.
+type Refund struct {
+	Order  string `json:"order"`
+	Amount string `json:"amount"`
+}
+
+// Kind names the action.
+func (Refund) Kind() string { return "refund.create" }
+
+// Payments performs refunds.
+type Payments struct{ client payments.Client }
+
+// Perform makes one call to the provider.
+func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
+	r, err := p.client.CreateRefund(ctx, c.OperationID, c.Intent.Order, c.Intent.Amount)
+	if errors.Is(err, payments.ErrDeclined) {
+		return pawl.Failed("declined"), nil
+	}
+	// This is certain only because the client never sends a request twice.
+	var failure *net.OpError
+	if errors.As(err, &failure) && failure.Op == "dial" {
+		return pawl.NotSent("no connection"), nil
+	}
+	return pawl.Succeeded(r.ID), err
+}
+
+// Find asks the provider for the call with this operation ID.
+func (p Payments) Find(ctx context.Context, c pawl.Call[Refund]) (Refund, pawl.Outcome, error) {
+	r, err := p.client.RefundByKey(ctx, c.OperationID)
+	if errors.Is(err, payments.ErrNotFound) {
+		return Refund{}, pawl.Absent(), nil
+	}
+	if err != nil {
+		return Refund{}, pawl.Outcome{}, err // Pawl asks again later
+	}
+	return Refund{Order: r.Order, Amount: r.Amount}, pawl.Succeeded(r.ID), nil
+}
+
+// Timings returns what the provider promises.
+func (p Payments) Timings() timings.Kind {
+	return timings.Kind{CallTimeout: 20 * time.Second, Provider: timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
+	}}
+}
+
+// Precheck refuses a request before its approval is used.
+func (p Payments) Precheck(ctx context.Context, c pawl.Call[Refund]) error {
+	if c.Intent.Order == "" {
+		return errors.New("the order is missing")
+	}
+	return nil
+}
+
+func main() {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: handler PROVIDER_URL")
+	}
+	op, err := run(context.Background(), os.Args[1], Refund{Order: "17", Amount: "25.00"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(op.Status, op.Result)
+}
+
+func run(ctx context.Context, url string, refund Refund) (pawl.Operation, error) {
+	store, err := memstore.New(nil)
+	if err != nil {
+		return pawl.Operation{}, err
+	}
+	defer store.Close()
+	gate, err := pawl.New(ctx, store, nil, pawl.Handle(Payments{client: payments.Client{URL: url}}))
+	if err != nil {
+		return pawl.Operation{}, err
+	}
+	defer gate.Close()
+	alice := pawl.Caller{Principal: "alice"}
+	return gate.Execute(ctx, pawl.Request{Under: pawl.Key("refund-" + refund.Order), Caller: alice, Intent: refund})
+}

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/examples/handler/internal/payments"
+	"github.com/pawl-go/pawl/pawltest"
+)
+
+// provider performs one refund for each key, and declines refunds of nothing.
+type provider struct {
+	mu      sync.Mutex
+	refunds map[string]payments.Refund
+}
+
+func newProvider(t *testing.T) (p *provider, url string) {
+	p = &provider{refunds: map[string]payments.Refund{}}
+	server := httptest.NewServer(p)
+	t.Cleanup(server.Close)
+	return p, server.URL
+}
+
+func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	key := r.Header.Get("Idempotency-Key")
+	refund, known := p.refunds[key]
+	if !known && r.Method == http.MethodGet {
+		w.WriteHeader(http.StatusNotFound)
+		return
+	}
+	if !known {
+		err := json.NewDecoder(r.Body).Decode(&refund)
+		if err != nil || refund.Amount == "0.00" {
+			w.WriteHeader(http.StatusPaymentRequired)
+			return
+		}
+		refund.ID = fmt.Sprint("re_", len(p.refunds)+1)
+		p.refunds[key] = refund
+	}
+	_ = json.NewEncoder(w).Encode(refund)
+}
+
+func (p *provider) count() (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.refunds), nil
+}
+
+func TestHandler(t *testing.T) {
+	pawltest.Run(t, func(t *testing.T) pawltest.Subject {
+		p, url := newProvider(t)
+		return pawltest.Subject{
+			Handler: func(network *pawltest.Network) pawl.Handler {
+				return pawl.Handle(Payments{client: payments.Client{URL: network.URL(url)}})
+			},
+			Intent:  Refund{Order: "17", Amount: "25.00"},
+			Refused: Refund{Order: "17", Amount: "0.00"},
+			Count:   p.count,
+		}
+	})
+}
+
+func TestRun(t *testing.T) {
+	_, url := newProvider(t)
+	_, err := run(t.Context(), url, Refund{Amount: "25.00"})
+	if !errors.Is(err, pawl.ErrRefused) {
+		t.Errorf("without an order: got %v", err)
+	}
+	op, err := run(t.Context(), url, Refund{Order: "17", Amount: "25.00"})
+	if err != nil || op.Result != "re_1" {
+		t.Errorf("got %+v, %v", op, err)
+	}
+}
