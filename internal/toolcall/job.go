@@ -31,6 +31,7 @@ type job struct {
 // visit is the latest call for a job. An adopted job has only a server.
 type visit struct {
 	waiting context.Context // ends when the call is answered
+	waited  wait.Stopwatch
 	server  Server
 	params  Object
 }
@@ -126,8 +127,7 @@ func (h *Holder) read(j *job) (approvals.Review, error) {
 	if !remote || !v.waits() || p.request.Status != rules.RequestWaiting || p.problem != nil {
 		return h.backend.Review(h.open, j.operation, j.from.Caller)
 	}
-	deadline, _ := v.waiting.Deadline()
-	return server.AwaitReview(h.open, j.operation, j.from.Caller, time.Until(deadline))
+	return server.AwaitReview(h.open, j.operation, j.from.Caller, h.options.Wait-v.waited.Elapsed())
 }
 
 // sameProblem reports whether an agent reads the same of two errors, so that the log needs only the first.

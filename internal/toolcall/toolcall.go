@@ -23,6 +23,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/internal/worker"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -188,6 +189,7 @@ func (h *Holder) Close() error {
 // Call returns the result of a tools/call that isn't free: the tool's, or one that says why there is none yet. If ctx ends, the
 // request stays open, because clients also cancel a call when they are tired of waiting.
 func (h *Holder) Call(ctx context.Context, s Server, from api.From, params Object) jsontext.Value {
+	waited := wait.Start()
 	waiting, cancel := context.WithTimeout(ctx, h.options.Wait)
 	defer cancel()
 	arguments := params["arguments"]
@@ -205,7 +207,7 @@ func (h *Holder) Call(ctx context.Context, s Server, from api.From, params Objec
 	case !inProgress(r):
 		return h.answer(progress{request: r}).encode(params)
 	}
-	j := h.follow(a, r, visit{waiting, s, params})
+	j := h.follow(a, r, visit{waiting: waiting, waited: waited, server: s, params: params})
 	for inputs := j.inputsFor(params); ; inputs = nil {
 		select {
 		case inputs <- params:
