@@ -24,6 +24,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
@@ -47,6 +48,10 @@ type Client struct {
 	onEvent  func(context.Context, pawl.Event)
 	handlers map[string]core.Handler
 
+	rescues     *core.Slots
+	lookups     core.Pace
+	unconfirmed atomic.Int32 // see reclaim
+
 	open context.Context // ends with Close
 	stop context.CancelFunc
 
@@ -66,7 +71,7 @@ type Client struct {
 // the server never allows a second call to the provider, and an operation whose call was lost can wait for an operator.
 func Open(server, token string, o *Options, handlers ...pawl.Handler) (*Client, error) {
 	o = cmp.Or(o, &Options{})
-	c := &Client{log: cmp.Or(o.Logger, slog.Default()), onEvent: o.OnEvent, handlers: map[string]core.Handler{}}
+	c := &Client{log: cmp.Or(o.Logger, slog.Default()), onEvent: o.OnEvent, handlers: map[string]core.Handler{}, rescues: core.NewSlots()}
 	c.open, c.stop = context.WithCancel(context.Background())
 	var err error
 	c.server, err = remote.New(server, token, o.HTTP, c.open.Done())
@@ -78,6 +83,7 @@ func Open(server, token string, o *Options, handlers ...pawl.Handler) (*Client, 
 	}
 	if len(handlers) > 0 && !o.Passive {
 		c.work.Go(c.recovering)
+		c.work.Go(c.watching)
 	}
 	return c, nil
 }

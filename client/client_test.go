@@ -246,14 +246,8 @@ func TestLostAdmission(t *testing.T) {
 	}
 	c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{map[string]bool{}, lost}}}, pawl.Handle(performs{w}))
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
-	op, err := c.Execute(t.Context(), r)
-	for minute := 0; errors.Is(err, pawl.ErrPending) && minute < 5; minute++ {
-		w.advance(time.Minute)
-		if err := c.Recover(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		op, err = c.Status(t.Context(), r)
-	}
+	_, _ = c.Execute(t.Context(), r)
+	op, err := c.Wait(t.Context(), r)
 	if err != nil || w.called(op.ID) != 1 {
 		t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
 	}

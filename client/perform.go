@@ -87,6 +87,9 @@ func (c *Client) executeHere(ctx context.Context, r pawl.Request, h *core.Handle
 }
 
 func notConfirmed(cause error) error {
+	if driver.ClassOf(cause) == driver.ErrNotConfirmed {
+		return cause
+	}
 	return &driver.Error{Class: driver.ErrNotConfirmed, Cause: cause, Text: "the server didn't confirm the operation; nothing has run yet, but it can still run; repeat the same request"}
 }
 
@@ -121,10 +124,22 @@ func (c *Client) recoverable(h *core.Handler) bool {
 	return true
 }
 
-// admit starts an operation and performs it. If the response is lost and had a permission to call, a call may have
-// left for all that others know. So a handler that can't find out the outcome asks for the permission separately.
+// admit starts an operation and performs it. An older server can't return the task again after a lost response, and a
+// call may then have left for all that others know. So a handler that can't find out the outcome asks for the permission
+// separately.
 func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *execution) {
-	t, err := c.AdmitTask(ctx, r, c.recoverable(h))
+	body, err := api.RequestOf(r)
+	if err != nil {
+		x.respond(pawl.Operation{}, err)
+		return
+	}
+	attempt := worker.NewAttempt(body, c.recoverable(h))
+	admitted, err := c.server.AdmitTask(ctx, attempt)
+	if rules.MayHaveAdmitted(err) {
+		x.respond(pawl.Operation{}, notConfirmed(err))
+		admitted, err = c.reclaim(attempt, err)
+	}
+	t, err := taskOf(admitted, err)
 	switch class := driver.ClassOf(err); {
 	case t.Operation.ID != "" && err != nil: // an earlier request started it
 		x.respond(t.Operation, api.StatusError(t.Operation))
@@ -138,6 +153,7 @@ func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *
 	}
 	x.admitted <- t.Operation
 	owner := c.own(ctx, t, func() { x.respond(t.Operation, api.StatusError(t.Operation)) })
+	owner.Holds = *attempt.Start
 	var result worker.Result // its events have the errors
 	if registered, ok := c.handlers[t.Operation.Kind]; h != nil {
 		result, _ = owner.Run(ctx, c.action(ctx, t, *h))
@@ -150,16 +166,29 @@ func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *
 	x.respond(op, api.StatusError(op))
 }
 
-// own returns this process as the owner of a task. A success or failure that only this process knows is reported again
-// until the server confirms it, or the client closes. delayed is called before each repetition.
+// mostUnconfirmed is how many admissions with a lost response a client looks for at the same time.
+const mostUnconfirmed = 1024
+
+// reclaim looks for the task of an attempt whose response was lost, until the client closes.
+func (c *Client) reclaim(attempt api.TaskRequest, lost error) (api.Task, error) {
+	defer c.unconfirmed.Add(-1)
+	if c.unconfirmed.Add(1) > mostUnconfirmed {
+		return api.Task{}, lost
+	}
+	return worker.Reclaim(c.open, c.server, attempt, lost)
+}
+
+// own returns this process as the owner of a task. What only this process knows, such as a success or a call that
+// wasn't sent, is reported again until the server confirms it, or the client closes [G3]. delayed is called before each repetition.
 func (c *Client) own(ctx context.Context, t Task, delayed func()) *worker.Owner {
+	pauses := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
 	return &worker.Owner{
 		Backend: c.server,
 		Task:    t.body,
 		Repeat: func(out api.Outcome, _ error) bool {
 			delayed()
-			final := out.Status == api.Succeeded || out.Status == api.Failed
-			return final && wait.Sleep(c.open, remote.LongestPause)
+			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation // else the lease's end says the same
+			return known && pauses.Sleep(c.open, nil)
 		},
 		Tell: func(event string, elapsed time.Duration, err error) { c.tell(ctx, event, t, elapsed, err) },
 	}
@@ -186,11 +215,7 @@ func (c *Client) action(ctx context.Context, t Task, h core.Handler) worker.Acti
 			return h.LookUp(ctx, t.call, limit)
 		},
 		Observe: func(ctx context.Context, theirs driver.Intent, out rules.Outcome) error {
-			return c.server.Observe(ctx, t.Operation.ID, api.Observation{
-				Intent:  api.Intent{Kind: theirs.Kind, Details: []byte(theirs.Details)},
-				Outcome: api.OutcomeOf(out),
-				From:    api.By(pawl.Caller{Principal: "lookup"}),
-			})
+			return c.observeLookup(ctx, t.Operation.ID, theirs, out)
 		},
 	}
 	return a

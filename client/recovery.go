@@ -5,51 +5,81 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The pace of recovery.
 const (
 	recoverEvery   = 2 * time.Second
-	recoverAtOnce  = 16
 	longestFailure = time.Minute // between two attempts while the server refuses
 )
 
-// Recover makes one recovery pass now: it takes over all stalled operations for which this client has a handler,
-// and finishes them. Open does it in the background; this is for tests and for scheduled commands.
+// Recover makes one recovery pass now: it takes over all stalled operations for which this client has a handler, and
+// finishes them. Every few minutes, it also looks up those that wait for a person. Open does all that in the background;
+// this is for tests and for scheduled commands.
 func (c *Client) Recover(ctx context.Context) error {
-	for len(c.handlers) > 0 {
-		tasks, err := c.RecoverTasks(ctx, c.kinds(), recoverAtOnce)
-		if driver.ClassOf(err) == driver.ErrRefused {
-			err = driver.Errorf(driver.ErrMisconfigured, "the client can't take over stalled operations: %w; set Options.Passive, or use another bearer token", err)
-		}
-		var pass sync.WaitGroup
-		longest := time.Duration(0)
-		for _, t := range tasks {
-			longest = max(longest, t.FinishWithin)
-			pass.Go(func() { c.rescue(context.WithoutCancel(ctx), t, c.handlers[t.Operation.Kind]) })
-		}
-		_ = core.WaitFor(&pass, longest) // a handler that ignores its context doesn't stop recovery
-		if err != nil || len(tasks) < recoverAtOnce {
-			return err
+	var pass sync.WaitGroup
+	defer pass.Wait()
+	if c.lookups.Due() {
+		for _, h := range c.handlers {
+			pass.Go(func() { c.lookUpWaiting(ctx, h) })
 		}
 	}
-	return nil
+	return c.rescues.Fill(ctx, c.kinds(), c.rescuer(ctx, &pass))
 }
 
 // recovering recovers until the client closes.
 func (c *Client) recovering() {
-	pause := recoverEvery
-	for wait.Sleep(c.open, pause) {
-		err := c.Recover(c.open)
-		if err == nil || c.open.Err() != nil {
-			pause = recoverEvery
-			continue
+	var running sync.WaitGroup
+	defer running.Wait()
+	pauses := wait.Backoff{First: recoverEvery, Longest: longestFailure}
+	wait.Sleep(c.open, recoverEvery)
+	c.rescues.Keep(c.open, recoverEvery, c.kinds(), c.rescuer(c.open, &running), func(err error) {
+		if err == nil {
+			pauses.Reset()
+			return
 		}
-		pause = min(2*pause, longestFailure)
 		c.tell(c.open, core.EventTakeover, Task{}, 0, err)
+		if driver.ClassOf(err) != driver.ErrUnavailable { // after an outage, approved actions must not wait long
+			pauses.Sleep(c.open, nil)
+		}
+	})
+}
+
+// rescuer returns what takes over stalled operations, and works on each in the background. Each kind has its own slots [G4].
+func (c *Client) rescuer(ctx context.Context, running *sync.WaitGroup) core.Starter {
+	return func(kinds []string, limit int) (int, error) {
+		tasks, err := c.RecoverTasks(ctx, kinds, limit)
+		for _, t := range tasks {
+			// A handler that ignores its context keeps its slot, and delays the pass, only as long as the lease.
+			freeSlot := c.rescues.Take(t.Operation.Kind)
+			running.Add(1)
+			end := sync.OnceFunc(func() {
+				freeSlot()
+				running.Done()
+			})
+			timer := time.AfterFunc(t.FinishWithin, end)
+			rescue := func() {
+				defer end()
+				defer timer.Stop()
+				c.rescue(context.WithoutCancel(ctx), t, c.handlers[t.Operation.Kind])
+			}
+			if !c.begin(rescue) { // the task is this client's already
+				rescue()
+			}
+		}
+		switch {
+		case driver.ReasonOf(err) == rules.ReasonKind && len(kinds) < len(c.handlers): // these kinds have moved to the server
+			err = nil
+		case driver.ClassOf(err) == driver.ErrRefused:
+			err = driver.Errorf(driver.ErrMisconfigured, "the client can't take over stalled operations: %w; set Options.Passive, or use another bearer token", err)
+		}
+		return len(tasks), err
 	}
 }
 
@@ -57,4 +87,55 @@ func (c *Client) recovering() {
 func (c *Client) rescue(ctx context.Context, t Task, h core.Handler) {
 	c.tell(ctx, core.EventTakeover, t, 0, nil)
 	_, _ = c.own(ctx, t, func() {}).Run(ctx, c.action(ctx, t, h)) // its events have the errors
+}
+
+// watching looks up the operations that wait for a person, until the client closes. Each kind has its own pace.
+func (c *Client) watching() {
+	var kinds sync.WaitGroup
+	defer kinds.Wait()
+	for _, h := range c.handlers {
+		kinds.Go(func() {
+			for wait.Sleep(c.open, core.WaitingInterval) {
+				c.lookUpWaiting(c.open, h)
+			}
+		})
+	}
+}
+
+// lookUpWaiting asks the provider once about each operation of a kind that waits for a person [G5]. If the server is older,
+// or the bearer token lacks the right evidence, they are left to the person.
+func (c *Client) lookUpWaiting(ctx context.Context, h core.Handler) {
+	for filter := (api.WaitingFilter{Kinds: []string{h.Kind}}); h.Find != nil; {
+		page, err := c.server.WaitingTasks(ctx, filter)
+		if err != nil {
+			return
+		}
+		for _, w := range page.Waiting {
+			body := api.Task{Operation: w.Operation}
+			body.Task.Intent, body.Task.Caller, body.Task.Attempt = w.Intent, w.Caller, w.Attempt
+			t, err := taskOf(body, nil)
+			if err != nil || ctx.Err() != nil {
+				return
+			}
+			watch := wait.Start()
+			theirs, answer, err := h.LookUp(ctx, t.call, timingsOf(h).FindTimeout)
+			if rules.Settles(answer, w.SeveralCalls) {
+				err = c.observeLookup(ctx, t.Operation.ID, theirs, answer)
+			}
+			c.tell(ctx, core.EventLookup, t, watch.Elapsed(), err)
+		}
+		if page.Next == "" {
+			return
+		}
+		filter.Cursor = page.Next
+	}
+}
+
+// observeLookup records what a lookup has found.
+func (c *Client) observeLookup(ctx context.Context, operationID string, theirs driver.Intent, out rules.Outcome) error {
+	return c.server.Observe(ctx, operationID, api.Observation{
+		Intent:  api.Intent{Kind: theirs.Kind, Details: []byte(theirs.Details)},
+		Outcome: api.OutcomeOf(out),
+		From:    api.By(pawl.Caller{Principal: "lookup"}),
+	})
 }

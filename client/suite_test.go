@@ -264,7 +264,7 @@ func recoveries() []stalled {
 func recoveriesByPromise() []stalled {
 	return []stalled{
 		{"lost", time.Minute, pawl.StatusSucceeded, "cr_found", nil, 1},
-		{"refused", time.Minute, pawl.StatusNeedsReconciliation, "the provider reports a failure, but another call can have succeeded", pawl.ErrPending, 2},
+		{"refused", time.Minute, pawl.StatusNeedsReconciliation, "the provider reports a failure, but another call can have succeeded: no such account", pawl.ErrPending, 2},
 	}
 }
 

@@ -66,6 +66,7 @@ func observe(x exchange, body api.Observation) error {
 }
 
 func admitTask(x exchange, body api.TaskRequest) error {
+	body.Attempt = x.Header.Get(api.AttemptHeader)
 	task, err := x.session.AdmitTask(x.Context(), body)
 	if err != nil && task.Operation.ID != "" {
 		Answer(x.w, task.Operation.Read(), err)
@@ -77,6 +78,14 @@ func admitTask(x exchange, body api.TaskRequest) error {
 
 func startTask(x exchange, body api.TaskStart) error {
 	return x.answer(x.session.StartTask(x.Context(), x.PathValue("id"), body))
+}
+
+func confirmTask(x exchange, body api.TaskStart) error {
+	return x.answer(x.session.ConfirmTask(x.Context(), x.PathValue("id"), body))
+}
+
+func waitingTasks(x exchange, body api.WaitingFilter) error {
+	return x.answer(x.session.WaitingTasks(x.Context(), body))
 }
 
 func reportTask(x exchange, body api.TaskReport) error {

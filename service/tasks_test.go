@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 func (r response) tasks() []response {
@@ -23,7 +25,7 @@ func TestTask(t *testing.T) {
 	first := s.want(201, alice, "POST /v1/tasks", `{"under":{"grant":"t-1"}}`)
 	id, token := first.str("operation.id"), first.str("task.token")
 	if first.str("task.intent.details.account") != "mine" || first.str("task.caller.principal") != "alice" ||
-		first.get("task.call_within_ms") != 1000.0 || first.get("task.finish_within_ms").(float64) <= 0 || first.get("task.may_have_been_called") != false {
+		first.get("task.call_within_ms") != 14000.0 || first.get("task.finish_within_ms").(float64) <= 0 || first.get("task.may_have_been_called") != false {
 		t.Errorf("admitted: %s", first.text)
 	}
 	again := s.want(409, alice, "POST /v1/tasks", `{"under":{"grant":"t-1"}}`)
@@ -70,7 +72,7 @@ func TestTaskStart(t *testing.T) {
 		t.Errorf("got a permission without asking: %s", r.text)
 	}
 	at, token := "POST /v1/tasks/"+r.str("operation.id"), `{"token":"`+r.str("task.token")+`"`
-	if r := s.want(200, root, at+"/start", token+`}`); r.get("task.call_within_ms") != 1000.0 || r.get("task.may_have_been_called") != false {
+	if r := s.want(200, root, at+"/start", token+`}`); r.get("task.call_within_ms") != 14000.0 || r.get("task.may_have_been_called") != false {
 		t.Errorf("start: %s", r.text)
 	}
 	for _, outcome := range []string{`{}`, `{"status":"absent"}`, `{"status":"failed","result":"x"}`, `{"status":"succeeded","result":"x","result_base64":"eA=="}`} {
@@ -81,35 +83,76 @@ func TestTaskStart(t *testing.T) {
 	}
 }
 
-// TestTaskStart_Late: the time for a call is what is left of the lease, and without time, no call may start.
+// TestTaskStart_Late: a permission renews the lease, so that the whole call fits [G1]. It never reaches past the call window.
 func TestTaskStart_Late(t *testing.T) {
 	s := newServer(t)
-	admit := func(key string) response {
-		return s.want(201, root, "POST /v1/tasks", under("key", key, `"start":false`, intent("x")))
+	task := s.want(201, root, "POST /v1/tasks", under("key", "k", `"start":false`, intent("x")))
+	at, token := "POST /v1/tasks/"+task.str("operation.id"), `{"token":"`+task.str("task.token")+`"}`
+	s.advance(30 * time.Second)
+	started := s.want(200, root, at+"/start", token)
+	if started.get("task.finish_within_ms") != task.get("task.finish_within_ms") || started.get("task.call_within_ms") != 14000.0 {
+		t.Errorf("a second before the lease's end: %s", started.text)
 	}
-	start := func(status int, task response) response {
-		return s.want(status, root, "POST /v1/tasks/"+task.str("operation.id")+"/start", `{"token":"`+task.str("task.token")+`"}`)
+	for range 18 { // until 30 s before the window ends
+		s.advance(30 * time.Second)
+		s.want(200, root, at+"/confirm", token)
 	}
-	first, second := admit("k-1"), admit("k-2")
-	whole := first.get("task.finish_within_ms").(float64)
-	s.advance(8 * time.Second)
-	if left := start(200, first).get("task.finish_within_ms").(float64); left <= 0 || left > whole-8000 {
-		t.Errorf("after 8 seconds, the call must end within %v ms, and at first it was %v", left, whole)
+	s.want(404, root, "POST /v1/tasks/"+uuid.NewString()+"/confirm", token)
+	s.advance(20 * time.Second)
+	if r := s.want(200, root, at+"/confirm", token); r.get("task.call_within_ms").(float64) > 10000 {
+		t.Errorf("ten seconds before the window's end: %s", r.text)
 	}
-	s.advance(time.Duration(whole-8000) * time.Millisecond) // only the lease's margins are left
-	if r := start(409, second); r.str("type") != "/problems/not-the-owner" {
-		t.Errorf("without time for a call: %s", r.text)
+	s.advance(10 * time.Second)
+	if r := s.want(409, root, at+"/confirm", token); r.str("reason") != "call_window_over" {
+		t.Errorf("after the window's end: %s", r.text)
 	}
+	s.want(200, root, at+"/report", strings.TrimSuffix(token, "}")+`,"outcome":{"status":"not_sent"}}`)
 	s.advance(time.Minute)
 	recovered := s.want(200, busy, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9}`).tasks() // under its own name
-	if len(recovered) != 2 {
-		t.Errorf("recovered %d tasks, want 2", len(recovered))
+	if len(recovered) != 1 || recovered[0].get("task.may_have_been_called") != false || recovered[0].get("task.overdue") != true {
+		t.Errorf("twenty confirmations added a permission, or the task isn't overdue: %v", recovered)
 	}
-	for _, task := range recovered {
-		if called := task.str("operation.id") == first.str("operation.id"); task.get("task.may_have_been_called") != called {
-			t.Errorf("recovered: %v, want that a call may have left: %v", task, called)
+}
+
+// TestTaskAttempt: only the same attempt gets its task again, and then without a permission [G3].
+func TestTaskAttempt(t *testing.T) {
+	s := newServer(t)
+	body, attempt := under("key", "k", intent("x")), uuid.NewString()
+	first := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
+	again := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
+	if again.status != 201 || again.str("task.token") != first.str("task.token") || again.get("task.call_within_ms") != nil {
+		t.Errorf("the same attempt got %d %s", again.status, again.text)
+	}
+	for header, want := range map[string]int{uuid.NewString(): 409, "order-17": 400} {
+		if r := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", header); r.status != want {
+			t.Errorf("the attempt %s got %d %s", header, r.status, r.text)
 		}
 	}
+	at, token := "POST /v1/tasks/"+again.str("operation.id"), `{"token":"`+again.str("task.token")+`"`
+	if r := s.want(200, root, at+"/confirm", token+`}`); r.get("task.may_have_been_called") != false {
+		t.Errorf("confirmed: %s", r.text)
+	}
+	s.want(200, root, at+"/report", token+`,"outcome":{"status":"succeeded"}}`)
+	if r := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt); r.status != 409 {
+		t.Errorf("after the success, the same attempt got %d %s", r.status, r.text)
+	}
+}
+
+func TestWaitingTasks(t *testing.T) { // [G5]
+	s := newServer(t)
+	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
+	s.want(201, root, "POST /v1/tasks", under("key", "open", intent("x")))
+	id := task.str("operation.id")
+	s.want(200, root, "POST /v1/tasks/"+id+"/report", `{"token":"`+task.str("task.token")+`","outcome":{"status":"needs_reconciliation"}}`)
+	r := s.want(200, root, "POST /v1/tasks/waiting", `{"kinds":["credit.create"]}`)
+	if list := r.get("waiting").([]any); len(list) != 1 || !strings.Contains(r.text, id) || strings.Contains(r.text, "token") {
+		t.Errorf("got %s", r.text)
+	}
+	if r := s.want(200, root, "POST /v1/tasks/waiting", `{"kinds":["mail.send"]}`); strings.Contains(r.text, id) {
+		t.Errorf("for another kind: %s", r.text)
+	}
+	s.want(400, root, "POST /v1/tasks/waiting", `{"kinds":[]}`)
+	s.want(400, root, "POST /v1/tasks/waiting", `{"kinds":["credit.create"],"cursor":"x"}`)
 }
 
 // TestTaskStart_TooLate: if no program called the provider in time, none ever will, and the operation says so.

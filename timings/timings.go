@@ -24,7 +24,14 @@ type Timings struct {
 	StoreCallTimeout time.Duration // how long a caller waits for one response of the store; the default is 2 s
 	LeaseMargin      time.Duration // kept free at the end of a lease; the default is 2 s
 	RecoveryInterval time.Duration // between two searches for stalled operations; the default is 1 s
-	FirstCallWithin  time.Duration // how soon the first provider call must follow the admission; the default is 1 s; None: ask the store before each call
+
+	// FirstCallWithin is how soon a gate's first provider call must follow the admission. A gate that is later has the
+	// store confirm that it still owns the operation. The default is 1 s. With None, it asks the store before each call.
+	FirstCallWithin time.Duration
+	// CallWithin is how soon each provider call must follow the owner's last question to the store. A store that responds
+	// more slowly stops all calls. The default is FirstCallWithin if you set that, and otherwise the part of a lease that
+	// is for the store: 14 s.
+	CallWithin time.Duration
 
 	AdmissionBound       time.Duration // the longest admission, enforced by the server; the default is 5 s
 	ReplicationWaitBound time.Duration // declared: the longest wait for a standby at a commit; the default is 5 s
@@ -88,6 +95,10 @@ func (t Timings) Filled() Timings {
 	set(&t.ExecutionLease, t.leastLease())
 	set(&t.RecoveryLease, t.leastLease()+t.FindTimeout)
 	set(&t.CallWindow, t.defaultWindow())
+	if t.FirstCallWithin > 0 {
+		set(&t.CallWithin, t.FirstCallWithin)
+	}
+	set(&t.CallWithin, t.storeShare())
 	set(&t.FirstCallWithin, min(time.Second, t.ExecutionLease/20))
 	set(&t.AdmissionLeeway, 5*time.Second)
 	set(&t.IssueSkew, 5*time.Second)
@@ -99,7 +110,12 @@ func (t Timings) Filled() Timings {
 
 // leastLease covers everything that the first owner does, waits for locks and standbys included [O4].
 func (t Timings) leastLease() time.Duration {
-	return t.AdmissionBound + t.ReplicationWaitBound + 2*t.StoreCallTimeout + t.CallTimeout + t.LeaseMargin + t.ClockStepBound
+	return t.storeShare() + t.CallTimeout + t.LeaseMargin + t.ClockStepBound
+}
+
+// storeShare is the part of a lease that an owner can spend waiting for the store.
+func (t Timings) storeShare() time.Duration {
+	return t.AdmissionBound + t.ReplicationWaitBound + 2*t.StoreCallTimeout
 }
 
 func (t Timings) leastWindow() time.Duration {
@@ -198,6 +214,7 @@ func (t *Timings) fields() []field {
 		{"LeaseMargin", &t.LeaseMargin, true, false},
 		{"RecoveryInterval", &t.RecoveryInterval, true, false},
 		{"FirstCallWithin", &t.FirstCallWithin, false, false},
+		{"CallWithin", &t.CallWithin, false, false},
 		{"AdmissionBound", &t.AdmissionBound, true, true},
 		{"ReplicationWaitBound", &t.ReplicationWaitBound, false, true},
 		{"ClockStepBound", &t.ClockStepBound, false, true},

@@ -85,7 +85,6 @@ func (f backendFlags) direct(ctx context.Context, s driver.Store, do func(backen
 type backend interface {
 	Issue(context.Context, api.Approval) (api.Issued, error)
 	Revoke(context.Context, api.Revocation) error
-	Status(context.Context, api.Request) (api.Operation, error)
 	Get(ctx context.Context, id string, c *api.Caller) (api.Operation, error)
 
 	Operations(context.Context, admin.Filter) (api.OperationList, error)
@@ -100,8 +99,8 @@ type backend interface {
 	Answer(context.Context, api.Answer) (approvals.Review, error)
 	Withdraw(context.Context, api.Withdrawal) (approvals.Review, error)
 
+	worker.Admitter
 	worker.Backend
-	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
 	RecoverTasks(context.Context, api.Recovery) ([]api.Task, error)
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
 }

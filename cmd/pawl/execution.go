@@ -107,7 +107,7 @@ func environment(t task) []string {
 
 // perform runs the command if the backend permits it, and reports the outcome. It returns nil only if the action happened.
 func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
-	owner.Repeat = x.repeat()
+	owner.Repeat = repeatUntil(x.signals)
 	var out rules.Outcome
 	ended, err := owner.Run(context.WithoutCancel(ctx), worker.Action{
 		Timeout: x.timeout + killAfter,
@@ -141,21 +141,27 @@ func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
 	return api.StatusError(ended.Operation.Operation)
 }
 
-// repeat returns the rule for reports: they are repeated while the backend is unavailable, until a signal comes.
-func (x *execution) repeat() func(api.Outcome, error) bool {
-	pauses := wait.Backoff{First: time.Second, Longest: 30 * time.Second}
+// repeatUntil returns the commands' rule for reports: they are repeated while the backend is unavailable, until a signal
+// comes. Only this process knows what it did, or that it did nothing [G3].
+func repeatUntil[T any](signals <-chan T) func(api.Outcome, error) bool {
+	pauses := wait.Backoff{First: time.Second, Longest: 5 * time.Second}
+	stopped := false
 	return func(out api.Outcome, err error) bool {
-		if driver.ClassOf(err) != driver.ErrUnavailable {
+		if stopped || driver.ClassOf(err) != driver.ErrUnavailable {
 			return false
+		}
+		what := fmt.Sprintf("the command's outcome is %q, and isn't recorded yet", out.Status)
+		if out.Status == "" || out.Status == api.NotSent {
+			what = "nothing has run"
 		}
 		pause := pauses.Next()
-		fmt.Fprintf(os.Stderr, "pawl: %v; the command's outcome is %q, and isn't recorded yet; trying again in %v\n", err, out.Status, pause)
+		fmt.Fprintf(os.Stderr, "pawl: %v; %s; trying again in %v\n", err, what, pause)
 		select {
 		case <-time.After(pause):
-			return true
-		case <-x.signals:
-			return false
+		case <-signals:
+			stopped = true
 		}
+		return !stopped
 	}
 }
 

@@ -75,7 +75,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err := c.approved(ctx, b, r); err != nil {
 			return err
 		}
-		t, err := admit(ctx, b, r)
+		t, err := worker.Admit(ctx, b, r)
 		if t.Operation.ID != "" && t.Task.Token == "" {
 			if c.Ask && t.Operation.Status == pawl.StatusSucceeded {
 				defer fmt.Fprintln(os.Stderr, "pawl: to run it as another action, give that a new ID with --grant")
@@ -115,7 +115,7 @@ func before(t task) error {
 		if t.Reason != "" {
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; repeat the same command in a few seconds", t.ID)
 		}
-		return driver.Errorf(driver.ErrPending, "an earlier run started the command, and didn't report its end; if it still runs, wait with: pawl status %s --wait 10m; if it died, find out what happened, and record it with pawl resolve", t.ID)
+		return driver.Errorf(driver.ErrPending, "an earlier run may have started the command, and hasn't reported its end; if it still runs, wait with: pawl status %s --wait 10m; if it died, find out what happened, and record it with pawl resolve", t.ID)
 	case pawl.StatusUnknown, pawl.StatusNeedsReconciliation:
 		return unknown(t.ID, "an earlier run ended, and")
 	}

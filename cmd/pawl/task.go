@@ -44,12 +44,6 @@ func taskOf(body api.Task) task {
 	}
 }
 
-// admit returns a task without permission to start. If an earlier request may have performed the action, it returns the operation
-// without a token, and ErrRefused.
-func admit(ctx context.Context, b backend, r api.Request) (api.Task, error) {
-	return b.AdmitTask(ctx, api.TaskRequest{Request: r, Start: new(false)})
-}
-
 // useFlags say what an action runs under, and for whom.
 type useFlags struct {
 	Grant            string `xor:"use" placeholder:"ID" help:"The grant that allows the action, such as ticket-42."`
@@ -109,13 +103,13 @@ func (c *admitCommand) Run(ctx context.Context) error {
 	outliveReaders()
 	c.timeout = c.Timeout
 	return c.open(ctx, func(b backend) error {
-		t, err := admit(ctx, b, r)
+		t, err := worker.Admit(ctx, b, r)
 		if err != nil {
 			return cmp.Or(taskOf(t).print(), ctx.Err(), err)
 		}
-		owner, work := worker.Owner{Backend: b, Task: t}, context.WithoutCancel(ctx)
+		owner, work := worker.Owner{Backend: b, Task: t, Repeat: repeatUntil(ctx.Done())}, context.WithoutCancel(ctx)
 		if !c.NoStart {
-			if err := owner.Permit(work, c.Timeout); err != nil {
+			if err := owner.Permit(work, c.Timeout, true); err != nil {
 				return err
 			}
 		}
@@ -161,8 +155,8 @@ func (c *startCommand) Run(ctx context.Context) error {
 		return err
 	}
 	return c.open(ctx, func(b backend) error {
-		owner := worker.Owner{Backend: b, Task: t}
-		if err := owner.Permit(ctx, 0); err != nil {
+		owner := worker.Owner{Backend: b, Task: t, Repeat: repeatUntil(ctx.Done())}
+		if err := owner.Permit(context.WithoutCancel(ctx), 0, false); err != nil { // the script can have used the task before
 			return err
 		}
 		return taskOf(owner.Task).print()

@@ -57,6 +57,7 @@ func New(ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Conf
 		return Gates{}, err
 	}
 	g := Gates{gate.Store(), core.Unseal(gate), core.Unseal(tasks), signer, nil}
+	g.tasks.Join(g.gate)
 	g.tasks.RefuseTasks(g.gate.KindsWithoutTasks())
 	return g, g.tasks.RegisterTasks(kinds)
 }

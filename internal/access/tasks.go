@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -11,6 +12,9 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
+
+// randomString is long enough for 128 random bits.
+var randomString = regexp.MustCompile(`^[\w-]{22,64}$`)
 
 // AdmitTask starts an operation that the caller performs. If an earlier request started it, even one of the same client, its call
 // can be on the way. Then the error is ErrRefused, and the task has only the operation.
@@ -25,14 +29,17 @@ func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (v api.Ta
 	if err != nil {
 		return v, err
 	}
+	if body.Attempt != "" && !randomString.MatchString(body.Attempt) {
+		return v, invalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores", api.AttemptHeader)
+	}
 	watch := wait.Start()
-	task, fresh, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start)
+	task, fresh, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start, body.Attempt)
 	switch {
 	case err != nil:
 	case fresh:
 		v = viewTask(task, watch)
 	default:
-		const used = "an earlier request started this operation; don't call the provider"
+		const used = "an earlier request created this operation; don't call the provider"
 		v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
 	}
 	return v, err
@@ -46,13 +53,65 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 	}
 	watch := wait.Start()
 	task, err := s.gates.tasks.StartTask(ctx, token)
-	if err != nil || task.FinishWithin >= time.Millisecond {
+	if err != nil || task.CallWithin >= time.Millisecond {
 		return viewTask(task, watch), err
 	}
 	// Take the permission back, as a gate does when it is too late for a call.
-	const late = "too little of the lease was left for a call"
+	const late = "too little time was left for a call"
 	_, err = s.gates.tasks.ReportTask(ctx, token, rules.Outcome{Type: rules.OutcomeNotSent, Reason: late})
 	return api.Task{}, cmp.Or(err, driver.Errorf(driver.ErrNotOwner, "%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late))
+}
+
+// ConfirmTask is StartTask for an owner that has made no call. It can be repeated, and adds no second permission. It never
+// takes a permission back, because it can be a late copy of a request whose owner is calling by now.
+func (s *Session) ConfirmTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
+	token := rules.Token(body.Token)
+	if err := s.Need(Execute); err != nil {
+		return api.Task{}, err
+	}
+	if err := s.checkOwner(operationID, token); err != nil {
+		return api.Task{}, err
+	}
+	watch := wait.Start()
+	task, err := s.gates.tasks.ConfirmTask(ctx, token)
+	if err != nil {
+		return api.Task{}, err
+	}
+	if task.CallWithin < time.Millisecond {
+		const late = "too little time is left for a call; don't call the provider, and report not_sent"
+		return api.Task{}, &driver.Error{Class: driver.ErrNotOwner, Reason: rules.ReasonCallWindow, Text: late}
+	}
+	return viewTask(task, watch), nil
+}
+
+// WaitingTasks lists the operations of all callers that wait for a person, so that a worker can go on asking the
+// provider. That is of use only with the right to record what the provider says.
+func (s *Session) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.WaitingList, error) {
+	list := api.WaitingList{Waiting: []api.WaitingTask{}}
+	for _, right := range []string{Execute, OnBehalf, Evidence} {
+		if err := s.Need(right); err != nil {
+			return list, err
+		}
+	}
+	if len(body.Kinds) == 0 {
+		return list, invalid("name the kinds that you perform in kinds")
+	}
+	page, err := s.gates.tasks.WaitingTasks(ctx, body.Kinds, body.Cursor)
+	if err != nil {
+		return list, err
+	}
+	for _, o := range page.Items {
+		op, _ := view(o, nil)
+		list.Waiting = append(list.Waiting, api.WaitingTask{
+			Operation:    op,
+			Intent:       api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)},
+			Caller:       api.Caller(o.Caller),
+			Attempt:      o.Takeovers + 1,
+			SeveralCalls: o.Standing > 1,
+		})
+	}
+	list.Next = page.Next
+	return list, nil
 }
 
 // ReportTask records the outcome of a task. The error is nil for a failure too, because it was recorded.
@@ -107,7 +166,7 @@ func viewTask(t core.Task, watch wait.Stopwatch) (v api.Task) {
 	v.Operation, _ = view(o, nil)
 	v.Task.Token, v.Task.Attempt, v.Task.MayHaveBeenCalled = string(t.Token), o.Takeovers+1, t.MayHaveBeenCalled
 	v.Task.Intent = api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)}
-	v.Task.Caller = api.Caller(o.Caller)
+	v.Task.Caller, v.Task.Overdue = api.Caller(o.Caller), t.Overdue
 	v.Task.CallWithin, v.Task.FinishWithin = t.CallWithin.Milliseconds(), t.FinishWithin.Milliseconds()
 	return v
 }

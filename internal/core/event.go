@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Event is one thing that happened.
@@ -46,6 +47,9 @@ func (e *engine) event(ctx context.Context, ev Event) {
 	}
 	level := levelOf(ev)
 	if e.quiet || !e.log.Enabled(ctx, level) {
+		return
+	}
+	if e.process != nil && driver.ReasonOf(ev.Err) == rules.ReasonOverloaded && !e.entrance.mayLog() {
 		return
 	}
 	attrs := []slog.Attr{slog.String("kind", ev.Kind), slog.Duration("elapsed", ev.Elapsed)}

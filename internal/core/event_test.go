@@ -32,7 +32,7 @@ func TestEventsOfTasks(t *testing.T) {
 
 	first := o.admit(true)
 	happened("a new task", "admission credit.create", "request credit.create")
-	_, _, err = o.AdmitTask(t.Context(), order, true)
+	_, _, err = o.AdmitTask(t.Context(), order, true, "")
 	o.must(err)
 	happened("the same again", "repeat credit.create")
 	o.now = o.now.Add(time.Hour)

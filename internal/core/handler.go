@@ -79,13 +79,17 @@ func (h *Handler) Call(ctx context.Context, c Call, limit time.Duration) (out ru
 	return out, err
 }
 
-// LookUp calls Find under a time limit.
+// LookUp calls Find under a time limit. After an error, the outcome has only a reason, which can be empty.
 func (h *Handler) LookUp(ctx context.Context, c Call, limit time.Duration) (theirs driver.Intent, out rules.Outcome, err error) {
 	err = guard(ctx, limit, func(ctx context.Context) (err error) {
 		theirs, out, err = h.Find(ctx, c)
 		return err
 	})
-	return theirs, out, err
+	if err != nil {
+		why, _ := errors.AsType[Unclear](err)
+		out = rules.Outcome{Reason: string(why)}
+	}
+	return theirs, out.Bounded(), err
 }
 
 // panicked is a panic of a handler.

@@ -26,7 +26,8 @@ func (g *Gate) ExecuteHere(ctx context.Context, r Request, t timings.Timings, pe
 	go func() {
 		defer close(answered)
 		growStack(0)
-		op, err = g.request(context.WithoutCancel(ctx), r, func(rules.Target) (*handler, error) { return h, nil }, true)
+		x := &execution{g: g, again: true, longest: g.writeBound()} // after a shorter wait, no call could follow [G1]
+		op, err = x.request(context.WithoutCancel(ctx), r, func(rules.Target) (*handler, error) { return h, nil })
 	}()
 	func() {
 		defer func() { <-answered }() // also after a panic, so that a repeated request finds the outcome

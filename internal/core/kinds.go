@@ -28,6 +28,11 @@ func (g *Gate) RefuseTasks(kinds []string) { g.noTasks = kinds }
 // forTasks returns the kinds that other programs may perform, or an error if none is left. So a worker still recovers its other
 // kinds after one has moved to the server.
 func (g *Gate) forTasks(kinds ...string) ([]string, error) {
+	for _, kind := range kinds {
+		if err := rules.CheckKind(kind); err != nil {
+			return nil, err
+		}
+	}
 	left := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return slices.Contains(g.noTasks, kind) })
 	if len(left) == 0 && len(kinds) > 0 {
 		return nil, rules.Refused(rules.ReasonKind, "the server performs the kind %s itself, so it has no tasks; send the request to POST /v1/operations", rules.Quoted(kinds[0]))

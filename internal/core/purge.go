@@ -33,7 +33,7 @@ func (e *engine) keeping() {
 			e.event(e.background, Event{Type: EventPurge, Err: err})
 		}
 		if err != nil || !report.More {
-			g.sleep(purgeInterval)
+			wait.Sleep(e.background, purgeInterval)
 		}
 	}
 }

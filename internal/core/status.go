@@ -67,9 +67,10 @@ const (
 
 // Wait is Status, but waits until the outcome is known or ctx ends.
 func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
-	for pause := shortestPoll; ; pause = min(2*pause, longestPoll) {
+	pauses := wait.Backoff{First: shortestPoll, Longest: longestPoll}
+	for {
 		op, err := g.Status(ctx, r)
-		if c := driver.ClassOf(err); c != driver.ErrPending && c != driver.ErrUnavailable || !wait.SleepUnless(ctx, g.background.Done(), pause) {
+		if c := driver.ClassOf(err); c != driver.ErrPending && c != driver.ErrUnavailable || !pauses.Sleep(ctx, g.background.Done()) {
 			return op, err
 		}
 	}
@@ -87,5 +88,7 @@ func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operat
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "an observation must be succeeded, failed, or unknown")
 	}
 	ob.Outcome = ob.Outcome.Bounded()
+	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
+	defer cancel()
 	return g.observe(ctx, ob)
 }

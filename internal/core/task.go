@@ -3,6 +3,8 @@ package core
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"math/rand/v2"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -17,6 +19,7 @@ type Task struct {
 	Operation         driver.Operation
 	Token             rules.Token
 	MayHaveBeenCalled bool // an earlier call can have reached the provider
+	Overdue           bool // the call window has ended
 
 	// These count from before the request was sent.
 	CallWithin   time.Duration // only with a permission: the call must start by then
@@ -28,8 +31,23 @@ type Task struct {
 //
 // If no call can have left under an earlier request and its lease ended, the caller gets the operation, as with
 // ExecuteFunc.
-func (g *Gate) AdmitTask(ctx context.Context, r Request, start bool) (t Task, fresh bool, err error) {
-	x := &execution{g: g, again: true}
+//
+// attempt is a random string of the caller's, or empty. If an earlier request with the same one admitted the operation,
+// its response was lost. The caller then gets that task, and must ask ConfirmTask for the permission [G3].
+func (g *Gate) AdmitTask(ctx context.Context, r Request, start bool, attempt string) (t Task, fresh bool, err error) {
+	x := &execution{g: g, again: true, repeatable: attempt != ""}
+	if x.repeatable {
+		hash := rules.KeyedHash(g.identity.TokenKey, "attempt", attempt)
+		x.fence = g.fence(binary.BigEndian.Uint64(hash[:]))
+	}
+	return x.task(ctx, r, start)
+}
+
+// task is AdmitTask.
+func (x *execution) task(ctx context.Context, r Request, start bool) (t Task, fresh bool, err error) {
+	if !x.repeatable {
+		x.fence = x.g.fence(rand.Uint64())
+	}
 	_, err = x.tell(ctx, func() (driver.Operation, error) {
 		t, fresh, err = x.admitTask(ctx, r, start)
 		return t.Operation, err
@@ -44,43 +62,88 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 		return g.taskHandler(t.Intent.Kind), err
 	})
 	if x.handler == nil {
-		return existing(op, err)
+		return x.earlierTask(op, err)
 	}
-	admitting, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
+	if err := x.enter(ctx); err != nil {
+		return Task{}, false, err
+	}
+	admitting, cancel := context.WithTimeout(ctx, g.writeBound())
 	defer cancel()
 	op, fresh, err = x.insert(admitting, g.store, start)
-	if err == nil && !fresh {
-		return g.takeOverTask(ctx, x, start)
+	g.entrance.leave()
+	if err == nil && ctx.Err() != nil { // the caller has left, and would never get the token
+		err = rules.NotConfirmed(ctx.Err())
 	}
-	if err != nil {
+	switch {
+	case err != nil:
+		x.giveBack(ctx, err)
 		return Task{}, false, err
+	case !fresh:
+		return x.takeOverTask(ctx, start)
 	}
 	return g.task(op, x.handler, start, op.OwnedSince), true, nil
 }
 
-// takeOverTask answers a repeated request.
-func (g *Gate) takeOverTask(ctx context.Context, x *execution, start bool) (t Task, fresh bool, err error) {
+// giveBack frees the row of an admission whose task no caller got, in the background. If the caller can repeat its
+// attempt, the row stays its own: the caller could be using the permission while this process gives it back.
+func (x *execution) giveBack(ctx context.Context, lost error) {
+	if x.repeatable || !rules.MayHaveAdmitted(lost) {
+		return
+	}
+	ctx = context.WithoutCancel(ctx)
+	x.g.begin(func() {
+		if o := x.reclaim(ctx, lost); o != nil {
+			o.conclude(ctx, rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the store didn't confirm the admission in time"})
+		}
+	})
+}
+
+// takeOverTask answers a request that inserted no row.
+func (x *execution) takeOverTask(ctx context.Context, start bool) (t Task, fresh bool, err error) {
+	g := x.g
 	op, err := g.refusal(ctx, x.target)
-	if err != nil || !rules.NeverCalled(op) {
-		return existing(op, err)
+	if err != nil {
+		x.giveBack(ctx, err)
+		return Task{}, false, err
+	}
+	if _, own := rules.FirstOwner(op, x.fence); own && !x.repeatable && op.Status.Open() { // the store repeated the write
+		err = rules.NotConfirmed(nil)
+		x.giveBack(ctx, err)
+		return Task{}, false, err
+	}
+	if !rules.NeverCalled(op) {
+		return x.earlierTask(op, nil)
 	}
 	taken, ok := g.takeOver(ctx, op.ID, x.handler)
 	if !ok {
-		return existing(op, nil)
+		return x.earlierTask(op, nil)
 	}
 	t = g.task(taken, x.handler, false, taken.OwnedSince)
-	if start {
-		t, err = g.StartTask(ctx, t.Token)
+	if !start || x.repeatable { // no attempt names this ownership, so a lost response must have no permission
+		return t, true, nil
+	}
+	o := g.own(taken, x.handler)
+	t, err = g.StartTask(ctx, t.Token)
+	if err != nil && rules.MayHavePermitted(err) { // no caller has this owner's token
+		work := context.WithoutCancel(ctx)
+		g.begin(func() { o.record(work, rules.WithoutPermission(rules.Situation{Holds: true}, err)) })
 	}
 	return t, err == nil, err
 }
 
-// existing returns the operation of an earlier request, whatever its status, or the reason why there is none.
-func existing(op driver.Operation, err error) (Task, bool, error) {
-	if op.ID != (driver.OperationID{}) {
-		err = nil
+// earlierTask returns the operation of an earlier request, whatever its status, or the reason why there is none. If that
+// request was the same attempt, the caller gets its task.
+func (x *execution) earlierTask(op driver.Operation, err error) (_ Task, fresh bool, _ error) {
+	if op.ID == (driver.OperationID{}) {
+		return Task{}, false, err
 	}
-	return Task{Operation: op}, false, err
+	by, own := rules.FirstOwner(op, x.fence)
+	if !own || op.Status.Settled() {
+		return Task{Operation: op}, false, nil
+	}
+	t := x.g.task(op, x.g.taskHandler(op.Intent.Kind), false, op.OwnedSince)
+	t.Token, t.MayHaveBeenCalled = rules.NewToken(x.g.identity.TokenKey, by), false
+	return t, true, nil
 }
 
 // RegisterTasks sets the timings of kinds that other programs perform. Call it on a passive gate, before any other method.
@@ -101,25 +164,43 @@ func (g *Gate) taskHandler(kind string) *handler {
 
 // task returns the task of an operation as it was at the store's time now.
 func (g *Gate) task(op driver.Operation, h *handler, permitted bool, now time.Time) Task {
-	timings := g.identity.Timings
 	t := Task{
-		Operation: op, Token: rules.NewToken(g.identity.TokenKey, rules.OwnerOf(op)), MayHaveBeenCalled: op.Standing > 0,
-		FinishWithin: op.LeaseUntil.Sub(now) - timings.LeaseMargin - timings.ClockStepBound,
+		Operation:         op,
+		Token:             rules.NewToken(g.identity.TokenKey, rules.OwnerOf(op)),
+		MayHaveBeenCalled: op.Standing > 0,
+		Overdue:           !now.Before(op.CallBy),
+		FinishWithin:      rules.FinishWithin(op, &h.timings, now),
 	}
 	if permitted {
-		t.MayHaveBeenCalled, t.CallWithin = op.Standing > 1, g.callWithin(h)
+		t.MayHaveBeenCalled, t.CallWithin = op.Standing > 1, rules.CallWithin(op, &h.timings, now)
 	}
 	return t
 }
 
 // StartTask gives the owner permission for one provider call.
 func (g *Gate) StartTask(ctx context.Context, token rules.Token) (Task, error) {
+	return g.permitTask(ctx, token, rules.Permit)
+}
+
+// ConfirmTask is StartTask for an owner that has made no call. It can be repeated, and adds no second permission.
+func (g *Gate) ConfirmTask(ctx context.Context, token rules.Token) (Task, error) {
+	return g.permitTask(ctx, token, rules.Confirm)
+}
+
+// permission is rules.Permit or rules.Confirm.
+type permission func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
+
+func (g *Gate) permitTask(ctx context.Context, token rules.Token, permit permission) (Task, error) {
 	by, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return Task{}, err
 	}
 	op, now, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		c, err := rules.Permit(o, by, g.taskHandler(o.Intent.Kind).Timings.Provider, now)
+		h := g.taskHandler(o.Intent.Kind)
+		c, err := permit(o, by, h.Timings.Provider, now)
+		if err == nil {
+			return rules.Renew(c, &h.timings, now), nil
+		}
 		if driver.ReasonOf(err) == rules.ReasonCallWindow && o.Standing == 0 { // [E5] no call can have left
 			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted}, 0, now)
 		}
@@ -147,6 +228,9 @@ func (g *Gate) ReportTask(ctx context.Context, token rules.Token, out rules.Outc
 		return rules.Report(o, by, out, pauseAfter(o, out), now)
 	})
 	g.event(ctx, Event{Type: EventReport, Operation: by.ID, Kind: op.Intent.Kind, Status: op.Status, Elapsed: begun.Elapsed(), Err: err})
+	if err == nil {
+		g.tellWaiting(ctx, op)
+	}
 	return op, err
 }
 
@@ -181,35 +265,35 @@ func (g *Gate) changeVisible(ctx context.Context, id driver.OperationID, decide 
 }
 
 // RecoverTasks takes over stalled operations of these kinds. Operation.Standing says whether a call may have
-// left. It also admits approved actions that their askers haven't started.
+// left. First, it admits approved actions that their askers haven't started, because their grants expire [G4].
 func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limit int) ([]Task, error) {
-	for _, k := range kinds {
-		if err := rules.CheckKind(k); err != nil {
-			return nil, err
-		}
-	}
 	kinds, err := g.forTasks(kinds...)
 	if err != nil {
 		return nil, err
 	}
 	allowed := g.limits.Within(rules.Limits{Kinds: kinds})
-	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
+	limit = driver.PageSize(limit)
+	tasks, unread := g.admitApproved(ctx, kinds, limit)
+	if len(tasks) == limit {
+		return tasks, unread
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.writeBound())
 	defer cancel()
-	taken, err := g.store.TakeOver(ctx, driver.Stalled{Kinds: allowed.Kinds, Tenants: allowed.Tenants, Issuers: allowed.Issuers, Limit: driver.PageSize(limit)}, func(o driver.Operation, now time.Time) (driver.Change, error) {
+	due := driver.Stalled{Kinds: allowed.Kinds, Tenants: allowed.Tenants, Issuers: allowed.Issuers, Limit: limit - len(tasks)}
+	taken, err := g.store.TakeOver(ctx, due, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if !g.limits.Allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) {
 			return driver.Change{}, nil
 		}
 		return rules.TakeOver(o, g.taskHandler(o.Intent.Kind).timings.RecoveryLease, by, now)
 	})
-	tasks := make([]Task, 0, len(taken))
 	for _, op := range taken {
 		g.event(ctx, Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status})
 		tasks = append(tasks, g.task(op, g.taskHandler(op.Intent.Kind), false, op.OwnedSince))
 	}
-	if err != nil || len(tasks) == driver.PageSize(limit) {
+	if err != nil {
 		return tasks, err
 	}
-	return g.admitApproved(ctx, kinds, tasks, driver.PageSize(limit))
+	return tasks, unread
 }
 
 // ResumeTask takes over k's operation if it has stalled, unless only the server may perform its kind.

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -60,7 +61,7 @@ var order = core.Request{
 // admit admits a task. start also asks for the first permission.
 func (o *office) admit(start bool) core.Task {
 	o.Helper()
-	task, fresh, err := o.AdmitTask(o.Context(), order, start)
+	task, fresh, err := o.AdmitTask(o.Context(), order, start, "")
 	o.must(err)
 	if !fresh {
 		o.Fatal("the task was admitted before")
@@ -166,4 +167,36 @@ func TestALimitedCredentialRecoversOnlyWhatItSees(t *testing.T) {
 		}
 	}
 	o.recover()
+}
+
+// unconfirmed is a store that writes each admission, and loses its confirmation.
+type unconfirmed struct{ driver.Store }
+
+func (s unconfirmed) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+	_, _, _ = s.Store.Admit(ctx, n)
+	return driver.Operation{}, false, driver.Errorf(driver.ErrNotConfirmed, "no response")
+}
+
+// A server that hands out no task gives the permission back, unless the worker can get the task by repeating its attempt [G3].
+func TestTask_LostConfirmation(t *testing.T) {
+	for attempt, want := range map[string]int{"": 0, "a random string": 1} {
+		store, err := memstore.New(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g, err := core.New(t.Context(), unconfirmed{store}, core.Config{Passive: true, Quiet: true}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, fresh, err := g.AdmitTask(t.Context(), order, true, attempt); fresh || driver.ClassOf(err) != driver.ErrNotConfirmed {
+			t.Errorf("attempt %q: got %v, %v", attempt, fresh, err)
+		}
+		if err := g.Close(); err != nil {
+			t.Fatal(err)
+		}
+		page, err := store.Operations(t.Context(), driver.Filter{})
+		if err != nil || page.Items[0].Standing != want {
+			t.Errorf("attempt %q: got %+v, %v, want %d permissions", attempt, page.Items, err, want)
+		}
+	}
 }

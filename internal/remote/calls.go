@@ -115,13 +115,29 @@ func (c *Server) Observe(ctx context.Context, operationID string, body api.Obser
 
 // AdmitTask starts an operation that the caller performs.
 func (c *Server) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
-	return readTask(c.send(ctx, call{method: http.MethodPost, path: "/v1/tasks", body: body}))
+	q := call{method: http.MethodPost, path: "/v1/tasks", body: body}
+	if body.Attempt != "" {
+		q.header = http.Header{api.AttemptHeader: {body.Attempt}}
+	}
+	return readTask(c.send(ctx, q))
 }
 
 // StartTask asks for permission to call the provider. It asks once: after a lost response, the permission stands, and the server
 // could refuse another one [O5].
 func (c *Server) StartTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
 	return readTask(c.sendAbout(ctx, operationID, call{method: http.MethodPost, path: "/v1/tasks/{id}/start", body: body, once: true}))
+}
+
+// ConfirmTask asks for permission as an owner that has made no call. An older server lacks this call, and the error is
+// then ErrMisconfigured.
+func (c *Server) ConfirmTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
+	q := call{method: http.MethodPost, path: "/v1/tasks/{id}/confirm", body: body, once: true} // its owner decides when to stop
+	return readTask(c.sendAbout(ctx, operationID, q))
+}
+
+// WaitingTasks lists operations that wait for a person. An older server lacks this call, as it does ConfirmTask.
+func (c *Server) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.WaitingList, error) {
+	return post[api.WaitingList](ctx, c, "/v1/tasks/waiting", body)
 }
 
 func readTask(r response, err error) (api.Task, error) {

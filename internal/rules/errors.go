@@ -91,6 +91,18 @@ func StatusError(o driver.Operation) error {
 	return driver.Errorf(driver.ErrPending, "operation %s isn't finished; ask for its status again", o.ID)
 }
 
+// Overloaded returns the error of a request that was refused at the entrance.
+func Overloaded() error {
+	const text = "more requests arrive than the store can take, and this one wrote nothing; repeat the same request later"
+	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonOverloaded, Text: text}
+}
+
+// MayHaveAdmitted reports whether an admission that ended with err can have written its row, or can still write it.
+func MayHaveAdmitted(err error) bool {
+	class := driver.ClassOf(err)
+	return (class == driver.ErrNotConfirmed || class == driver.ErrUnavailable) && !NothingWritten(err)
+}
+
 // NothingWritten reports whether an error proves that its request hasn't reached the store, and never will.
 func NothingWritten(err error) bool {
 	switch driver.ReasonOf(err) {

@@ -42,6 +42,18 @@ var mistakes = map[string]func(*ruleSet){
 	"a permission needs no lease": wrongPermit(func(o *driver.Operation, _ rules.Owner, _ *timings.Provider, now time.Time) {
 		o.LeaseUntil = now.Add(time.Minute)
 	}),
+	"a confirmation adds a second permission":  func(r *ruleSet) { r.confirm = rules.Permit },
+	"an owner calls after it has sent NotSent": func(r *ruleSet) { r.callsAfterNotSent = true },
+	"a confirmation takes another owner's permission for its own": func(r *ruleSet) {
+		r.confirm = func(o driver.Operation, by rules.Owner, p timings.Provider, now time.Time) (driver.Change, error) {
+			o.Permitted = by.Fence
+			return rules.Confirm(o, by, p, now)
+		}
+	},
+	"NotSent leaves the permission standing": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		o.Permitted = 0
+		return rules.Report(o, by, out, 0, now)
+	}),
 	"a restore forgets that a call can have left": func(r *ruleSet) { r.restored = 0 },
 	"a person resolves to failed while a permission stands": func(r *ruleSet) {
 		r.resolve = func(o driver.Operation, re rules.Resolution, now time.Time) (driver.Change, error) {
@@ -66,6 +78,12 @@ func wrongPermit(wrong func(*driver.Operation, rules.Owner, *timings.Provider, t
 			told := o
 			wrong(&told, by, &p, now)
 			return rules.Permit(told, by, p, now)
+		}
+		r.confirm = func(o driver.Operation, by rules.Owner, p timings.Provider, now time.Time) (driver.Change, error) {
+			if by.Holds(o) {
+				return rules.Confirm(o, by, p, now)
+			}
+			return r.permit(o, by, p, now)
 		}
 	}
 }

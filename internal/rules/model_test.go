@@ -14,18 +14,26 @@ import (
 
 // This file checks the rules exhaustively: one operation, three owners, one provider, and every order of
 // events. A process can pause permanently at any point, and any report can arrive late or again. It must
-// never happen that the provider performs the action twice, or that the record is wrong about it.
+// never happen that the provider performs the action twice, or that the record is wrong about it. Nor may a
+// permission stand that no owner has used or still holds, because a person would be asked about it for nothing.
+
+type permission = func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
 
 // ruleSet has the functions under test. A mistake replaces one of them.
 type ruleSet struct {
-	permit   func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
-	report   func(driver.Operation, rules.Owner, rules.Outcome, time.Duration, time.Time) (driver.Change, error)
-	resolve  func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
-	restored int // what a restore adds to the standing permissions
+	permit            permission
+	confirm           permission
+	report            func(driver.Operation, rules.Owner, rules.Outcome, time.Duration, time.Time) (driver.Change, error)
+	resolve           func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
+	callsAfterNotSent bool // an owner can use its permission while its report is on the way
+	restored          int  // what a restore adds to the standing permissions
 }
 
 func rightRules() ruleSet {
-	return ruleSet{rules.Permit, rules.Report, rules.Resolve, driver.ManyStanding}
+	return ruleSet{
+		permit: rules.Permit, confirm: rules.Confirm, report: rules.Report, resolve: rules.Resolve,
+		restored: driver.ManyStanding,
+	}
 }
 
 // providers are one that promises nothing, and one that keeps its promise but forgets refusals.
@@ -55,6 +63,8 @@ type owner struct {
 	fence     uint8 // 0: it isn't an owner yet
 	first     bool  // no call can have left before it became the owner, and it didn't call yet
 	permitted bool  // it has a permission that it didn't use yet
+	holds     bool  // a permission of its own stands, which it didn't use; it may not know that
+	confirmed bool  // it asked for a confirmation, which can arrive again
 	notSent   bool  // it reported "not sent", which can arrive again
 	calls     [2]uint8
 }
@@ -115,8 +125,22 @@ func (s state) violation() string {
 		return "the record says failed, and the action happened"
 	case s.effects == 0 && s.row.status == driver.Succeeded:
 		return "the record says succeeded, and nothing happened"
+	case !s.back && int(s.row.standing) > s.permissions(): // [G1, G3]
+		return "a permission stands that no owner has used or holds"
 	}
 	return ""
+}
+
+// permissions returns how many permissions the owners have used, or hold.
+func (s state) permissions() (n int) {
+	for _, o := range s.owners {
+		for _, counts := range []bool{o.holds, o.calls[0] != none, o.calls[1] != none} {
+			if counts {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // next adds one event and what it changes. who is the number of an owner, or 0.
@@ -175,24 +199,43 @@ func (s state) owning(i int, r ruleSet, p timings.Provider, add next) {
 	report := func(s *state, out rules.OutcomeType) {
 		s.apply(r.report(s.operation(), by, rules.Outcome{Type: out}, 0, s.now()))
 	}
-	if !o.permitted && (o.calls[0] == none || i == 0 && o.calls[1] == none) {
-		add(i+1, "asks for permission", func(s *state) {
-			c, err := r.permit(s.operation(), by, p, s.now())
-			if s.apply(c, err) {
-				s.owners[i].permitted, s.owners[i].first = true, false
-			} else if driver.ReasonOf(err) == rules.ReasonCallWindow && o.first { // [E5]
-				report(s, rules.OutcomeFailed)
-			}
-		})
+	// ask applies a question for permission. If heard is false, its response is lost, or too late.
+	ask := func(s *state, rule permission, heard bool) {
+		c, err := rule(s.operation(), by, p, s.now())
+		switch {
+		case s.apply(c, err):
+			s.owners[i].holds, s.owners[i].permitted = true, heard
+		case driver.ReasonOf(err) == rules.ReasonCallWindow && o.first && heard: // [E5]
+			report(s, rules.OutcomeFailed)
+			s.owners[i].permitted = false
+		}
 	}
-	if o.permitted || o.calls[0] == none {
-		add(i+1, `reports "not sent"`, func(s *state) {
-			report(s, rules.OutcomeNotSent)
-			s.owners[i].permitted, s.owners[i].notSent = false, true
-		})
+	notSent := func(s *state) {
+		if op := s.operation(); by.Owns(op) && op.Status.Open() && op.Permitted != 0 { // "unknown" says that it was used
+			s.owners[i].holds = false
+		}
+		report(s, rules.OutcomeNotSent)
+	}
+	uncalled := o.calls[0] == none
+	if !o.holds && !o.confirmed && !o.notSent && (uncalled || i == 0 && o.calls[1] == none) {
+		add(i+1, "asks for permission", func(s *state) { ask(s, r.permit, true) })
+	}
+	if uncalled && !o.notSent && i < 2 { // the third owner would only add states
+		for _, heard := range []bool{true, false} {
+			add(i+1, fmt.Sprintf("confirms, and hears the response: %v", heard), func(s *state) {
+				s.owners[i].confirmed = true
+				ask(s, r.confirm, heard)
+			})
+		}
+	}
+	if o.confirmed {
+		add(i+1, "has a copy of its confirmation arrive", func(s *state) { s.apply(r.confirm(s.operation(), by, p, s.now())) })
+	}
+	if !o.notSent && (o.permitted || uncalled) {
+		add(i+1, `sends "not sent"`, func(s *state) { s.owners[i].permitted, s.owners[i].notSent = r.callsAfterNotSent && o.permitted, true })
 	}
 	if o.notSent {
-		add(i+1, `repeats the report "not sent"`, func(s *state) { report(s, rules.OutcomeNotSent) })
+		add(i+1, `has its report "not sent" arrive`, notSent)
 	}
 	add(i+1, `reports "unknown"`, func(s *state) { report(s, rules.OutcomeUnknown) })
 	if !p.Complete() {
@@ -209,7 +252,9 @@ func (s state) calling(i int, r ruleSet, p timings.Provider, add next) {
 	by := s.owner(i)
 	for n, call := range s.owners[i].calls {
 		if call == none && s.owners[i].permitted {
-			add(i+1, "calls", func(s *state) { s.owners[i].calls[n], s.owners[i].permitted = underWay, false })
+			add(i+1, "calls", func(s *state) {
+				s.owners[i].calls[n], s.owners[i].permitted, s.owners[i].holds, s.owners[i].first = underWay, false, false, false
+			})
 			return
 		}
 		if call == underWay {
@@ -248,7 +293,7 @@ func search(r ruleSet, p timings.Provider) (trace []string, reached map[driver.S
 	task.owners[0] = owner{fence: 1, first: true}
 	row.standing, row.permitted = 1, 1
 	normal := state{row: row}
-	normal.owners[0] = owner{fence: 1, permitted: true}
+	normal.owners[0] = owner{fence: 1, first: true, permitted: true, holds: true}
 	seen := map[state]bool{normal: true, task: true}
 	order := []state{normal, task}
 	origins := []origin{{-1, 1, "is admitted with a permission"}, {-1, 1, "is admitted without a permission"}}

@@ -87,28 +87,34 @@ func (by Owner) Owns(o driver.Operation) bool {
 // Report decides what an owner's outcome changes. pause is how long recovery then leaves the operation
 // alone, if the outcome isn't final.
 //
-// If by isn't the owner any more, its success or failure counts as an observation, and anything else
-// changes nothing and is refused.
+// If by isn't the owner any more, its success or failure counts as an observation. Anything else changes no status, and
+// is refused.
 func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now time.Time) (driver.Change, error) {
 	c := change{next: o, now: now}
 	e := driver.Entry{Type: "report", Fence: by.Fence, Source: "owner"}
 	if !by.Owns(o) || !o.Status.Open() {
-		if out.Type != OutcomeSucceeded && out.Type != OutcomeFailed { // [M3]
-			return driver.Change{}, NotOwner(o)
+		if out.Final() { // [M3]
+			c.observe(out, e)
+			return c.done(), nil
 		}
-		c.observe(out, e)
-		return c.done(), nil
+		if out.Type == OutcomeNotSent && o.Standing > 0 && o.Permitted <= by.Fence && !o.Status.Settled() {
+			c.log(e, out, logged) // a person who must decide learns that this owner made no call [G3]
+			return c.done(), NotOwner(o)
+		}
+		return driver.Change{}, NotOwner(o)
 	}
 	switch out.Type {
 	case OutcomeSucceeded, OutcomeFailed:
-		if effect := c.settle(out); effect != applied {
-			c.next.Status = driver.Unknown // another call can have succeeded
-			c.release(pause)
+		if effect := c.settle(out); effect != applied { // each further call would get the same refusal [G5]
 			c.log(e, out, effect)
+			c.handOver(by, doubtfulFailure(out.Reason))
 		}
 	case OutcomeNotSent:
-		if o.Standing == 1 && o.Permitted == by.Fence {
-			c.next.Standing, c.next.Permitted = 0, 0
+		if by.Holds(o) {
+			c.next.Standing, c.next.Permitted = o.Standing-1, 0
+		}
+		if by.Holds(o) && o.Standing > 1 { // the log has this permission as another call
+			c.log(e, out, logged)
 		}
 		c.next.Reason = out.Reason
 		c.release(pause)
@@ -118,6 +124,15 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 	}
 	c.write = true
 	return c.done(), nil
+}
+
+// doubtfulFailure returns why a person must decide although the provider reported a failure.
+func doubtfulFailure(providersReason string) string {
+	reason := "the provider reports a failure, but another call can have succeeded"
+	if providersReason != "" {
+		reason += ": " + providersReason
+	}
+	return Outcome{Reason: reason}.Bounded().Reason
 }
 
 // NotOwner returns the error of an owner that has lost its operation.
@@ -133,11 +148,15 @@ func HandOver(o driver.Operation, by Owner, reason string, now time.Time) (drive
 	if !by.Owns(o) || !o.Status.Open() {
 		return driver.Change{}, NotOwner(o)
 	}
-	c := change{next: o, now: now, write: true}
+	c := change{next: o, now: now}
+	c.handOver(by, reason)
+	return c.done(), nil
+}
+
+func (c *change) handOver(by Owner, reason string) {
 	c.next.Status, c.next.Reason = driver.NeedsReconciliation, reason
 	c.endLease()
 	c.log(driver.Entry{Type: "hand over", Fence: by.Fence, Source: "recovery"}, Outcome{Reason: reason}, applied)
-	return c.done(), nil
 }
 
 // Observation is an outcome from anybody but the owner.

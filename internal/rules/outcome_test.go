@@ -96,7 +96,7 @@ func TestOutcomes(t *testing.T) {
 		"C-D11 a failure while two calls may have left":   {2, []report{webhook(failed, "no", true)}, end{driver.Admitted, "", 0}},
 		"C-D15 a refusal":                                 {1, []report{owner2(failed, "no")}, end{driver.Failed, "", 0}},
 		"C-D19 a late refusal while recovery calls":       {2, []report{owner1(failed, "no")}, end{driver.Admitted, "", 0}},
-		"the owner's failure while two calls have left":   {2, []report{owner2(failed, "no")}, end{driver.Unknown, "", 0}},
+		"the owner's failure while two calls have left":   {2, []report{owner2(failed, "no")}, end{driver.NeedsReconciliation, "", 0}},
 		"a failure for another intent":                    {1, []report{webhook(failed, "no", false)}, end{driver.Admitted, "", 0}},
 		"a failure, after success under two permissions":  {2, []report{owner2(succeeded, "cr_1"), webhook(failed, "no", true)}, end{driver.Succeeded, "cr_1", 0}},
 		"a superseded owner's unknown and not sent":       {1, []report{owner1(unknown, ""), owner1(rules.OutcomeNotSent, "")}, end{driver.Admitted, "", 0}},
@@ -178,21 +178,22 @@ func TestNotSentTakesBackOnlyTheOwnersPermission(t *testing.T) {
 	}{
 		"its own":                     {1, 2, nil, 0},
 		"the first owner's":           {1, 1, nil, 1},
-		"its own, and another stands": {2, 2, nil, 2},
+		"its own, and another stands": {2, 2, nil, 1},
+		"another's, beside a third":   {2, 1, nil, 2},
 		"its own, after unknown":      {1, 2, owner2(unknown, ""), 1},
 		"its second one": {1, 2, func(r *row) error {
 			return r.apply(rules.Permit(r.Operation, rules.OwnerOf(r.Operation), promise, r.now))
-		}, 2},
+		}, 1},
 	} {
 		r := takenOver(c.standing)
 		r.Permitted = c.permitted
 		if c.before != nil {
 			_ = c.before(r)
 		}
-		if r.Standing > 1 && c.before != nil && r.Permitted != 0 {
-			t.Errorf("%s: the row names one owner for two permissions", name)
+		for range 2 { // the report can arrive again
+			_ = owner2(rules.OutcomeNotSent, "")(r)
 		}
-		if _ = owner2(rules.OutcomeNotSent, "")(r); r.Standing != c.want {
+		if r.Standing != c.want {
 			t.Errorf("%s: %d permissions stand, want %d", name, r.Standing, c.want)
 		}
 	}

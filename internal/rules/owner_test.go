@@ -64,3 +64,46 @@ func TestWhoMayAct(t *testing.T) {
 		}
 	}
 }
+
+func TestCallWithin(t *testing.T) { // [O5]
+	usual := timings.Timings{}.Filled()
+	for name, c := range map[string]struct {
+		timings       timings.Timings
+		lease, window time.Duration
+		want          time.Duration
+	}{
+		"a whole lease":                  {timings: usual, lease: 31 * time.Second, window: time.Hour, want: 14 * time.Second},
+		"a longer lease":                 {timings: usual, lease: time.Hour, window: time.Hour, want: 14 * time.Second},
+		"the call must fit":              {timings: usual, lease: 20 * time.Second, window: time.Hour, want: 3 * time.Second},
+		"the call doesn't fit":           {timings: usual, lease: 16 * time.Second, window: time.Hour, want: -time.Second},
+		"the window ends":                {timings: usual, lease: time.Minute, window: 2 * time.Second, want: 2 * time.Second},
+		"FirstCallWithin at its default": {timings: timings.Timings{FirstCallWithin: time.Second}.Filled(), lease: time.Minute, window: time.Hour, want: time.Second},
+		"a check before each call":       {timings: timings.Timings{FirstCallWithin: timings.None}.Filled(), lease: time.Minute, window: time.Hour, want: 14 * time.Second},
+	} {
+		o := driver.Operation{LeaseUntil: begin.Add(c.lease), CallBy: begin.Add(c.window)}
+		if got := rules.CallWithin(o, &c.timings, begin); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestFirstOwner(t *testing.T) { // [G3]
+	mine := rules.RandomFence(7 << 20)
+	for name, c := range map[string]struct {
+		row, asked uint64
+		want       bool
+	}{
+		"its own row":                  {row: mine, asked: mine, want: true},
+		"its own row, after takeovers": {row: mine + 3, asked: mine, want: true},
+		"a rival's higher fence":       {row: rules.RandomFence(8 << 20), asked: mine},
+		"a rival's lower fence":        {row: mine - 1, asked: mine},
+		"a released version's row":     {row: 1, asked: mine},
+		"no random fence":              {row: 1, asked: 0},
+		"the fence that all share":     {row: 1, asked: 1},
+	} {
+		by, own := rules.FirstOwner(driver.Operation{Fence: c.row}, c.asked)
+		if own != c.want || own && by.Fence != c.asked {
+			t.Errorf("%s: got %v with the fence %d", name, own, by.Fence)
+		}
+	}
+}

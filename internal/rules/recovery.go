@@ -23,10 +23,12 @@ type Step struct {
 	Outcome Outcome
 }
 
-func handOver(reason string) Step { return Step{Move: MoveHandOver, Outcome: Outcome{Reason: reason}} }
+func handOver(reason string) Step {
+	return Step{Move: MoveHandOver, Outcome: Outcome{Reason: reason}.Bounded()}
+}
 
 func report(t OutcomeType, reason string) Step {
-	return Step{Move: MoveReport, Outcome: Outcome{Type: t, Reason: reason}}
+	return Step{Move: MoveReport, Outcome: Outcome{Type: t, Reason: reason}.Bounded()}
 }
 
 // Situation is what an owner knows about its operation and its handler.
@@ -35,6 +37,8 @@ type Situation struct {
 	Finds   bool // the handler can ask the provider for an outcome
 	Promise bool // the provider recognizes repeated calls
 	Young   bool // the first owner's lease wouldn't be over yet, so its call can well be on the way
+	Overdue bool // the call window had ended when this owner took over
+	Holds   bool // a permission of this owner can stand, which it hasn't used
 }
 
 // FirstStep decides how an owner begins. It calls only if no call can have left, or if the provider recognizes repeated
@@ -51,11 +55,14 @@ func FirstStep(s Situation) Step {
 	return handOver("a call may have reached the provider, and the handler has no Find")
 }
 
-// AfterLookup decides what follows from the provider's answer. If failed is true, there was none.
+// AfterLookup decides what follows from the provider's answer. If failed is true, there was none, and the
+// outcome's reason can say why.
 func AfterLookup(s Situation, answer Outcome, failed bool) Step {
 	switch {
-	case failed || answer.Type == OutcomeUnknown || answer.Type == OutcomeNotSent:
-		return report(OutcomeUnknown, "the provider didn't answer a lookup")
+	case failed || answer.Type == OutcomeNotSent:
+		return afterFailedLookup(s, answer.Reason)
+	case answer.Type == OutcomeUnknown: // however long it takes, a person knows no more than the provider
+		return report(OutcomeUnknown, "the provider has no final outcome yet")
 	case answer.Type != OutcomeAbsent:
 		return Step{Move: MoveObserve, Outcome: answer}
 	case s.Promise:
@@ -66,10 +73,21 @@ func AfterLookup(s Situation, answer Outcome, failed bool) Step {
 	return handOver("the provider has no such call, but an earlier one can still arrive") // [E2]
 }
 
+// afterFailedLookup tells a person once the call window has ended. Lookups go on for operations that wait [G5].
+func afterFailedLookup(s Situation, why string) Step {
+	if why != "" {
+		why = ": " + why
+	}
+	if s.Overdue {
+		return handOver("lookups still fail, and the time for provider calls is over" + why)
+	}
+	return report(OutcomeUnknown, "the provider didn't answer a lookup"+why)
+}
+
 // AfterObservation decides what follows after the provider's final answer was recorded, and left this status.
-func AfterObservation(status driver.Status) Step {
+func AfterObservation(status driver.Status, answer Outcome) Step {
 	if status.Open() {
-		return handOver("the provider reports a failure, but another call can have succeeded")
+		return handOver(doubtfulFailure(answer.Reason))
 	}
 	return Step{Move: MoveLeave}
 }
@@ -88,11 +106,25 @@ func WithoutPermission(s Situation, why error) Step {
 	case reason == ReasonNoPromise && s.Called:
 		return handOver("a call may have reached the provider, which doesn't promise to recognize its key")
 	}
-	switch driver.ClassOf(why) {
-	case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrRefused, driver.ErrInvalid:
+	if !s.Holds {
 		return Step{Move: MoveLeave}
 	}
-	return report(OutcomeNotSent, "the store didn't permit the call in time") // the permission can stand
+	return report(OutcomeNotSent, "the store didn't permit the call in time") // [G3]
+}
+
+// MayHavePermitted reports whether a question for a permission can have been granted, given its error.
+func MayHavePermitted(err error) bool {
+	switch driver.ClassOf(err) {
+	case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrRefused, driver.ErrInvalid:
+		return false
+	}
+	return true
+}
+
+// Settles reports whether the provider's answer can end an operation that waits for a person. A failure can't, if
+// several calls may have left [M3].
+func Settles(answer Outcome, severalCalls bool) bool {
+	return answer.Type == OutcomeSucceeded || answer.Type == OutcomeFailed && !severalCalls
 }
 
 // Final reports whether an outcome is a success or a failure.

@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
 )
 
 // job brings one request to its end, whether or not an agent waits for it.
@@ -151,7 +152,7 @@ func (h *Holder) admit(j *job, id string) error {
 		return err
 	}
 	request := api.Request{Under: api.Under{"grant": id}, Intent: &j.intent, From: j.from}
-	t, err := h.backend.AdmitTask(h.open, api.TaskRequest{Request: request, Start: new(false)}) // a lost response then has no permission
+	t, err := worker.Admit(h.open, h.backend, request)
 	switch {
 	case err == nil:
 		return h.perform(j, t)

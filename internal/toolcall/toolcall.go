@@ -30,6 +30,7 @@ import (
 
 // Backend has the calls of an access.Session: in this process, or on a server.
 type Backend interface {
+	worker.Admitter
 	worker.Backend
 
 	// Ask creates a request, or repeats it.
@@ -38,8 +39,6 @@ type Backend interface {
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)
 	// Reviews lists requests.
 	Reviews(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error)
-	// AdmitTask uses the grant of a request.
-	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
 	// ResumeTask takes over a stalled call.
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
 }

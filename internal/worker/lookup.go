@@ -43,7 +43,7 @@ func (o *Owner) lookUp(ctx context.Context, a Action, s rules.Situation) (Result
 		return r, err
 	}
 	status, _ := rules.ParseStatus(string(r.Operation.Status))
-	if step = rules.AfterObservation(status); step.Move == rules.MoveLeave {
+	if step = rules.AfterObservation(status, answer); step.Move == rules.MoveLeave {
 		return r, nil
 	}
 	return o.record(ctx, step)

@@ -18,6 +18,8 @@ import (
 type Backend interface {
 	// StartTask permits one call.
 	StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
+	// ConfirmTask is StartTask for an owner that has made no call, and can be repeated.
+	ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
 	// ReportTask records an outcome.
 	ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error)
 }
@@ -26,9 +28,10 @@ type Backend interface {
 type Owner struct {
 	Backend Backend
 	Task    api.Task // as the backend last returned it
+	Holds   bool     // a permission can stand although Task has none, because an earlier request asked for one
 
 	// Repeat is the owner's rule for a report that wasn't recorded. It waits, and reports whether to send the report
-	// again. Nil never does.
+	// again. With an empty outcome, it decides about a question for permission. Nil never repeats.
 	Repeat func(out api.Outcome, err error) bool
 	// Tell hears the events of core.Event. It can be nil.
 	Tell func(event string, elapsed time.Duration, err error)
@@ -57,7 +60,12 @@ type Result struct {
 
 // Run brings the task to its end. The error says why its outcome wasn't recorded.
 func (o *Owner) Run(ctx context.Context, a Action) (Result, error) {
-	s := rules.Situation{Called: o.Task.Task.MayHaveBeenCalled, Finds: a.Lookup != nil, Promise: a.Promise}
+	s := rules.Situation{
+		Called:  o.Task.Task.MayHaveBeenCalled,
+		Overdue: o.Task.Task.Overdue,
+		Finds:   a.Lookup != nil,
+		Promise: a.Promise,
+	}
 	step := rules.FirstStep(s)
 	switch {
 	case step.Move == rules.MoveLookUp:
@@ -82,15 +90,10 @@ func (o *Owner) record(ctx context.Context, step rules.Step) (Result, error) {
 		return Result{Operation: o.Task.Operation}, nil
 	}
 	out := api.OutcomeOf(step.Outcome)
-	if step.Move != rules.MoveHandOver {
-		return o.Report(ctx, out)
+	if step.Move == rules.MoveHandOver {
+		out.Status = api.NeedsReconciliation
 	}
-	out.Status = api.NeedsReconciliation
-	r, err := o.Report(ctx, out)
-	if err == nil {
-		o.tell(core.EventWaiting, 0, api.StatusError(r.Operation.Operation))
-	}
-	return r, err
+	return o.Report(ctx, out)
 }
 
 // call calls the provider once, if the backend permits it, and reports the outcome.
@@ -104,7 +107,7 @@ func (o *Owner) call(ctx context.Context, a Action, s rules.Situation) (Result, 
 	if a.Whole {
 		need = a.Timeout
 	}
-	why := o.permit(ctx, need)
+	why := o.permit(ctx, need, true)
 	if why == nil {
 		return o.Report(ctx, a.Call(ctx, min(a.Timeout, o.left()))) // [E1]
 	}
@@ -135,6 +138,9 @@ func (o *Owner) Report(ctx context.Context, out api.Outcome) (Result, error) {
 		op, err := o.Backend.ReportTask(ctx, o.Task.Operation.ID, api.TaskReport{Token: o.Task.Task.Token, Outcome: out})
 		o.tell(core.EventReport, watch.Elapsed(), err)
 		if err == nil {
+			if op.Status == api.NeedsReconciliation {
+				o.tell(core.EventWaiting, 0, api.StatusError(op.Operation))
+			}
 			return Result{Operation: op, Outcome: out}, nil
 		}
 		if isAboutTheReport(err) || o.Repeat == nil || !o.Repeat(out, err) {

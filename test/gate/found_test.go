@@ -124,7 +124,7 @@ func TestCase_CD18_ADroppedConnection(t *testing.T) {
 func TestCase_CF6_AKindThatNoProcessHandles(t *testing.T) { // [E6]
 	scenario(t, func(w *world) {
 		p := w.start()
-		p.link.disturb(on("Admit", fault{lose: true}))
+		p.link.disturb(func(call string) fault { return fault{lose: true, fail: call != "Admit"} })
 		_, err := p.Execute(w.Context(), under("order-17"))
 		w.fails("Execute", err, pawl.ErrNotConfirmed)
 		w.ok(p.Close())

@@ -14,7 +14,8 @@ type link struct {
 	driver.Store
 	world *world
 
-	killed atomic.Bool // nothing that the process does has an effect any more
+	killed atomic.Bool  // nothing that the process does has an effect any more
+	late   atomic.Int64 // if it isn't zero, Admit returns an error, and its write arrives that much later
 	mu     sync.Mutex
 	fault  func(call string) fault
 }
@@ -94,6 +95,13 @@ type admitted struct {
 }
 
 func (l *link) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+	if late := time.Duration(l.late.Load()); late > 0 {
+		l.world.travel.Go(func() {
+			time.Sleep(late)
+			_, _, _ = l.Store.Admit(context.WithoutCancel(ctx), n)
+		})
+		return driver.Operation{}, false, driver.Errorf(driver.ErrNotConfirmed, "the connection was lost")
+	}
 	a, err := send(ctx, l, "Admit", func(ctx context.Context) (a admitted, err error) {
 		a.op, a.fresh, err = l.Store.Admit(ctx, n)
 		return a, err

@@ -43,7 +43,7 @@ func TestCase_CD1_CF14_AProcessSleepsAfterTheAdmission(t *testing.T) {
 
 func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 	// The lookup before the second call takes too long, and ignores its context.
-	for lookup, again := range map[time.Duration]bool{0: true, 30 * time.Second: true, 36 * time.Second: false} {
+	for lookup, again := range map[time.Duration]bool{0: true, 30 * time.Second: true, 42 * time.Second: false} {
 		scenario(t, func(w *world) {
 			called := 0
 			p := w.start(w.teller(func(t *teller) {
@@ -73,26 +73,17 @@ func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 	}
 }
 
+// A FirstCallWithin that was set binds each permission, and each confirmation of one.
 func TestCase_CF14_ALatePermissionIsntUsed(t *testing.T) {
 	scenario(t, func(w *world) {
-		calls := 0
-		p := w.start(w.teller(func(t *teller) {
-			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
-				calls++
-				return pawl.NotSent("connection refused"), nil
-			}
-		}))
-		p.link.disturb(on("Change", fault{after: 1500 * time.Millisecond}))
+		w.store = w.storeWith(timings.Timings{FirstCallWithin: time.Second})
+		p := w.start()
+		p.link.disturb(slowCommits(1500 * time.Millisecond))
 		_, err := p.Execute(w.Context(), under("order-17"))
 		w.fails("Execute", err, pawl.ErrPending)
-		time.Sleep(5 * time.Minute)
-		if op, _ := p.Status(w.Context(), under("order-17")); calls != 1 || w.row(op.ID).Takeovers < 3 {
-			w.Errorf("%d calls after %d takeovers, want only the first", calls, w.row(op.ID).Takeovers)
-		}
-		p.link.disturb(nil)
 		op := w.ends(p, under("order-17"), pawl.StatusFailed, 0) // when the call window ends [E5]
-		if !strings.Contains(op.Reason, "never started") || calls < 2 {
-			w.Errorf("%d calls, and the reason %q", calls, op.Reason)
+		if !strings.Contains(op.Reason, "never started") || w.bank.called() != 0 {
+			w.Errorf("%d calls, and the reason %q", w.bank.called(), op.Reason)
 		}
 	})
 }

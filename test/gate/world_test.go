@@ -88,6 +88,13 @@ func (w *world) newStore(realm string) driver.Store {
 	return s
 }
 
+// storeWith returns another store, with these timings.
+func (w *world) storeWith(t timings.Timings) driver.Store {
+	s, err := memstore.New(&memstore.Options{Realm: "support", Timings: t, Now: w.now})
+	w.ok(err)
+	return s
+}
+
 // now is the store's clock.
 func (w *world) now() time.Time {
 	w.mu.Lock()

@@ -1,0 +1,124 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/driver"
+)
+
+// losing loses the first responses to each call whose path ends with one of the suffixes.
+type losing struct {
+	mu   sync.Mutex
+	left map[string]int
+}
+
+func (l *losing) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := http.DefaultTransport.RoundTrip(r)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for suffix, left := range l.left {
+		if err == nil && left > 0 && strings.HasSuffix(r.URL.Path, suffix) {
+			l.left[suffix]--
+			return nil, errors.Join(response.Body.Close(), errors.New("connection reset"))
+		}
+	}
+	return response, err
+}
+
+// TestLostPermissions: the same owner goes on, with or without Find, and no recovery is needed [G1, G3].
+func TestLostPermissions(t *testing.T) {
+	for name, handler := range map[string]func(*world) pawl.Handler{
+		"with Find":    func(w *world) pawl.Handler { return pawl.Handle(w) },
+		"without Find": func(w *world) pawl.Handler { return pawl.Handle(performs{w}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			lossy := &http.Client{Transport: &losing{left: map[string]int{"/tasks": 2, "/start": 1, "/confirm": 2}}}
+			c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: lossy}, handler(w))
+			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+			_, _ = c.Execute(t.Context(), r)
+			op, err := c.Wait(t.Context(), r)
+			page, _ := w.store.Operations(t.Context(), driver.Filter{})
+			if row := page.Items[0]; err != nil || w.called(op.ID) != 1 || row.Standing != 1 || row.Takeovers != 0 {
+				t.Errorf("got %v after %d calls, and the row %+v", err, w.called(op.ID), row)
+			}
+		})
+	}
+}
+
+// lockedOut is a provider whose lookups fail until it is repaired.
+type lockedOut struct {
+	*world
+	repaired *atomic.Bool
+}
+
+func (p lockedOut) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
+	if !p.repaired.Load() {
+		return credit{}, pawl.Outcome{}, errors.New("401")
+	}
+	return p.world.Find(ctx, c)
+}
+
+func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
+	w := newWorld(t)
+	url, provider := w.serve(t, nil), lockedOut{world: w, repaired: new(atomic.Bool)}
+	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"lost", "1.00"}}
+	_, _ = open(t, url, token, &client.Options{Passive: true}, pawl.Handle(provider)).Execute(t.Context(), r)
+	for _, want := range []pawl.Status{pawl.StatusUnknown, pawl.StatusNeedsReconciliation, pawl.StatusSucceeded} {
+		w.advance(6 * time.Minute)
+		provider.repaired.Store(want == pawl.StatusSucceeded)
+		scheduled := open(t, url, token, &client.Options{Passive: true}, pawl.Handle(provider))
+		if err := scheduled.Recover(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if op, _ := scheduled.Status(t.Context(), r); op.Status != want || w.called(op.ID) != 1 {
+			t.Fatalf("got %s (%s) after %d calls, want %s", op.Status, op.Reason, w.called(op.ID), want)
+		}
+	}
+}
+
+type letter struct{ To string }
+
+func (letter) Kind() string { return "letter.send" }
+
+// hanging is a provider that responds only after the test.
+type hanging struct {
+	running *atomic.Int32
+	end     <-chan struct{}
+}
+
+func (p hanging) Perform(context.Context, pawl.Call[letter]) (pawl.Outcome, error) {
+	p.running.Add(1)
+	<-p.end
+	return pawl.Succeeded(""), nil
+}
+
+func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4]
+	w := newWorld(t)
+	url, r := w.serve(t, nil), pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+	dying := open(t, url, token, nil)
+	for i := range 50 {
+		if _, err := dying.AdmitTask(t.Context(), pawl.Request{Under: pawl.Key(fmt.Sprint(i)), Caller: alice, Intent: letter{}}, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := dying.AdmitTask(t.Context(), r, false); err != nil {
+		t.Fatal(err)
+	}
+	w.advance(time.Minute)
+	post := hanging{running: new(atomic.Int32), end: t.Context().Done()}
+	living := open(t, url, workerToken, nil, pawl.Handle(w), pawl.Handle(post))
+	if op, err := living.Wait(t.Context(), r); err != nil || post.running.Load() > 16 {
+		t.Errorf("got %+v, %v, while %d letters hang", op, err, post.running.Load())
+	}
+}

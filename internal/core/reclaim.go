@@ -1,0 +1,61 @@
+package core
+
+import (
+	"context"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// This file finds out whether an admission was written although its confirmation was lost. Its row has a permission, so
+// all others must assume that a call has left. Only this process knows that none has [G3].
+
+// fence returns the first fence for a random number, or zero if the store would write its own.
+func (g *Gate) fence(random uint64) uint64 {
+	if !g.identity.TakesFence {
+		return 0
+	}
+	return rules.RandomFence(random)
+}
+
+// firstOwner returns this request as an owner, if its own admission wrote the row of an unsettled operation. Another
+// owner can have taken over since.
+func (x *execution) firstOwner(op driver.Operation) *owner {
+	by, own := rules.FirstOwner(op, x.fence)
+	if !own || op.Status.Settled() {
+		return nil
+	}
+	o := x.own(op)
+	o.by, o.situation.Called, o.situation.Holds = by, false, true
+	return o
+}
+
+// reclaim looks for the row of an admission that ended with an error. It returns nil if there is none, or if it is a
+// rival's.
+func (x *execution) reclaim(ctx context.Context, lost error) *owner {
+	g := x.g
+	if x.fence == 0 || !rules.MayHaveAdmitted(lost) {
+		return nil
+	}
+	g.entrance.countUnconfirmed(1)
+	defer g.entrance.countUnconfirmed(-1)
+	release := g.hold(x.target.ID)
+	defer release()
+	retry, looking := retry{gate: g, pauses: newPauses()}, wait.Start()
+	for {
+		// A missing row proves nothing while the write can still be on its way.
+		last := looking.Elapsed() > g.identity.Timings.ExecutionLease || g.background.Err() != nil
+		reading, cancel := context.WithTimeout(ctx, g.writeBound())
+		k, err := g.store.Find(reading, x.target.ID)
+		cancel()
+		switch {
+		case err == nil && k.Operation != nil:
+			return x.firstOwner(*k.Operation)
+		case err == nil && last, err != nil && driver.ClassOf(err) != driver.ErrUnavailable:
+			return nil
+		case driver.ReasonOf(err) == rules.ReasonClosed || !retry.pause():
+			return nil
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package worker
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// Admitter has the calls of an access.Session that admit a task.
+type Admitter interface {
+	// AdmitTask uses a grant or key.
+	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
+	// Status returns the operation of a request, whatever its status.
+	Status(context.Context, api.Request) (api.Operation, error)
+}
+
+// NewAttempt returns a request that gets the same task if it is repeated. Stop repeating it when it has returned a task.
+func NewAttempt(r api.Request, start bool) api.TaskRequest {
+	return api.TaskRequest{Request: r, Start: &start, Attempt: rand.Text()}
+}
+
+// patience is how long Admit looks for an admission whose response was lost.
+const patience = 15 * time.Second
+
+// Admit returns a task without a permission, for a caller that waits. If an earlier request may have performed the action,
+// it returns only the operation, and ErrRefused.
+func Admit(ctx context.Context, b Admitter, r api.Request) (api.Task, error) {
+	attempt := NewAttempt(r, false)
+	t, err := b.AdmitTask(ctx, attempt)
+	if !rules.MayHaveAdmitted(err) {
+		return t, err
+	}
+	looking, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return Reclaim(looking, b, attempt, err)
+}
+
+// Reclaim returns the task of an attempt that ended with the error lost, if that attempt was admitted all the same [G3].
+// It looks until ctx ends, or until the admission can't arrive any more, and then returns lost. It first waits for the
+// operation to exist, so that it starts nothing which the attempt didn't.
+func Reclaim(ctx context.Context, b Admitter, attempt api.TaskRequest, lost error) (api.Task, error) {
+	arrival := timings.Timings{}.Filled().ExecutionLease
+	pauses, looking := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}, wait.Start()
+	for {
+		last := looking.Elapsed() > arrival
+		_, err := b.Status(ctx, attempt.Request)
+		switch class := driver.ClassOf(err); {
+		case err == nil:
+			t, err := b.AdmitTask(ctx, attempt)
+			if class := driver.ClassOf(err); class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
+				return t, err
+			}
+		case class == driver.ErrNotFound && !last, class == driver.ErrUnavailable:
+		default:
+			return api.Task{}, lost
+		}
+		if !pauses.Sleep(ctx, nil) {
+			return api.Task{}, lost
+		}
+	}
+}

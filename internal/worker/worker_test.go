@@ -1,0 +1,249 @@
+package worker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// fault is what happens to one call of the backend.
+type fault struct {
+	delay time.Duration // of the response
+	fail  bool          // the request never arrives
+	lose  bool          // the response is lost
+}
+
+// line is the real session of a command, behind a connection with faults.
+type line struct {
+	*access.Session
+	store  *memstore.Store
+	fault  func(call string, number int) fault // number counts the calls of one name, from 1
+	older  bool                                // it is a server from before attempts and confirmations
+	counts map[string]int
+}
+
+func newLine(t *testing.T, tm timings.Timings, f func(string, int) fault) *line {
+	t.Helper()
+	store, err := memstore.New(&memstore.Options{Timings: tm})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &line{Session: access.Direct(t.Context(), store, "alice", nil, core.Config{}), store: store, fault: f, counts: map[string]int{}}
+}
+
+func send[T any](l *line, call string, do func() (T, error)) (none T, _ error) {
+	l.counts[call]++
+	f, lost := l.fault(call, l.counts[call]), driver.Errorf(driver.ErrUnavailable, "no response")
+	if f.fail {
+		return none, lost
+	}
+	answer, err := do()
+	time.Sleep(f.delay)
+	if f.lose {
+		return none, lost
+	}
+	return answer, err
+}
+
+func (l *line) AdmitTask(ctx context.Context, r api.TaskRequest) (api.Task, error) {
+	if l.older {
+		r.Attempt = ""
+	}
+	return send(l, "admit", func() (api.Task, error) { return l.Session.AdmitTask(ctx, r) })
+}
+
+func (l *line) StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
+	return send(l, "start", func() (api.Task, error) { return l.Session.StartTask(ctx, id, s) })
+}
+
+func (l *line) ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
+	if l.older {
+		return api.Task{}, driver.Errorf(driver.ErrMisconfigured, "the status is 404")
+	}
+	return send(l, "confirm", func() (api.Task, error) { return l.Session.ConfirmTask(ctx, id, s) })
+}
+
+func (l *line) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
+	return send(l, "report", func() (api.Operation, error) { return l.Session.ReportTask(ctx, id, r) })
+}
+
+func (l *line) row(t *testing.T) driver.Operation {
+	t.Helper()
+	page, err := l.store.Operations(t.Context(), driver.Filter{})
+	if err != nil || len(page.Items) != 1 {
+		t.Fatalf("got %d operations, and the error %v", len(page.Items), err)
+	}
+	return page.Items[0]
+}
+
+func order() api.Request {
+	return api.Request{
+		Under:  api.Under{"key": "order-17"},
+		Intent: &api.Intent{Kind: "credit.create", Details: []byte(`{}`)},
+		From:   api.From{Caller: &api.Caller{Principal: "alice"}},
+	}
+}
+
+// admit returns the owner of the order, which repeats each second what wasn't recorded.
+func (l *line) admit(t *testing.T) *worker.Owner {
+	t.Helper()
+	task, err := worker.Admit(t.Context(), l, order())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &worker.Owner{Backend: l, Task: task, Repeat: func(api.Outcome, error) bool { return wait.Sleep(t.Context(), time.Second) }}
+}
+
+// once is a fault of the first call of one name.
+func once(name string, f fault) func(string, int) fault {
+	return func(call string, number int) fault {
+		if call == name && number == 1 {
+			return f
+		}
+		return fault{}
+	}
+}
+
+func always(f fault) func(string, int) fault { return func(string, int) fault { return f } }
+
+// outage loses the response to the first start, and then as many requests as it lasts seconds.
+func outage(seconds int) func(string, int) fault {
+	failed := 0
+	return func(call string, _ int) fault {
+		if call == "admit" || call == "start" {
+			return fault{lose: call == "start"}
+		}
+		failed++
+		return fault{fail: failed <= seconds}
+	}
+}
+
+// TestRun: the action runs under the first ownership, or the row says that no call has left [G1, G3, O5].
+func TestRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault   func(string, int) fault
+		timings timings.Timings
+		older   bool
+		called  bool
+	}{
+		"no fault":                          {fault: always(fault{}), called: true},
+		"responses of 1.1 s":                {fault: always(fault{delay: 1100 * time.Millisecond}), called: true},
+		"responses at the declared bounds":  {fault: always(fault{delay: 12 * time.Second}), called: true},
+		"the admission's response is lost":  {fault: once("admit", fault{lose: true}), called: true},
+		"the permission's response is lost": {fault: once("start", fault{lose: true}), called: true},
+		"the question never arrives":        {fault: once("start", fault{fail: true}), called: true},
+		"a pause after the permission":      {fault: once("start", fault{delay: 20 * time.Second}), called: true},
+		"the report's response is lost":     {fault: once("report", fault{lose: true}), called: true},
+		"a short outage":                    {fault: outage(10), called: true},
+		"an outage beyond the lease":        {fault: outage(300)},
+		"a pause beyond the lease":          {fault: once("start", fault{delay: time.Hour})},
+		"an older server":                   {fault: always(fault{}), older: true, called: true},
+		"an older server's lost permission": {fault: once("start", fault{lose: true}), older: true},
+		"a FirstCallWithin that was set": {
+			fault: always(fault{delay: 1100 * time.Millisecond}), timings: timings.Timings{FirstCallWithin: time.Second},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, calls := newLine(t, c.timings, c.fault), 0
+				l.older = c.older
+				r, err := l.admit(t).Run(t.Context(), worker.Action{Timeout: 10 * time.Second, Call: func(_ context.Context, limit time.Duration) api.Outcome {
+					calls++
+					if left := time.Until(l.row(t).LeaseUntil); limit != 10*time.Second || left < limit+7*time.Second {
+						t.Errorf("the call has %v, and its lease %v", limit, left)
+					}
+					return api.Outcome{Status: api.Succeeded}
+				}})
+				want := "0 calls, admitted, 0 permissions, 0 takeovers, uncalled true"
+				if c.called {
+					want = "1 calls, succeeded, 1 permissions, 0 takeovers, uncalled false"
+				}
+				row := l.row(t)
+				got := fmt.Sprintf("%d calls, %v, %d permissions, %d takeovers, uncalled %v", calls, row.Status, row.Standing, row.Takeovers, r.Uncalled != nil)
+				if err != nil || got != want {
+					t.Errorf("got %s and the error %v, want %s", got, err, want)
+				}
+			})
+		})
+	}
+}
+
+// TestPermit: a permission that can't be used is given back, so that no later run takes it for a call [O5].
+func TestPermit(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault    func(string, int) fault
+		need     time.Duration
+		uncalled bool
+		want     driver.Class
+	}{
+		"usable":                        {fault: always(fault{}), need: 24 * time.Second},
+		"too short":                     {fault: always(fault{}), need: 25 * time.Second, want: driver.ErrMisconfigured},
+		"too late for a long call":      {fault: always(fault{delay: 5 * time.Second}), need: 20 * time.Second, uncalled: true, want: driver.ErrUnavailable},
+		"lost, and confirmed":           {fault: once("start", fault{lose: true}), uncalled: true},
+		"lost, and perhaps used before": {fault: once("start", fault{lose: true}), want: driver.ErrUnavailable},
+		"late, and perhaps used before": {fault: once("start", fault{delay: 15 * time.Second}), want: driver.ErrUnavailable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLine(t, timings.Timings{}, c.fault)
+				err := l.admit(t).Permit(t.Context(), c.need, c.uncalled)
+				if stands := l.row(t).Standing; driver.ClassOf(err) != c.want || (stands == 1) != (err == nil) {
+					t.Errorf("got the error %v with %d permissions, want %q", err, stands, c.want)
+				}
+			})
+		})
+	}
+}
+
+// A script that asks again after its call is refused, and its permission stays.
+func TestPermit_Twice(t *testing.T) {
+	l := newLine(t, timings.Timings{}, always(fault{}))
+	first := l.admit(t)
+	second := *first
+	if err := first.Permit(t.Context(), 0, false); err != nil {
+		t.Fatal(err)
+	}
+	if err := second.Permit(t.Context(), 0, false); !errors.Is(err, driver.ErrNotOwner) || l.row(t).Standing != 1 {
+		t.Errorf("got the error %v with %d permissions", err, l.row(t).Standing)
+	}
+}
+
+// Of two identical requests whose responses are lost, only the one that was admitted gets a task [G3].
+func TestAdmit_Rivals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first := newLine(t, timings.Timings{}, once("admit", fault{lose: true, delay: time.Second}))
+		second := &line{Session: first.Session, fault: once("admit", fault{lose: true}), counts: map[string]int{}}
+		var won, lost error
+		var both sync.WaitGroup
+		both.Go(func() { _, won = worker.Admit(t.Context(), first, order()) })
+		synctest.Wait()
+		both.Go(func() { _, lost = worker.Admit(t.Context(), second, order()) })
+		both.Wait()
+		if won != nil || !errors.Is(lost, driver.ErrRefused) {
+			t.Errorf("the errors are %v and %v", won, lost)
+		}
+	})
+}
+
+// An attempt that never arrived isn't admitted by the search for it.
+func TestAdmit_NeverArrived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine(t, timings.Timings{}, once("admit", fault{fail: true}))
+		if _, err := worker.Admit(t.Context(), l, order()); !errors.Is(err, driver.ErrUnavailable) || l.counts["admit"] != 1 {
+			t.Errorf("got the error %v after %d admissions", err, l.counts["admit"])
+		}
+	})
+}

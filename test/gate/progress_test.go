@@ -1,0 +1,509 @@
+package gate_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/idempotency"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// These tests hold that an action gets done, and that no person is asked what Pawl can know.
+
+// slowCommits delays the response to each write.
+func slowCommits(d time.Duration) func(string) fault {
+	return func(call string) fault {
+		if call == "Find" {
+			return fault{}
+		}
+		return fault{after: d}
+	}
+}
+
+// startBlind starts a process whose handler can neither look up nor repeat a call, so that each doubt goes to a person.
+func (w *world) startBlind() *process {
+	return w.start(pawl.Handle[credit](blind{teller{bank: w.bank}}))
+}
+
+// doors are the ways in which a gate performs an action. Each returns when its caller would stop waiting.
+func doors() map[string]func(*world, *process) {
+	return map[string]func(*world, *process){
+		"Execute": func(w *world, p *process) { _, _ = p.Execute(w.Context(), under("order-17")) },
+		"ExecuteFunc": func(w *world, p *process) {
+			_, _ = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), teller{bank: w.bank}.Perform)
+		},
+	}
+}
+
+func TestSlowStore(t *testing.T) { // [G1]
+	bound := rules.WriteBound(new(timings.Timings{}.Filled())) - time.Millisecond
+	for name, perform := range doors() {
+		for _, commit := range []time.Duration{1100 * time.Millisecond, 3 * time.Second, bound} {
+			for _, reads := range []time.Duration{0, commit} {
+				for _, first := range []time.Duration{0, timings.None} {
+					t.Run(fmt.Sprint(name, " commits ", commit, " reads ", reads, " first ", first), func(t *testing.T) {
+						scenario(t, func(w *world) {
+							w.store = w.storeWith(timings.Timings{FirstCallWithin: first})
+							p := w.startBlind()
+							p.link.disturb(func(call string) fault {
+								if call == "Find" {
+									return fault{after: reads}
+								}
+								return fault{after: commit}
+							})
+							perform(w, p)
+							time.Sleep(time.Minute)
+							p.link.disturb(nil)
+							op := w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+							if row := w.row(op.ID); row.Takeovers != 0 || row.Standing != 1 {
+								w.Errorf("%d takeovers and %d permissions, want the first owner's one", row.Takeovers, row.Standing)
+							}
+						})
+					})
+				}
+			}
+		}
+	}
+}
+
+func TestSlowStore_Recovery(t *testing.T) { // [G1, O4]
+	scenario(t, func(w *world) {
+		calls := 0
+		p := w.start(w.teller(func(t *teller) {
+			t.keepKeys()
+			t.find = func(context.Context, pawl.Call[credit]) (credit, pawl.Outcome, error) {
+				time.Sleep(9 * time.Second)
+				return credit{}, pawl.Absent(), nil
+			}
+			t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+				calls++
+				if calls == 1 {
+					return pawl.Outcome{}, errors.New("no response")
+				}
+				end, _ := ctx.Deadline()
+				if time.Until(end) < 10*time.Second || w.row(c.OperationID).LeaseUntil.Sub(end) < 7*time.Second {
+					w.Errorf("the call has %v, and its lease ends %v later", time.Until(end), w.row(c.OperationID).LeaseUntil.Sub(end))
+				}
+				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
+			}
+		}))
+		p.link.disturb(slowCommits(11 * time.Second))
+		_, _ = p.Execute(w.Context(), under("order-17"))
+		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+	})
+}
+
+func TestSlowStore_Middleware(t *testing.T) { // [G1]
+	scenario(t, func(w *world) {
+		p := w.start()
+		p.link.disturb(slowCommits(3 * time.Second))
+		middleware := idempotency.New(p.Gate, func(*http.Request) pawl.Caller { return ana }, nil)
+		request, response := httptest.NewRequest(http.MethodPost, "/credits", nil), httptest.NewRecorder()
+		request.Header.Set("Idempotency-Key", "order-17")
+		created := http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+			w.bank.create(idempotency.OperationID(r.Context()), c250)
+			response.WriteHeader(http.StatusCreated)
+		})
+		middleware(created).ServeHTTP(response, request)
+		if response.Code != http.StatusCreated {
+			w.Errorf("got %d %s", response.Code, response.Body)
+		}
+	})
+}
+
+// A late owner's confirmation is a real check: it sees what happened while the response was on its way.
+func TestLateOwnerSeesAConflict(t *testing.T) { // [M8]
+	scenario(t, func(w *world) {
+		late, other := w.startBlind(), w.startBlind()
+		late.link.disturb(on("Admit", fault{after: 5 * time.Second}))
+		_, _ = late.Execute(w.Context(), under("order-17"))
+		op, _ := other.Status(w.Context(), under("order-17"))
+		w.ok(other.Observe(w.Context(), pawl.Observation{OperationID: op.ID, Intent: credit{"B", "1.00"}, Outcome: pawl.Succeeded(""), Source: "webhook"}))
+		w.ends(other, under("order-17"), pawl.StatusConflict, 0)
+	})
+}
+
+func TestLostConfirmation(t *testing.T) { // [G3, A6]
+	for name, perform := range doors() {
+		for how, lose := range map[string]func(*world, *process){
+			"lost":                    func(_ *world, p *process) { p.link.disturb(on("Admit", fault{lose: true})) },
+			"written after the error": func(w *world, p *process) { p.link.late.Store(int64(9 * time.Second)) },
+			"lost at the start of an outage": func(w *world, p *process) {
+				until := time.Now().Add(20 * time.Second)
+				p.link.disturb(func(call string) fault {
+					return fault{lose: call == "Admit", fail: call != "Admit" && time.Now().Before(until)}
+				})
+			},
+			"lost at the start of an outage that outlasts the lease": func(w *world, p *process) {
+				until := time.Now().Add(2 * time.Minute)
+				p.link.disturb(func(call string) fault {
+					return fault{lose: call == "Admit", fail: call != "Admit" && time.Now().Before(until)}
+				})
+			},
+		} {
+			t.Run(name+" "+how, func(t *testing.T) {
+				scenario(t, func(w *world) {
+					p := w.startBlind()
+					lose(w, p)
+					perform(w, p)
+					time.Sleep(3 * time.Minute)
+					w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+				})
+			})
+		}
+	}
+}
+
+// fixedFences is a store that writes no random fence, and says so.
+type fixedFences struct{ *link }
+
+func (s fixedFences) Identity() driver.Identity {
+	identity := s.link.Identity()
+	identity.TakesFence = false
+	return identity
+}
+
+// sameFences is a wrong store: all rivals get the same fence, so each takes the row for its own.
+type sameFences struct {
+	*link
+	fence *atomic.Uint64
+}
+
+func (s sameFences) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+	s.fence.Store(n.Fence)
+	return s.link.Admit(ctx, n)
+}
+
+func (s sameFences) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+	_ = s.link.Store.Change(ctx, id, func(o driver.Operation, _ time.Time) (driver.Change, error) {
+		o.Fence, o.Permitted = s.fence.Load(), s.fence.Load()
+		return driver.Change{Write: o.Status == driver.Admitted, Next: o}, nil
+	})
+	return s.link.Find(ctx, id)
+}
+
+// rivals lets one process call the provider, while the identical request of another one loses its response.
+func rivals(w *world) {
+	slow := pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+		time.Sleep(5 * time.Second)
+		return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
+	}}})
+	winner, loser := w.start(slow), w.start(slow)
+	loser.link.disturb(on("Admit", fault{before: time.Millisecond, lose: true}))
+	var both sync.WaitGroup
+	both.Go(func() { _, _ = winner.Execute(w.Context(), under("order-17")) })
+	both.Go(func() { _, _ = loser.Execute(w.Context(), under("order-17")) })
+	both.Wait()
+	time.Sleep(time.Minute)
+}
+
+func TestLostConfirmation_ARivalsRow(t *testing.T) { // [G3]
+	for name, wrap := range map[string]func(*link) driver.Store{
+		"random fences": nil,
+		"fixed fences":  func(l *link) driver.Store { return fixedFences{l} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(w *world) {
+				w.wrap = wrap
+				rivals(w)
+				w.ends(w.processes[0], under("order-17"), pawl.StatusSucceeded, 1)
+			})
+		})
+	}
+	t.Run("the test can fail", func(t *testing.T) {
+		wrong := watch(t, func(w *world) {
+			w.wrap = func(l *link) driver.Store { return sameFences{link: l, fence: new(atomic.Uint64)} }
+			rivals(w)
+		})
+		if len(wrong) == 0 {
+			t.Error("a process that takes a rival's row for its own isn't found")
+		}
+	})
+}
+
+func TestNotSentIsRepeated(t *testing.T) { // [G3]
+	for _, rival := range []bool{false, true} {
+		t.Run(fmt.Sprint("another process takes over: ", rival), func(t *testing.T) {
+			scenario(t, func(w *world) {
+				var p *process
+				var cut atomic.Bool
+				p = w.start(pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+					if cut.Swap(true) {
+						return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
+					}
+					p.link.disturb(func(string) fault { return fault{fail: true} })
+					return pawl.NotSent("no connection"), nil
+				}}}))
+				if rival {
+					w.startBlind()
+				}
+				op, _ := p.Execute(w.Context(), under("order-17"))
+				time.Sleep(3 * time.Minute)
+				p.link.disturb(nil)
+				if !rival {
+					w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+					return
+				}
+				w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
+				_, history, err := admin.History(w.Context(), w.store, op.ID)
+				w.ok(err)
+				if last := history[len(history)-1]; last.Outcome != "not sent" {
+					w.Errorf("the person doesn't learn that no call was made: %+v", history)
+				}
+			})
+		})
+	}
+}
+
+// narrow is a store that writes 200 times a second, in order. It drops what would wait for two seconds.
+type narrow struct {
+	driver.Store
+	mu   sync.Mutex
+	free time.Time
+}
+
+func (s *narrow) turn(lost driver.Class) error {
+	s.mu.Lock()
+	wait := max(0, time.Until(s.free))
+	if wait <= 2*time.Second {
+		s.free = time.Now().Add(wait + 5*time.Millisecond)
+	}
+	s.mu.Unlock()
+	time.Sleep(min(wait, 2*time.Second) + 5*time.Millisecond)
+	if wait > 2*time.Second {
+		return driver.Errorf(lost, "the request waited too long")
+	}
+	return nil
+}
+
+func (s *narrow) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+	if err := s.turn(driver.ErrNotConfirmed); err != nil {
+		return driver.Operation{}, false, err
+	}
+	return s.Store.Admit(ctx, n)
+}
+
+func (s *narrow) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+	if err := s.turn(driver.ErrUnavailable); err != nil {
+		return err
+	}
+	return s.Store.Change(ctx, id, decide)
+}
+
+// load is what the callers of one period saw.
+type load struct {
+	mu                      sync.Mutex
+	accepted, refused, slow int // slow: refused after a wait
+	longest                 time.Duration
+}
+
+// offer sends requests at a steady rate, and doesn't wait for their responses.
+func (w *world) offer(p *process, callers *sync.WaitGroup, name string, perSecond, seconds int) *load {
+	l := &load{}
+	for i := range perSecond * seconds {
+		callers.Go(func() {
+			begun := time.Now()
+			_, err := p.Execute(w.Context(), under(fmt.Sprint(name, i)))
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.longest = max(l.longest, time.Since(begun))
+			if driver.ReasonOf(err) != rules.ReasonOverloaded || !errors.Is(err, pawl.ErrNotConfirmed) {
+				l.accepted++
+				return
+			}
+			l.refused++
+			if time.Since(begun) > 0 {
+				l.slow++
+			}
+		})
+		time.Sleep(time.Second / time.Duration(perSecond))
+	}
+	return l
+}
+
+func TestOverload(t *testing.T) { // [G2]
+	scenario(t, func(w *world) {
+		const capacity = 100
+		w.config.OnEvent = nil
+		w.wrap = func(*link) driver.Store { return &narrow{Store: w.store} }
+		p := w.startBlind()
+		var callers sync.WaitGroup
+		burst := w.offer(p, &callers, "burst ", 5*capacity, 30)
+		during := w.bank.called()
+		calming := w.offer(p, &callers, "calming ", 70, 15)
+		calm := w.offer(p, &callers, "calm ", 70, 10)
+		callers.Wait()
+		time.Sleep(time.Minute)
+		if during < capacity*30*8/10 {
+			w.Errorf("%d calls in 30 s of overload, and the store can take %d a second", during, capacity)
+		}
+		if burst.refused == 0 || burst.slow > burst.refused/10 {
+			w.Errorf("of %d refusals, %d came after a wait", burst.refused, burst.slow)
+		}
+		if calm.refused > 0 || calm.longest > 50*time.Millisecond {
+			w.Errorf("15 s after the overload, %d requests are refused, and one takes %v", calm.refused, calm.longest)
+		}
+		facts, err := admin.Check(w.Context(), w.store)
+		w.ok(err)
+		if accepted := burst.accepted + calming.accepted + calm.accepted; w.bank.called() != accepted || facts.Unsettled != 0 {
+			w.Errorf("%d requests were accepted, and %d called; %d operations are unsettled", accepted, w.bank.called(), facts.Unsettled)
+		}
+		if lines := strings.Count(w.log(), rules.ReasonOverloaded); lines == 0 || lines > 45 {
+			w.Errorf("the log has %d lines about the overload, want one a second", lines)
+		}
+	})
+}
+
+// A burst that the store can take within the callers' patience loses no request.
+func TestShortBurstGetsThrough(t *testing.T) {
+	scenario(t, func(w *world) {
+		p := w.startBlind()
+		p.link.disturb(slowCommits(10 * time.Millisecond))
+		var callers sync.WaitGroup
+		for i := range 2000 {
+			callers.Go(func() {
+				if _, err := p.Execute(w.Context(), under(fmt.Sprint("order-", i))); err != nil {
+					w.wrongf("request %d: %v", i, err)
+				}
+			})
+		}
+		callers.Wait()
+	})
+}
+
+// mail is a kind whose provider hangs.
+type mail struct{ To string }
+
+func (mail) Kind() string { return "mail.send" }
+
+type hangingMailer struct{}
+
+func (hangingMailer) Perform(ctx context.Context, _ pawl.Call[mail]) (pawl.Outcome, error) {
+	<-ctx.Done()
+	return pawl.Outcome{}, ctx.Err()
+}
+
+func (hangingMailer) Find(ctx context.Context, _ pawl.Call[mail]) (mail, pawl.Outcome, error) {
+	<-ctx.Done()
+	return mail{}, pawl.Outcome{}, ctx.Err()
+}
+
+func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4, Q9]
+	scenario(t, func(w *world) {
+		w.store = w.storeWith(timings.Timings{})
+		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
+		var refusedOnce atomic.Bool
+		p := w.start(pawl.Handle(hangingMailer{}), w.teller(func(t *teller) {
+			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+				if !refusedOnce.Swap(true) {
+					return pawl.NotSent("no connection"), nil
+				}
+				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
+			}
+		}))
+		var callers sync.WaitGroup
+		for i := range 500 {
+			callers.Go(func() {
+				_, _ = p.Execute(w.Context(), pawl.Request{Under: pawl.Key(fmt.Sprint("mail-", i)), Caller: ana, Intent: mail{"a"}})
+			})
+		}
+		callers.Wait()
+		desk, err := approvals.New(w.Context(), p.Gate, approvals.Rule{Kind: "credit.create"}, approvals.Rule{Kind: "mail.send"})
+		w.ok(err)
+		approve := func(id string, intent pawl.Intent) {
+			bob := pawl.Caller{Principal: "bob", Tenant: ana.Tenant}
+			_, _ = desk.Ask(w.Context(), approvals.Request{ID: id, For: ana, Intent: intent}) // and the asker doesn't return
+			review, err := desk.Get(w.Context(), bob, id)
+			w.ok(err)
+			_, err = desk.Approve(w.Context(), bob, review.Seen, "")
+			w.ok(err)
+		}
+		for i := range 50 {
+			approve(fmt.Sprint("letter-", i), mail{"b"})
+		}
+		time.Sleep(time.Second)
+		approve("ticket-42", c250)
+		time.Sleep(7 * time.Second) // the asker's head start, the start, a pause, and recovery
+		if w.bank.called() != 1 {
+			w.Errorf("%d credits beside a provider that hangs, want the approved one", w.bank.called())
+		}
+	})
+}
+
+func TestFailureAfterADoubtfulCall(t *testing.T) { // [G5]
+	scenario(t, func(w *world) {
+		calls := 0
+		t := teller{bank: w.bank, perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+			calls++
+			if calls == 1 {
+				return pawl.Outcome{}, errors.New("no response")
+			}
+			return pawl.Failed("account closed"), nil
+		}}
+		p := w.start(pawl.Handle[credit](blindWithPromise{t}))
+		_, _ = p.Execute(w.Context(), under("order-17"))
+		op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
+		told := w.heard(func(e pawl.Event) bool { return e.Type == pawl.EventWaiting })
+		if calls != 2 || !told || !strings.Contains(op.Reason, "another call can have succeeded: account closed") {
+			w.Errorf("%d calls, event %v, and the reason %q", calls, told, op.Reason)
+		}
+	})
+}
+
+type blindWithPromise struct{ pawl.Performer[credit] }
+
+func (blindWithPromise) Timings() timings.Kind { return timings.Kind{Provider: promise} }
+
+func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
+	for name, c := range map[string]struct {
+		lookup error
+		want   pawl.Status
+	}{
+		"lookups fail":            {lookup: errors.New("401"), want: pawl.StatusNeedsReconciliation},
+		"the outcome isn't final": {want: pawl.StatusUnknown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(w *world) {
+				var answers atomic.Bool
+				p := w.start(w.teller(func(t *teller) {
+					t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+						w.bank.create(c.OperationID, c.Intent)
+						return pawl.Outcome{}, errors.New("no response")
+					}
+					t.find = func(context.Context, pawl.Call[credit]) (credit, pawl.Outcome, error) {
+						if answers.Load() {
+							return c250, pawl.Succeeded("cr_1"), nil
+						}
+						return credit{}, pawl.Outcome{}, c.lookup
+					}
+				}))
+				_, _ = p.Execute(w.Context(), under("order-17"))
+				time.Sleep(9 * time.Minute)
+				if op, _ := p.Status(w.Context(), under("order-17")); op.Status != pawl.StatusUnknown {
+					w.Errorf("within the call window, the operation is %s", op.Status)
+				}
+				w.ends(p, under("order-17"), c.want, 1)
+				facts, err := admin.Check(w.Context(), w.store)
+				w.ok(err)
+				if (facts.Waiting == 1) != (c.lookup != nil) {
+					w.Errorf("%d operations wait for a person", facts.Waiting)
+				}
+				answers.Store(true)
+				w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+			})
+		})
+	}
+}
