@@ -78,6 +78,13 @@ func (p *Provider) outcomeOf(record json.RawMessage) (rules.Outcome, error) {
 	return rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}, nil
 }
 
+// isPending reports whether a record has a status that isn't final. That is an answer, unlike a record without a status.
+func (p *Provider) isPending(record json.RawMessage) bool {
+	places := p.file.Record
+	status := textAt(record, places.Status)
+	return places.Status != "" && status != "" && !slices.Contains(places.Failed, status) && !slices.Contains(places.Succeeded, status)
+}
+
 // readLookup returns the outcome of an operation, and its intent as the provider has it.
 func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Intent, out rules.Outcome, err error) {
 	records, err := p.recordsOf(r, o.ID.String())
@@ -88,9 +95,12 @@ func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Int
 		return theirs, rules.Outcome{Type: rules.OutcomeAbsent}, nil
 	}
 	var decisive json.RawMessage
+	pending := false
 	for _, record := range records {
 		next, open := p.outcomeOf(record)
 		switch {
+		case p.isPending(record):
+			pending = true
 		case open != nil:
 			err = open
 		case out.Type != rules.OutcomeSucceeded:
@@ -98,6 +108,9 @@ func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Int
 		case next.Type == rules.OutcomeSucceeded:
 			return driver.Intent{}, out, nil // two actions aren't the approved intent, so a person decides
 		}
+	}
+	if err == nil && pending {
+		return driver.Intent{}, rules.Outcome{}, nil
 	}
 	if err == nil {
 		theirs, err = p.intentOf(decisive, o.Intent.Kind)

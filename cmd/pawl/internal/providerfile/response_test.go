@@ -92,7 +92,7 @@ func TestLookup(t *testing.T) {
 		got := out.Type.String()
 		if err != nil {
 			got = "unknown"
-		} else if out.Type != rules.OutcomeAbsent && !rules.Agrees(callWith("x").Operation.Intent, theirs, out.Type) {
+		} else if out.Final() && !rules.Agrees(callWith("x").Operation.Intent, theirs, out.Type) {
 			got = "conflict"
 		}
 		if got != c.want {
