@@ -16,16 +16,16 @@ import (
 
 const token = "the-token-of-the-released-instance"
 
-// Instance is a server of the released version, for tests that change its store while it runs.
+// Instance is a server of the first release, for tests that change its store while it runs.
 type Instance struct {
 	tb                  testing.TB
 	binary, folder, url string
 }
 
-// Start lets the released version create a store, such as sqlite:PATH, and serve it until the test ends.
+// Start lets the first release create a store, such as sqlite:PATH, and serve it until the test ends.
 func Start(tb testing.TB, store string) *Instance {
 	tb.Helper()
-	i := &Instance{tb: tb, binary: Binary(tb), folder: tb.TempDir()}
+	i := &Instance{tb: tb, binary: Build(tb, Source(tb, First)), folder: tb.TempDir()}
 	config := fmt.Sprintf(`{store: %q, listen: "127.0.0.1:0", credentials: {app: {token_file: token, principal: app, rights: [execute]}}}`, store)
 	for name, text := range map[string]string{"pawl.yaml": config, "token": token} {
 		i.must(os.WriteFile(filepath.Join(i.folder, name), []byte(text), 0o600))

@@ -1,4 +1,4 @@
-// Package releasedtest gives tests the released version of Pawl, from the history of this repository.
+// Package releasedtest gives tests the released versions of Pawl, from the history of this repository.
 //
 // If the history is missing, as in a shallow clone, the test is skipped. With PAWL_REQUIRE_ALL=1 it fails.
 package releasedtest
@@ -16,19 +16,31 @@ import (
 	"github.com/pawl-go/pawl/internal/needtest"
 )
 
-// commit is the version that all later versions must be compatible with.
-const commit = "42f846fa0a7c75aca93502960c4bd1b144173307"
+// Release is the commit of a version that all later versions must be compatible with.
+type Release string
 
-// Binary builds the released command pawl, and returns its path. The file is deleted after the test.
-func Binary(tb testing.TB) string {
-	tb.Helper()
-	return Build(tb, Source(tb))
+// The released versions.
+const (
+	// First has grants, keys, and tasks, on SQLite and PostgreSQL.
+	First Release = "42f846fa0a7c75aca93502960c4bd1b144173307"
+	// Second adds approvals, pawl mcp, the middleware, provider files, and MongoDB.
+	Second Release = "79cae871ea76225ab1f4266794ceebb5afe67fbf"
+)
+
+// Releases returns all released versions, the oldest first.
+func Releases() []Release {
+	return []Release{First, Second}
 }
 
-// Source returns a temporary folder with the files of the released version.
-func Source(tb testing.TB) string {
+// String returns the short form of the commit.
+func (r Release) String() string {
+	return string(r[:7])
+}
+
+// Source returns a temporary folder with the files of a released version.
+func Source(tb testing.TB, release Release) string {
 	tb.Helper()
-	data := Git(tb, "archive", "--format=zip", "-0", commit, "--", ".",
+	data := Git(tb, "archive", "--format=zip", "-0", string(release), "--", ".",
 		":!internal/canonical/testdata") // Windows reserves the name of a file in this folder
 	files, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
@@ -41,18 +53,25 @@ func Source(tb testing.TB) string {
 	return folder
 }
 
-// Build builds the command pawl from the files in source, and returns its path.
+// Build builds the command pawl from the files in source, and returns its path. The file is deleted after the test.
 func Build(tb testing.TB, source string) string {
 	tb.Helper()
-	binary := filepath.Join(tb.TempDir(), "pawl")
+	return BuildProgram(tb, source, "./cmd/pawl", "pawl")
+}
+
+// BuildProgram builds a main package or a Go file with the version of Pawl in source, and returns the program's path.
+func BuildProgram(tb testing.TB, source, program, name string) string {
+	tb.Helper()
+	binary := filepath.Join(tb.TempDir(), name)
 	if runtime.GOOS == "windows" {
 		binary += ".exe"
 	}
 	// With -trimpath, the build cache also serves files that are in a new folder each time.
-	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source, "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", binary, "./cmd/pawl")
+	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source,
+		"-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", binary, program)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := build.CombinedOutput(); err != nil {
-		tb.Fatalf("cannot build pawl in %s: %v\n%s", source, err, out)
+		tb.Fatalf("cannot build %s in %s: %v\n%s", name, source, err, out)
 	}
 	return binary
 }

@@ -11,41 +11,50 @@ import (
 
 func TestGoAPI(t *testing.T) {
 	apidiff := tool(t, "apidiff")
-	export := func(source string) string {
+	export := func(t *testing.T, source string) string {
 		file := filepath.Join(t.TempDir(), "api")
 		output(t, command(t, source, apidiff, "-m", "-w", file, "github.com/pawl-go/pawl"),
 			"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0", "GOWORK=off") // shares the build cache with releasedtest.Build
 		return file
 	}
-	released, current := export(releasedtest.Source(t)), export(releasedtest.Root(t))
-	changes := output(t, command(t, "", apidiff, "-m", "-incompatible", released, current))
-	// No program can import a package that has only tests.
-	onlyTests := command(t, releasedtest.Source(t), "go", "list", "-find", "-f", "{{if not .GoFiles}}{{.ImportPath}}{{end}}", "./...")
-	for path := range strings.FieldsSeq(output(t, onlyTests, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
-		changes = strings.Replace(changes, "- package "+path+": removed\n", "", 1)
-	}
-	if changes != "" {
-		t.Errorf("programs that use the released API no longer compile:\n%s", changes)
-	}
+	current := export(t, releasedtest.Root(t))
+	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
+		changes := output(t, command(t, "", apidiff, "-m", "-incompatible", export(t, source), current))
+		// No program can import a package that has only tests.
+		onlyTests := command(t, source, "go", "list", "-find", "-f", "{{if not .GoFiles}}{{.ImportPath}}{{end}}", "./...")
+		for path := range strings.FieldsSeq(output(t, onlyTests, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
+			changes = strings.Replace(changes, "- package "+path+": removed\n", "", 1)
+		}
+		if changes != "" {
+			t.Errorf("programs that use the released API no longer compile:\n%s", changes)
+		}
+	})
 }
 
 // TestValues compares the default timings, and the exit code and HTTP status of each class of errors.
 func TestValues(t *testing.T) {
 	root := releasedtest.Root(t)
-	compare(t, releasedtest.Source(t), root, func(t *testing.T, source string) facts {
-		f, run := facts{}, command(t, source, "go", "run", "-trimpath", root+"/test/released/testdata/values/main.go")
+	values := func(t *testing.T, source string) facts {
+		run := command(t, source, "go", "run", "-trimpath", root+"/test/released/testdata/values/main.go")
+		f := facts{}
 		f.add("the value ", decode[any](t, output(t, run, "CGO_ENABLED=0", "GOWORK=off")))
 		return f
+	}
+	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
+		compare(t, source, root, values)
 	})
 }
 
 func TestOpenAPI(t *testing.T) {
 	const document = "/service/openapi.yaml"
+	oasdiff := tool(t, "oasdiff")
 	// By default, oasdiff lets optional parts of a response go, but programs read them.
 	levels := write(t, t.TempDir(), "levels", "response-optional-property-removed err\nresponse-non-success-status-removed err\n"+
 		"api-operation-id-removed err\nrequest-parameter-default-value-changed err\n")
-	output(t, command(t, "", tool(t, "oasdiff"), "breaking", "--fail-on=WARN", "--allow-external-refs=false", "--severity-levels", levels,
-		releasedtest.Source(t)+document, releasedtest.Root(t)+document))
+	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
+		output(t, command(t, "", oasdiff, "breaking", "--fail-on=WARN", "--allow-external-refs=false",
+			"--severity-levels", levels, source+document, releasedtest.Root(t)+document))
+	})
 }
 
 // tool builds a tool of tools/api/go.mod, and returns its path.

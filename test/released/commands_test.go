@@ -1,24 +1,12 @@
 package released
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/rogpeppe/go-internal/testscript"
-
-	"github.com/pawl-go/pawl"
-	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/sqlitestore"
 )
 
 // flags returns what the help and the completion say about each command.
@@ -66,10 +54,9 @@ func (f facts) addFlag(name, short, value, help string) {
 	}
 }
 
-// commandOutput returns the JSON that scripts get from the commands. Each line starts with its exit code.
+// commandOutput returns the JSON that scripts get from the commands.
 func commandOutput(t *testing.T, binary string) facts {
-	f, folder, task := facts{}, t.TempDir(), ""
-	for i, line := range []string{
+	return runSteps(t, binary, t.TempDir(), "PAWL_STORE=sqlite:pawl.db", []string{
 		"0 migrate",
 		"0 keys create grants.keys --json",
 		`0 issue a --for alice --kind k --details {"n":1} --keys grants.keys --json`,
@@ -86,10 +73,42 @@ func commandOutput(t *testing.T, binary string) facts {
 		"0 notices --json",
 		"0 purge --json",
 		"0 check --json",
-	} {
+	})
+}
+
+// approvalOutput is commandOutput for the commands that the first release lacks. $SEEN is the last value seen.
+func approvalOutput(t *testing.T, binary string) facts {
+	const large = ` --for alice --kind payout --details {"amount":"900.00","currency":"USD"} --json`
+	folder := deploy(t, binary, "sqlite:pawl.db", approvalsConfig)
+	return runSteps(t, binary, folder, "PAWL_CONFIG=pawl.yaml", []string{
+		`0 ask small --for alice --kind payout --details {"amount":"5.00","currency":"USD"} --json`,
+		"9 ask a --why lost" + large,
+		"0 approvals a --role lead --json",
+		"0 approve a --role lead --seen $SEEN --why checked --json",
+		"0 approvals a --role lead --by carol --json",
+		"0 approve a --role lead --by carol --seen $SEEN --json",
+		"0 ask a" + large,
+		"0 grants --json",
+		"7 history a --json",
+		"9 ask b" + large,
+		"0 approvals b --role lead --json",
+		"0 deny b --role lead --seen $SEEN --why never --json",
+		"3 ask b" + large,
+		"9 ask c" + large,
+		"0 withdraw c --for alice",
+		"0 approvals --role lead --json",
+		"0 release payout",
+	})
+}
+
+// runSteps runs commands in a folder, with one more environment variable. Each step starts with its exit code.
+func runSteps(t *testing.T, binary, folder, variable string, steps []string) facts {
+	f := facts{}
+	var task, seen string
+	for i, line := range steps {
 		code, line, _ := strings.Cut(line, " ")
-		c := command(t, folder, binary, strings.Fields(line)...)
-		c.Env = append(c.Env, "PAWL_STORE=sqlite:pawl.db", "PAWL_BY=bob", "PAWL_TASK="+task)
+		c := command(t, folder, binary, strings.Fields(strings.ReplaceAll(line, "$SEEN", seen))...)
+		c.Env = append(c.Env, variable, "PAWL_BY=bob", "PAWL_TASK="+task)
 		out, err := c.Output()
 		name := fmt.Sprintf("step %02d, pawl %s: ", i+1, line)
 		if strconv.Itoa(c.ProcessState.ExitCode()) != code {
@@ -97,6 +116,9 @@ func commandOutput(t *testing.T, binary string) facts {
 		}
 		if strings.HasPrefix(line, "task admit") {
 			task = string(out)
+		}
+		if strings.HasPrefix(line, "approvals") {
+			seen = decode[review](t, string(out)).Seen
 		}
 		if len(out) > 0 && (strings.HasSuffix(line, "--json") || strings.HasPrefix(line, "task")) {
 			f.add(name, decode[any](t, string(out)))
@@ -109,75 +131,4 @@ func commandOutput(t *testing.T, binary string) facts {
 		}
 	}
 	return f
-}
-
-// testScripts runs the scripts with which the released version tested its commands and exit codes.
-func (v versions) testScripts(t *testing.T) {
-	t.Run("current command", func(t *testing.T) { v.runScripts(t, v.current, ".") })
-	t.Run("released command on a current server", func(t *testing.T) {
-		s := serve(t, v.current, deploy(t, v.current, "sqlite:pawl.db"))
-		v.runScripts(t, v.released, `^(run|task)\.`, "PAWL_SERVER="+s.url, "PAWL_TOKEN="+bearer)
-	})
-}
-
-func (v versions) runScripts(t *testing.T, binary, pattern string, variables ...string) {
-	from, to, offline := filepath.Join(v.source, "cmd", "pawl", "testdata", "script"), t.TempDir(), offline(t)
-	scripts, err := os.ReadDir(from)
-	check(t, err)
-	for _, script := range scripts {
-		if regexp.MustCompile(pattern).MatchString(script.Name()) {
-			// Errors and warnings are for people, so their texts can change.
-			text := regexp.MustCompile(`(?m)^(! )?stderr .*`).ReplaceAllString(read(t, from, script.Name()), "")
-			if binary == v.current {
-				text = corrected(text)
-			}
-			write(t, to, script.Name(), offline(text))
-		}
-	}
-	testscript.Run(t, testscript.Params{
-		Dir:  to,
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
-		Setup: func(e *testscript.Env) error {
-			e.Setenv("PATH", filepath.Dir(binary)+":"+e.Getenv("PATH"))
-			e.Vars = slices.Concat(e.Vars, variables, []string{"XDG_DATA_HOME=" + e.WorkDir, "PAWL_BY=bob", "PAWL_STORE=sqlite:pawl.db"})
-			return nil
-		},
-	})
-}
-
-// corrected replaces the wrong results in a released script. CHANGELOG.md must name each of them.
-func corrected(script string) string {
-	// The exit code 4 tells a pipeline to repeat a command, but this one can never start.
-	return regexp.MustCompile(`(?m)^exits 4 (.* \./no-interpreter)$`).ReplaceAllString(script, "exits 2 $1")
-}
-
-// exits is a command of the scripts: exits CODE COMMAND …
-func exits(ts *testscript.TestScript, _ bool, args []string) {
-	err := ts.Exec(args[1], args[2:]...)
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || strconv.Itoa(exit.ExitCode()) != args[0] {
-		ts.Fatalf("the command must exit with %s: %v", args[0], err)
-	}
-}
-
-// perform is a program of the scripts, which uses a grant for alice: perform GRANT [ERROR].
-func perform() {
-	ctx := context.Background()
-	store, err := sqlitestore.Open(ctx, strings.TrimPrefix(os.Getenv("PAWL_STORE"), "sqlite:"), nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	gate, err := pawl.New(ctx, store, &pawl.Config{Passive: true})
-	if err != nil {
-		log.Fatal(err)
-	}
-	request := pawl.Request{Under: pawl.Grant{ID: os.Args[1]}, Caller: pawl.Caller{Principal: "alice"}}
-	op, err := pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-		fmt.Println("performed")
-		if len(os.Args) > 2 {
-			return pawl.Outcome{}, errors.New(os.Args[2])
-		}
-		return pawl.Succeeded("cr_1"), nil
-	})
-	fmt.Println(op.Status, op.Result)
-	os.Exit(driver.ExitCode(errors.Join(err, gate.Close(), store.Close())))
 }

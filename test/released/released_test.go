@@ -1,4 +1,4 @@
-// Package released tests that everything that works with the released version works with the working tree.
+// Package released tests that everything that works with a released version works with the working tree.
 // The tests look at both versions only from outside, as users do.
 package released
 
@@ -15,31 +15,56 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/pawl-go/pawl/internal/releasedtest"
 )
 
-func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"perform": perform}) }
+func TestMain(m *testing.M) {
+	testscript.Main(m, map[string]func(){"perform": perform, "billing-tools": billingTools})
+}
 
-// versions has the paths of both builds of the command pawl, and of the released source.
-type versions struct{ released, current, source string }
+// versions has the paths of two builds of the command pawl, and of the released source.
+type versions struct {
+	release                   releasedtest.Release
+	released, current, source string
+}
 
-// TestBinaries builds both versions once, for all tests that run them.
+// TestBinaries builds each version once, for all tests that run it.
 func TestBinaries(t *testing.T) {
 	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("builds two versions, and needs a shell and signals")
+		t.Skip("builds several versions, and needs a shell and signals")
 	}
-	source := releasedtest.Source(t)
-	v := versions{releasedtest.Build(t, source), releasedtest.Build(t, releasedtest.Root(t)), source}
-	t.Run("flags", func(t *testing.T) { compare(t, v.released, v.current, flags) })
-	t.Run("output", func(t *testing.T) { compare(t, v.released, v.current, commandOutput) })
-	t.Run("scripts", v.testScripts)
-	t.Run("configuration keys", func(t *testing.T) { compare(t, v.released, v.current, configurationKeys) })
-	t.Run("configuration values", v.testConfigurationValues)
-	t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
-	t.Run("side by side", v.testSideBySide)
+	current := releasedtest.Build(t, releasedtest.Root(t))
+	eachRelease(t, func(t *testing.T, release releasedtest.Release, source string) {
+		v := versions{release: release, released: releasedtest.Build(t, source), current: current, source: source}
+		t.Run("flags", func(t *testing.T) { compare(t, v.released, v.current, flags) })
+		t.Run("output", func(t *testing.T) { compare(t, v.released, v.current, commandOutput) })
+		t.Run("scripts", v.testScripts)
+		t.Run("configuration keys", func(t *testing.T) { compare(t, v.released, v.current, configurationKeys) })
+		t.Run("configuration values", v.testConfigurationValues)
+		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
+		t.Run("side by side", v.testSideBySide)
+		if release == releasedtest.First {
+			return
+		}
+		t.Run("output of approvals", func(t *testing.T) { compare(t, v.released, v.current, approvalOutput) })
+		t.Run("responses of approvals", func(t *testing.T) { compare(t, v.released, v.current, approvalResponses) })
+		t.Run("provider files", v.testProviderFiles)
+		t.Run("stores", v.testStores)
+		t.Run("proxies", v.testProxies)
+	})
+}
+
+// eachRelease runs a subtest for each released version. source is a folder with the files of that version.
+func eachRelease(t *testing.T, test func(t *testing.T, release releasedtest.Release, source string)) {
+	for _, release := range releasedtest.Releases() {
+		t.Run(release.String(), func(t *testing.T) {
+			test(t, release, releasedtest.Source(t, release))
+		})
+	}
 }
 
 // facts are what users can rely on, by name. A later version may add facts, but must keep each one.
@@ -47,7 +72,12 @@ type facts map[string]string
 
 // compare observes both versions. The paths are those of their binaries, or of their sources.
 func compare(t *testing.T, releasedPath, currentPath string, observe func(t *testing.T, path string) facts) {
-	released, current := observe(t, releasedPath), observe(t, currentPath)
+	checkKept(t, observe(t, releasedPath), observe(t, currentPath))
+}
+
+// checkKept reports each released fact that is gone or differs.
+func checkKept(t *testing.T, released, current facts) {
+	t.Helper()
 	if len(released) == 0 {
 		t.Fatal("the test found nothing to compare")
 	}
@@ -62,7 +92,7 @@ func compare(t *testing.T, releasedPath, currentPath string, observe func(t *tes
 
 var (
 	// varying matches the names of values that differ in each run, and of texts for people. Only their type is a fact.
-	varying   = regexp.MustCompile(`\.(token|next|detail|title|\w+_ms)$`)
+	varying   = regexp.MustCompile(`\.(token|next|seen|detail|title|note|probable_cause|duplicate_suspected|\w+_ms)$`)
 	uuid      = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)`)
 	// statedDefault matches the default in a help text, unless a phrase describes the default.
@@ -115,6 +145,18 @@ func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// await calls done until it returns true. Only a broken version reaches the limit.
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	limit := time.Now().Add(2 * time.Minute)
+	for !done() {
+		if time.Now().After(limit) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

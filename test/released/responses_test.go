@@ -1,6 +1,7 @@
 package released
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -45,28 +46,102 @@ const requests = `200 /healthz
 200 /v1/operations?limit=3
 200 /v1/operations?grant=a`
 
+// approvalRequests are like requests. A path can begin with the person who sends it, and $SEEN is the last value seen.
+const approvalRequests = `400 /v1/approvals {}
+403 /v1/approvals {"id": "a", $INTENT}
+403 /v1/grants {"id": "a", "for": {"principal": "alice"}, $LARGE}
+200 /v1/approvals {"id": "small", $SMALL}
+202 /v1/approvals {"id": "a", $LARGE, "why": "parcel lost", "wait": "1ms"}
+422 /v1/approvals {"id": "a", $SMALL}
+403 /v1/tasks {"under": {"grant": "a"}}
+404 /v1/approvals/none
+200 /v1/approvals/a
+200 bob/v1/approvals?status=waiting&kind=payout
+200 bob/v1/approvals/a
+400 bob/v1/answers {"seen": "$SEEN"}
+410 carol/v1/answers {"seen": "$SEEN", "approve": true}
+200 bob/v1/answers {"seen": "$SEEN", "approve": true, "why": "checked"}
+200 carol/v1/approvals/a
+200 carol/v1/answers {"seen": "$SEEN", "approve": true}
+200 /v1/approvals {"id": "a", $LARGE}
+200 /v1/grants/unused
+201 /v1/tasks {"under": {"grant": "a"}}
+409 /v1/withdrawals {"id": "a"}
+200 /v1/tasks/$ID/report {"token": "$TOKEN", "outcome": {"status": "succeeded", "result": "cr_1"}}
+200 /v1/approvals/a
+200 /v1/operations/$ID/history
+202 /v1/approvals {"id": "b", $LARGE}
+200 bob/v1/approvals/b
+200 bob/v1/answers {"seen": "$SEEN", "approve": false, "why": "not today"}
+409 /v1/approvals {"id": "b", $LARGE}
+202 /v1/approvals {"id": "c", "intent": {"kind": "mcp.call", "details": {}}}
+200 bob/v1/approvals/c
+403 /v1/answers {"seen": "$SEEN", "approve": true}
+200 bob/v1/answers {"seen": "$SEEN", "approve": true}
+201 /v1/tasks {"under": {"grant": "c"}}
+200 /v1/tasks/$ID/report {"token": "$TOKEN", "outcome": {"status": "failed", "reason": "no funds"}}
+200 /v1/tasks/$ID/resume {}
+202 /v1/approvals {"id": "d", $LARGE}
+200 /v1/withdrawals {"id": "d", "why": "a mistake"}
+200 bob/v1/approvals?limit=2
+200 /v1/approvals.csv
+200 /v1/operations.csv`
+
 // responses returns what a server responds to the requests. The document alone can't show that, because it can be wrong.
 func responses(t *testing.T, binary string) facts {
-	f, s := facts{}, serve(t, binary, deploy(t, binary, "sqlite:pawl.db"))
+	return respond(t, serve(t, binary, deploy(t, binary, "sqlite:pawl.db", plainConfig)), requests)
+}
+
+func approvalResponses(t *testing.T, binary string) facts {
+	return respond(t, serve(t, binary, deploy(t, binary, "sqlite:pawl.db", approvalsConfig)), approvalRequests)
+}
+
+func respond(t *testing.T, s *server, lines string) facts {
+	f := facts{}
 	var task response
-	for i, line := range strings.Split(requests, "\n") {
+	var seen string
+	for i, line := range strings.Split(lines, "\n") {
 		want, request, _ := strings.Cut(line, " ")
 		name := fmt.Sprintf("request %02d, %s: ", i+1, strings.Fields(request)[0])
-		path, body, _ := strings.Cut(strings.NewReplacer("$ID", task.Operation.ID, "$TOKEN", task.Task.Token,
-			"$INTENT", `"intent": {"kind": "k", "details": {"n": 1}}`, "$OTHER", `"intent": {"kind": "k", "details": {}}`).Replace(request), " ")
-		r := s.send(path, body)
+		request = strings.NewReplacer(
+			"$ID", task.Operation.ID,
+			"$TOKEN", task.Task.Token,
+			"$SEEN", seen,
+			"$INTENT", `"intent": {"kind": "k", "details": {"n": 1}}`,
+			"$OTHER", `"intent": {"kind": "k", "details": {}}`,
+			"$SMALL", payout(free),
+			"$LARGE", payout(twoPeople),
+		).Replace(request)
+		person, request, _ := strings.Cut(request, "/")
+		path, body, _ := strings.Cut("/"+request, " ")
+		r := s.sendAs(cmp.Or(person, "alice"), path, body)
 		if strconv.Itoa(r.code) != want {
 			t.Errorf("%sgot %v, want the status %s", name, r, want)
 		}
 		if r.Task.Token != "" {
 			task = r
 		}
+		if r.Seen != "" {
+			seen = r.Seen
+		}
 		r.header.Del("Content-Length") // a longer response has none
 		for header := range r.header {
 			f[name+header] = ""
 		}
 		f[name+"Content-Type"] = r.header.Get("Content-Type")
-		f.add(name, decode[any](t, r.body))
+		if strings.HasSuffix(path, ".csv") {
+			f.addColumns(name, r.body)
+		} else {
+			f.add(name, decode[any](t, r.body))
+		}
 	}
 	return f
+}
+
+// addColumns adds the name and the position of each column of a CSV export.
+func (f facts) addColumns(name, export string) {
+	header, _, _ := strings.Cut(export, "\n")
+	for i, column := range strings.Split(strings.TrimSpace(header), ",") {
+		f[fmt.Sprintf("%scolumn %d", name, i+1)] = column
+	}
 }

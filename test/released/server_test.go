@@ -18,18 +18,36 @@ import (
 
 const bearer = "7f3c9a1e5b8d2046c1e7a9f30b5d8264"
 
-// deploy creates a store, and returns a folder with all that its servers need.
-func deploy(t *testing.T, binary, store string) (folder string) {
-	t.Helper()
-	folder = t.TempDir()
-	write(t, folder, "app.token", bearer)
-	write(t, folder, "pawl.yaml", "store: "+store+`
-listen: 127.0.0.1:0
-shutdown_delay: 0s
-signing_keys: grants.keys
+// plainConfig is a configuration, without its store, that each release accepts.
+const plainConfig = `
 credentials:
   app: {token_file: app.token, rights: [issue, revoke, execute, evidence, operate, on_behalf], requests_per_second: 100000}
-`)
+`
+
+// approvalsConfig is a configuration, without its store, that has rules. They lock out the first release.
+const approvalsConfig = `
+credentials:
+  app:
+    token_file: app.token
+    principal: app
+    rights: [issue, revoke, execute, operate, on_behalf, approve]
+    signs_people_in: true
+    requests_per_second: 100000
+approvals:
+  - {kind: payout, up_to: 20.00 USD, free: true}
+  - {kind: payout, up_to: 100.00 USD, answer_within: 1ms}
+  - {kind: payout, up_to: 500.00 USD, role: lead, start_within: 1h}
+  - {kind: payout, people: 2, role: lead, self_approval: true, start_within: 1h}
+  - {kind: mcp.call, role: lead, start_within: 1h}
+`
+
+// deploy creates a store, and returns a folder with all that its servers need.
+func deploy(t *testing.T, binary, store, config string) (folder string) {
+	t.Helper()
+	const shared = "\nlisten: 127.0.0.1:0\nshutdown_delay: 0s\nsigning_keys: grants.keys"
+	folder = t.TempDir()
+	write(t, folder, "app.token", bearer)
+	write(t, folder, "pawl.yaml", "store: "+store+shared+config)
 	output(t, command(t, folder, binary, "keys", "create", "grants.keys"))
 	output(t, command(t, folder, binary, "migrate", "--config", "pawl.yaml"))
 	return folder
@@ -82,15 +100,20 @@ type response struct {
 	header http.Header
 	body   string
 
-	ID, Result string
-	Operation  struct{ ID string }
-	Task       struct{ Token string }
+	ID, Result, Seen string
+	Operation        struct{ ID string }
+	Task             struct{ Token string }
 }
 
 func (r response) String() string { return fmt.Sprint(r.code, " ", r.body) }
 
 // send sends one request, by default for alice, and never repeats it. With a body, the method is POST.
 func (s *server) send(path, body string) response {
+	return s.sendAs("alice", path, body)
+}
+
+// sendAs is send for another person. Each person but alice has the role lead.
+func (s *server) sendAs(person, path, body string) response {
 	method := http.MethodGet
 	if body != "" {
 		method = http.MethodPost
@@ -101,7 +124,10 @@ func (s *server) send(path, body string) response {
 	}
 	request.Header.Set("Authorization", "Bearer "+bearer)
 	if !strings.Contains(body, `"caller"`) {
-		request.Header.Set("Pawl-Principal", "alice")
+		request.Header.Set("Pawl-Principal", person)
+	}
+	if person != "alice" {
+		request.Header.Set("Pawl-Scopes", "lead")
 	}
 	got, err := s.client.Do(request)
 	if err != nil {
@@ -130,6 +156,6 @@ func offline(t *testing.T) func(text string) string {
 	})
 	t.Cleanup(func() { _ = listener.Close(); accepting.Wait() })
 	return func(text string) string {
-		return regexp.MustCompile(`(@|//)([\w.]*example(\.com)?|(127\.0\.0\.1|localhost):\d+)`).ReplaceAllString(text, "${1}"+listener.Addr().String())
+		return regexp.MustCompile(`(@|//)([\w.]*example(\.com)?|\w+\.invalid|(127\.0\.0\.1|localhost):\d+)`).ReplaceAllString(text, "${1}"+listener.Addr().String())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/releasedtest"
 )
 
 const (
@@ -21,10 +22,13 @@ const (
 func (v versions) testSideBySide(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { v.upgrade(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) { v.upgrade(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t)) })
+	if v.release != releasedtest.First {
+		t.Run("mongodb", func(t *testing.T) { v.upgrade(t, mongoStore(t)) })
+	}
 }
 
 func (v versions) upgrade(t *testing.T, store string) {
-	folder, f := deploy(t, v.released, store), &fleet{}
+	folder, f := deploy(t, v.released, store, plainConfig), &fleet{}
 	for i := range f.servers {
 		f.servers[i] = serve(t, v.released, folder)
 	}

@@ -1,0 +1,51 @@
+package released
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+var (
+	// providerHost matches the host of a provider file, after its scheme.
+	providerHost = regexp.MustCompile(`(?m)^(host: https?://).*`)
+	// trialResult matches the lines of a trial that say how a situation ended, without their explanation.
+	trialResult = regexp.MustCompile(`^(status|actions) +(\w+)`)
+)
+
+// testProviderFiles: both versions build the same requests from a released file, and come to the same outcomes.
+func (v versions) testProviderFiles(t *testing.T) {
+	files, err := filepath.Glob(filepath.Join(v.source, "deploy", "providers", "*.yaml"))
+	check(t, err)
+	if len(files) == 0 {
+		t.Fatal("the release has no provider files")
+	}
+	for _, file := range append(files, filepath.Join("testdata", "provider.yaml")) {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			text := providerHost.ReplaceAllString(read(t, "", file), "${1}billing.example")
+			path := write(t, t.TempDir(), "provider.yaml", offline(t)(text))
+			compare(t, v.released, v.current, func(t *testing.T, binary string) facts {
+				return trial(t, binary, path)
+			})
+		})
+	}
+}
+
+// trial returns the call and the lookup of a provider file, and how each situation ends.
+func trial(t *testing.T, binary, path string) facts {
+	report := output(t, command(t, "", binary, "provider", "test", path, "--json"))
+	f := facts{}
+	for i, section := range decode[[]struct{ Lines []string }](t, report) {
+		for _, line := range section.Lines {
+			result := trialResult.FindStringSubmatch(line)
+			switch {
+			case i < 2: // these sections have the call and the lookup
+				f[fmt.Sprintf("section %d: %s", i+1, line)] = ""
+			case result != nil:
+				f[fmt.Sprintf("section %d: %s", i+1, result[1])] = result[2]
+			}
+		}
+	}
+	return f
+}

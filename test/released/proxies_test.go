@@ -1,0 +1,244 @@
+package released
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// billingTools is an MCP server with the tool credit. It appends the account of each call to the file "credits".
+func billingTools() {
+	requests := json.NewDecoder(os.Stdin)
+	for {
+		var request struct {
+			ID     json.RawMessage
+			Method string
+			Params struct{ Arguments struct{ Account string } }
+		}
+		err := requests.Decode(&request)
+		if err != nil {
+			return
+		}
+		result := `{}`
+		switch request.Method {
+		case "initialize":
+			result = `{"protocolVersion": "2025-11-25", "capabilities": {"tools": {}}, "serverInfo": {"name": "billing"}}`
+		case "tools/list":
+			result = `{"tools": [{"name": "credit", "inputSchema": {"type": "object"}}]}`
+		case "tools/call":
+			account := request.Params.Arguments.Account
+			noteCredit(account)
+			result = fmt.Sprintf(`{"content": [{"type": "text", "text": "credited %s"}]}`, account)
+		}
+		if request.ID != nil {
+			fmt.Printf(`{"jsonrpc": "2.0", "id": %s, "result": %s}`+"\n", request.ID, result)
+		}
+	}
+}
+
+func noteCredit(account string) {
+	file, err := os.OpenFile("credits", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer file.Close()
+	_, err = fmt.Fprintf(file, "<%s>\n", account)
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// proxy is a running pawl mcp before billingTools. The test is its agent.
+type proxy struct {
+	folder    string
+	input     io.Writer
+	responses *json.Decoder
+	kill      func()
+	stop      func() error
+	sent      int
+}
+
+// startProxy starts a proxy that holds no call. Without --name, each version computes the server's name and origin.
+func startProxy(t *testing.T, binary, folder string, variables ...string) *proxy {
+	t.Helper()
+	c := command(t, folder, binary, "mcp", "--wait", "1ms", "--", "billing-tools")
+	c.Env = append(c.Env, variables...)
+	input, err := c.StdinPipe()
+	check(t, err)
+	responses, err := c.StdoutPipe()
+	check(t, err)
+	check(t, c.Start())
+	p := &proxy{folder: folder, input: input, responses: json.NewDecoder(responses)}
+	p.kill = func() {
+		_ = c.Process.Kill() // it may have ended
+	}
+	p.stop = sync.OnceValue(func() error {
+		_ = input.Close() // Wait reports a proxy that has ended already
+		return c.Wait()
+	})
+	t.Cleanup(func() {
+		_ = p.stop() // the end of the test's context has killed it
+		if t.Failed() {
+			t.Logf("the log of the proxy %s:\n%s", binary, c.Stderr)
+		}
+	})
+	p.send(t, "initialize", `{"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "test"}}`)
+	_, err = fmt.Fprintln(input, `{"jsonrpc": "2.0", "method": "notifications/initialized"}`)
+	check(t, err)
+	return p
+}
+
+// send sends a request, and returns its result.
+func (p *proxy) send(t *testing.T, method, params string) string {
+	t.Helper()
+	watchdog := time.AfterFunc(2*time.Minute, p.kill)
+	defer watchdog.Stop()
+	p.sent++
+	_, err := fmt.Fprintf(p.input, `{"jsonrpc": "2.0", "id": %d, "method": %q, "params": %s}`+"\n", p.sent, method, params)
+	check(t, err)
+	var response struct {
+		ID            int
+		Result, Error json.RawMessage
+	}
+	for response.ID != p.sent {
+		check(t, p.responses.Decode(&response))
+	}
+	if response.Error != nil {
+		t.Fatalf("%s failed: %s", method, response.Error)
+	}
+	return string(response.Result)
+}
+
+// toolResult is what an agent gets for a call.
+type toolResult struct {
+	IsError bool
+	Content []struct{ Text string }
+	Meta    struct {
+		Request string `json:"pawl/requestId"`
+		Status  string `json:"pawl/status"`
+		Repeat  bool   `json:"pawl/repeat"`
+	} `json:"_meta"`
+}
+
+// credit calls the tool. again is empty, or names the request after which the agent wants a new run.
+func (p *proxy) credit(t *testing.T, account, again string) toolResult {
+	t.Helper()
+	arguments := fmt.Sprintf(`"account": %q, "note": "<café>"`, account)
+	if again != "" {
+		arguments += fmt.Sprintf(`, "pawl_again": %q`, again)
+	}
+	return decode[toolResult](t, p.send(t, "tools/call", `{"name": "credit", "arguments": {`+arguments+`}}`))
+}
+
+// hold makes a call that must wait for a person, and returns the ID of its request.
+func (p *proxy) hold(t *testing.T, account, again string) string {
+	t.Helper()
+	r := p.credit(t, account, again)
+	if r.Meta.Status != "waiting" || !r.IsError {
+		t.Fatalf("the call for %s doesn't wait: %+v", account, r)
+	}
+	return r.Meta.Request
+}
+
+// finish repeats an approved call until it has succeeded.
+func (p *proxy) finish(t *testing.T, account string) {
+	t.Helper()
+	await(t, "the call for "+account+" has succeeded", func() bool {
+		return p.credit(t, account, "").Meta.Status == "succeeded"
+	})
+}
+
+// checkRepeat checks that a call gets the recorded result of a request, and that the tool ran only once.
+func (p *proxy) checkRepeat(t *testing.T, account, request string) {
+	t.Helper()
+	r := p.credit(t, account, "")
+	if r.Meta.Request != request || !r.Meta.Repeat || r.IsError || r.Content[0].Text != "credited "+account {
+		t.Errorf("the call for %s isn't a repeat of %s: %+v", account, request, r)
+	}
+	runs := strings.Count(read(t, p.folder, "credits"), "<"+account+">")
+	if runs != 1 {
+		t.Errorf("the tool ran %d times for %s", runs, account)
+	}
+}
+
+// toolCalls are the IDs of the requests that leaveToolCalls leaves.
+type toolCalls struct {
+	finished, waiting string
+	ranOnce, denied   string // the same call twice; the second request has a warning
+}
+
+// leaveToolCalls leaves finished and waiting calls, and stops the proxy. People answer on s.
+func leaveToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left toolCalls) {
+	left.finished = p.hold(t, prefix+"finished", "")
+	s.answer(t, "bob", left.finished, true)
+	p.finish(t, prefix+"finished")
+
+	left.ranOnce = p.hold(t, prefix+"again", "")
+	s.answer(t, "bob", left.ranOnce, true)
+	p.finish(t, prefix+"again")
+	left.denied = p.hold(t, prefix+"again", left.ranOnce)
+	s.answer(t, "bob", left.denied, false)
+
+	left.waiting = p.hold(t, prefix+"waiting", "")
+	check(t, p.stop())
+	return left
+}
+
+// finishToolCalls goes on with the calls that another proxy left, and stops the proxy.
+func finishToolCalls(t *testing.T, p *proxy, s *server, prefix string, left toolCalls) {
+	p.checkRepeat(t, prefix+"finished", left.finished)
+	if t.Failed() {
+		t.FailNow() // a proxy that computes other IDs would never run the waiting call
+	}
+
+	// No agent repeats this call, so the proxy must recognize the request's name and origin.
+	s.answer(t, "bob", left.waiting, true)
+	await(t, "the proxy has run the call that another one left", func() bool {
+		return s.review(t, "bob", left.waiting).Status == "succeeded"
+	})
+	p.checkRepeat(t, prefix+"waiting", left.waiting)
+
+	// Only the warning of the denied request says that the call has run before.
+	third := p.hold(t, prefix+"again", left.denied)
+	why := s.answer(t, "bob", third, false).Why
+	if third != left.ranOnce+"/3" || !strings.Contains(why, left.ranOnce+" ") || !strings.Contains(why, left.denied) {
+		t.Errorf("the request %s must follow and name %s and %s: %q", third, left.ranOnce, left.denied, why)
+	}
+	check(t, p.stop())
+}
+
+// testProxies runs a proxy of each version on a server of the other version. All share one store.
+func (v versions) testProxies(t *testing.T) {
+	folder := deploy(t, v.released, "sqlite:pawl.db", approvalsConfig)
+	releasedServer := serve(t, v.released, folder)
+	currentServer := serve(t, v.current, folder)
+	released := startProxy(t, v.released, folder, "PAWL_SERVER="+currentServer.url, "PAWL_TOKEN="+bearer)
+	current := startProxy(t, v.current, folder, "PAWL_SERVER="+releasedServer.url, "PAWL_TOKEN="+bearer)
+
+	// Each proxy runs one call alone, and then both follow the same request.
+	for account, proxies := range map[string][]*proxy{
+		"released": {released},
+		"current":  {current},
+		"both":     {released, current},
+	} {
+		request := proxies[0].hold(t, account, "")
+		for _, p := range proxies {
+			got := p.hold(t, account, "")
+			if got != request {
+				t.Fatalf("the same call has the requests %s and %s", request, got)
+			}
+		}
+		currentServer.answerSeen(t, "bob", releasedServer.review(t, "bob", request).Seen, true)
+		for _, p := range proxies {
+			p.finish(t, account)
+		}
+		released.checkRepeat(t, account, request)
+		current.checkRepeat(t, account, request)
+	}
+}

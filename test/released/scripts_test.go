@@ -1,0 +1,156 @@
+package released
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/releasedtest"
+	"github.com/pawl-go/pawl/sqlitestore"
+)
+
+// scriptsConfig is the configuration of the server that the scripts of the second release expect.
+const scriptsConfig = `
+strict_names: true
+kinds:
+  db.migrate: {call_timeout: 31m}
+  k: {call_timeout: 11m}
+  command.run: {call_timeout: 11m}
+approvals:
+  - {kind: payout, up_to: "20.00", free: true}
+  - {kind: payout, people: 2, role: lead}
+  - {kind: command.run}
+credentials:
+  ci:
+    token_file: app.token
+    principal: ci
+    rights: [issue, revoke, execute, operate, on_behalf, approve]
+    signs_people_in: true
+`
+
+// testScripts runs the scripts with which the released version tested its commands and exit codes.
+func (v versions) testScripts(t *testing.T) {
+	t.Run("current command", func(t *testing.T) {
+		v.runScripts(t, v.current, ".", nil)
+	})
+	if v.release == releasedtest.First {
+		t.Run("released command on a current server", func(t *testing.T) {
+			s := serve(t, v.current, deploy(t, v.current, "sqlite:pawl.db", plainConfig))
+			v.runScripts(t, v.released, `^(run|task)\.`, s)
+		})
+		return
+	}
+	t.Run("released command on a current server", func(t *testing.T) {
+		v.runOnServers(t, v.released, v.current)
+	})
+	t.Run("current command on a released server", func(t *testing.T) {
+		v.runOnServers(t, v.current, v.released)
+	})
+}
+
+// runOnServers gives each script a server of its own, because the scripts use the same names.
+func (v versions) runOnServers(t *testing.T, commandBinary, serverBinary string) {
+	for _, name := range []string{"approvals", "audit", "grant", "keys", "resolve", "revoke", "run", "task"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			folder := deploy(t, serverBinary, "sqlite:pawl.db", scriptsConfig)
+			store := "PAWL_STORE=sqlite:" + filepath.Join(folder, "pawl.db") // for the commands that need the store
+			v.runScripts(t, commandBinary, "^"+name+`\.`, serve(t, serverBinary, folder), store)
+		})
+	}
+}
+
+var (
+	// errorCheck matches a script's checks of errors and warnings. They are for people, so their texts can change.
+	errorCheck = regexp.MustCompile(`(?m)^(\[!?server\] )?(! )?stderr .*`)
+	// sentenceCheck matches a script's checks of warnings and other sentences in the standard output.
+	sentenceCheck = regexp.MustCompile(`(?m)^stdout '(\^warning|.*[a-z]+ [a-z]+ [a-z]+|2 of 4).*`)
+)
+
+// runScripts runs the released scripts whose names match a pattern. If s is nil, the commands work on a store.
+func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, variables ...string) {
+	from := filepath.Join(v.source, "cmd", "pawl", "testdata", "script")
+	to := t.TempDir()
+	offline := offline(t)
+	scripts, err := os.ReadDir(from)
+	check(t, err)
+	for _, script := range scripts {
+		if !regexp.MustCompile(pattern).MatchString(script.Name()) {
+			continue
+		}
+		text := errorCheck.ReplaceAllString(read(t, from, script.Name()), "")
+		if v.release != releasedtest.First {
+			text = sentenceCheck.ReplaceAllString(text, "")
+		}
+		if binary == v.current {
+			text = corrected(text)
+		}
+		write(t, to, script.Name(), offline(text))
+	}
+	if s != nil {
+		variables = append(variables, "PAWL_SERVER="+s.url, "PAWL_TOKEN="+bearer)
+	}
+	testscript.Run(t, testscript.Params{
+		Dir:  to,
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
+		Condition: func(name string) (bool, error) {
+			return name == "server" && s != nil, nil
+		},
+		Setup: func(e *testscript.Env) error {
+			e.Setenv("PATH", filepath.Dir(binary)+":"+e.Getenv("PATH"))
+			defaults := []string{"XDG_DATA_HOME=" + e.WorkDir, "PAWL_BY=bob", "PAWL_STORE=sqlite:pawl.db"}
+			e.Vars = slices.Concat(e.Vars, defaults, variables)
+			return nil
+		},
+	})
+}
+
+// corrected replaces the wrong results in a released script. CHANGELOG.md must name each of them.
+func corrected(script string) string {
+	// The exit code 4 tells a pipeline to repeat a command, but this one can never start.
+	return regexp.MustCompile(`(?m)^exits 4 (.* \./no-interpreter)$`).ReplaceAllString(script, "exits 2 $1")
+}
+
+// exits is a command of the scripts: exits CODE COMMAND …
+func exits(ts *testscript.TestScript, _ bool, args []string) {
+	err := ts.Exec(args[1], args[2:]...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || strconv.Itoa(exit.ExitCode()) != args[0] {
+		ts.Fatalf("the command must exit with %s: %v", args[0], err)
+	}
+}
+
+// perform is a program of the scripts, which uses a grant for alice: perform GRANT [ERROR].
+func perform() {
+	ctx := context.Background()
+	store, err := sqlitestore.Open(ctx, strings.TrimPrefix(os.Getenv("PAWL_STORE"), "sqlite:"), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	gate, err := pawl.New(ctx, store, &pawl.Config{Passive: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	request := pawl.Request{Under: pawl.Grant{ID: os.Args[1]}, Caller: pawl.Caller{Principal: "alice"}}
+	op, err := pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+		fmt.Println("performed")
+		if len(os.Args) > 2 {
+			return pawl.Outcome{}, errors.New(os.Args[2])
+		}
+		return pawl.Succeeded("cr_1"), nil
+	})
+	fmt.Println(op.Status, op.Result)
+	os.Exit(driver.ExitCode(errors.Join(err, gate.Close(), store.Close())))
+}

@@ -1,0 +1,162 @@
+package released
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pawl-go/pawl/internal/mongotest"
+	"github.com/pawl-go/pawl/internal/pgtest"
+	"github.com/pawl-go/pawl/internal/releasedtest"
+)
+
+// programs are the paths of the command pawl and of testdata/shop, built from one version.
+type programs struct{ pawl, shop string }
+
+// testStores lets the released programs fill a store of each kind, and the current ones go on with it.
+func (v versions) testStores(t *testing.T) {
+	root := releasedtest.Root(t)
+	shop := filepath.Join(root, "test", "released", "testdata", "shop", "main.go")
+	released := programs{pawl: v.released, shop: releasedtest.BuildProgram(t, v.source, shop, "shop")}
+	current := programs{pawl: v.current, shop: releasedtest.BuildProgram(t, root, shop, "shop")}
+	t.Run("mongodb", func(t *testing.T) {
+		t.Parallel()
+		shareStore(t, released, current, mongoStore(t))
+	})
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		shareStore(t, released, current, pgtest.Start(t, pgtest.Newest(t), nil).Database(t))
+	})
+	t.Run("sqlite", func(t *testing.T) {
+		t.Parallel()
+		shareStore(t, released, current, "sqlite:pawl.db")
+	})
+}
+
+// mongoStore starts MongoDB, and returns the address of an empty database.
+func mongoStore(t *testing.T) string {
+	return mongotest.URI(mongotest.Lab{TB: t}.Set("set", 1).Members[0])
+}
+
+// shareStore upgrades a store that only the released version has written. Then the servers of both versions run, and
+// each version finishes the work of the other one.
+func shareStore(t *testing.T, released, current programs, store string) {
+	folder := deploy(t, released.pawl, store, approvalsConfig)
+	older := installation{programs: released, store: store, folder: folder, server: serve(t, released.pawl, folder)}
+	left := older.leave(t, "old-")
+	before := contents(t, older.server)
+
+	newer := installation{programs: current, store: store, folder: folder, server: serve(t, current.pawl, folder)}
+	checkKept(t, before, contents(t, newer.server))
+	output(t, command(t, folder, current.pawl, "migrate", "--config", "pawl.yaml"))
+	checkKept(t, before, contents(t, newer.server))
+	newer.finish(t, left)
+
+	older.finish(t, newer.leave(t, "new-"))
+	checkKept(t, contents(t, older.server), contents(t, newer.server))
+}
+
+// installation is one version on a store.
+type installation struct {
+	programs
+	store, folder string
+	server        *server
+}
+
+// work is what one version leaves for the other one. Its names begin with the prefix.
+type work struct {
+	prefix string
+	seen   string
+	calls  toolCalls
+	order  shopResponse
+}
+
+func (i installation) leave(t *testing.T, prefix string) work {
+	w := work{prefix: prefix}
+	w.seen = leaveRequests(t, i.server, prefix)
+	w.calls = leaveToolCalls(t, i.proxy(t), i.server, prefix)
+	w.order = i.order(t, http.StatusCreated, prefix+"order", "book")
+	i.order(t, http.StatusCreated, prefix+"large", "large")
+	return w
+}
+
+func (i installation) finish(t *testing.T, w work) {
+	finishRequests(t, i.server, w.prefix, w.seen)
+	finishToolCalls(t, i.proxy(t), i.server, w.prefix, w.calls)
+
+	w.order.Header.Set("Idempotent-Replayed", "true")
+	diff := cmp.Diff(w.order, i.order(t, http.StatusCreated, w.prefix+"order", "book"))
+	if diff != "" {
+		t.Errorf("the middleware replays another response (-first +repeated):\n%s", diff)
+	}
+	i.order(t, http.StatusUnprocessableEntity, w.prefix+"order", "pen")
+	i.order(t, http.StatusGone, w.prefix+"large", "large")
+}
+
+// proxy starts a proxy that works on the store.
+func (i installation) proxy(t *testing.T) *proxy {
+	return startProxy(t, i.pawl, i.folder, "PAWL_CONFIG=pawl.yaml")
+}
+
+// shopResponse is the output of testdata/shop.
+type shopResponse struct {
+	Status          int
+	Header, Trailer http.Header
+	Body            []byte
+}
+
+// order sends a request through the middleware, which must respond with a status.
+func (i installation) order(t *testing.T, status int, key, body string) shopResponse {
+	t.Helper()
+	r := decode[shopResponse](t, output(t, command(t, i.folder, i.shop, i.store, key, body)))
+	if r.Status != status {
+		t.Fatalf("the key %s with the body %s: got %d %.200q, want the status %d", key, body, r.Status, r.Body, status)
+	}
+	return r
+}
+
+// contents returns all requests, unused grants, operations, and histories of a store, with their IDs and times.
+func contents(t *testing.T, s *server) facts {
+	t.Helper()
+	f := facts{}
+	get := func(path string) string {
+		body := s.expect(t, http.StatusOK, "carol", path, "").body
+		f.addExactly(path+": ", decode[any](t, body))
+		return body
+	}
+	get("/v1/approvals?limit=100")
+	get("/v1/grants/unused")
+	list := decode[struct{ Operations []struct{ ID string } }](t, get("/v1/operations?limit=100"))
+	if len(list.Operations) == 0 {
+		t.Fatal("the store lists no operations")
+	}
+	for _, op := range list.Operations {
+		get("/v1/operations/" + op.ID + "/history")
+	}
+	return f
+}
+
+// addExactly is add for a document whose IDs and times must stay the same.
+func (f facts) addExactly(name string, document any) {
+	f[name] = fmt.Sprintf("%T", document)
+	switch d := document.(type) {
+	case map[string]any:
+		for field, value := range d {
+			// Pawl words the reason of an expiry each time that it reads the request.
+			if field != "reason" || d["status"] != "expired" && d["what"] != "expired" {
+				f.addExactly(name+"."+field, value)
+			}
+		}
+	case []any:
+		for i, value := range d {
+			f.addExactly(fmt.Sprintf("%s[%d]", name, i), value)
+		}
+	default:
+		if !varying.MatchString(name) {
+			f[name] += fmt.Sprint(" ", d)
+		}
+	}
+}
