@@ -7,8 +7,11 @@ TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 12m
 # The supported platforms. README.md names the same.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
 
-# The race detector makes SQLite tens of times slower, and PostgreSQL and MongoDB are other processes.
+# The race detector runs all tests of these packages. It makes SQLite tens of times slower, so the others get a selection.
 RACE = $(shell go list ./... | grep -vE '/(approvals|sqlitestore|pgstore|mongostore|examples|cmd|test|internal/(archtest|pgtest|mongotest))(/|$$)')
+RACE_QUEUES := Group|Queue_|OneCommit|LockedRow|CallerLeaves|BusyProcess|RequestsDontWait|HandlesComeAndGo
+RACE_PROXY := HeldCall|Simultaneous|ToolAsksTheUser|CanceledCall|TestListen|TestURL|ServerDies|KeepsUsersApart
+RACE_TOO_SLOW := TestReleasedServer|TestHistories|TestBrokenLayers
 
 # Where fetched test engines are kept.
 export PAWL_CACHE ?= $(CURDIR)/.cache
@@ -17,12 +20,12 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms snapshot demo examples race full routers short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms snapshot demo examples race race-selection vulnerabilities full routers short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-test: setup check platforms demo race full routers ## everything that must pass before a change lands; names the tests that this machine must skip
+test: setup check platforms demo race race-selection full routers ## everything that must pass before a change lands; names the tests that this machine must skip
 
 setup: ## get the servers and tools that the tests need and this machine lacks
 	test/setup
@@ -43,6 +46,9 @@ snapshot: ## build the files of a release in bin
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*' CGO_ENABLED=0 \
 		go run github.com/goreleaser/goreleaser/v2@v2.17.0 release --snapshot --clean
 
+vulnerabilities: ## look for known vulnerabilities in the code that Pawl calls; needs the network, and CI doesn't run it
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+
 demo: ## show a double credit, and how Pawl prevents it
 	go run ./cmd/pawl demo
 
@@ -55,6 +61,15 @@ ifeq ($(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL)),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
 	$(TEST) -race $(RACE)
+endif
+
+race-selection: ## some tests of the stores' queues, approvals, test/gate, and the MCP proxy, with the race detector
+ifeq ($(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL)),)
+	@echo "SKIP: the race detector needs cgo; install gcc"
+else
+	$(TEST) -race -run '$(RACE_QUEUES)' ./sqlitestore ./pgstore ./mongostore
+	$(TEST) -race -skip '$(RACE_TOO_SLOW)' ./approvals ./test/gate
+	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
 endif
 
 full: ## all tests, and half a minute of generated requests
