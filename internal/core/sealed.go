@@ -1,5 +1,7 @@
 package core
 
+import "github.com/pawl-go/pawl/internal/rules"
+
 // Sealed holds a value that only this module can read. Public types embed it under an unexported name, so that their
 // documentation needs no method for our own packages. It is an array, because go-cmp would panic at one more unexported field
 // when the tests of users compare outcomes.
@@ -17,3 +19,6 @@ func Seal[T any](value T) Sealed[T] { return Sealed[T]{value} }
 
 // Unseal returns the value inside a pawl.Gate, a pawl.Handler, or a pawl.Outcome.
 func Unseal[T any](s interface{ unseal() T }) T { return s.unseal() }
+
+// Outcome is the result of the deprecated pawl.Outcome.Core, whose signature is released.
+type Outcome rules.Outcome
