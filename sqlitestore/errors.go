@@ -23,6 +23,7 @@ func (o outage) Error() string { return string(o) }
 const (
 	errMoved  outage = "the file, or the -wal or -shm file beside it, was moved, deleted, or replaced while the store was open; stop all processes that use it, and start them again"
 	errNoLog  outage = "another process has the file open, but its -wal and -shm files aren't beside it: they were deleted, or that process uses another path; stop that process, which saves what they have, and use one path"
+	errLocked outage = "another process held the write lock"
 	errUnsafe outage = "unsafe connection"
 	errEnded  outage = "nothing was written, because the transaction ended before its function did; return each error of a statement, and run no COMMIT or ROLLBACK"
 )
@@ -102,7 +103,7 @@ func explain(err error) string {
 	}
 	switch code(err) {
 	case sqlite3.SQLITE_BUSY:
-		return "another process held the write lock"
+		return errLocked.Error()
 	case sqlite3.SQLITE_FULL:
 		return "the disk is full"
 	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM:

@@ -350,7 +350,6 @@ func TestLockedFile(t *testing.T) {
 	path := newPath(t)
 	s := openStore(t, path, nil, hooks{})
 	issue(t, s, "ticket-1")
-	s.writer.files.patience = 20 * time.Millisecond
 	other := openStore(t, path, nil, hooks{})
 	err := other.run(t.Context(), "", func(*txn) error {
 		if _, _, err := s.Admit(t.Context(), request(s, "ticket-1")); driver.ClassOf(err) != driver.ErrNotConfirmed || !strings.Contains(err.Error(), "write lock") {

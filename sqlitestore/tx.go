@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	sqldriver "database/sql/driver"
 	"errors"
+	"sync"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -18,7 +19,9 @@ type inTx struct{}
 // InTx implements driver.TxStore. Your own tables must be in the store's file.
 //
 // The transaction holds the file's write lock, so all other writes wait until do returns: do nothing slow in
-// it, and call the store only through in. After Timings.AdmissionBound, the transaction is rolled back.
+// it, and call the store only through in. After Timings.AdmissionBound, the transaction is rolled back. The store's own
+// writes get their turn between two transactions. If a transaction doesn't get its turn within Timings.StoreCallTimeout, do
+// isn't called, and the error is ErrNotConfirmed.
 //
 // If do ignores the error of a statement, SQLite can have rolled back the whole transaction: that happens if
 // a statement that writes is interrupted, or has the conflict clause ROLLBACK. do's later writes then fail, and
@@ -28,21 +31,21 @@ func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx *Tx, i
 		return err
 	}
 	defer s.calls.Done()
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, inTx{}, s), s.identity.Timings.AdmissionBound)
+	waiting, cancel := context.WithTimeout(ctx, s.patience(admission))
 	defer cancel()
 	select {
 	case s.lent <- struct{}{}: // one at a time, because the others would keep the readers' connections
 		defer func() { <-s.lent }()
-	case <-ctx.Done():
-		return answer(unbegun{ctx.Err()}, driver.ErrNotConfirmed)
+	case <-waiting.Done():
+		return answer(unbegun{waiting.Err()}, driver.ErrNotConfirmed)
 	}
-	t, err := s.begin(ctx)
+	t, err := s.begin(context.WithValue(ctx, inTx{}, s), waiting)
 	if err != nil {
 		return answer(unbegun{err}, driver.ErrNotConfirmed)
 	}
 	committed := false
 	defer func() { t.end(committed) }()
-	err = t.commit(ctx, do(ctx, t.tx, t))
+	err = t.commit(t.ctx, do(t.ctx, t.tx, t))
 	committed = err == nil
 	return err
 }
@@ -85,6 +88,11 @@ type transaction struct {
 	on     *conn // the same connection
 	tx     *sql.Tx
 	broken error // why it can't be committed
+
+	ctx     context.Context // when it ends, database/sql rolls back
+	cancel  func()
+	endTurn func()
+	unwatch func() bool // stops the call of endTurn at the end of ctx
 }
 
 // commit commits if the caller's function returned no error, and nothing ended the transaction before.
@@ -107,27 +115,43 @@ func (t *transaction) commit(ctx context.Context, err error) error {
 	return answer(reason, driver.ErrNotConfirmed)
 }
 
-func (s *Store) begin(ctx context.Context) (*transaction, error) {
-	files := s.writer.files
-	c, err := s.pool.Conn(ctx)
+// begin begins a transaction that ends with ctx at the latest. It waits for its turn until waiting ends.
+func (s *Store) begin(ctx, waiting context.Context) (*transaction, error) {
+	c, err := s.pool.Conn(waiting)
 	if err != nil {
 		return nil, err
 	}
-	t := &transaction{store: s, conn: c}
+	w := s.writer
+	select {
+	case w.turn <- struct{}{}:
+	case <-waiting.Done():
+		return nil, errors.Join(waiting.Err(), c.Close())
+	}
+	w.pause(true)
+	t := &transaction{store: s, conn: c, endTurn: sync.OnceFunc(w.endTurn)}
 	err = c.Raw(func(c any) error {
 		t.on = c.(*conn)
-		return files.inPlace(t.on)
+		return w.files.inPlace(t.on)
 	})
 	if err == nil {
-		err = files.whenFree(ctx, func() (err error) {
-			t.tx, err = c.BeginTx(ctx, nil)
-			return err
-		})
+		err = w.files.whenFree(waiting, func() error { return t.lock(ctx) })
 	}
 	if err != nil {
+		t.endTurn()
 		return nil, errors.Join(err, c.Close())
 	}
+	t.unwatch = context.AfterFunc(t.ctx, t.endTurn) // the function may not return for a long time
 	return t, nil
+}
+
+// lock makes one attempt to get the file's lock. The transaction's time counts from then.
+func (t *transaction) lock(ctx context.Context) (err error) {
+	t.ctx, t.cancel = context.WithTimeout(ctx, t.store.identity.Timings.AdmissionBound)
+	t.tx, err = t.conn.BeginTx(t.ctx, nil)
+	if err != nil {
+		t.cancel()
+	}
+	return err
 }
 
 // end rolls back what isn't committed. It then closes the connection for good, because the caller may have
@@ -138,6 +162,9 @@ func (t *transaction) end(committed bool) {
 		_ = t.conn.Raw(func(any) error { return sqldriver.ErrBadConn })
 	}
 	_ = t.conn.Close()
+	t.unwatch()
+	t.endTurn()
+	t.cancel()
 }
 
 // run runs f in the transaction. After an error of the store's own, nothing may be committed.

@@ -245,7 +245,7 @@ func TestInTxSettings(t *testing.T) { // [A11]
 
 // All kinds of calls at once share one connection, and none waits for another one's.
 func TestCase_CA14_OneConnection(t *testing.T) {
-	s, credits := shop(t, &Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, hooks{})
+	s, credits := shop(t, &Options{Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute}}, hooks{})
 	s.pool.SetMaxOpenConns(1)
 	grants := names("ticket-", 30)
 	issue(t, s, grants...)

@@ -2,6 +2,7 @@ package sqlitestore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // SQLite lets one connection write at a time, so each process has one that writes. Whatever waits for it is done
@@ -17,10 +19,21 @@ import (
 
 const groupSize = 256
 
+// rank says how long a job may wait, and which jobs go first.
+type rank uint8
+
+const (
+	usual     rank = iota
+	admission      // new work, which is refused if it would wait long
+	owner          // continues an operation that was admitted
+)
+
 // job is what one caller asked for.
 type job struct {
 	ctx   context.Context // only read before the job begins: then it runs to its end [A3]
 	until time.Time       // the job doesn't begin later
+	rank  rank
+	alone bool // its group failed, perhaps because of it
 	run   func(*txn) error
 	done  chan error // has room for the answer, because the caller may have left
 }
@@ -31,15 +44,21 @@ type writer struct {
 	log   *slog.Logger
 	hooks hooks
 
-	mu      sync.Mutex // guards the next three
+	mu      sync.Mutex // guards the next four
 	queue   []*job
 	joining []*job         // wait for others, and join their transaction
-	busy    bool           // one goroutine writes, and only that one uses conn and paused
+	busy    bool           // one goroutine writes, and only that one uses conn
+	locked  bool           // that goroutine waits for another process
 	running sync.WaitGroup // of loop
 
-	conn   *conn     // nil after an outage
-	held   *conn     // isn't used; without an open file, another one could get its inode, and look the same [A2]
+	conn *conn // nil after an outage
+	held *conn // isn't used; without an open file, another one could get its inode, and look the same [A2]
+
+	// turn is full while a group or a caller's transaction has the file's lock, or asks for it. A channel serves those that
+	// wait in order, so the two alternate. It also guards paused and freed.
+	turn   chan struct{}
 	paused time.Time // when the lock was last free for a while
+	freed  time.Time // when the last turn ended
 }
 
 // hooks are for tests. The zero value does nothing.
@@ -77,25 +96,75 @@ func (w *writer) join(j *job) {
 	w.joining = append(w.joining, j)
 }
 
-// withdraw takes a job out of the queue. It returns false if the job is in a group already.
-func (w *writer) withdraw(j *job) bool {
+// withdraw takes a job out of the queue, and answers it. A job that is in a group already stays there.
+func (w *writer) withdraw(j *job, why error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := slices.Index(w.queue, j)
-	if at < 0 {
-		return false
+	if at >= 0 {
+		w.queue = slices.Delete(w.queue, at, at+1)
+		w.refuse(j, why)
 	}
-	w.queue = slices.Delete(w.queue, at, at+1)
-	return true
 }
 
-// take returns what waits. If that is nothing, another goroutine can write.
-func (w *writer) take() []*job {
+// refuse answers a job that didn't get its turn. The caller holds mu.
+func (w *writer) refuse(j *job, why error) {
+	if w.locked {
+		why = errors.Join(errLocked, why)
+	}
+	j.done <- unbegun{why}
+}
+
+// dropLate refuses the jobs that waited too long, or whose callers have left. The caller holds mu.
+func (w *writer) dropLate() {
+	now := time.Now()
+	late := func(j *job) bool {
+		err := j.ctx.Err()
+		if err == nil && now.After(j.until) {
+			err = context.DeadlineExceeded
+		}
+		if err != nil {
+			w.refuse(j, err)
+		}
+		return err != nil
+	}
+	w.queue = slices.DeleteFunc(w.queue, late)
+	w.joining = slices.DeleteFunc(w.joining, late)
+}
+
+// goesOn reports whether a job waits. If none does, another goroutine can write.
+func (w *writer) goesOn() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.busy = len(w.queue) > 0
-	if !w.busy {
+	return w.busy
+}
+
+// waitsForLock notes that another process has the lock, and reports whether a job still waits for it.
+func (w *writer) waitsForLock() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.locked = true
+	w.dropLate()
+	return len(w.queue) > 0
+}
+
+// take returns the next group, which can be empty.
+func (w *writer) take() []*job {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.dropLate()
+	w.locked = false
+	if len(w.queue) == 0 {
 		return nil
+	}
+	if w.queue[0].alone {
+		group := w.queue[:1:1]
+		w.queue = w.queue[1:]
+		return group
+	}
+	if len(w.queue) > groupSize {
+		w.queue = rules.OwnersFirst(w.queue, func(j *job) bool { return j.rank == owner })
 	}
 	n := min(groupSize, len(w.queue))
 	group := append(w.queue[:n:n], w.joining...)
@@ -103,13 +172,30 @@ func (w *writer) take() []*job {
 	return group
 }
 
+// separate puts the jobs of a group back, so that each one runs by itself.
+func (w *writer) separate(group []*job) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, j := range group {
+		j.alone = true
+	}
+	w.queue = slices.Concat(group, w.queue)
+}
+
 // loop writes what waits, until that is nothing.
 func (w *writer) loop() {
-	for group := w.take(); len(group) > 0; group = w.take() {
-		w.do(group)
+	for first := true; w.goesOn(); first = false {
+		w.turn <- struct{}{}
+		w.pause(!first)
+		w.writeGroup()
+		w.endTurn()
 		runtime.Gosched() // the callers that have their answers can join the next group
-		w.pause()
 	}
+}
+
+func (w *writer) endTurn() {
+	w.freed = time.Now()
+	<-w.turn
 }
 
 // close ends the writer when everything is written. No call may follow.
@@ -122,32 +208,21 @@ func (w *writer) close() {
 	w.disconnect()
 }
 
-// do runs a group in one transaction, and answers all after the commit. It drops jobs that waited too long or whose
-// callers have left.
-func (w *writer) do(group []*job) {
-	now := time.Now()
-	group = slices.DeleteFunc(group, func(j *job) bool {
-		err := j.ctx.Err()
-		if err == nil && now.After(j.until) {
-			err = context.DeadlineExceeded
-		}
-		if err != nil {
-			j.done <- unbegun{err}
-		}
-		return err != nil
-	})
-	if len(group) == 0 {
-		return
-	}
-	err := w.transact(group)
-	if err != nil && len(group) > 1 && !isOutage(err) {
-		// One of them is at fault, and nothing was written. Alone, it harms no other.
-		for _, j := range group {
-			w.do([]*job{j})
-		}
-		return
-	}
+// writeGroup runs the next group in one transaction, and answers all after the commit. The group forms only when the writer
+// has the lock. Until then, each job can wait as long as its own limit allows.
+func (w *writer) writeGroup() {
+	err := w.begin()
+	group := w.take()
 	if err != nil {
+		err = unbegun{err}
+	} else {
+		err = w.transact(group)
+		if err != nil && len(group) > 1 && !isOutage(err) {
+			w.separate(group) // one of them is at fault, and nothing was written
+			return
+		}
+	}
+	if err != nil && len(group) > 0 {
 		w.log.Error("the SQLite store didn't confirm calls", "calls", len(group), "error", err)
 	}
 	for _, j := range group {
@@ -155,25 +230,44 @@ func (w *writer) do(group []*job) {
 	}
 }
 
-// transact runs a group in one transaction. After an error, it gives up the connection: that undoes what
+// begin begins a transaction. It waits for another process's lock as long as any job does.
+func (w *writer) begin() (err error) {
+	ctx := context.Background()
+	if w.conn == nil {
+		w.conn, err = w.files.connect(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	briefly := w.files
+	briefly.patience = 10 * time.Millisecond
+	for {
+		if err := w.files.inPlace(w.conn); err != nil {
+			return err // a new connection would begin a new log; this one saves its log when the store closes
+		}
+		err = briefly.lock(ctx, w.conn)
+		if !isBusy(err) || !w.waitsForLock() {
+			break
+		}
+	}
+	if err != nil && !isBusy(err) {
+		w.disconnect()
+	}
+	return err
+}
+
+// transact runs a group in the transaction that has begun. After an error, it gives up the connection: that undoes what
 // isn't committed.
 func (w *writer) transact(group []*job) (err error) {
 	ctx := context.Background() // a caller's would reach statements that write [A3]
-	if w.conn == nil {
-		if w.conn, err = w.files.connect(ctx); err != nil {
-			return unbegun{err}
-		}
-	}
-	if err := w.files.inPlace(w.conn); err != nil {
-		return unbegun{err} // a new connection would begin a new log; this one saves its log when the store closes
-	}
 	defer func() {
 		if err != nil {
 			w.disconnect()
 		}
 	}()
-	if err := w.files.lock(ctx, w.conn); err != nil {
-		return unbegun{err}
+	if len(group) == 0 {
+		_, err = w.conn.exec(ctx, "ROLLBACK")
+		return err
 	}
 	runs := make([]func(*txn) error, len(group))
 	for i, j := range group {
@@ -214,43 +308,83 @@ func (w *writer) disconnect() {
 	w.conn = nil
 }
 
-// pause leaves the lock free for a moment after each long stretch without a gap. Other processes ask for it
-// again and again, and would seldom meet the moment between two groups.
-func (w *writer) pause() {
-	w.mu.Lock()
-	waiting := len(w.queue) > 0
-	w.mu.Unlock()
-	if waiting && time.Since(w.paused) < 50*time.Millisecond {
-		return
+// pause begins a turn. If crowded is true, it leaves the lock free for a moment after each long stretch without a gap. Other
+// processes ask for it again and again, and would seldom meet the moment between two turns.
+func (w *writer) pause(crowded bool) {
+	const gap, stretch = 2 * time.Millisecond, 50 * time.Millisecond
+	now := time.Now()
+	switch {
+	case now.Sub(w.freed) >= gap:
+		w.paused = now
+	case crowded && now.Sub(w.paused) >= stretch:
+		time.Sleep(gap)
+		w.paused = time.Now()
 	}
-	if waiting {
-		time.Sleep(2 * time.Millisecond)
-	}
-	w.paused = time.Now()
 }
 
-// run queues f and waits for the commit. If f returns an error, nothing of it is written. If ctx ends, the
-// caller stops waiting.
+// run is runAs for a call that is neither an admission nor an owner's.
 func (s *Store) run(ctx context.Context, class driver.Class, f func(*txn) error) error {
+	return s.runAs(ctx, usual, class, f)
+}
+
+// ranked is a runner whose jobs have a rank.
+type ranked struct {
+	store *Store
+	rank  rank
+}
+
+func (s *Store) as(r rank) ranked { return ranked{store: s, rank: r} }
+
+func (r ranked) run(ctx context.Context, class driver.Class, f func(*txn) error) error {
+	return r.store.runAs(ctx, r.rank, class, f)
+}
+
+// runAs queues f and waits for the commit. If f returns an error, nothing of it is written. If ctx ends, the
+// caller stops waiting.
+func (s *Store) runAs(ctx context.Context, r rank, class driver.Class, f func(*txn) error) error {
 	if err := s.enter(ctx, class); err != nil {
 		return err
 	}
 	defer s.calls.Done()
-	j := s.newJob(ctx, f)
+	j := s.newJob(ctx, r, f)
 	s.writer.add(j)
-	select {
-	case err := <-j.done:
-		return answer(err, class)
-	case <-ctx.Done():
+	late := time.NewTimer(s.patience(r))
+	defer late.Stop()
+	for {
+		select {
+		case err := <-j.done:
+			return answer(err, class)
+		case <-late.C:
+			s.writer.withdraw(j, context.DeadlineExceeded)
+		case <-ctx.Done():
+			s.writer.withdraw(j, ctx.Err())
+			return answer(j.answerOr(ctx.Err()), class)
+		}
 	}
-	if s.writer.withdraw(j) {
-		return answer(unbegun{ctx.Err()}, class)
-	}
-	return answer(ctx.Err(), class)
 }
 
-// newJob returns a job that doesn't wait for its turn longer than its caller would. Otherwise, it would run long after an
-// outage.
-func (s *Store) newJob(ctx context.Context, f func(*txn) error) *job {
-	return &job{ctx: ctx, until: time.Now().Add(s.identity.Timings.StoreCallTimeout), run: f, done: make(chan error, 1)}
+// answerOr returns a job's answer, or err if it has none yet.
+func (j *job) answerOr(err error) error {
+	select {
+	case answer := <-j.done:
+		return answer
+	default:
+		return err
+	}
+}
+
+func (s *Store) newJob(ctx context.Context, r rank, f func(*txn) error) *job {
+	return &job{ctx: ctx, until: time.Now().Add(s.patience(r)), rank: r, run: f, done: make(chan error, 1)}
+}
+
+// patience returns how long a job may wait for its turn. Without a limit, it could run long after an outage.
+func (s *Store) patience(r rank) time.Duration {
+	t := &s.identity.Timings
+	switch r {
+	case admission:
+		return t.StoreCallTimeout
+	case owner:
+		return rules.WriteBound(t)
+	}
+	return max(t.StoreCallTimeout, t.AdmissionBound) // a caller's transaction can take that long
 }

@@ -1,0 +1,153 @@
+package sqlitestore
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// These tests run in a bubble, in which time passes only while everything waits.
+
+func addTakeover(o driver.Operation, _ time.Time) (driver.Change, error) {
+	o.Takeovers++
+	return driver.Change{Write: true, Next: o}, nil
+}
+
+// owned admits an operation.
+func owned(t *testing.T, s *Store, name string) driver.Operation {
+	t.Helper()
+	issue(t, s, name)
+	o, ok, err := s.Admit(t.Context(), request(s, name))
+	if !ok {
+		t.Fatalf("%s wasn't admitted: %v", name, err)
+	}
+	return o
+}
+
+// TestOwnersWaitLonger: while a commit takes as long as the declared bounds allow, an admission is refused, and an owner's writes
+// get their turn.
+func TestOwnersWaitLonger(t *testing.T) {
+	for _, process := range []string{"this process", "another process"} {
+		synctest.Test(t, func(t *testing.T) {
+			path, commitTakes := newPath(t), time.Duration(0)
+			slow := openStore(t, path, nil, hooks{commit: func(commit func() error) error {
+				time.Sleep(commitTakes)
+				commitTakes = 0
+				return commit()
+			}})
+			s, tm := slow, slow.identity.Timings
+			if process == "another process" {
+				s = openStore(t, path, nil, hooks{})
+			}
+			o := owned(t, s, "owned")
+			issue(t, s, "new")
+
+			var all sync.WaitGroup
+			commitTakes = tm.AdmissionBound + tm.ReplicationWaitBound
+			all.Go(func() { wantReason(t, slow.Change(t.Context(), o.ID, addTakeover), "") })
+			synctest.Wait()
+			all.Go(func() { wantReason(t, s.Change(t.Context(), o.ID, addTakeover), "") })
+			all.Go(func() {
+				_, err := s.Report(t.Context(), driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed})
+				wantReason(t, err, "")
+			})
+			all.Go(func() {
+				_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, addTakeover)
+				wantReason(t, err, "")
+			})
+			start := time.Now()
+			_, _, err := s.Admit(t.Context(), request(s, "new"))
+			wantReason(t, err, rules.ReasonOverloaded)
+			if waited := time.Since(start); waited != tm.StoreCallTimeout {
+				t.Errorf("behind %s, the admission waited for %v, want %v", process, waited, tm.StoreCallTimeout)
+			}
+			all.Wait()
+			if !admitted(t, s, "new") {
+				t.Error("the admission that was refused ran all the same")
+			}
+		})
+	}
+}
+
+// TestOwnersGoFirst: an owner's write passes the admissions that wait.
+func TestOwnersGoFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		commits := 0
+		s := openStore(t, newPath(t), nil, hooks{commit: func(commit func() error) error {
+			commits++
+			return commit()
+		}})
+		o := owned(t, s, "owned")
+		release := hold(t, s)
+		var all sync.WaitGroup
+		for _, name := range names("ticket-", 2*groupSize) {
+			all.Go(func() { admitted(t, s, name) })
+		}
+		synctest.Wait()
+		next := commits + 1
+		all.Go(func() {
+			wantReason(t, s.Change(t.Context(), o.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+				if commits != next {
+					t.Errorf("%d groups of admissions went first", commits-next)
+				}
+				return driver.Change{}, nil
+			}), "")
+		})
+		synctest.Wait()
+		release()
+		all.Wait()
+	})
+}
+
+// TestWritesBetweenTransactions: callers' transactions follow each other without a gap. The store's own writes get their turn, and
+// the transactions that get none are refused.
+func TestWritesBetweenTransactions(t *testing.T) {
+	for _, process := range []string{"this process", "another process"} {
+		synctest.Test(t, func(t *testing.T) {
+			path := newPath(t)
+			busy := openStore(t, path, nil, hooks{})
+			s := busy
+			if process == "another process" {
+				s = openStore(t, path, nil, hooks{})
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			var all sync.WaitGroup
+			defer all.Wait()
+			defer stop()
+			for range 24 {
+				all.Go(func() {
+					for ctx.Err() == nil {
+						err := busy.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error {
+							time.Sleep(200 * time.Millisecond)
+							return nil
+						})
+						if err != nil {
+							wantReason(t, err, rules.ReasonOverloaded)
+						}
+					}
+				})
+			}
+			synctest.Wait()
+			for _, name := range names("ticket-", 10) {
+				wantReason(t, s.Change(t.Context(), owned(t, s, name).ID, addTakeover), "")
+			}
+		})
+	}
+}
+
+// TestFunctionThatHangs: after AdmissionBound, a function holds up nothing, even if it never returns.
+func TestFunctionThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, newPath(t), nil, hooks{})
+		o := owned(t, s, "owned")
+		_ = s.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error {
+			wantReason(t, s.Change(t.Context(), o.ID, addTakeover), "")
+			return nil
+		})
+	})
+}
