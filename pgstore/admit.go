@@ -109,7 +109,7 @@ func (s *Store) Find(ctx context.Context, id driver.OperationID) (driver.Known, 
 	find, k := s.find(&id)
 	err := s.reads.send(ctx, find)
 	if err == nil && !find.found { // the table meta is empty
-		err = s.single(ctx, find)
+		err = s.single(ctx, ordinary, find)
 	}
 	if err != nil {
 		return driver.Known{}, err // the request may still be answered

@@ -6,7 +6,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -14,14 +13,18 @@ import (
 
 // call runs do on a connection of the pool. The caller's context ends the caller's wait, and never a
 // statement [A3]. lost is the class of the error if the response is missing.
-func call[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context, session) (T, error)) (none T, err error) {
-	conn, err := s.acquire(ctx, lost)
+func call[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context, session) (T, error)) (T, error) {
+	return callAs(ctx, s, ordinary, lost, do)
+}
+
+func callAs[T any](ctx context.Context, s *Store, r rank, lost driver.Class, do func(context.Context, session) (T, error)) (none T, err error) {
+	conn, err := s.acquire(ctx, r, lost)
 	if err != nil {
 		return none, err
 	}
 	var value T
 	err = await(ctx, lost, func() error {
-		defer s.release(conn)
+		defer s.release(conn, r)
 		return classify(s.finish(conn.Conn(), func(ctx context.Context) (err error) {
 			value, err = do(ctx, s.session(conn.Conn()))
 			return err
@@ -68,9 +71,9 @@ func (s *Store) finish(conn *pgx.Conn, do func(context.Context) error) error {
 
 // change runs a transaction of two round trips: lock locks rows, and next returns what to write. The first
 // one ends with the caller's context, because nothing was written yet, and next runs while the caller waits.
-func (s *Store) change(ctx context.Context, lock step, next func() []step, settings ...step) error {
+func (s *Store) change(ctx context.Context, r rank, lock step, next func() []step, settings ...step) error {
 	const lost = driver.ErrUnavailable
-	conn, err := s.acquire(ctx, lost)
+	conn, err := s.acquire(ctx, r, lost)
 	if err != nil {
 		return err
 	}
@@ -84,11 +87,11 @@ func (s *Store) change(ctx context.Context, lock step, next func() []step, setti
 	}
 	if err != nil || len(steps) == 0 {
 		err = classify(err, lost)
-		s.release(conn)
+		s.release(conn, r)
 		return err
 	}
 	return await(ctx, lost, func() error {
-		defer s.release(conn)
+		defer s.release(conn, r)
 		return classify(s.finish(conn.Conn(), func(ctx context.Context) error { return on.send(ctx, steps, on.commit) }), lost)
 	})
 }
@@ -131,26 +134,6 @@ func (s *Store) enter(lost driver.Class) error {
 	return nil
 }
 
-// acquire waits for a connection as long as the caller does, but not after StoreCallTimeout. Nothing was sent yet.
-func (s *Store) acquire(ctx context.Context, lost driver.Class) (*pgxpool.Conn, error) {
-	if err := s.enter(lost); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.StoreCallTimeout)
-	defer cancel()
-	conn, err := s.pool.Acquire(ctx)
-	if err != nil {
-		s.running.Done()
-		return nil, noConnection(err, lost)
-	}
-	return conn, nil
-}
-
-func (s *Store) release(conn *pgxpool.Conn) {
-	conn.Release()
-	s.running.Done()
-}
-
 // Close implements driver.Store. It also waits for statements whose callers stopped waiting. They end by the
 // server's time limit, or with the wait for a standby.
 func (s *Store) Close() error {
@@ -158,7 +141,9 @@ func (s *Store) Close() error {
 	s.closed = true
 	s.mu.Unlock()
 	s.running.Wait()
-	s.pool.Close()
+	for _, pool := range s.pools() {
+		pool.Close()
+	}
 	s.unwatch()
 	return nil
 }

@@ -129,5 +129,5 @@ func (s *Store) turnOn(ctx context.Context, rule int, rows ...step) error {
 		return misconfigured("the rule's tables were missing or forbidden when this instance started; do what pawl check says, and restart")
 	}
 	raise := step{sql: s.sql["raise_version"], args: []any{rule}, row: func(pgx.Rows) error { return nil }}
-	return s.change(ctx, raise, func() []step { return append(rows, step{sql: s.sql["lock_operations"]}) })
+	return s.change(ctx, ordinary, raise, func() []step { return append(rows, step{sql: s.sql["lock_operations"]}) })
 }

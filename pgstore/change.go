@@ -36,7 +36,7 @@ func decideWith(id driver.OperationID, decide driver.Decision, send func(*reques
 		answer   error
 		panicked any
 	}
-	r := &request{lost: driver.ErrUnavailable, id: id, decide: func(l locked) (c driver.Change) {
+	r := &request{rank: owner, lost: driver.ErrUnavailable, id: id, decide: func(l locked) (c driver.Change) {
 		d.Lock()
 		defer d.Unlock()
 		if !d.left && d.panicked == nil {
@@ -128,7 +128,7 @@ func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.De
 	var changed []driver.Operation
 	var answer error
 	lock, found := s.lock("take_over", q.Kinds, q.Tenants, q.Issuers, q.Limit)
-	err := s.change(ctx, lock, func() []step {
+	err := s.change(ctx, owner, lock, func() []step {
 		var changes []driver.Change
 		for i := 0; i < len(*found) && answer == nil; i++ {
 			var c driver.Change
@@ -147,7 +147,7 @@ func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.De
 
 // Report implements driver.Reporter. It is one statement.
 func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	report := &request{name: "report", lost: driver.ErrUnavailable, id: r.ID, args: []any{
+	report := &request{name: "report", rank: owner, lost: driver.ErrUnavailable, id: r.ID, args: []any{
 		(*[16]byte)(&r.ID), int64(r.Fence), (*moment)(&r.OwnedSince), int16(r.Status), &r.Result, &r.Reason, &r.Pause,
 	}}
 	err := s.writes.send(ctx, report)

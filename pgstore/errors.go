@@ -91,6 +91,12 @@ func overloaded(lost driver.Class, cause error) error {
 	}
 }
 
+// timedOut reports whether the server canceled a statement, as after statement_timeout. Its transaction wrote nothing.
+func timedOut(err error) bool {
+	server, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && server.Code == "57014"
+}
+
 // isOutage reports whether an error that isn't the server's is a matter of the network or of time.
 func isOutage(err error) bool {
 	var network net.Error

@@ -31,7 +31,7 @@ func TestGivenSettingsStay(t *testing.T) {
 	}
 	for way, give := range ways {
 		p := newPlace(t, server.Database(t))
-		s := (&place{dsn: give(p), schema: p.schema}).open(t, Options{}, "pool_max_conns=1")
+		s := (&place{dsn: give(p), schema: p.schema}).open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, durableOnly+`; CREATE TABLE credits (n int);
 CREATE PROCEDURE hidden() LANGUAGE plpgsql AS $$BEGIN SET synchronous_commit = off; SET work_mem = 99;
 	SET IntervalStyle = iso_8601; SET ROLE pg_monitor; END$$`)
@@ -50,7 +50,7 @@ func TestHiddenCatalog(t *testing.T) {
 	server := pgtest.Shared(t, pgtest.Newest(t))
 	p, role := newPlace(t, server.Database(t)), server.Role(t)
 	p.exec(t, "REVOKE SELECT ON pg_settings FROM public; CREATE SCHEMA @@ AUTHORIZATION "+role)
-	s := (&place{dsn: pgtest.With(p.dsn, role), schema: p.schema}).open(t, Options{}, "pool_max_conns=1")
+	s := (&place{dsn: pgtest.With(p.dsn, role), schema: p.schema}).open(t, Options{}, "pool_max_conns=2")
 	wantError(t, executeTx(t, s)(running("SET synchronous_commit = off")), "")
 	mustAdmit(t, s, keyed(s))
 }
@@ -58,7 +58,7 @@ func TestHiddenCatalog(t *testing.T) {
 // TestPoolerResets is the advice of docs/guides/same-transaction.md for custom settings that Pawl can't see.
 func TestPoolerResets(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, Options{}, "pool_max_conns=1")
+		s := via.open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, "CREATE PROCEDURE hidden() LANGUAGE sql AS 'SET app.tenant = acme'")
 		before := sessionOf(t, s)
 		wantError(t, executeTx(t, s)(running("CALL hidden()")), "")

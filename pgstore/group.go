@@ -11,13 +11,15 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // queue sends requests, one group at a time. A request that finds none under way is sent at once.
 // What arrives meanwhile waits, and becomes the next group. If there is no response for StoreCallTimeout, the connection may be
-// dead, and the next request is sent on another one.
+// dead, and the next group is sent on another one.
 type queue struct {
 	store   *Store
 	mu      sync.Mutex
@@ -25,13 +27,16 @@ type queue struct {
 	begun   time.Time // when the last group was sent
 	waiting []*request
 	locked  map[driver.OperationID]*turn // the rows that a transaction has locked
-	slow    chan struct{}                // has room for those that wait at the server
+
+	// These have room for the requests that wait at the server. Admissions can't take the places of owners.
+	slow, slowOwners chan struct{}
 }
 
 // request asks the server to write or read one row.
 type request struct {
 	name  string       // of the statement
 	lost  driver.Class // of the error if the response is missing
+	rank  rank
 	id    driver.OperationID
 	args  []any
 	since time.Time // when it was made
@@ -82,8 +87,10 @@ func (q *queue) send(ctx context.Context, r *request) error {
 }
 
 // single sends a request by itself, on a connection of the pool.
-func (s *Store) single(ctx context.Context, r *request) error {
-	_, err := call(ctx, s, r.lost, func(ctx context.Context, on session) (struct{}, error) { return struct{}{}, s.alone(ctx, on, r) })
+func (s *Store) single(ctx context.Context, as rank, r *request) error {
+	_, err := callAs(ctx, s, as, r.lost, func(ctx context.Context, on session) (struct{}, error) {
+		return struct{}{}, s.alone(ctx, on, r)
+	})
 	return err
 }
 
@@ -113,14 +120,24 @@ func (q *queue) join(r *request) (first bool, err error) {
 	switch {
 	case q.locked[r.id] != nil:
 		return false, errRefused
-	case q.busy && r.since.Sub(q.begun) < q.store.identity.Timings.StoreCallTimeout:
+	case q.busy:
 		r.done = make(chan struct{})
 		q.waiting = append(q.waiting, r)
+		q.relieve(r.since)
 		return false, nil
 	}
 	q.busy, q.begun = true, r.since
 	q.store.running.Add(1) // until lead returns
 	return true, nil
+}
+
+// relieve sends the requests that wait, if the last group has had no response for StoreCallTimeout. The caller holds mu.
+func (q *queue) relieve(now time.Time) {
+	if len(q.waiting) == 0 || now.Sub(q.begun) < q.store.identity.Timings.StoreCallTimeout {
+		return
+	}
+	q.begun = now
+	q.store.running.Go(func() { q.serve(q.next()) }) // Close still waits for the last group
 }
 
 // lead sends the first request, and leaves those that arrived meanwhile to serve.
@@ -135,16 +152,31 @@ func (q *queue) lead(r *request) error {
 
 // follow waits for the answer to a request that joined the queue.
 func (q *queue) follow(ctx context.Context, r *request) error {
-	select {
-	case <-r.done:
-		return r.err
-	case <-ctx.Done():
+	look := time.NewTicker(q.store.identity.Timings.StoreCallTimeout)
+	defer look.Stop()
+	for {
+		select {
+		case <-r.done:
+			return r.err
+		case <-ctx.Done():
+			if q.withdraw(r) {
+				return overloaded(r.lost, context.Cause(ctx))
+			}
+			return left(ctx, r.lost)
+		case <-look.C:
+		}
+		now := time.Now()
+		if !now.Before(q.deadline(r)) && q.withdraw(r) {
+			return overloaded(r.lost, nil)
+		}
+		q.mu.Lock()
+		q.relieve(now) // perhaps no other request arrives that would do so
+		q.mu.Unlock()
 	}
-	if q.withdraw(r) {
-		return overloaded(r.lost, context.Cause(ctx))
-	}
-	return left(ctx, r.lost)
 }
+
+// deadline returns when it is too late to send a request.
+func (q *queue) deadline(r *request) time.Time { return r.since.Add(q.store.longestWait(r.rank)) }
 
 // withdraw takes a request out of the queue. It returns false if the request is in a group already.
 func (q *queue) withdraw(r *request) bool {
@@ -198,6 +230,9 @@ func (q *queue) next() (group []*request) {
 		}
 		return locked
 	})
+	if len(q.waiting) > largestGroup {
+		q.waiting = rules.OwnersFirst(q.waiting, func(r *request) bool { return r.rank == owner })
+	}
 	first := q.waiting[:min(len(q.waiting), largestGroup)]
 	rest := slices.Clone(q.waiting[len(first):])
 	slices.SortStableFunc(first, compare)
@@ -214,7 +249,7 @@ func (q *queue) next() (group []*request) {
 
 // write sends a group, and writes the answers into its members.
 func (q *queue) write(group []*request) {
-	conn, err := q.store.pool.Acquire(context.Background())
+	conn, err := q.connect(group)
 	if err != nil {
 		for _, r := range group {
 			r.err = noConnection(err, r.lost)
@@ -247,10 +282,18 @@ func (q *queue) write(group []*request) {
 	}
 }
 
-// inTime returns the requests that didn't wait too long for a connection. The callers of the others have left.
+// connect waits for a connection as long as any member of a group may.
+func (q *queue) connect(group []*request) (*pgxpool.Conn, error) {
+	last := slices.MaxFunc(group, func(a, b *request) int { return q.deadline(a).Compare(q.deadline(b)) })
+	ctx, cancel := context.WithDeadline(context.Background(), q.deadline(last))
+	defer cancel()
+	return q.store.pool.Acquire(ctx)
+}
+
+// inTime returns the requests that didn't wait too long for a connection, and refuses the others.
 func (q *queue) inTime(group []*request) []*request {
-	first := time.Now().Add(-q.store.identity.Timings.StoreCallTimeout)
-	late := func(r *request) bool { return r.since.Before(first) }
+	now := time.Now()
+	late := func(r *request) bool { return now.After(q.deadline(r)) }
 	if !slices.ContainsFunc(group, late) {
 		return group
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -378,18 +379,17 @@ func TestSilentServer(t *testing.T) {
 			tm := timings.Timings{StoreCallTimeout: time.Second}
 			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{Timings: tm, dial: network.Dial}, "pool_max_conns=4")
 			t.Cleanup(func() { network.SetDown(true) }) // so that Close needn't wait
-			var all, begun sync.WaitGroup
-			begun.Add(4)
-			for range 4 { // each needs a connection of its own
-				all.Go(func() {
-					_ = s.InTx(t.Context(), func(context.Context, pgx.Tx, driver.Writer) error {
-						begun.Done()
-						begun.Wait()
-						return nil
-					})
-				})
+			var all []*pgxpool.Conn
+			for range 4 {
+				conn, err := s.pool.Acquire(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				all = append(all, conn)
 			}
-			all.Wait()
+			for _, conn := range all {
+				conn.Release()
+			}
 			time.Sleep(idle)
 			network.Silence()
 			start := time.Now()

@@ -86,7 +86,7 @@ func roundTrips(n *pgtest.Network, do func()) int32 {
 func TestExecuteTxRoundTrips(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		var network pgtest.Network
-		execute := executeTx(t, via.open(t, Options{dial: network.Dial}, "pool_max_conns=1"))
+		execute := executeTx(t, via.open(t, Options{dial: network.Dial}, "pool_max_conns=2"))
 		p.exec(t, "CREATE TABLE credits ()")
 		if n := roundTrips(&network, func() { wantError(t, execute(running("INSERT INTO credits DEFAULT VALUES")), "") }); n != 3 {
 			t.Errorf("there are %d round trips, want two and the function's own", n)
@@ -94,7 +94,7 @@ func TestExecuteTxRoundTrips(t *testing.T) {
 	})
 }
 
-// sessionOf describes the only session of a store, as its next user finds it.
+// sessionOf describes the only session that a store has used, as its next user finds it.
 func sessionOf(t *testing.T, s *Store) (all string) {
 	t.Helper()
 	err := s.pool.QueryRow(t.Context(), `SELECT concat_ws(' ', session_user, current_user, nullif(current_setting('app.tenant', true), ''),
@@ -130,7 +130,7 @@ func TestFunctionChangesSession(t *testing.T) {
 	}
 	each(t, func(t *testing.T, major int, _ string) {
 		bothWays(t, major, func(t *testing.T, p, via *place) {
-			s := via.open(t, Options{}, "pool_max_conns=1", "TimeZone=Asia/Tokyo")
+			s := via.open(t, Options{}, "pool_max_conns=2", "TimeZone=Asia/Tokyo")
 			p.exec(t, "CREATE TABLE credits (); "+durableOnly)
 			execute, before, committed := executeTx(t, s), sessionOf(t, s), 0
 			for name, end := range ends {
@@ -159,7 +159,7 @@ const durableOnly = `ALTER TABLE @@.operations ADD CHECK (current_setting('synch
 // TestDeferredTrigger: the caller's deferred trigger runs with the function's settings, and can't weaken the commit [A3].
 func TestDeferredTrigger(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, Options{}, "pool_max_conns=1")
+		s := via.open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, durableOnly+`; CREATE TABLE credits (); CREATE TABLE audit (tenant text);
 CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
 	$$BEGIN INSERT INTO audit VALUES (current_setting('app.tenant')); SET synchronous_commit = off; RETURN NULL; END$$;
@@ -179,7 +179,7 @@ func TestDefaultRole(t *testing.T) {
 			role := pgtest.Shared(t, major).Role(t, "SUPERUSER")
 			p.exec(t, "ALTER ROLE postgres IN DATABASE "+parsed(t, p.dsn).Database+" SET role = "+role)
 			p.exec(t, "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()")
-			s := via.open(t, Options{}, "pool_max_conns=1")
+			s := via.open(t, Options{}, "pool_max_conns=2")
 			before := sessionOf(t, s)
 			wantError(t, s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error {
 				return running("SET ROLE pg_monitor")(ctx, tx)
@@ -196,7 +196,7 @@ func TestOrdinaryRole(t *testing.T) {
 	each(t, func(t *testing.T, major int, dsn string) {
 		p, role := newPlace(t, dsn), pgtest.Shared(t, major).Role(t, "IN ROLE pg_monitor")
 		p.exec(t, "GRANT CREATE ON DATABASE "+parsed(t, dsn).Database+" TO "+role)
-		s := newPlace(t, pgtest.With(dsn, role)).open(t, Options{}, "pool_max_conns=1")
+		s := newPlace(t, pgtest.With(dsn, role)).open(t, Options{}, "pool_max_conns=2")
 		wantError(t, executeTx(t, s)(running("SET ROLE pg_monitor")), "")
 		mustAdmit(t, s, keyed(s))
 	})

@@ -30,7 +30,7 @@ func (s *Store) TakeNotices(ctx context.Context, events []string, limit int, lea
 // takeNotices also returns how many notices it put off, because their operations aren't settled yet.
 func (s *Store) takeNotices(ctx context.Context, events []string, limit int, lease time.Duration) (taken []driver.Notice, later int, err error) {
 	lock, due, now := s.lockNotices(events, true, limit)
-	err = s.change(ctx, lock, func() (steps []step) {
+	err = s.change(ctx, ordinary, lock, func() (steps []step) {
 		for _, n := range *due {
 			before, pause := n.Attempts, lease
 			if n.Event == driver.EventSettled && !n.Operation.Status.Settled() {
@@ -90,7 +90,7 @@ func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error)
 		return nil, err
 	}
 	lock, found, _ := s.lockNotices(nil, false, limit)
-	err := s.change(ctx, lock, func() []step { return nil })
+	err := s.change(ctx, ordinary, lock, func() []step { return nil })
 	return *found, err
 }
 

@@ -74,7 +74,7 @@ func TestFunctionEndsTransaction(t *testing.T) {
 		},
 	}
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, Options{}, "pool_max_conns=1")
+		s := via.open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, "CREATE TABLE credits (n int)")
 		execute, before := executeTx(t, s), sessionOf(t, s)
 		for name, end := range ends {

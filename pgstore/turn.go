@@ -61,24 +61,47 @@ func occupy(ctx context.Context, places chan<- struct{}, lost driver.Class) erro
 // linger sends a request that the server refused by itself, mostly because another transaction has locked the row.
 // That can take seconds, so only some connections are for this.
 func (q *queue) linger(ctx context.Context, r *request) error {
-	waiting, cancel := context.WithTimeout(ctx, q.store.identity.Timings.StoreCallTimeout)
+	waiting, cancel := context.WithTimeout(ctx, q.store.longestWait(r.rank))
 	defer cancel()
 	end, err := q.takeTurn(waiting, r.id, r.lost)
 	if err != nil {
 		return err
 	}
-	if err := occupy(waiting, q.slow, r.lost); err != nil {
+	places := q.slow
+	if r.rank == owner {
+		places = q.slowOwners
+	}
+	if err := occupy(waiting, places, r.lost); err != nil {
 		end()
 		return err
 	}
 	return await(ctx, r.lost, func() error { // the turn lasts as long as the statement, also if the caller leaves
-		defer func() { <-q.slow; end() }()
-		if r.decide != nil {
-			lock, next := q.store.lockFor(r)
-			return q.store.change(ctx, lock, next)
+		defer func() {
+			<-places
+			end()
+		}()
+		for {
+			err := q.waitAtServer(ctx, r)
+			// The other transaction can wait for a standby for longer than a statement may last.
+			if r.rank != owner || !timedOut(err) || waiting.Err() != nil {
+				return err
+			}
 		}
-		return q.store.single(context.WithoutCancel(ctx), r)
 	})
+}
+
+// waitAtServer sends a request by itself, without a short limit on the wait for a lock.
+func (q *queue) waitAtServer(ctx context.Context, r *request) error {
+	if r.decide != nil {
+		lock, next := q.store.lockFor(r)
+		return q.store.change(ctx, r.rank, lock, next)
+	}
+	as := r.rank
+	if r.lost == driver.ErrNotConfirmed { // an admission can wait for the function of another instance's transaction
+		as = borrower
+	}
+	r.found = false
+	return q.store.single(context.WithoutCancel(ctx), as, r)
 }
 
 // changeInTurn is Store.change for a transaction that locks one row, and joins no group.
@@ -90,5 +113,5 @@ func (q *queue) changeInTurn(ctx context.Context, id driver.OperationID, lock st
 		return err
 	}
 	defer end()
-	return q.store.change(ctx, lock, next)
+	return q.store.change(ctx, ordinary, lock, next)
 }

@@ -19,6 +19,9 @@ var _ driver.TxPerformer[pgx.Tx] = (*Store)(nil)
 // InTx implements driver.TxStore. do's own statements run with the settings of the role and of the connection
 // string, such as search_path. If do changes a setting or the role, the change ends with the transaction. If do commits
 // by itself, that commit fails. After that, or after a rollback, each statement fails. Don't use tx after do returned.
+//
+// Transactions leave a quarter of the pool, and at least one connection, to the store's own calls. If a transaction gets no
+// connection within Timings.StoreCallTimeout, do isn't called, and the error is ErrNotConfirmed.
 func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx pgx.Tx, in driver.Writer) error) error {
 	t := &transaction{s: s}
 	first := step{sql: "SELECT now(), " + s.lending.usual, row: read(func(c columns) { t.begun = c.bytes() })}
@@ -93,7 +96,8 @@ func (t *transaction) reset() []step {
 // run begins the transaction with the statement first, calls do, and commits together with the statements that do returns.
 func (t *transaction) run(ctx context.Context, first step, do func(context.Context, pgx.Tx) ([]step, error)) (err error) {
 	const lost = driver.ErrNotConfirmed
-	if t.conn, err = t.s.acquire(ctx, lost); err != nil {
+	t.conn, err = t.s.acquire(ctx, borrower, lost)
+	if err != nil {
 		return err
 	}
 	committing := false
@@ -190,7 +194,7 @@ func (t *transaction) rollBack(ctx context.Context) error {
 func (t *transaction) end(ctx context.Context, do func(context.Context) error) error {
 	delete(t.conn.Conn().PgConn().CustomData(), watched)
 	return await(ctx, driver.ErrNotConfirmed, func() error {
-		defer t.s.release(t.conn)
+		defer t.s.release(t.conn, borrower)
 		return classify(t.s.finish(t.conn.Conn(), do), driver.ErrNotConfirmed)
 	})
 }

@@ -32,7 +32,7 @@ func admitIn(n driver.NewOperation) func(context.Context, pgx.Tx, driver.Writer)
 func TestInTx(t *testing.T) {
 	each(t, func(t *testing.T, _ int, dsn string) {
 		p := newPlace(t, dsn)
-		s := p.open(t, Options{}, "pool_max_conns=1", "options=-c search_path="+p.schema+" -c TimeZone=Asia/Tokyo")
+		s := p.open(t, Options{}, "pool_max_conns=2", "options=-c search_path="+p.schema+" -c TimeZone=Asia/Tokyo")
 		p.exec(t, "CREATE TABLE @@.credits (id serial, zone text)")
 		mine := errors.New("mine")
 		for _, fail := range []error{nil, mine, nil} {
@@ -67,7 +67,7 @@ func TestInTx(t *testing.T) {
 // TestInTxSettings: what the caller's statements set, for the transaction or the session, breaks neither this
 // commit nor later operations [A11].
 func TestInTxSettings(t *testing.T) {
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{}, "pool_max_conns=1")
+	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{}, "pool_max_conns=2")
 	for _, sql := range []string{
 		"SET LOCAL synchronous_commit = off", "SET synchronous_commit = off", "SET search_path = public", "SET client_encoding = LATIN1",
 		"SET default_transaction_isolation = serializable", "SET statement_timeout = 0", "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY",
@@ -95,7 +95,7 @@ func TestInTxSettings(t *testing.T) {
 // count as confirmed.
 func TestInTxEnds(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
-	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 500 * time.Millisecond}}, "pool_max_conns=1")
+	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 500 * time.Millisecond}}, "pool_max_conns=2")
 	for what, spoil := range map[string]func(context.Context, pgx.Tx) error{
 		"rolled back": func(ctx context.Context, tx pgx.Tx) error { return tx.Rollback(ctx) },
 		"ended, with another role": func(ctx context.Context, tx pgx.Tx) error {
@@ -128,5 +128,5 @@ func TestInTxEnds(t *testing.T) {
 		defer func() { _ = recover() }()
 		_ = s.InTx(t.Context(), func(context.Context, pgx.Tx, driver.Writer) error { panic("mine") })
 	}()
-	mustAdmit(t, s, keyed(s)) // the only connection is free again
+	wantError(t, s.InTx(t.Context(), admitIn(keyed(s))), "") // the only connection for transactions is free again
 }

@@ -1,0 +1,131 @@
+package pgstore
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// crowd starts transactions whose functions wait for end. It returns when each one is in its function or was refused.
+func crowd(t *testing.T, s *Store, transactions int) (running int, end func()) {
+	release := make(chan struct{})
+	entered := make(chan bool, transactions)
+	var all sync.WaitGroup
+	for range transactions {
+		all.Go(func() {
+			err := s.InTx(t.Context(), func(context.Context, pgx.Tx, driver.Writer) error {
+				entered <- true
+				<-release
+				return nil
+			})
+			if err != nil {
+				wantReason(t, err, rules.ReasonOverloaded)
+				entered <- false
+			}
+		})
+	}
+	for range transactions {
+		if <-entered {
+			running++
+		}
+	}
+	return running, func() {
+		close(release)
+		all.Wait()
+	}
+}
+
+// TestTransactionsLeaveConnections: however many functions are running, the store's own writes get a connection.
+func TestTransactionsLeaveConnections(t *testing.T) {
+	t.Parallel()
+	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
+		for size, want := range map[string]int{"pool_max_conns=1": 1, "pool_max_conns=4": 3} {
+			s := via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, size)
+			running, end := crowd(t, s, 8)
+			if running != want {
+				t.Errorf("with %s, %d functions are running, want %d", size, running, want)
+			}
+			o, _, err := s.Admit(t.Context(), keyed(s))
+			wantError(t, err, "")
+			wantError(t, s.Change(t.Context(), o.ID, addTakeover), "")
+			_, err = s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, addTakeover)
+			wantError(t, err, "")
+			_, err = s.Report(t.Context(), succeeded(o))
+			wantError(t, err, "")
+			end()
+		}
+	}, "default_pool_size = 4")
+}
+
+// TestOwnersWaitLonger: while no connection is free, an admission is refused, and the writes of owners wait on.
+func TestOwnersWaitLonger(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, "pool_max_conns=1")
+	o := mustAdmit(t, s, keyed(s))
+	conn, err := s.pool.Acquire(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var owners sync.WaitGroup
+	for range 2 { // the first of a queue, and one behind it
+		owners.Go(func() { wantError(t, s.Change(t.Context(), o.ID, addTakeover), "") })
+		owners.Go(func() {
+			_, err := s.Report(t.Context(), succeeded(o))
+			wantError(t, err, "")
+		})
+	}
+	owners.Go(func() {
+		_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, addTakeover)
+		wantError(t, err, "")
+	})
+	n := keyed(s)
+	for range 2 {
+		_, _, err = s.Admit(t.Context(), n)
+		wantReason(t, err, rules.ReasonOverloaded)
+	}
+	conn.Release()
+	owners.Wait()
+	mustAdmit(t, s, n)
+}
+
+// TestOwnerOutlastsStatement: another transaction locks the row for longer than a statement may last.
+func TestOwnerOutlastsStatement(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second, ReplicationWaitBound: time.Minute}})
+	o := mustAdmit(t, s, keyed(s))
+	rival := p.hold(t, "SELECT FROM @@.operations WHERE id = $1 FOR UPDATE", o.ID)
+	var owners sync.WaitGroup
+	owners.Go(func() { wantError(t, s.Change(t.Context(), o.ID, addTakeover), "") })
+	owners.Go(func() {
+		_, err := s.Report(t.Context(), succeeded(o))
+		wantError(t, err, "")
+	})
+	rival.run(t, "SELECT pg_sleep(3)")
+	rival.run(t, "ROLLBACK")
+	owners.Wait()
+}
+
+// TestOwnersGoFirst: an outcome passes the admissions that wait.
+func TestOwnersGoFirst(t *testing.T) {
+	var q queue
+	for range 2 * largestGroup {
+		q.waiting = append(q.waiting, &request{name: "admit_key", id: uuid.New()})
+	}
+	report := &request{name: "report", rank: owner}
+	q.waiting = append(q.waiting, report)
+	if !slices.Contains(q.next(), report) {
+		t.Error("the outcome isn't in the next group")
+	}
+}
