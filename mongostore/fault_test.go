@@ -174,6 +174,62 @@ func nothingWritten(t *testing.T, uri string) {
 	equal(t, "the reason after Close", reason(), rules.ReasonClosed)
 }
 
+// busyTransactions checks that the store's own writes get a connection, however many functions wait for a response.
+func busyTransactions(t *testing.T, uri string) {
+	for size, want := range map[string]int{"1": 1, "4": 3} {
+		s, w := openWired(t, uri+"?maxPoolSize="+size, Options{Timings: timings.Timings{AdmissionBound: 30 * time.Second}})
+		const transactions = 8
+		entered, release := make(chan bool, 2*transactions), make(chan struct{})
+		w.stall.Store(new(func() {
+			entered <- true
+			<-release
+		}))
+		var all sync.WaitGroup
+		for range transactions {
+			all.Go(func() {
+				err := s.InTx(t.Context(), func(ctx context.Context, db *mongo.Database, _ driver.Writer) error {
+					return errorOf(db.Collection("stalls").CountDocuments(ctx, doc()))
+				})
+				if err != nil {
+					equal(t, "the reason of a refused transaction", driver.ReasonOf(err), rules.ReasonOverloaded)
+					entered <- false
+				}
+			})
+		}
+		running := 0
+		for range transactions {
+			if <-entered {
+				running++
+			}
+		}
+		equal(t, "the functions that are running", running, want)
+		o, _, err := s.Admit(t.Context(), keyed(s, size))
+		if err == nil {
+			_, err = s.Report(t.Context(), success(o))
+		}
+		close(release)
+		all.Wait()
+		must(t, err)
+	}
+}
+
+// oldReading checks that a write that arrives after AdmissionBound is refused only if it is an admission.
+func oldReading(t *testing.T, uri string) { // [P2]
+	s, _ := openWired(t, uri, Options{})
+	ctx, o := t.Context(), admit(t, s, keyed(s, "owned"))
+	r, err := s.readSettings(ctx)
+	must(t, err)
+	const age = 8
+	r.Clock -= age * 1000
+	r.Cluster.T -= age
+	r.sent = r.sent.Add(time.Hour) // so that it stays in use
+	s.latest.Store(r)
+	_, _, err = s.Admit(ctx, keyed(s, "new"))
+	wantError(t, err, driver.ErrNotConfirmed, "too late")
+	must(t, s.Change(ctx, o.ID, func(driver.Operation, time.Time) (driver.Change, error) { return driver.Change{}, nil }))
+	must(t, errorOf(s.Report(ctx, success(o))))
+}
+
 // lostCollection repeats a used key before the instance has read the settings again.
 func lostCollection(t *testing.T, uri string) { // [A1, A2]
 	s, _ := openWired(t, uri, Options{})

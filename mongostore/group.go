@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 const (
@@ -26,16 +28,27 @@ type queue[Q, A any] struct {
 
 	mu      sync.Mutex
 	senders int
+	slow    bool // the last group that ended or was relieved took long
 	waiting []*member[Q, A]
 }
 
 type member[Q, A any] struct {
 	question Q
 	since    time.Time
+	owner    bool // see asOwner
 	answer   A
 	err      error
 	done     chan struct{}
 }
+
+type ownerKey struct{}
+
+// asOwner marks a call that continues an admitted operation. Its questions go first, and can wait as long as the declared bounds.
+func asOwner(ctx context.Context) context.Context { return context.WithValue(ctx, ownerKey{}, true) }
+
+func isOwner(ctx context.Context) bool { return ctx.Value(ownerKey{}) != nil }
+
+func (m *member[Q, A]) isOwner() bool { return m.owner }
 
 // ask waits for an answer as long as the caller does. Only a call that entered the store may ask.
 func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
@@ -49,7 +62,7 @@ func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
 		}
 		return answers[0], nil
 	}
-	m := &member[Q, A]{question: question, since: time.Now(), done: make(chan struct{})}
+	m := &member[Q, A]{question: question, since: time.Now(), owner: isOwner(ctx), done: make(chan struct{})}
 	q.mu.Lock()
 	if q.senders == 0 && !q.shared { // A lone caller needs no other goroutine. If it leaves, the driver closes the connection.
 		q.senders++
@@ -99,17 +112,63 @@ func (q *queue[Q, A]) serve(group []*member[Q, A]) {
 func (q *queue[Q, A]) next() []*member[Q, A] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.waiting) > 0 && time.Since(q.waiting[0].since) > q.store.identity.Timings.StoreCallTimeout {
-		q.waiting[0].err = errNoTurn
-		close(q.waiting[0].done)
-		q.waiting = q.waiting[1:]
-	}
+	q.waiting = slices.DeleteFunc(q.waiting, q.refuseIfLate)
 	n := len(q.waiting)
-	group := q.waiting[:min(n, largestGroup, max(2*crowd, n/q.senders))]
-	if q.waiting = slices.Clone(q.waiting[len(group):]); n == 0 {
+	if n == 0 {
 		q.senders--
+		return nil
 	}
+	size := min(n, largestGroup, max(2*crowd, n/q.senders))
+	if size < n || q.slow {
+		q.waiting = rules.OwnersFirst(q.waiting, (*member[Q, A]).isOwner)
+	}
+	if q.slow && q.waiting[0].owner { // an admission in their group would shorten its time limit
+		size = min(size, owners(q.waiting))
+	}
+	group := q.waiting[:size]
+	q.waiting = slices.Clone(q.waiting[size:])
 	return group
+}
+
+// refuseIfLate answers a question that has waited too long, and reports whether it did.
+func (q *queue[Q, A]) refuseIfLate(m *member[Q, A]) bool {
+	t := &q.store.identity.Timings
+	limit := t.StoreCallTimeout
+	if m.owner {
+		limit = rules.WriteBound(t)
+	}
+	if time.Since(m.since) <= limit {
+		return false
+	}
+	m.err = errNoTurn
+	close(m.done)
+	return true
+}
+
+// owners counts the questions of owners.
+func owners[Q, A any](members []*member[Q, A]) (n int) {
+	for _, m := range members {
+		if m.owner {
+			n++
+		}
+	}
+	return n
+}
+
+// timeLimit returns how long a group may take, including the wait for a majority. MongoDB must end an admission after
+// AdmissionBound [P2]. An owner's write compares the row, so it is harmless however late it is.
+func (q *queue[Q, A]) timeLimit(group []*member[Q, A]) time.Duration {
+	t := &q.store.identity.Timings
+	if owners(group) == len(group) {
+		return t.AdmissionBound + t.ReplicationWaitBound
+	}
+	return t.AdmissionBound
+}
+
+func (q *queue[Q, A]) setSlow(slow bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.slow = slow
 }
 
 // answer sends a group. It returns false if that took so long that another goroutine has become the sender.
@@ -117,9 +176,10 @@ func (q *queue[Q, A]) answer(ctx context.Context, group []*member[Q, A]) (sender
 	q.store.running.Add(1)
 	relief := time.AfterFunc(q.store.identity.Timings.StoreCallTimeout/4, func() { // the next group can be for another shard
 		defer q.store.running.Done()
+		q.setSlow(true)
 		q.serve(q.next())
 	})
-	ctx, cancel := context.WithTimeout(ctx, q.store.identity.Timings.AdmissionBound)
+	ctx, cancel := context.WithTimeout(ctx, q.timeLimit(group))
 	defer cancel()
 	questions := make([]Q, len(group))
 	for i, m := range group {
@@ -132,7 +192,9 @@ func (q *queue[Q, A]) answer(ctx context.Context, group []*member[Q, A]) (sender
 		}
 		close(m.done)
 	}
-	if sender = relief.Stop(); sender {
+	sender = relief.Stop()
+	q.setSlow(!sender)
+	if sender {
 		q.store.running.Done()
 	}
 	return sender

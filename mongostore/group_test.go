@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pawl-go/pawl/timings"
+
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -93,5 +95,20 @@ func TestQueue_CallerLeavesBeforeItsTurn(t *testing.T) {
 		_, err := q.ask(ctx, 0)
 		equal(t, "the reason", whyUnsent(err), rules.ReasonOverloaded)
 		equal(t, "the questions that wait", len(q.waiting), 0)
+	})
+}
+
+// TestQueue_Owners: each group takes longer than an admission may. Admissions fail, and the owners behind them get their answers.
+func TestQueue_Owners(t *testing.T) {
+	withStuckQueue(t, func(t *testing.T, q *stuck) {
+		q.store.identity.Timings = timings.Timings{}.Filled()
+		q.send = func(ctx context.Context, group []int) ([]int, error) {
+			return group, sleep(ctx, 9*time.Second)
+		}
+		const admissions = 30 * largestGroup
+		q.arrive(t.Context(), t, admissions)
+		q.arrive(asOwner(t.Context()), t, 30*largestGroup)
+		q.store.running.Wait()
+		equal(t, "the callers that failed", q.failed.Load(), int64(admissions))
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"regexp"
 	"sync"
@@ -66,6 +67,7 @@ type Store struct {
 	latest   atomic.Pointer[reading]
 	examined atomic.Pointer[deployment]
 	seats    chan bson.ObjectID // those without a transaction
+	loans    chan struct{}      // has room for the transactions that may run; nil if the pool has no limit
 
 	mu      sync.Mutex
 	life    context.Context // ends when Close begins
@@ -174,6 +176,7 @@ func connect(uri string, o *Options) (*Store, error) {
 		SetWriteConcern(&writeconcern.WriteConcern{W: "majority", Journal: new(true)}). // [A3, A11]
 		SetReadConcern(readconcern.Majority()).SetReadPreference(readpref.Primary())
 	config.Timeout = nil
+	s.loans = sharePool(config)
 	var err error
 	if s.client, err = mongo.Connect(config, o.client); err != nil { // its text can quote the password
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
@@ -188,6 +191,21 @@ func connect(uri string, o *Options) (*Store, error) {
 	s.reads.store, s.reads.send = s, s.readAll
 	s.readings.store, s.readings.send, s.readings.shared = s, s.readForAll, true
 	return s, nil
+}
+
+// sharePool returns the places for transactions. Each uses one connection at a time, and together they leave a quarter of the pool
+// to the store's own calls. A pool of one connection gets a second one.
+func sharePool(config *options.ClientOptions) chan struct{} {
+	size := uint64(100) // the driver's default
+	if config.MaxPoolSize != nil {
+		size = *config.MaxPoolSize
+	}
+	if size == 0 {
+		return nil
+	}
+	size = max(2, size)
+	config.SetMaxPoolSize(size)
+	return make(chan struct{}, min(size-max(1, size/4), math.MaxInt32))
 }
 
 // Close implements driver.Store.

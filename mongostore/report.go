@@ -31,7 +31,7 @@ func reporterOf(o *driver.Operation) []byte {
 
 // Report implements driver.Reporter.
 func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	return callOne(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+	return callOne(asOwner(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
 		_, ok, err := s.report(ctx, r)
 		return ok, err
 	})
@@ -48,7 +48,7 @@ func (s *Store) report(ctx context.Context, r driver.Report) (at time.Time, ok b
 		next, since = phaseOpen, v.now.Add(r.Pause)
 	}
 	v.from = v.from.Add(-oldestReading) // $$CLUSTER_TIME can have stood still since the reading
-	seal := v.seal()
+	seal := s.sealFor(ctx, v)
 	fields := doc("$literal", doc( // otherwise, text that begins with $ would be code
 		"report", report{r.Result, r.Reason}, "status", r.Status, "reporter", nil, "at", v.now, "phase", next, "since", since,
 		"held", false, "version", seal.Version, "from", seal.From, "until", seal.Until))

@@ -63,6 +63,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
 		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
 		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime, "nothing written": nothingWritten,
+		"busy transactions": busyTransactions, "an old reading": oldReading,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -120,6 +121,7 @@ type wire struct {
 	down, lose atomic.Bool
 	refuse     atomic.Bool            // new connections
 	keeping    atomic.Pointer[string] // the command that doesn't arrive until deliver
+	stall      atomic.Pointer[func()] // is called before a command on the collection "stalls" is sent
 
 	mu      sync.Mutex
 	kept    []byte
@@ -157,6 +159,9 @@ type wired struct {
 }
 
 func (c wired) Write(message []byte) (int, error) {
+	if stall := c.stall.Load(); stall != nil && bytes.Contains(message, []byte("stalls")) {
+		(*stall)()
+	}
 	switch keep := c.keeping.Load(); {
 	case c.down.Load():
 	case keep != nil && bytes.Contains(message, []byte(*keep)):

@@ -25,6 +25,9 @@ func (s *Store) Database() *mongo.Database { return s.client.Database(s.db.Name(
 //
 // If the first admission conflicts with another transaction, InTx rolls back and calls do again. The function of pawl.ExecuteTx
 // comes after that admission, so it runs at most once. After any later conflict, the error is ErrNotConfirmed.
+//
+// Transactions leave a quarter of maxPoolSize, and at least one connection, to the store's own calls. If a transaction doesn't get
+// its turn within Timings.StoreCallTimeout, do isn't called, and the error is ErrNotConfirmed.
 func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx *mongo.Database, in driver.Writer) error) error {
 	return s.transact(ctx, func(ctx context.Context, t *transaction) error { return do(ctx, s.Database(), t) })
 }
@@ -75,9 +78,14 @@ func isConflict(err error) bool {
 }
 
 func (s *Store) transact(ctx context.Context, do func(context.Context, *transaction) error) error {
-	ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
-	defer cancel()
 	_, err := call(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (any, error) {
+		giveBack, err := s.borrow(ctx)
+		if err != nil {
+			return nil, nothingBefore(err, driver.ErrNotConfirmed)
+		}
+		defer giveBack()
+		ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
+		defer cancel()
 		pauses := backOff()
 		for {
 			t := &transaction{s: s}
@@ -90,6 +98,21 @@ func (s *Store) transact(ctx context.Context, do func(context.Context, *transact
 		}
 	})
 	return err
+}
+
+// borrow waits until another transaction may run.
+func (s *Store) borrow(ctx context.Context) (giveBack func(), _ error) {
+	if s.loans == nil {
+		return func() {}, nil
+	}
+	select {
+	case s.loans <- struct{}{}:
+		return func() { <-s.loans }, nil
+	case <-time.After(s.identity.Timings.StoreCallTimeout):
+		return nil, errNoTurn
+	case <-ctx.Done():
+		return nil, errors.Join(errNoTurn, ctx.Err())
+	}
 }
 
 // seat returns a document that no other transaction uses. The validator doesn't see when a transaction commits. So each

@@ -11,6 +11,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // reading is the settings and the store's clock, as one query returned them.
@@ -123,6 +125,14 @@ type seal struct {
 
 func (v view) seal() seal {
 	return seal{Version: rand.Int64() | 1, From: bson.Timestamp{T: uint32(v.from.Unix())}, Until: bson.Timestamp{T: uint32(v.until.Unix() + 1)}}
+}
+
+// sealFor returns the seal of a call's write. On a slow store, an owner's reading is seconds old, and its write can wait for its turn.
+func (s *Store) sealFor(ctx context.Context, v view) seal {
+	if isOwner(ctx) {
+		v.until = v.until.Add(rules.WriteBound(&s.identity.Timings))
+	}
+	return v.seal()
 }
 
 func validator() bson.D {

@@ -108,7 +108,7 @@ func (s *Store) write(ctx context.Context, operation bson.D) (bool, error) {
 // swap writes a row, unless it has changed since it was read [A2]. It deletes an empty row.
 func (s *Store) swap(ctx context.Context, r *row, v view) (bool, error) {
 	version := r.Seal.Version
-	r.Seal, r.At, r.Held = v.seal(), v.now, false
+	r.Seal, r.At, r.Held = s.sealFor(ctx, v), v.now, false
 	switch r.file(); {
 	case version == 0:
 		return s.write(ctx, doc("insert", 0, "document", r))
