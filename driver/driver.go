@@ -13,8 +13,11 @@ import (
 // Writer is the part of a store that can also work inside a transaction of the caller's.
 //
 // Each call is one atomic write or one snapshot, on the store's clock. If the caller's context ends,
-// the caller stops waiting. That never cancels a statement that writes. A call that waits for its turn
-// longer than StoreCallTimeout ends, and nothing was written.
+// the caller stops waiting. That never cancels a statement that writes.
+//
+// An admission that waits for its turn longer than StoreCallTimeout ends, and nothing was written. The writes of owners
+// are Change, Report, and TakeOver. They should go before the admissions that wait, and should be able to wait for
+// StoreCallTimeout + AdmissionBound + ReplicationWaitBound. Otherwise, a slow store admits more than it can finish.
 //
 // If a write wasn't acknowledged as durable, the error is ErrNotConfirmed from Admit, and
 // ErrUnavailable from the others. An error without a class is an internal error, such as a violated
@@ -131,6 +134,10 @@ type TxStore[T any] interface {
 	// InTx runs do in one transaction, under the same time limit as an admission. If do returns an
 	// error, everything is rolled back, and InTx returns that error. If the commit wasn't acknowledged,
 	// the error is ErrNotConfirmed.
+	//
+	// However many transactions are running, the store's other calls should get a connection, or their turn between two
+	// transactions. A transaction that doesn't get its own turn within StoreCallTimeout ends with ErrNotConfirmed and the
+	// reason "overloaded", before do is called.
 	InTx(ctx context.Context, do func(ctx context.Context, tx T, in Writer) error) error
 }
 
