@@ -284,4 +284,5 @@ type Facts struct {
 	Oldest    time.Duration // the age of the oldest unsettled operation
 
 	OldestWaiting time.Duration // the age of the oldest operation that waits for a person
+	OldestOpen    time.Duration // the age of the oldest open operation: one that is admitted or unknown; optional
 }

@@ -220,11 +220,18 @@ func (s *Store) count(ctx context.Context, f *driver.Facts, v view) (err error) 
 	note(&f.Warnings, s.unbounded(v) != "", "%s", s.unbounded(v))
 	f.Settings = append(f.Settings, "realm = "+v.Realm)
 	f.Unsettled, f.Oldest, err = s.tally(ctx, linearizable, v, createdAt, unsettled())
-	if err == nil {
-		f.Waiting, f.OldestWaiting, err = s.tally(ctx, local, v, "since", doc("phase", phaseWaiting))
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		f.Stalled, _, err = s.tally(ctx, local, v, "since", doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-rules.StalledAfter(s.identity.Timings)))))
+	f.Waiting, f.OldestWaiting, err = s.tally(ctx, local, v, "since", doc("phase", phaseWaiting))
+	if err != nil {
+		return err
 	}
+	_, f.OldestOpen, err = s.tally(ctx, local, v, createdAt, doc("phase", phaseOpen))
+	if err != nil {
+		return err
+	}
+	dueSince := v.now.Add(-rules.StalledAfter(s.identity.Timings))
+	f.Stalled, _, err = s.tally(ctx, local, v, "since", doc("phase", phaseOpen, "since", doc("$lte", dueSince)))
 	return err
 }

@@ -17,6 +17,7 @@ func retentionChecks() checks {
 		"an erased operation keeps its ID and hashes":    erase,
 		"an unsettled operation can't be erased":         eraseUnsettled,
 		"a check counts operations that need attention":  counts,
+		"the age of the oldest open operation":           oldestOpen,
 	}
 }
 
@@ -175,8 +176,40 @@ func counts(w *world) {
 		Guarantee: facts.Guarantee, Settings: facts.Settings, Declared: facts.Declared, Warnings: facts.Warnings,
 		Unsettled: 4, Waiting: 2, Stalled: 1, Oldest: w.tm.ExecutionLease + stalled, OldestWaiting: w.tm.ExecutionLease,
 	}
+	want.OldestOpen = facts.OldestOpen // see oldestOpen
 	w.equal("the facts", facts, want)
 	if facts.Guarantee == "" {
 		w.Error("the facts have no Guarantee")
 	}
+}
+
+func oldestOpen(w *world) {
+	age := func() time.Duration {
+		facts, err := w.a.Check(w.Context())
+		w.must(err)
+		return facts.OldestOpen
+	}
+	set := func(o driver.Operation, status driver.Status) {
+		w.change(o.ID, func(o *driver.Operation, now time.Time) {
+			o.Status, o.RecoverAt = status, time.Time{}
+			if status.Open() {
+				o.RecoverAt = now.Add(time.Hour)
+			}
+		})
+	}
+	var all []driver.Operation
+	for _, key := range []string{"waits", "unknown", "admitted"} {
+		all = append(all, w.admit(w.keyed(key)))
+		w.pass(time.Minute)
+	}
+	if age() == 0 {
+		w.Skip("the store doesn't report Facts.OldestOpen")
+	}
+	set(all[0], driver.NeedsReconciliation)
+	set(all[1], driver.Unknown)
+	w.equal("the age of an unknown operation", age(), 2*time.Minute)
+	set(all[1], driver.Conflict)
+	w.equal("the age of an admitted operation", age(), time.Minute)
+	set(all[2], driver.Failed)
+	w.equal("the age without an open operation", age(), time.Duration(0))
 }

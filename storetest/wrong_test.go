@@ -85,6 +85,7 @@ var wrongStores = []wrong{
 	{"purges what is unsettled", "!o.Status.Settled():\n\t\treturn time.Time{}", "false:\n\t\treturn time.Time{}", "C-C10"},
 	{"purges a grant at its expiry", "r.grant.ExpiresAt.Add(t.RetainOperations)", "r.grant.ExpiresAt", "an unused grant"},
 	{"erases what is unsettled", "!o.Status.Settled():\n\t\treturn driver", "false:\n\t\treturn driver", "an unsettled operation can't"},
+	{"an open operation's age counts from its next recovery", "facts.OldestOpen, now.Sub(o.CreatedAt)", "facts.OldestOpen, now.Sub(o.RecoverAt)", "the age of the oldest open"},
 	{"erases twice", "case o.Erased != nil:", "case false:", "an erased operation"},
 	{"leaves reasons in the log", `r.entries[i].Reason = ""`, "_ = i", "an erased operation"},
 	{"reads a grant and its operation at two times", "return s.known(id, now), nil", "k := s.known(id, now); " + pause + "k.Grant = s.known(id, now).Grant; return k, nil", "a snapshot"},

@@ -27,7 +27,7 @@ type storeState struct {
 
 	up, problems, open, stalled, waiting, oldest, purgeLag *prometheus.Desc
 	connections, connectionsInUse, waits, waited           *prometheus.Desc
-	requests, oldestRequest                                *prometheus.Desc
+	requests, oldestRequest, oldestOpen                    *prometheus.Desc
 
 	mu     sync.Mutex
 	readAt time.Time
@@ -55,6 +55,8 @@ func newStoreState(store driver.Store) *storeState {
 		oldest:   desc("pawl_operations_waiting_oldest_seconds", "The age of the oldest operation that waits for a person."),
 		purgeLag: desc("pawl_purge_lag_seconds", "How long the oldest row has been due for deletion."),
 
+		oldestOpen: desc("pawl_operations_open_oldest_seconds", "The age of the oldest open operation."),
+
 		requests:      desc("pawl_approvals_waiting", "Requests for approval that wait for an answer."),
 		oldestRequest: desc("pawl_approvals_waiting_oldest_seconds", "The age of the oldest request that waits for an answer."),
 
@@ -67,7 +69,10 @@ func newStoreState(store driver.Store) *storeState {
 
 // Describe implements prometheus.Collector.
 func (s *storeState) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.up, s.problems, s.open, s.stalled, s.waiting, s.oldest, s.purgeLag, s.requests, s.oldestRequest} {
+	always := []*prometheus.Desc{
+		s.up, s.problems, s.open, s.oldestOpen, s.stalled, s.waiting, s.oldest, s.purgeLag, s.requests, s.oldestRequest,
+	}
+	for _, d := range always {
 		descriptions <- d
 	}
 	if _, ok := s.store.(pooled); ok {
@@ -97,6 +102,7 @@ func (s *storeState) Collect(metrics chan<- prometheus.Metric) {
 	send(s.up, prometheus.GaugeValue, 1)
 	send(s.problems, prometheus.GaugeValue, float64(len(facts.Problems)))
 	send(s.open, prometheus.GaugeValue, float64(facts.Unsettled-facts.Waiting))
+	send(s.oldestOpen, prometheus.GaugeValue, facts.OldestOpen.Seconds())
 	send(s.stalled, prometheus.GaugeValue, float64(facts.Stalled))
 	send(s.waiting, prometheus.GaugeValue, float64(facts.Waiting))
 	send(s.oldest, prometheus.GaugeValue, facts.OldestWaiting.Seconds())

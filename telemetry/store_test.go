@@ -41,6 +41,7 @@ func TestStoreState(t *testing.T) {
 		execute("open", pawl.ErrPending)
 		first := `
 pawl_operations_open{realm="shop"} 1
+pawl_operations_open_oldest_seconds{realm="shop"} 0
 pawl_operations_stalled{realm="shop"} 0
 pawl_operations_waiting{realm="shop"} 1
 pawl_operations_waiting_oldest_seconds{realm="shop"} 60
@@ -58,6 +59,7 @@ pawl_store_up{realm="shop"} 1
 		time.Sleep(retained + time.Minute - readEvery + 1)
 		state(`
 pawl_operations_open{realm="shop"} 1
+pawl_operations_open_oldest_seconds{realm="shop"} 7.77606e+06
 pawl_operations_stalled{realm="shop"} 1
 pawl_operations_waiting{realm="shop"} 1
 pawl_operations_waiting_oldest_seconds{realm="shop"} 7.77612e+06

@@ -34,6 +34,14 @@ groups:
           summary: "No program takes over operations of the store {{ $labels.realm }} ({{ $value }}): start one that performs their kind."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
+      - alert: PawlOperationOpenTooLong
+        expr: max by (realm) (pawl_operations_open_oldest_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An operation of the store {{ $labels.realm }} has no outcome, {{ $value | humanizeDuration }} after it was started: check its provider."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+
       - alert: PawlStoreUnreachable
         expr: pawl_store_up == 0
         for: 1m

@@ -48,6 +48,20 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlOperationStalled", alertstate="firing", realm="shop", severity="warning"}', value: 1}
 
+  - name: lookups keep failing, until the provider responds again
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_operations_open_oldest_seconds{instance="a", realm="shop"}', values: '0+60x80 0x20'}
+      - {series: 'pawl_operations_open_oldest_seconds{instance="b", realm="shop"}', values: '0+60x80 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 65m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 66m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlOperationOpenTooLong", alertstate="firing", realm="shop", severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 82m}
+
   - name: one of two instances loses the store
     interval: 1m
     input_series:
