@@ -32,7 +32,7 @@ func TestFailoverBehindPoolers(t *testing.T) {
 	}
 	stores := make([]*Store, len(calls))
 	for i := range stores {
-		stores[i] = both.open(t, Options{}, "pool_max_conns=1")
+		stores[i] = both.open(t, Options{}, "pool_max_conns=2")
 		admitted(t, stores[i], used)
 	}
 

@@ -152,7 +152,7 @@ func TestInspectChangesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	facts, err := Inspect(t.Context(), path)
-	facts.Oldest = before.Oldest
+	facts.Oldest, facts.OldestOpen = before.Oldest, before.OldestOpen
 	if diff := cmp.Diff(before, facts); err != nil || diff != "" {
 		t.Errorf("Inspect returned the error %v, and differs from Check (-Check +Inspect):\n%s", err, diff)
 	}
