@@ -16,7 +16,11 @@ func (a *API) newEntrance() entrance {
 
 // enter is access.Entrance.Enter.
 func (a *API) enter(w http.ResponseWriter, c Credential, token, right string) (s *access.Session, leave func()) {
-	quota, ok := a.quotas.enter(c, token)
+	return a.enterAs(w, c, accountOf(c, token), right)
+}
+
+func (a *API) enterAs(w http.ResponseWriter, c Credential, who account, right string) (s *access.Session, leave func()) {
+	quota, ok := a.quotas.enter(c, who)
 	ok = allowed(w, "requests", quota.requests) && ok
 	if right == access.Revoke { // [R4]
 		ok = allowed(w, "revocations", quota.revocations) && ok

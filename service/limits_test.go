@@ -136,3 +136,12 @@ func TestLargePages(t *testing.T) {
 		t.Errorf("the pages have %d operations, want %d", seen, operations)
 	}
 }
+
+// TestRate_Owners: new requests that use up a credential's quota don't crowd out its reports [G2].
+func TestRate_Owners(t *testing.T) {
+	s := newServer(t)
+	task := s.want(201, hurried, "POST /v1/tasks", under("key", "k", intent("x")))
+	s.waitFor(429, hurried, "GET /v1/operations")
+	report := `{"token":"` + task.str("task.token") + `","outcome":{"status":"succeeded"}}`
+	s.want(200, hurried, "POST /v1/tasks/"+task.str("operation.id")+"/report", report)
+}

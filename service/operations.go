@@ -69,7 +69,7 @@ func admitTask(x exchange, body api.TaskRequest) error {
 	body.Attempt = x.Header.Get(api.AttemptHeader)
 	task, err := x.session.AdmitTask(x.Context(), body)
 	if err != nil && task.Operation.ID != "" {
-		Answer(x.w, task.Operation.Read(), err)
+		respond(x.w, task.Operation.Read(), err)
 		return nil
 	}
 	x.status = http.StatusCreated

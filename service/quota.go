@@ -23,7 +23,11 @@ type quotas struct {
 }
 
 // account is whose requests count together. A user with many tokens has one account.
-type account struct{ name, identityProvider, tenant, principal, token string }
+type account struct {
+	name, identityProvider, tenant, principal, token string
+
+	owner bool // it is for the calls about tasks that were admitted, which new work must not crowd out [G2]
+}
 
 func accountOf(c Credential, token string) account {
 	switch {
@@ -43,11 +47,10 @@ type quota struct {
 }
 
 // enter returns the quota for a request, and reports false if too many are running. Call leave afterwards.
-func (q *quotas) enter(c Credential, token string) (*quota, bool) {
+func (q *quotas) enter(c Credential, who account) (*quota, bool) {
 	perSecond := cmp.Or(c.Rate, defaultRate)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	who := accountOf(c, token)
 	u := q.of[who]
 	if u == nil {
 		u = &quota{requests: rate.NewLimiter(rate.Limit(perSecond), perSecond), revocations: rate.NewLimiter(10, 100)}

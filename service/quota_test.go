@@ -13,7 +13,7 @@ func TestQuotas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := quotas{of: map[account]*quota{}}
 		use := func(c Credential, token string) *quota {
-			u, _ := q.enter(c, token)
+			u, _ := q.enter(c, accountOf(c, token))
 			defer q.leave(u)
 			u.requests.Allow()
 			return u

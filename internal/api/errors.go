@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // ReasonUnauthorized is the reason of a client's error if the server doesn't accept its bearer token.
@@ -19,6 +20,9 @@ func Explain(err error) (text string, hidden bool) {
 	}
 	if own, ok := errors.AsType[unavailable](err); ok {
 		return own.Error(), false
+	}
+	if driver.ClassOf(err) == driver.ErrNotConfirmed && driver.ReasonOf(err) == rules.ReasonOverloaded {
+		return rules.Overloaded().Error(), false
 	}
 	switch driver.ClassOf(err) {
 	case driver.ErrNotConfirmed:
