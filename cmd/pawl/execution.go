@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
@@ -93,7 +94,8 @@ func environment(t task) []string {
 	var details map[string]json.RawMessage
 	_ = json.Unmarshal(t.Details, &details) // they are an object
 	name := regexp.MustCompile(`^\w+$`)
-	for member, value := range details {
+	for _, member := range slices.Sorted(maps.Keys(details)) {
+		value := details[member]
 		var text string
 		if json.Unmarshal(value, &text) != nil {
 			text = string(value)

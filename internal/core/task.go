@@ -1,10 +1,11 @@
 package core
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -103,12 +104,6 @@ func (x *execution) takeOverTask(ctx context.Context, start bool) (t Task, fresh
 	g := x.g
 	op, err := g.refusal(ctx, x.target)
 	if err != nil {
-		x.giveBack(ctx, err)
-		return Task{}, false, err
-	}
-	if _, own := rules.FirstOwner(op, x.fence); own && !x.repeatable && op.Status.Open() { // the store repeated the write
-		err = rules.NotConfirmed(nil)
-		x.giveBack(ctx, err)
 		return Task{}, false, err
 	}
 	if !rules.NeverCalled(op) {
@@ -147,11 +142,13 @@ func (x *execution) earlierTask(op driver.Operation, err error) (_ Task, fresh b
 }
 
 // RegisterTasks sets the timings of kinds that other programs perform. Call it on a passive gate, before any other method.
-func (g *Gate) RegisterTasks(kinds map[string]timings.Kind) (err error) {
-	for kind, t := range kinds {
-		err = cmp.Or(err, g.register(Handler{Kind: kind, Timings: t}))
+func (g *Gate) RegisterTasks(kinds map[string]timings.Kind) error {
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		if err := g.register(Handler{Kind: kind, Timings: kinds[kind]}); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // taskHandler returns the timings of a kind, whether or not this gate performs it.

@@ -177,7 +177,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Person, id, why string) (Review,
 		case o == nil: // Erase keeps who revoked a grant, and must leave nothing of the caller
 			return d.revoking(record(d.identity, k, by.entry(k, rules.EntryWithdrawn, why)), k, "the asker"), nil
 		case o.Status != driver.Revoked:
-			return none, refused(rules.ReasonUsed, "the action of %q has started, so it can't be withdrawn; its operation %s is %s", q.Use.Name, o.ID, o.Status)
+			return none, refused(rules.ReasonUsed, "the grant of %q was used, so the request can't be withdrawn; its operation %s is %s", q.Use.Name, o.ID, o.Status)
 		}
 		return none, nil
 	})

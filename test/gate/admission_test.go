@@ -21,15 +21,16 @@ func TestCase_CA8_LostAdmission(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start(w.teller((*teller).keepKeys))
 		r := w.issue(p, "ticket-42")
-		p.link.disturb(on("Admit", fault{lose: true}))
+		p.link.disturb(func(call string) fault { return fault{lose: call != "Find"} }) // the row can be read, but no write is confirmed
 		_, err := p.Execute(w.Context(), r)
 		w.fails("the lost response", err, pawl.ErrNotConfirmed)
-		p.link.disturb(nil)
+		time.Sleep(10 * time.Second)
 		_, err = p.Execute(w.Context(), r)
 		w.fails("the same request", err, pawl.ErrPending)
 		if calls := w.bank.called(); calls != 0 {
 			w.Errorf("%d calls, want none: nothing was confirmed [A3]", calls)
 		}
+		p.link.disturb(nil)
 		time.Sleep(time.Hour)
 		_, err = p.Execute(w.Context(), r)
 		w.ok(err) // the grant expired, and the operation is recorded

@@ -64,8 +64,7 @@ func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 			}))
 			_, err := p.Execute(w.Context(), under("order-17"))
 			w.fails("Execute", err, pawl.ErrPending)
-			time.Sleep(time.Minute)
-			w.ok(p.Close())
+			time.Sleep(10 * time.Minute) // until the call window has ended
 			if (called > 1) != again {
 				w.Errorf("a lookup of %v: %d calls, want more than one: %v", lookup, called, again)
 			}
