@@ -95,6 +95,22 @@ func (b Bank) Find(s Slip, r *Receipt) error {
 	return nil
 }
 
+// Note keeps an instance's event with its order.
+func (b Bank) Note(n Note, _ *bool) error {
+	const most = 100
+	o := b.caller.run.order(n.Order)
+	if o == nil {
+		return nil
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	n.Instance = b.caller.name
+	if n.Owns || len(o.notes) < most {
+		o.notes = append(o.notes, n)
+	}
+	return nil
+}
+
 func (o *order) credit(key string) {
 	if n := len(o.books.credits); n == 0 || o.Kind != kept || key != o.books.key {
 		o.books.credits = append(o.books.credits, fmt.Sprintf("credit %d to %s", n+1, o.Name))

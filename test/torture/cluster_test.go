@@ -63,6 +63,7 @@ func newCluster(t *testing.T, folder string) (*run, string, setUp) {
 	})
 	c.run = newRun(t, dsn(direct...))
 	c.createWitness(dsn(direct...))
+	c.watch(replicatedWrite, direct...)
 	t.Cleanup(func() {
 		if slices.Sort(c.delays); c.delays != nil {
 			c.say("Pawl admitted again after a new primary's first write: median %v, longest %v", c.delays[len(c.delays)/2], slices.Max(c.delays))
@@ -70,6 +71,8 @@ func newCluster(t *testing.T, folder string) (*run, string, setUp) {
 	})
 	if length(t) == 0 {
 		s.outages = s.outages[:1]
+	} else {
+		s.slow = []fault{c.slowCommits(c.holdStandbys)}
 	}
 	return c.run, dsn(proxied...), s
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -50,13 +51,28 @@ const (
 	clockStep = 500 * time.Millisecond
 )
 
-// shortTimings let leases and the retention end many times in a run.
+// shortTimings let leases and the retention end many times in a run. The declared bounds cover the slowest commit.
 func shortTimings() timings.Timings {
 	return timings.Timings{
-		AdmissionBound: time.Second, StoreCallTimeout: time.Second, CallTimeout: time.Second, FirstCallWithin: 450 * time.Millisecond,
-		LeaseMargin: 100 * time.Millisecond, RecoveryInterval: 250 * time.Millisecond, ReplicationWaitBound: 500 * time.Millisecond,
-		ClockStepBound: clockStep, PurgeMargin: 5 * time.Second, MaxGrantLifetime: 75 * time.Second, RetainOperations: retention,
+		AdmissionBound:       time.Second,
+		ReplicationWaitBound: slowestCommit,
+		ClockStepBound:       clockStep,
+		StoreCallTimeout:     time.Second,
+		CallTimeout:          time.Second,
+		LeaseMargin:          100 * time.Millisecond,
+		RecoveryInterval:     250 * time.Millisecond,
+		PurgeMargin:          8 * time.Second,
+		MaxGrantLifetime:     72 * time.Second,
+		RetainOperations:     retention,
 	}
+}
+
+// sqliteTimings have the same sum as shortTimings. SQLite waits for its lock, and never for a standby.
+func sqliteTimings() timings.Timings {
+	t := shortTimings()
+	t.AdmissionBound += t.ReplicationWaitBound
+	t.ReplicationWaitBound = timings.None
+	return t
 }
 
 var (
@@ -66,7 +82,7 @@ var (
 
 func openStore(ctx context.Context, place string) (driver.Store, error) {
 	if path, ok := strings.CutPrefix(place, "sqlite:"); ok {
-		return sqlitestore.Open(ctx, path, &sqlitestore.Options{Timings: shortTimings(), Logger: quiet})
+		return sqlitestore.Open(ctx, path, &sqlitestore.Options{Timings: sqliteTimings(), Logger: quiet})
 	}
 	if strings.HasPrefix(place, "mongodb:") {
 		return mongostore.Open(ctx, place, &mongostore.Options{Timings: shardedTimings(), Logger: quiet})
@@ -83,18 +99,27 @@ func (j job) work(ctx context.Context) (err error) {
 	}
 	bank, kinds := rpc.NewClient(inherited(4)), []string{kept, forgotten, reviewed}
 	if j.Mistakes {
-		kinds = slices.Collect(maps.Keys(mistakes()))
+		kinds = slices.DeleteFunc(slices.Collect(maps.Keys(mistakes())), func(kind string) bool { return kind == disowned })
 	}
 	var handlers []pawl.Handler
 	for _, kind := range kinds {
-		handlers = append(handlers, pawl.Handle(teller{kind, bank}))
+		handlers = append(handlers, pawl.Handle(finder{teller{kind: kind, bank: bank}}))
 	}
+	withoutFind := pawl.Handle(teller{kind: blind, bank: bank})
+	onEvent := func(ctx context.Context, e pawl.Event) { tell(ctx, bank, e) }
 	var d Desk
 	if strings.HasPrefix(j.Store, "http:") {
-		d.gate, err = client.Open(j.Store, bearerToken, &client.Options{Logger: quiet, OnEvent: onEvent}, handlers...)
+		options := &client.Options{Logger: quiet, OnEvent: onEvent}
+		d.gate, err = client.Open(j.Store, bearerToken, options, handlers...)
+		if err != nil {
+			return err
+		}
+		d.blindClient, err = client.Open(j.Store, bearerToken, options, withoutFind)
 	} else if d.store, err = openStore(ctx, j.Store); err == nil {
+		handlers = append(handlers, withoutFind)
 		if j.Mistakes {
-			d.store = mistaken{d.store, d.store.(driver.Approver)}
+			d.store = mistaken{Store: d.store, Approver: d.store.(driver.Approver)}
+			handlers = append(handlers, pawl.Handle(teller{kind: disowned, bank: bank}))
 		}
 		d.gate, err = pawl.New(ctx, d.store, &pawl.Config{Logger: quiet, OnEvent: onEvent}, handlers...)
 	}
@@ -121,15 +146,45 @@ func serve(receiver any, conn io.ReadWriteCloser) {
 	server.ServeConn(conn)
 }
 
-type firstKey struct{}
+// request is what the events of one Execute find in their context.
+type request struct {
+	order string
+	first atomic.Bool // It admitted the operation.
+}
 
-// onEvent notes which request admitted an operation, and reports internal errors. A handler's own errors aren't Pawl's.
-func onEvent(ctx context.Context, e pawl.Event) {
-	if first, ok := ctx.Value(firstKey{}).(*atomic.Bool); ok && e.Type == pawl.EventRequest && e.Operation != "" {
-		first.Store(true)
-	}
+type requestKey struct{}
+
+// tell notes which request admitted an operation, sends unusual events to the test, and reports internal errors.
+// A handler's own errors aren't Pawl's.
+func tell(ctx context.Context, bank *rpc.Client, e pawl.Event) {
 	if e.Err != nil && driver.ClassOf(e.Err) == "" && e.Type != pawl.EventCall && e.Type != pawl.EventLookup {
 		fmt.Fprintf(os.Stderr, "%s of operation %s: %v\n", e.Type, e.Operation, e.Err)
+	}
+	n := Note{Order: e.Operation, At: time.Now(), Type: e.Type}
+	n.Owns = e.Operation != "" && e.Err == nil && (e.Type == pawl.EventAdmission || e.Type == pawl.EventTakeover)
+	r, requested := ctx.Value(requestKey{}).(*request)
+	if requested {
+		n.Order = r.order
+	}
+	switch e.Type {
+	case pawl.EventRequest, pawl.EventRepeat: // The answer says the same.
+		if requested && e.Type == pawl.EventRequest && e.Operation != "" {
+			r.first.Store(true)
+		}
+		return
+	case pawl.EventAdmission:
+		if requested && e.Err == nil && e.Elapsed < 250*time.Millisecond {
+			return
+		}
+	case pawl.EventTakeover, pawl.EventLookup:
+	default:
+		if e.Err == nil && (e.Type != pawl.EventReport || e.Status == pawl.StatusSucceeded) {
+			return
+		}
+	}
+	if n.Order != "" {
+		n.Text = fmt.Sprintf("%s after %v: %v", e.Status, e.Elapsed.Round(time.Millisecond), e.Err)
+		bank.Go("Bank.Note", n, new(bool), make(chan *rpc.Call, 1))
 	}
 }
 
@@ -143,6 +198,10 @@ type Desk struct {
 		Revoke(context.Context, pawl.SingleUse, pawl.Revocation) error
 		Observe(context.Context, pawl.Observation) error
 	}
+
+	// blindClient performs the kind without Find. A client with such a handler asks for each permission separately,
+	// so the other kinds have a client of their own.
+	blindClient *client.Client
 }
 
 func (Desk) Ready(bool, *bool) error { return nil }
@@ -180,9 +239,9 @@ func (d Desk) do(ctx context.Context, q Question) (Answer, error) {
 }
 
 func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
-	var first atomic.Bool
+	this := &request{order: t.Name}
 	if d.store != nil { // The client repeats requests by itself.
-		ctx = context.WithValue(ctx, firstKey{}, &first)
+		ctx = context.WithValue(ctx, requestKey{}, this)
 	}
 	r := pawl.Request{Under: pawl.Grant{ID: t.Name}, Caller: alice, Intent: t.intent()}
 	if t.Key {
@@ -191,16 +250,18 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 	var op pawl.Operation
 	_, mongoDB := d.store.(*mongostore.Store)
 	switch _, sqlite := d.store.(*sqlitestore.Store); {
+	case t.Kind == blind && d.blindClient != nil:
+		op, err = d.blindClient.Execute(ctx, r)
 	case t.Kind != ledger:
 		op, err = d.gate.Execute(ctx, r)
 	case mongoDB:
-		op, err = book[*mongo.Database](ctx, d.gate.(*pawl.Gate), r, t.Name)
+		op, err = book[*mongo.Database](ctx, d.gate.(*pawl.Gate), r, t)
 	case sqlite:
-		op, err = book[*sql.Tx](ctx, d.gate.(*pawl.Gate), r, t.Name)
+		op, err = book[*sql.Tx](ctx, d.gate.(*pawl.Gate), r, t)
 	default:
-		op, err = book[pgx.Tx](ctx, d.gate.(*pawl.Gate), r, t.Name)
+		op, err = book[pgx.Tx](ctx, d.gate.(*pawl.Gate), r, t)
 	}
-	a := Answer{State: succeeded, Text: op.Result, First: first.Load(), Marked: op.DuplicateSuspected}
+	a := Answer{State: succeeded, Text: op.Result, First: this.first.Load(), Marked: op.DuplicateSuspected}
 	if err != nil {
 		a.State, a.Text = stateOfError(err), err.Error()
 	}
@@ -211,10 +272,7 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 }
 
 func (d Desk) look(ctx context.Context, t ticket) (Answer, error) {
-	id := rules.GrantOperationID(d.store.Identity(), "", t.Name)
-	if t.Key {
-		id = rules.OperationID(d.store.Identity().Secret, driver.Use{Name: t.Name}, driver.Caller(alice))
-	}
+	id := t.operationID(d.store.Identity())
 	k, err := d.store.Find(ctx, id)
 	a := Answer{State: absent, Now: k.Now.UnixMicro()}
 	if o := k.Operation; o != nil {
@@ -228,6 +286,10 @@ func (d Desk) look(ctx context.Context, t ticket) (Answer, error) {
 		a.State = granted
 	} else if k.Request != nil {
 		a.State = stateOfRequest(k.Request)
+	}
+	if err == nil && (a.State == waiting || a.State == failed) {
+		a.Record = &Record{Row: *k.Operation}
+		a.Record.Log, err = d.store.Entries(ctx, id)
 	}
 	if err == nil && t.Kind == ledger {
 		a.Rows, err = query(ctx, d.store, "SELECT count(*) FROM ledger WHERE account = $1", t.Name)
@@ -255,9 +317,10 @@ func stateOfError(err error) state {
 	return unexpected
 }
 
-func book[T any](ctx context.Context, gate *pawl.Gate, r pawl.Request, account string) (pawl.Operation, error) {
+func book[T any](ctx context.Context, gate *pawl.Gate, r pawl.Request, t ticket) (pawl.Operation, error) {
 	return pawl.ExecuteTx(ctx, gate, r, func(ctx context.Context, tx T, _ pawl.Call[pawl.Intent]) (any, error) {
-		return queryIn(ctx, tx, "INSERT INTO ledger VALUES ($1)", account)
+		wait.Sleep(ctx, t.Hold)
+		return queryIn(ctx, tx, "INSERT INTO ledger VALUES ($1)", t.Name)
 	})
 }
 
@@ -330,7 +393,10 @@ func (h teller) Perform(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Out
 	return out, err
 }
 
-func (h teller) Find(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Intent, pawl.Outcome, error) {
+// finder is a teller that can ask the bank for a call.
+type finder struct{ teller }
+
+func (h finder) Find(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Intent, pawl.Outcome, error) {
 	out, err := h.call(ctx, "Bank.Find", c)
 	return c.Intent, out, err
 }

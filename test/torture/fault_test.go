@@ -29,12 +29,15 @@ type setUp struct {
 	calm    time.Duration
 	clocks  []clock
 	callers int           // the default is mostCallers
-	lease   time.Duration // of recovery, if it isn't that of shortTimings
+	slow    []fault       // They take turns with the outages, and the store stays within its bounds.
+	hold    time.Duration // how long a busy transaction keeps its connection; the default is half a second
 }
 
 // disturb causes faults for a time, and until each kind has hit once.
 func (r *run) disturb(s setUp, length time.Duration) {
-	small := append(r.instanceFaults(max(s.lease, shortTimings().Filled().RecoveryLease)), s.small...)
+	small := slices.Concat(r.instanceFaults(), s.small)
+	load := r.loadFaults(s)
+	large := slices.Concat(s.outages, s.slow)
 	small = append(small, r.clockFault(s.clocks))
 	await(r, "pawl serve admits", func() error { return unless(r.ctx.Err() != nil || r.count(served, 0) > 0) })
 	ctx, cancel := context.WithCancel(r.ctx)
@@ -49,25 +52,37 @@ func (r *run) disturb(s setUp, length time.Duration) {
 			running.Go(func() { r.strike(f, dice) })
 		}
 	})
+	running.Go(func() { // One at a time, so that the orders under way stay bounded.
+		dice := rand.New(rand.NewPCG(r.seed+3, 0))
+		for pause := 3 * time.Second; wait.Sleep(ctx, pause); {
+			r.strike(r.choose(dice, load), dice)
+			if r.missing(load) < 0 {
+				pause = time.Duration(20+dice.IntN(40)) * time.Second
+			}
+		}
+	})
 	running.Go(func() {
 		for wait.Sleep(ctx, 30*time.Second); ctx.Err() == nil; wait.Sleep(ctx, 30*time.Second) {
-			r.say("%d orders, %d faults, %d violations", r.count(placed, 0), r.count(faults, 0), r.count(violations, 0))
+			r.say("%d orders, %d faults, %d violations, %d in false doubt",
+				r.count(placed, 0), r.count(faults, 0), r.count(violations, 0), r.count(string(falseDoubt), 0))
 		}
 	})
 	dice := rand.New(rand.NewPCG(r.seed+2, 0))
-	for end := time.Now().Add(length); ctx.Err() == nil && (time.Now().Before(end) || r.missing(s.outages) >= 0); {
+	for end := time.Now().Add(length); ctx.Err() == nil && (time.Now().Before(end) || r.missing(large) >= 0); {
 		if time.Since(end) > 3*patience {
-			r.Fatalf("the fault %q never hit", s.outages[r.missing(s.outages)].name)
+			r.Fatalf("the fault %q never hit", large[r.missing(large)].name)
 		}
 		wait.Sleep(ctx, min(s.calm, max(time.Second, time.Until(end))))
-		if len(s.outages) > 0 {
-			f := r.choose(dice, s.outages)
+		if len(large) > 0 {
+			f := r.choose(dice, large)
 			r.say("%s", f.name)
+			r.harms.setOutage(slices.ContainsFunc(s.outages, func(outage fault) bool { return outage.name == f.name }))
 			r.strike(f, dice)
+			r.harms.setOutage(false)
 		}
 		await(r, "callers get answers again", r.progress())
 	}
-	await(r, "each fault has hit", func() error { return unless(ctx.Err() != nil || r.missing(small) < 0) })
+	await(r, "each fault has hit", func() error { return unless(ctx.Err() != nil || r.missing(slices.Concat(small, load)) < 0) })
 }
 
 // progress returns a condition that holds after callers have placed many more orders.
@@ -96,7 +111,11 @@ func (r *run) choose(dice *rand.Rand, all []fault) fault {
 }
 
 func (r *run) strike(f fault, dice *rand.Rand) {
+	begun := time.Now()
 	if f.strike(dice) {
+		if time.Since(begun) > time.Second { // only for the reader of a false doubt
+			r.harms.add(doubt("fault: "+f.name), "", begun)
+		}
 		r.count(faults, 1)
 		r.count(faults+": "+f.name, 1)
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // instance is a process that starts again whenever it ends, as under a service manager.
@@ -31,6 +32,7 @@ type instance struct {
 	name    string
 	command []string
 	job     *job          // nil for pawl serve
+	address string        // of pawl serve
 	calling chan struct{} // The bank sends on it during a call, if a fault listens.
 
 	process atomic.Pointer[os.Process]
@@ -40,10 +42,21 @@ type instance struct {
 	struck  sync.Mutex // One fault at a time holds it.
 }
 
+// The names of the instances.
+const (
+	libraryA   = "library-a"
+	libraryB   = "library-b"
+	clientName = "client"
+	serveName  = "serve"
+)
+
+// servedCallTimeout is the call_timeout of each kind of pawl serve.
+const servedCallTimeout = 2 * time.Second
+
 // addLibraries adds the two instances that open the store themselves.
 func (r *run) addLibraries(program string, j job) {
-	r.add("library-a", &j, program)
-	r.add("library-b", &j, program)
+	r.add(libraryA, &j, program)
+	r.add(libraryB, &j, program)
 }
 
 // addServer adds pawl serve, and an instance that performs operations for it.
@@ -60,12 +73,24 @@ credentials:
   torture: {token_hashes: [%x], rights: [issue, revoke, execute, evidence, on_behalf, approve], signs_people_in: true, requests_per_second: 100000}
 approvals: [{kind: %s, people: 2, max_waiting: 100000}]
 kinds:
-  %[4]s: {call_timeout: 2s}
-  %s: {call_timeout: 2s}
-  %s: {call_timeout: 2s, provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}
-`, strings.Replace(store, ":"+password, "", 1), free.Addr(), sha256.Sum256([]byte(bearerToken)), reviewed, forgotten, kept), 0o600))
-	r.client = r.add("client", &job{Store: "http://" + free.Addr().String()}, filepath.Join(programs, "instance"))
-	r.add("serve", nil, filepath.Join(programs, "pawl"), "serve", "--config", config)
+  %[4]s: {call_timeout: %[5]v}
+  %[6]s: {call_timeout: %[5]v}
+  %[7]s: {call_timeout: %[5]v}
+  %[8]s: {call_timeout: %[5]v, provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}
+`, strings.Replace(store, ":"+password, "", 1), free.Addr(), sha256.Sum256([]byte(bearerToken)),
+		reviewed, servedCallTimeout, forgotten, blind, kept), 0o600))
+	r.client = r.add(clientName, &job{Store: "http://" + free.Addr().String()}, filepath.Join(programs, "instance"))
+	server := r.add(serveName, nil, filepath.Join(programs, "pawl"), "serve", "--config", config)
+	server.address = free.Addr().String()
+}
+
+// lease returns the shortest lease of an instance. The client gets its leases from pawl serve.
+func (r *run) lease(instance string) time.Duration {
+	if instance != clientName {
+		return r.timings.ExecutionLease
+	}
+	served := r.timings.Agreed().Adopt(timings.Timings{})
+	return served.For(timings.Kind{CallTimeout: servedCallTimeout}).ExecutionLease
 }
 
 func (r *run) add(name string, j *job, command ...string) *instance {
@@ -84,8 +109,28 @@ func (r *run) startInstances() {
 				in.live(ctx)
 			}
 		})
+		if in.address != "" {
+			running.Go(func() { in.watchListener(ctx) })
+		}
 	}
 	r.killInstances = func() { cancel(); running.Wait() }
+}
+
+// watchListener records the times in which pawl serve accepts no connection.
+func (in *instance) watchListener(ctx context.Context) {
+	awaySince := time.Now()
+	for wait.Sleep(ctx, 100*time.Millisecond) {
+		conn, err := net.Dial("tcp", in.address)
+		if err != nil {
+			awaySince = cmp.Or(awaySince, time.Now())
+			continue
+		}
+		_ = conn.Close()
+		if !awaySince.IsZero() {
+			in.run.harms.add(serverAway, in.name, awaySince)
+		}
+		awaySince = time.Time{}
+	}
 }
 
 // live runs one process. It may end by itself only because the store is unavailable at its start.
@@ -113,6 +158,7 @@ func (in *instance) live(ctx context.Context) {
 		}
 	})
 	serve(Bank{in}, bank)
+	in.run.harms.add(ownerKilled, in.name, time.Now())
 	greeting.Wait()
 	in.desk.Store(nil)
 	err = cmp.Or(err, cmd.Wait())
@@ -143,10 +189,13 @@ func (in *instance) strike(signal syscall.Signal) bool {
 	case <-time.After(50 * time.Millisecond):
 	}
 	p := in.process.Load()
+	if signal == syscall.SIGKILL { // On a busy machine, live notices the end much later.
+		defer in.run.harms.add(ownerKilled, in.name, time.Now())
+	}
 	return p != nil && p.Signal(signal) == nil
 }
 
-func (r *run) instanceFaults(lease time.Duration) []fault {
+func (r *run) instanceFaults() []fault {
 	strike := func(do func(*instance) bool) func(*rand.Rand) bool {
 		return func(dice *rand.Rand) bool {
 			in := oneOf(dice, r.instances...)
@@ -162,11 +211,18 @@ func (r *run) instanceFaults(lease time.Duration) []fault {
 			stopped := in.strike(syscall.SIGSTOP)
 			in.paused.Store(true)
 			defer in.paused.Store(false)
+			since := time.Now()
 			wait.Sleep(r.ctx, length)
+			if length > lastChance {
+				r.harms.add(ownerPaused, in.name, since)
+				if holdsSQLiteLock(in.process.Load()) {
+					r.harms.add(storeAway, "", since)
+				}
+			}
 			return in.strike(syscall.SIGCONT) && stopped
 		})
 	}
-	long := pause(lease + time.Second)
+	long := pause(r.timings.RecoveryLease + time.Second)
 	var alone sync.Mutex // Another instance must run, to take over.
 	return []fault{
 		{"instance killed", 20, strike(func(in *instance) bool { return in.strike(syscall.SIGKILL) })},

@@ -121,14 +121,17 @@ func newPostgreSQL(t *testing.T, folder string) (*run, string, setUp) {
 		while :; do postgres -D disk/data -h '*' -k '' -c wal_recycle=off -c max_wal_size=64MB -c autovacuum_naptime=5; sleep 0.5; done`
 	m.boot()
 	p := newProxy()
-	return newRun(t, dsn(m.address)), dsn(p.to(t, m.address+":5432")), setUp{
+	r := newRun(t, dsn(m.address))
+	r.watch(plainWrite, m.address)
+	return r, dsn(p.to(t, m.address+":5432")), setUp{
 		small: p.faults(), clocks: []clock{m.clock}, calm: 20 * time.Second,
+		slow: []fault{r.slowCommits(p.holdCommits)},
 		outages: []fault{
 			{"database killed", 2, func(*rand.Rand) bool { m.kill(); m.boot(); return true }},
 			{"disk full", 1, func(*rand.Rand) bool { // A ballast in tmpfs takes memory, so the volume shrinks first.
 				shell(t, `mount -o remount,size=$(($(df -m --output=used "$1" | tail -n 1) + 64))m "$1"`, m.disk.path)
 				defer shell(t, `mount -o remount,size=2g "$1"`, m.disk.path)
-				return m.disk.fill()
+				return m.disk.fill(r)
 			}},
 		},
 	}

@@ -38,16 +38,20 @@ func needMongoDB(t *testing.T) { mongotest.Programs(t) }
 // shardedTimings leave more time for the store than shortTimings, because ten servers share the machine.
 func shardedTimings() timings.Timings {
 	t := shortTimings()
-	t.AdmissionBound, t.StoreCallTimeout, t.LeaseMargin, t.FirstCallWithin, t.RecoveryInterval = 3*time.Second, 2*time.Second, 2*time.Second, time.Second, time.Second
+	t.AdmissionBound = 3 * time.Second
+	t.StoreCallTimeout = 2 * time.Second
+	t.LeaseMargin = 2 * time.Second
+	t.RecoveryInterval = time.Second
 	return t
 }
 
 func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	c, p, lab := &sharded{}, newProxy(), mongotest.Lab{TB: t, Folder: folder}
-	s := setUp{small: p.faults(), callers: 96, calm: 35 * time.Second, lease: shardedTimings().Filled().RecoveryLease}
+	s := setUp{small: p.faults(), callers: 96, calm: 35 * time.Second}
 	for i, members := range []int{3, 3, 1} {
 		c.shards = append(c.shards, lab.Set(fmt.Sprint("shard", i), members, "--shardsvr", "--syncdelay=15",
 			"--setParameter=transactionLifetimeLimitSeconds=3", "--setParameter=orphanCleanupDelaySecs=1",
+			"--setParameter=enableTestCommands=1", // for fail points
 			// Secondaries that share the cores would otherwise spend most of them on batches of one write.
 			"--setParameter=oplogBatchDelayMillis=20", "--setParameter=replWriterThreadCount=1", "--setParameter=oplogFetcherUsesExhaust=false"))
 	}
@@ -62,7 +66,9 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	c.run = newRun(t, "mongodb://"+c.routers[0].Address+"/torture")
 	_, err := c.routers[0].Client.Database("torture").Collection("ledger").Indexes().CreateOne(c.ctx, mongo.IndexModel{Keys: bson.M{"account": 1}})
 	must(t, err)
+	s.slow = []fault{c.slowCommits(c.holdSecondaries)}
 	s.outages = []fault{
+		{"shard's primary stepped down", 6, c.stepDown},
 		{"shard's primary killed", 8, c.killPrimary},
 		{"shard's primary killed while rows move", 1, func(dice *rand.Rand) bool {
 			var moving sync.WaitGroup
@@ -97,11 +103,29 @@ func (c clock) shift(response []byte) {
 func (c *sharded) killPrimary(dice *rand.Rand) bool {
 	shard := c.shards[dice.IntN(2)]
 	primary := shard.Whole()
+	killed := time.Now()
 	primary.Kill()
 	shard.Members = slices.DeleteFunc(slices.Clone(shard.Members), func(s *mongotest.Server) bool { return s == primary })
 	shard.Whole()
+	c.harms.add(storeAway, "", killed)
 	c.count("elections", 1)
 	primary.Start()
+	return true
+}
+
+// stepDown hands a shard over to a secondary, as an operator does before maintenance.
+func (c *sharded) stepDown(dice *rand.Rand) bool {
+	shard := c.shards[dice.IntN(2)]
+	primary := shard.Whole()
+	defer c.harms.add(storeAway, "", time.Now())
+	_, err := primary.Run(time.Minute, `{"replSetStepDown": 10, "secondaryCatchUpPeriodSecs": 5}`)
+	if err != nil {
+		c.say("the primary didn't step down: %v", err)
+	}
+	if shard.Whole() == primary {
+		return false
+	}
+	c.count("elections", 1)
 	return true
 }
 

@@ -10,11 +10,15 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // order is one credit that callers want, with everything that happened to it. The verdict needs nothing else.
 type order struct {
 	ticket
+	id    string // of its operation
 	bank  habit
 	steps [][]verb // The calls of one step race. The next step begins when they are answered.
 	dice  *rand.Rand
@@ -23,6 +27,7 @@ type order struct {
 	mu      sync.Mutex
 	history []event
 	books   books
+	notes   []Note
 }
 
 // ticket is the part of an order that instances know.
@@ -30,12 +35,14 @@ type ticket struct {
 	Name string // of the grant or key
 	Key  bool
 	Kind string
+	Hold time.Duration // how long the ledger's transaction keeps its connection
 }
 
 // The kinds of credits.
 const (
 	kept      = "credit.kept"      // The bank recognizes repeated keys, and the handler says so.
 	forgotten = "credit.forgotten" // The bank performs each call.
+	blind     = "credit.blind"     // The same, and the handler has no Find.
 	ledger    = "credit.ledger"    // ExecuteTx inserts a row in the store's own database.
 )
 
@@ -88,6 +95,8 @@ type Answer struct {
 	Marked bool   // Pawl suspects a duplicate.
 	Rows   int    // in the ledger, at a look
 	Now    int64  // the store's clock at a look, in microseconds
+
+	Record *Record // at a look, if the operation waits for a person or failed
 }
 
 // event is an answered or unanswered call. Its times count from the order's beginning, on the test's monotonic clock.
@@ -102,7 +111,8 @@ type event struct {
 func newOrder(seed, number uint64) *order {
 	dice := rand.New(rand.NewPCG(seed, number))
 	percent := func(n int) bool { return dice.IntN(100) < n }
-	o := &order{ticket: ticket{fmt.Sprint("ticket-", number), percent(50), oneOf(dice, kept, forgotten)}, bank: performs, dice: dice}
+	t := ticket{Name: fmt.Sprint("ticket-", number), Key: percent(50), Kind: oneOf(dice, kept, forgotten, blind)}
+	o := &order{ticket: t, bank: performs, dice: dice}
 	if percent(1) {
 		o.Kind = ledger
 	} else if percent(2) {
@@ -123,6 +133,14 @@ func newOrder(seed, number uint64) *order {
 		o.steps = append(o.steps, []verb{observe, look, execute}[dice.IntN(2):])
 	}
 	return o
+}
+
+// operationID returns the ID that the ticket's operation gets in a store.
+func (t ticket) operationID(store driver.Identity) driver.OperationID {
+	if t.Key {
+		return rules.OperationID(store.Secret, driver.Use{Name: t.Name}, driver.Caller(alice))
+	}
+	return rules.GrantOperationID(store, "", t.Name)
 }
 
 func oneOf[T any](dice *rand.Rand, all ...T) T { return all[dice.IntN(len(all))] }

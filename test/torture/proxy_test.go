@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -17,6 +18,8 @@ import (
 type proxy struct {
 	requests, responses, commits chan harm
 	clients                      sync.Map
+	commitDelay                  atomic.Int64 // of each confirmation of a commit, in nanoseconds
+	slowed                       atomic.Int64 // confirmations that were delayed
 }
 
 // harm holds a message back, and then delivers it or breaks the connection.
@@ -53,15 +56,15 @@ func (p *proxy) to(t *testing.T, server string, edits ...func([]byte)) string {
 					return
 				}
 				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })()
-				running.Go(func() { carry(caller, conn, p.requests, nil) })
-				carry(conn, caller, p.responses, p.commits, edits...)
+				running.Go(func() { p.carry(caller, conn, p.requests, nil) })
+				p.carry(conn, caller, p.responses, p.commits, edits...)
 			})
 		}
 	})
 	return l.Addr().String()
 }
 
-func carry(from, to net.Conn, harms, commits chan harm, edits ...func([]byte)) {
+func (p *proxy) carry(from, to net.Conn, harms, commits chan harm, edits ...func([]byte)) {
 	defer to.Close()
 	for buffer := make([]byte, 32<<10); ; {
 		n, err := from.Read(buffer)
@@ -74,6 +77,10 @@ func carry(from, to net.Conn, harms, commits chan harm, edits ...func([]byte)) {
 		h, ifCommit := harm{deliver: true}, commits
 		if !confirmsCommit(buffer[:n]) {
 			ifCommit = nil
+		}
+		if delay := time.Duration(p.commitDelay.Load()); ifCommit != nil && delay > 0 {
+			p.slowed.Add(1)
+			time.Sleep(delay)
 		}
 		select {
 		case h = <-harms:

@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/timings"
 )
 
 const (
@@ -34,12 +36,19 @@ type run struct {
 	abort func()
 	seed  uint64
 
+	identity driver.Identity
+	timings  timings.Timings // of the libraries
+	harms    timeline
+
 	instances     []*instance // the libraries first
 	client        *instance
 	killInstances func()
 	hostClock     clock // SQLite's; optional
 
 	orders  sync.Map // those without a verdict, by name
+	byID    sync.Map // the same, by their operation's ID
+	number  atomic.Uint64
+	begin   func(*order) // places an order, and follows it in the background; only during play
 	looking chan struct{}
 
 	mu    sync.Mutex
@@ -56,6 +65,8 @@ func newRun(t *testing.T, place string) *run {
 		if err != nil {
 			return err
 		}
+		r.identity = store.Identity()
+		r.timings = r.identity.Timings
 		_, table := query(r.ctx, store, "CREATE TABLE IF NOT EXISTS ledger (account text)")
 		_, index := query(r.ctx, store, "CREATE INDEX IF NOT EXISTS accounts ON ledger (account)")
 		return errors.Join(table, index, store.Close())
@@ -88,8 +99,12 @@ func unless(done bool) error {
 	return errors.New("not yet")
 }
 
+// order returns the order with this name or operation ID, or nil.
 func (r *run) order(name string) *order {
-	found, _ := r.orders.Load(name)
+	found, ok := r.orders.Load(name)
+	if !ok {
+		found, _ = r.byID.Load(name)
+	}
 	o, _ := found.(*order)
 	return o
 }
@@ -101,14 +116,15 @@ func (r *run) play(callers int, disturb func()) {
 	defer running.Wait()
 	defer r.abort()
 	defer finish()
-	var number atomic.Uint64
+	r.begin = func(o *order) {
+		r.place(o)
+		r.count(placed, 1)
+		running.Go(func() { r.follow(busy, o) })
+	}
 	for range callers {
 		running.Go(func() {
 			for busy.Err() == nil {
-				o := newOrder(r.seed, number.Add(1))
-				r.place(o)
-				r.count(placed, 1)
-				running.Go(func() { r.follow(busy, o) })
+				r.begin(r.nextOrder())
 			}
 		})
 	}
@@ -121,10 +137,14 @@ func (r *run) play(callers int, disturb func()) {
 	}
 }
 
+func (r *run) nextOrder() *order { return newOrder(r.seed, r.number.Add(1)) }
+
 // place makes an order's calls.
 func (r *run) place(o *order) {
 	o.begun = time.Now()
+	o.id = o.operationID(r.identity).String()
 	r.orders.Store(o.Name, o)
+	r.byID.Store(o.id, o)
 	turn := o.roll(2)
 	for _, step := range o.steps {
 		var racing sync.WaitGroup
@@ -221,6 +241,7 @@ func (in *instance) ask(o *order, q Question) Answer {
 
 func (r *run) judge(o *order) {
 	r.orders.Delete(o.Name)
+	r.byID.Delete(o.id)
 	if r.ctx.Err() != nil { // Its history is incomplete.
 		return
 	}
@@ -229,6 +250,7 @@ func (r *run) judge(o *order) {
 	if found := o.verdict(); found != nil {
 		r.violation("%s\n%s", strings.Join(found, "; "), o.story())
 	}
+	r.judgeDoubt(o)
 	var last state
 	for _, e := range o.history {
 		switch {
@@ -246,6 +268,22 @@ func (r *run) judge(o *order) {
 		r.count(operations+": "+string(last), 1)
 	} else {
 		r.count("orders without an operation at their audit", 1)
+	}
+}
+
+// judgeDoubt counts an uncalled order. False doubt fails the test, but doesn't end the run, so that the count is whole.
+func (r *run) judgeDoubt(o *order) {
+	switch d := o.doubt(&r.harms, r.lease); d {
+	case noDoubt:
+	case falseDoubt:
+		n := r.count(string(falseDoubt), 1)
+		r.count(string(falseDoubt)+": "+o.Kind, 1)
+		if n <= 10 {
+			r.Errorf("FALSE DOUBT with %s=%d: %s", seedVariable, r.seed, o.evidence(&r.harms))
+		}
+	default:
+		r.count(otherDoubts, 1)
+		r.count(otherDoubts+": "+string(d), 1)
 	}
 }
 

@@ -116,8 +116,9 @@ func (v volume) losePower(r *run) {
 }
 
 // fill keeps the volume full for two seconds, and reports whether it was.
-func (v volume) fill() (full bool) {
+func (v volume) fill(r *run) (full bool) {
 	v.mustBeMounted()
+	defer r.harms.add(storeAway, "", time.Now())
 	ballast, err := os.Create(filepath.Join(v.path, "ballast"))
 	must(v, err)
 	var size int64

@@ -94,6 +94,8 @@ func torture(t *testing.T, create creator, folder, programs string, seed uint64)
 	r, store, s := create(t, folder)
 	defer func() {
 		r.count(violations, 0)
+		r.count(string(falseDoubt), 0)
+		r.count(otherDoubts, 0)
 		r.say("ended:%v", r.tally)
 		figures, _ := json.Marshal(r.tally)
 		must(t, os.WriteFile(filepath.Join(programs, path.Base(t.Name())+".tally"), figures, 0o600))
@@ -102,11 +104,12 @@ func torture(t *testing.T, create creator, folder, programs string, seed uint64)
 	r.addLibraries(filepath.Join(programs, "instance"), job{Store: store})
 	r.addServer(programs, store)
 	r.startInstances()
-	callers := cmp.Or(s.callers, mostCallers)
+	s.hold = cmp.Or(s.hold, 500*time.Millisecond)
+	s.callers = cmp.Or(s.callers, mostCallers)
 	if length(t) == 0 {
-		callers = 8
+		s.callers = 8
 	}
-	r.play(callers, func() { r.disturb(s, length(t)) })
+	r.play(s.callers, func() { r.disturb(s, length(t)) })
 	if !t.Failed() && r.count(operations+": succeeded", 0) < r.count(placed, 0)/2 {
 		t.Error("too few operations ran to prove anything")
 	}
@@ -158,10 +161,16 @@ func build(t *testing.T) string {
 }
 
 func newSQLite(t *testing.T, folder string) (*run, string, setUp) {
-	store := "sqlite:" + filepath.Join(folder, "pawl.db")
+	file := filepath.Join(folder, "pawl.db")
+	store := "sqlite:" + file
 	r := newRun(t, store)
 	r.hostClock = clock(filepath.Join(t.TempDir(), "clock"))
-	return r, store, setUp{clocks: []clock{r.hostClock}, calm: 15 * time.Second}
+	return r, store, setUp{
+		clocks: []clock{r.hostClock},
+		calm:   15 * time.Second,
+		slow:   []fault{r.slowCommits(func(d time.Duration) bool { return r.holdWriteLock(file, d) })},
+		hold:   50 * time.Millisecond, // SQLite runs one transaction at a time.
+	}
 }
 
 func newSQLiteOnDisk(t *testing.T, folder string) (*run, string, setUp) {
@@ -175,7 +184,10 @@ func newSQLiteOnDisk(t *testing.T, folder string) (*run, string, setUp) {
 	}
 	s.outages = []fault{
 		{"power lost", 3, func(*rand.Rand) bool { disk.losePower(r); return true }},
-		{"disk full", 1, func(*rand.Rand) bool { emptyLog(); return disk.fill() }},
+		{"disk full", 1, func(*rand.Rand) bool {
+			emptyLog()
+			return disk.fill(r)
+		}},
 	}
 	return r, store, s
 }

@@ -51,7 +51,7 @@ func (o *order) verdict() (found []string) {
 	for _, e := range o.history {
 		find(twice, e.Rows > 1)
 		find(revokedRan, e.State == revoked && o.books.calls+last.Rows > 0)
-		find(falseFailure, e.State == failed && !o.books.declined)
+		find(falseFailure, e.State == failed && !o.books.declined && o.uncalled() == nil)
 		find(unapprovedRan, o.needsApproval() && e.verb == perform && !o.approvedBefore(e)) // [Q5]
 		find(falseAlarm, e.Marked)
 		find(wrongAnswer, e.State == unexpected)
@@ -140,6 +140,9 @@ func (o *order) moves(e event) []move {
 		if e.verb == execute && seen == absent {
 			seen = notGranted
 		}
+	}
+	if seen == failed && o.uncalled() != nil { // Recovery gave it up, which doubt judges.
+		writes = append(writes, move{from: open, to: failed})
 	}
 	switch seen {
 	case unanswered, unexpected:

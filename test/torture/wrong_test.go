@@ -26,6 +26,7 @@ const (
 	unconfirmed    = "calls-without-an-admission"
 	unpermitted    = "calls-again-without-permission"
 	unwritten      = "confirms-a-revocation-without-writing-it"
+	disowned       = "takes-its-own-admission-for-a-rival"
 	oneYes         = "takes-one-yes-for-two"
 	falsePromise   = "promises-to-recognize-keys"
 	errorIsFailure = "reports-errors-as-failures"
@@ -45,6 +46,7 @@ func mistakes() map[string]trap {
 		unconfirmed:    {performs, []verb{issue, execute, execute}, twice},
 		unpermitted:    {losesResponse, once, twice},
 		unwritten:      {performs, []verb{issue, revoke, execute}, revokedRan},
+		disowned:       {performs, once, string(falseDoubt)},
 		oneYes:         {performs, []verb{ask, bobYes, execute}, unapprovedRan},
 		falsePromise:   {isLate, once, twice},
 		errorIsFailure: {losesResponse, once, falseFailure},
@@ -52,13 +54,18 @@ func mistakes() map[string]trap {
 	}
 }
 
-// mistaken is a store with the first three mistakes. A rule and the teller have the others.
+// mistaken is a store with the first four mistakes. A rule and the teller have the others.
 type mistaken struct {
 	driver.Store
 	driver.Approver
 }
 
 func (s mistaken) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+	if n.Intent.Kind == disowned {
+		n.Fence = 0 // Without its random fence, the row looks like a rival's.
+		_, _, err := s.Store.Admit(ctx, n)
+		return driver.Operation{}, false, err
+	}
 	o, fresh, err := s.Store.Admit(ctx, n)
 	if err == nil && !fresh && n.Intent.Kind == unconfirmed {
 		return n.At(time.Now(), time.Time{}), true, nil
@@ -100,7 +107,8 @@ func (r *run) spring(kind string, p trap, harm func()) error {
 	r.audit(o)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if found := o.verdict(); !slices.Contains(found, p.want) {
+	found := append(o.verdict(), string(o.doubt(&r.harms, r.lease)))
+	if !slices.Contains(found, p.want) {
 		return fmt.Errorf("the verdict is %q, want %q\n%s", found, p.want, o.story())
 	}
 	return nil

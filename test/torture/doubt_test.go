@@ -1,0 +1,262 @@
+//go:build linux
+
+package torture
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+)
+
+// This file judges operations that wait for a person, or failed as never started, although the bank never got a call.
+
+// doubt says why Pawl couldn't know that it made no call.
+type doubt string
+
+const (
+	falseDoubt   doubt = "false doubt"
+	ownerKilled  doubt = "its owner was killed"
+	ownerPaused  doubt = "its owner was paused"
+	serverAway   doubt = "its owner's server was away"
+	storeAway    doubt = "the store was away"
+	noDoubt      doubt = ""
+	otherDoubts        = "other uncalled operations"
+	neverStarted       = "never started"
+)
+
+// lastChance is the end of a lease in which an owner must reach the store: the time for one read and one write.
+const lastChance = 2 * time.Second
+
+// Record is an operation as the store has it.
+type Record struct {
+	Row driver.Operation
+	Log []driver.Entry
+}
+
+// Note is an event that an instance reports about an order.
+type Note struct {
+	Order    string // its name, or its operation's ID
+	Instance string
+	At       time.Time
+	Type     pawl.EventType
+	Owns     bool // The instance has just become the owner.
+	Text     string
+}
+
+// ownership is the time from an admission or takeover until the next takeover, on the store's clock.
+type ownership struct {
+	fence       uint64 // zero for the admission
+	from, until time.Time
+}
+
+// owner is an instance that can have had an ownership.
+type owner struct {
+	instance string
+	since    time.Time // It ran at this time.
+}
+
+// uncalled returns the order's record if Pawl gave it up, and the bank never got a call.
+func (o *order) uncalled() *Record {
+	for _, e := range slices.Backward(o.history) {
+		if e.verb != look || e.State == unanswered || e.State == absent {
+			continue
+		}
+		gaveUp := e.State == waiting || e.State == failed && strings.Contains(e.Text, neverStarted)
+		if gaveUp && o.books.calls+e.Rows == 0 {
+			return e.Record
+		}
+		break
+	}
+	return nil
+}
+
+// doubt judges an uncalled order by the harms of the run.
+func (o *order) doubt(harms *timeline, lease func(instance string) time.Duration) doubt {
+	record := o.uncalled()
+	if record == nil {
+		return noDoubt
+	}
+	var excuses []doubt
+	suspects := o.suspects(record)
+	for _, s := range suspects {
+		for _, candidate := range o.owners(s) {
+			excuse := harms.excuse(candidate, s, lease(candidate.instance))
+			if excuse != noDoubt {
+				excuses = append(excuses, excuse)
+				break
+			}
+		}
+	}
+	// One harmed owner with a permission causes doubt. An operation never starts only if all of its owners were harmed.
+	if excuses == nil || record.Row.Status == driver.Failed && len(excuses) < len(suspects) {
+		return falseDoubt
+	}
+	return excuses[0]
+}
+
+// suspects returns the ownerships that can have kept a permission. The row names the one, unless a lookup cleared that.
+func (o *order) suspects(record *Record) []ownership {
+	var all []ownership
+	current := ownership{from: record.Row.CreatedAt}
+	for _, e := range record.Log {
+		if e.Type == "takeover" {
+			current.until = e.At
+			all = append(all, current)
+			current = ownership{fence: e.Fence, from: e.At}
+		}
+	}
+	if all == nil {
+		return nil // The first owner gave up by itself.
+	}
+	if permitted := record.Row.Permitted; permitted != 0 {
+		i := slices.IndexFunc(all, func(s ownership) bool { return s.fence == permitted })
+		return []ownership{all[max(i, 0)]}
+	}
+	i := slices.IndexFunc(o.notes, func(n Note) bool { return n.Type == pawl.EventLookup })
+	if i < 0 {
+		return all
+	}
+	firstLookup := o.notes[i].At.Add(clockStep)
+	return slices.DeleteFunc(all, func(s ownership) bool { return s.until.After(firstLookup) })
+}
+
+// owners returns the instance that said that it had an ownership. If none did, it returns each one that can have
+// written the row without hearing the confirmation.
+func (o *order) owners(s ownership) (possible []owner) {
+	from, until := s.from.Add(-clockStep), s.until.Add(-clockStep) // The store's clock is ahead by up to clockStep.
+	admission := s.fence == 0
+	for _, n := range o.notes {
+		admitted := admission && n.Type == pawl.EventAdmission
+		tookOver := !admission && n.Type == pawl.EventTakeover && n.At.After(from) && n.At.Before(until)
+		if n.Owns && (admitted || tookOver) {
+			return []owner{{instance: n.Instance, since: n.At}}
+		}
+	}
+	sent := from.Add(-slowestWrite)
+	for _, e := range o.history {
+		asked := o.begun.Add(e.from)
+		switch {
+		case e.verb != execute || asked.After(s.from):
+		case admission && e.First:
+			return []owner{{instance: e.instance, since: asked}}
+		case e.instance == clientName || admission && e.State == unanswered: // The client doesn't say what it admitted.
+			possible = append(possible, owner{instance: e.instance, since: later(asked, sent)})
+		}
+	}
+	if admission && o.needsApproval() { // Each instance starts approved actions.
+		for _, name := range []string{libraryA, libraryB, clientName} {
+			possible = append(possible, owner{instance: name, since: sent})
+		}
+	}
+	return possible
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// excuse returns the harm that kept an owner from telling the store that it made no call. A harm that ended
+// before the last chance is no excuse. Neither are slow commits, load, short pauses, or broken connections.
+func (t *timeline) excuse(o owner, s ownership, lease time.Duration) doubt {
+	chance := s.from.Add(lease - clockStep - lastChance)
+	// A permission can renew the lease before it ends. If recovery comes later than that, the rest doesn't count.
+	if end := s.from.Add(2 * lease); end.Before(s.until) {
+		s.until = end
+	}
+	switch {
+	case t.has(ownerKilled, o.instance, o.since, s.until):
+		return ownerKilled
+	case chance.After(s.until): // It gave the operation back, so it reached the store.
+		return noDoubt
+	case t.has(ownerPaused, o.instance, chance, s.until):
+		return ownerPaused
+	case t.has(storeAway, "", chance, s.until):
+		return storeAway
+	case o.instance != clientName:
+		return noDoubt
+	case t.has(serverAway, serveName, chance, s.until), t.has(ownerPaused, serveName, chance, s.until):
+		return serverAway
+	}
+	return noDoubt
+}
+
+// evidence returns the row, its log, the instances' notes, and the harms of the time.
+func (o *order) evidence(harms *timeline) string {
+	var b strings.Builder
+	record := o.uncalled()
+	row := record.Row
+	fmt.Fprintf(&b, "%s\noperation %s was admitted at %s: %s, %q, fence %d, permitted %d, standing %d", o.story(),
+		row.ID, row.CreatedAt.Local().Format(clockFormat), row.Status, row.Reason, row.Fence, row.Permitted, row.Standing)
+	end := row.CreatedAt
+	for _, e := range record.Log {
+		end = e.At
+		fmt.Fprintf(&b, "\n  log  %s %s by %s, fence %d: %s %q",
+			e.At.Local().Format(clockFormat), e.Type, e.Source, e.Fence, e.Outcome, e.Reason)
+	}
+	for _, n := range o.notes {
+		fmt.Fprintf(&b, "\n  note %s %s: %s %s", n.At.Format(clockFormat), n.Instance, n.Type, n.Text)
+	}
+	for _, h := range harms.between(o.begun, end) {
+		fmt.Fprintf(&b, "\n  harm %s to %s %s %s", h.from.Format(clockFormat), h.until.Format(clockFormat), h.what, h.instance)
+	}
+	return b.String()
+}
+
+// TestDoubt has an operation whose admission got no answer at second 0. Its lease ends at second 10.
+func TestDoubt(t *testing.T) {
+	start := time.Now()
+	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
+	harmed := func(what doubt, instance string, from, until int) period {
+		return period{what: what, instance: instance, from: at(from), until: at(until)}
+	}
+	for name, c := range map[string]struct {
+		asked string
+		harm  period
+		notes []Note
+		want  doubt
+	}{
+		"no harm":             {asked: libraryA, want: falseDoubt},
+		"killed":              {asked: libraryA, harm: harmed(ownerKilled, libraryA, 1, 1), want: ownerKilled},
+		"killed earlier":      {asked: libraryA, harm: harmed(ownerKilled, libraryA, -1, -1), want: falseDoubt},
+		"killed later":        {asked: libraryA, harm: harmed(ownerKilled, libraryA, 12, 12), want: falseDoubt},
+		"another one killed":  {asked: libraryA, harm: harmed(ownerKilled, libraryB, 1, 1), want: falseDoubt},
+		"paused":              {asked: libraryA, harm: harmed(ownerPaused, libraryA, 0, 11), want: ownerPaused},
+		"store away":          {asked: libraryA, harm: harmed(storeAway, "", 0, 9), want: storeAway},
+		"store back in time":  {asked: libraryA, harm: harmed(storeAway, "", 0, 6), want: falseDoubt},
+		"server away":         {asked: clientName, harm: harmed(serverAway, serveName, 0, 9), want: serverAway},
+		"server back in time": {asked: clientName, harm: harmed(serverAway, serveName, 0, 2), want: falseDoubt},
+		"server not needed":   {asked: libraryA, harm: harmed(serverAway, serveName, 0, 9), want: falseDoubt},
+		"a rival killed": {
+			asked: libraryA,
+			harm:  harmed(ownerKilled, libraryA, 1, 1),
+			notes: []Note{{Instance: libraryB, At: start, Type: pawl.EventAdmission, Owns: true}},
+			want:  falseDoubt,
+		},
+	} {
+		record := &Record{
+			Row: driver.Operation{CreatedAt: start, Status: driver.NeedsReconciliation, Permitted: 1},
+			Log: []driver.Entry{{Type: "takeover", Fence: 2, At: at(10)}},
+		}
+		o := &order{begun: start, notes: c.notes, history: []event{
+			{verb: execute, instance: c.asked},
+			{verb: look, Answer: Answer{State: waiting, Record: record}},
+		}}
+		harms := &timeline{periods: []period{c.harm}}
+		lease := func(string) time.Duration { return 10 * time.Second }
+		if got := o.doubt(harms, lease); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+		o.books.calls++
+		if got := o.doubt(harms, lease); got != noDoubt {
+			t.Errorf("%s: got %q for an operation that was called", name, got)
+		}
+	}
+}
