@@ -77,9 +77,9 @@ func newWire(tb testing.TB, server string) *wire {
 				continue
 			}
 			waiting := new(atomic.Bool)
-			running.Go(func() { pass(server, client, func() { waiting.Store(true) }) })
+			running.Go(func() { pass(server, client, func(int) { waiting.Store(true) }) })
 			running.Go(func() {
-				pass(client, server, func() {
+				pass(client, server, func(int) {
 					if waiting.Swap(false) {
 						w.trips.Add(1)
 					}
@@ -92,12 +92,12 @@ func newWire(tb testing.TB, server string) *wire {
 }
 
 // pass copies until one side closes, and tells before it sends something on.
-func pass(to, from net.Conn, tell func()) {
+func pass(to, from net.Conn, tell func(bytes int)) {
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			tell()
+			tell(n)
 			_, writeErr := to.Write(buffer[:n])
 			err = errors.Join(err, writeErr)
 		}

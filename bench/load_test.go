@@ -1,0 +1,275 @@
+package bench
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// This file has the callers of the overload, and the limits that make a store the bottleneck.
+
+const (
+	saturatingCallers = 256
+	mostUnderWay      = 50_000 // keeps the generator from exhausting the machine
+)
+
+// load is a gate and its callers. Each request has a new key, and is never repeated.
+type load struct {
+	store   driver.Store
+	gate    *pawl.Gate
+	running sync.WaitGroup
+
+	underWay                           atomic.Int64
+	offered, finished, refused, failed atomic.Int64
+}
+
+type counts struct{ offered, finished, refused, failed int64 }
+
+type immediate struct{}
+
+func (immediate) Perform(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome, error) {
+	return pawl.Succeeded("cr_1"), nil
+}
+
+func newLoad(tb testing.TB, store driver.Store) *load {
+	l := &load{store: store}
+	onEvent := func(_ context.Context, e pawl.Event) { // An operation can finish after its caller has left.
+		if e.Type == pawl.EventReport && e.Err == nil && e.Status == pawl.StatusSucceeded {
+			l.finished.Add(1)
+		}
+	}
+	var err error
+	l.gate, err = pawl.New(tb.Context(), store, &pawl.Config{Logger: silent(), OnEvent: onEvent}, pawl.Handle(immediate{}))
+	check(tb, err)
+	return l
+}
+
+func (l *load) counts() counts {
+	return counts{offered: l.offered.Load(), finished: l.finished.Load(), refused: l.refused.Load(), failed: l.failed.Load()}
+}
+
+// request reports whether the caller got a success.
+func (l *load) request() bool {
+	key := pawl.Key(strconv.FormatInt(l.offered.Add(1), 10))
+	_, err := l.gate.Execute(context.Background(), pawl.Request{Under: key, Caller: bench.Alice(), Intent: bench.NewCredit()})
+	switch {
+	case err == nil:
+	case driver.ReasonOf(err) == rules.ReasonOverloaded:
+		l.refused.Add(1)
+	default:
+		l.failed.Add(1)
+	}
+	return err == nil
+}
+
+// saturate returns how many operations a second finish if callers work without a pause. The first fifth is a warm-up.
+func (l *load) saturate(length time.Duration) float64 {
+	var ended atomic.Bool
+	for range saturatingCallers {
+		l.running.Go(func() {
+			for !ended.Load() {
+				l.request()
+			}
+		})
+	}
+	defer l.running.Wait()
+	defer ended.Store(true)
+	time.Sleep(length / 5)
+	before := l.finished.Load()
+	begun := time.Now()
+	time.Sleep(length - length/5)
+	return float64(l.finished.Load()-before) / time.Since(begun).Seconds()
+}
+
+// offer starts requests at a rate, and doesn't wait for their answers. If the generator gets no CPU, it leaves requests
+// out instead of sending them all at once. took can be nil.
+func (l *load) offer(rate float64, length time.Duration, took *latencies) {
+	const longestCatchUp = 50 * time.Millisecond
+	due := 0.0
+	last := time.Now()
+	for end := last.Add(length); last.Before(end); {
+		time.Sleep(time.Millisecond)
+		now := time.Now()
+		due += rate * min(now.Sub(last), longestCatchUp).Seconds()
+		last = now
+		for ; due >= 1; due-- {
+			if l.underWay.Load() >= mostUnderWay {
+				continue
+			}
+			l.underWay.Add(1)
+			took.begin()
+			l.running.Go(func() {
+				defer l.underWay.Add(-1)
+				if l.request() {
+					took.add(time.Since(now))
+				}
+			})
+		}
+	}
+}
+
+// latencies are those of the requests of one period. Nil records nothing.
+type latencies struct {
+	begun     atomic.Int64
+	mu        sync.Mutex
+	succeeded []time.Duration
+}
+
+func (l *latencies) begin() {
+	if l != nil {
+		l.begun.Add(1)
+	}
+}
+
+func (l *latencies) add(d time.Duration) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.succeeded = append(l.succeeded, d)
+}
+
+// ninetieth returns the time within which nine of ten requests succeeded. The others count as endless.
+func (l *latencies) ninetieth() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	share := 0.9 * float64(l.begun.Load()) / float64(len(l.succeeded))
+	if len(l.succeeded) == 0 || share > 1 {
+		return math.MaxInt64
+	}
+	return bench.Quantile(l.succeeded, share)
+}
+
+func (l *load) usualLatency(rate float64, length time.Duration) time.Duration {
+	var took latencies
+	l.offer(rate, length, &took)
+	l.running.Wait()
+	return took.ninetieth()
+}
+
+// untilNormal offers a rate, and returns the start of the first two seconds in a row whose latency is normal: at most
+// twice the usual one, plus 10 ms. It returns limit if there are none.
+func (l *load) untilNormal(rate float64, usual, limit time.Duration) time.Duration {
+	normal := 2*min(usual, time.Second) + 10*time.Millisecond
+	var seconds []*latencies
+	for {
+		took := &latencies{}
+		l.offer(rate, time.Second, took)
+		seconds = append(seconds, took)
+		first := len(seconds) - 3 // The requests of the last second are still under way.
+		switch start := time.Duration(first) * time.Second; {
+		case first < 0:
+		case start >= limit:
+			return limit
+		case seconds[first].ninetieth() <= normal && seconds[first+1].ninetieth() <= normal:
+			return start
+		}
+	}
+}
+
+// peakMemory returns the most memory that the process has during do.
+func peakMemory(do func()) (peak float64) {
+	debug.FreeOSMemory()
+	ctx, cancel := context.WithCancel(context.Background())
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		for wait.Sleep(ctx, 50*time.Millisecond) {
+			peak = max(peak, residentMemory())
+		}
+	})
+	do()
+	cancel()
+	sampling.Wait()
+	return peak
+}
+
+// residentMemory includes SQLite's memory only on Linux. Elsewhere, it is what Go's runtime holds.
+func residentMemory() float64 {
+	var size, resident float64
+	pages, _ := os.ReadFile("/proc/self/statm")
+	if _, err := fmt.Sscan(string(pages), &size, &resident); err == nil {
+		return resident * float64(os.Getpagesize())
+	}
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	return float64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
+}
+
+// narrowLink returns an address that leads to a server. All of its connections together send 500 kB a second there.
+func narrowLink(tb testing.TB, network, address, server string) string {
+	const perByte = time.Second / 500_000
+	listener, err := new(net.ListenConfig).Listen(tb.Context(), network, address)
+	check(tb, err)
+	var mu sync.Mutex
+	var free time.Time
+	occupy := func(bytes int) {
+		mu.Lock()
+		if now := time.Now(); free.Before(now) {
+			free = now
+		}
+		free = free.Add(time.Duration(bytes) * perByte)
+		arrival := free
+		mu.Unlock()
+		time.Sleep(time.Until(arrival))
+	}
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			database, err := new(net.Dialer).DialContext(tb.Context(), network, server)
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			running.Go(func() { pass(database, client, occupy) })
+			running.Go(func() { pass(client, database, func(int) {}) })
+		}
+	})
+	tb.Cleanup(func() {
+		_ = listener.Close()
+		running.Wait()
+	})
+	return listener.Addr().String()
+}
+
+// shareWriteLock is another program that takes SQLite's write lock for 90 ms, after each 10 ms without it.
+func shareWriteLock(tb testing.TB, path string) {
+	db, err := sql.Open("sqlite", path+"?_txlock=immediate")
+	check(tb, err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for wait.Sleep(tb.Context(), 100*time.Microsecond) {
+			tx, err := db.Begin()
+			if err != nil { // Pawl has the lock.
+				continue
+			}
+			time.Sleep(90 * time.Millisecond)
+			_ = tx.Rollback()
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+	tb.Cleanup(func() {
+		running.Wait()
+		check(tb, db.Close())
+	})
+}

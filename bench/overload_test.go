@@ -1,0 +1,231 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/mongostore"
+	"github.com/pawl-go/pawl/pgstore"
+	"github.com/pawl-go/pawl/sqlitestore"
+)
+
+const (
+	overloadFactor = 5
+	normalShare    = 0.5 // of the capacity, for the latency before and after the overload
+)
+
+// schedule says how long each phase lasts.
+type schedule struct {
+	capacity, normal, overload time.Duration
+	recovery                   time.Duration // at most
+}
+
+// target is a store to overload.
+type target struct {
+	name string
+	open func(testing.TB) (driver.Store, error)
+	// inProcess says that the rows count as the process's memory. So the normal run lasts as long as the overload, and
+	// has a store of its own.
+	inProcess bool
+}
+
+func targets() []target {
+	return []target{
+		{name: "Memory", inProcess: true, open: func(testing.TB) (driver.Store, error) { return memstore.New(nil) }},
+		{name: "SQLite", open: func(tb testing.TB) (driver.Store, error) { return openSQLite(tb, false) }},
+		{name: "PostgreSQL", open: func(tb testing.TB) (driver.Store, error) { return openPostgres(tb, false) }},
+		{name: "MongoDB", open: func(tb testing.TB) (driver.Store, error) { return openMongoDB(tb, false) }},
+		{name: "SQLite, limited", open: func(tb testing.TB) (driver.Store, error) { return openSQLite(tb, true) }},
+		{name: "PostgreSQL, limited", open: func(tb testing.TB) (driver.Store, error) { return openPostgres(tb, true) }},
+		{name: "MongoDB, limited", open: func(tb testing.TB) (driver.Store, error) { return openMongoDB(tb, true) }},
+	}
+}
+
+// silent is the logger of stores and gates. A line for each refusal would measure the terminal.
+func silent() *slog.Logger { return slog.New(slog.DiscardHandler) }
+
+func openSQLite(tb testing.TB, limited bool) (driver.Store, error) {
+	path := filepath.Join(onDisk(tb), "pawl.db")
+	store, err := sqlitestore.Open(tb.Context(), path, &sqlitestore.Options{Logger: silent()})
+	if err == nil && limited {
+		shareWriteLock(tb, path)
+	}
+	return store, err
+}
+
+func openPostgres(tb testing.TB, limited bool) (driver.Store, error) {
+	const socket = ".s.PGSQL.5432"
+	server := start(tb)
+	dsn := server.Database(tb)
+	if limited {
+		folder := onDisk(tb)
+		narrowLink(tb, "unix", filepath.Join(folder, socket), filepath.Join(socketDir(tb, server), socket))
+		dsn = pgtest.With(dsn, "", "host="+folder)
+	}
+	return pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: silent()})
+}
+
+func openMongoDB(tb testing.TB, limited bool) (driver.Store, error) {
+	lab := mongotest.Lab{TB: tb, Folder: onDisk(tb)}
+	address := lab.Set("set", 1).Members[0].Address
+	if limited {
+		address = narrowLink(tb, "tcp", "127.0.0.1:0", address)
+	}
+	uri := "mongodb://" + address + "/bench?directConnection=true"
+	return mongostore.Open(tb.Context(), uri, &mongostore.Options{Logger: silent()})
+}
+
+// load returns callers on a new store, and a function that closes it.
+func (t target) load(tb testing.TB) (*load, func()) {
+	store, err := t.open(tb)
+	check(tb, err)
+	l := newLoad(tb, store)
+	return l, func() {
+		check(tb, l.gate.Close())
+		check(tb, store.Close())
+	}
+}
+
+// overloaded is what one target did.
+type overloaded struct {
+	capacity                 float64 // operations a second
+	offered, finished        float64 // a second, during the overload
+	refused, failed          float64 // shares of the offered requests
+	normalMemory, peakMemory float64 // bytes
+	recovered                time.Duration
+	uncalled                 int
+}
+
+func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
+	l, done := t.load(tb)
+	defer func() { done() }()
+	if t.inProcess {
+		s.capacity = s.overload
+	}
+	o.normalMemory = peakMemory(func() {
+		o.capacity = l.saturate(s.capacity)
+	})
+	if o.capacity == 0 {
+		tb.Fatal("no operation finished")
+	}
+	if t.inProcess {
+		done()
+		l, done = t.load(tb)
+	}
+	normal := l.usualLatency(normalShare*o.capacity, s.normal)
+
+	o.peakMemory = peakMemory(func() {
+		before := l.counts()
+		begun := time.Now()
+		l.offer(overloadFactor*o.capacity, s.overload, nil)
+		seconds := time.Since(begun).Seconds()
+		after := l.counts()
+		offered := float64(after.offered - before.offered)
+		o.offered = offered / seconds
+		o.finished = float64(after.finished-before.finished) / seconds
+		o.refused = float64(after.refused-before.refused) / offered
+		o.failed = float64(after.failed-before.failed) / offered
+	})
+	o.recovered = l.untilNormal(normalShare*o.capacity, normal, s.recovery)
+	l.running.Wait()
+	check(tb, l.gate.Close())
+	o.uncalled = unfinished(tb, l.store)
+	return o
+}
+
+// unfinished counts the operations without a success. The provider always succeeds, and a gate that has closed has
+// written its outcomes, so these got no call.
+func unfinished(tb testing.TB, store driver.Store) (n int) {
+	filter := driver.Filter{
+		Statuses: []driver.Status{driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Failed},
+		Limit:    1000,
+	}
+	for {
+		ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)
+		page, err := store.Operations(ctx, filter)
+		cancel()
+		check(tb, err)
+		n += len(page.Items)
+		if page.Next == "" {
+			return n
+		}
+		filter.Cursor = page.Next
+	}
+}
+
+func (o overloaded) row(name string, s schedule) string {
+	offered := fmt.Sprintf("%.1f", o.offered/o.capacity)
+	if o.offered < 0.95*overloadFactor*o.capacity {
+		offered += ", the most that the CPUs allowed"
+	}
+	recovered := fmt.Sprintf("**%.0f s**", o.recovered.Seconds())
+	if o.recovered >= s.recovery {
+		recovered = fmt.Sprintf("**more than %.0f s**", s.recovery.Seconds())
+	}
+	return fmt.Sprintf("| %s | %.0f/s | %s | **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
+		name, o.capacity, offered, o.finished/o.capacity, o.peakMemory/o.normalMemory, o.normalMemory/1e6,
+		recovered, 100*o.refused, 100*o.failed, o.uncalled)
+}
+
+// targetVariable names the one target that a process measures. In a shared process, the memory that one target
+// leaves behind would count for the next one.
+const targetVariable = "PAWL_OVERLOAD_TARGET"
+
+// BenchmarkOverload offers each store more than it can carry. A part can run alone, such as Overload/MongoDB, and
+// then only prints its rows.
+func BenchmarkOverload(b *testing.B) {
+	s := schedule{capacity: 5 * time.Second, normal: 2 * time.Second, overload: 30 * time.Second, recovery: 20 * time.Second}
+	for _, t := range targets() {
+		if t.name == os.Getenv(targetVariable) {
+			fmt.Printf("\n%s\n", t.overload(b, s).row(t.name, s))
+			return
+		}
+	}
+	head := []string{
+		"| | capacity | offered | finished | memory | normal again after | refused | other errors | uncalled |",
+		"|---|--:|--:|--:|--:|--:|--:|--:|--:|",
+	}
+	progress("%s", head[0])
+	var rows []string
+	for _, t := range targets() {
+		b.Run(t.name, func(b *testing.B) {
+			row := t.inOwnProcess(b)
+			progress("%s", row)
+			rows = append(rows, row)
+		})
+	}
+	if len(rows) == len(targets()) {
+		write(b, "overload", append(head, rows...)...)
+	}
+}
+
+// inOwnProcess returns the target's row of the table.
+func (t target) inOwnProcess(b *testing.B) string {
+	cmd := exec.CommandContext(b.Context(), os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkOverload$", "-test.benchtime=1x")
+	cmd.Env = append(os.Environ(), targetVariable+"="+t.name)
+	out, err := cmd.CombinedOutput()
+	row := regexp.MustCompile(`(?m)^\| .* \|$`).Find(out)
+	if err != nil || row == nil {
+		b.Fatalf("the measurement has no result: %v: %s", err, out)
+	}
+	return string(row)
+}
+
+// TestEachOverload runs each target for a moment. It checks no times.
+func TestEachOverload(t *testing.T) {
+	s := schedule{capacity: 2 * time.Second, normal: time.Second / 10, overload: time.Second, recovery: 0}
+	for _, target := range targets() {
+		t.Run(target.name, func(t *testing.T) { t.Log(target.overload(t, s).row(target.name, s)) })
+	}
+}
