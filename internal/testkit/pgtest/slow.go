@@ -1,0 +1,93 @@
+package pgtest
+
+import (
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// SlowLink is a synchronous standby's connection to its primary. Each commit waits for a message on it.
+type SlowLink struct {
+	delay atomic.Int64
+}
+
+// SetDelay makes each later commit take at least d. Commits that overlap don't wait for each other.
+func (l *SlowLink) SetDelay(d time.Duration) { l.delay.Store(int64(d)) }
+
+// DistantStandby runs a synchronous standby of a server that belongs to the test. Its link has no delay at first.
+func (s *Server) DistantStandby(tb testing.TB) *SlowLink {
+	tb.Helper()
+	const socket = ".s.PGSQL.5432"
+	standby := s.Standby(tb)
+	dir := filepath.Join(standby.dir, "link")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		tb.Fatal(err)
+	}
+	listener, err := net.Listen("unix", filepath.Join(dir, socket))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	link := &SlowLink{}
+	var running sync.WaitGroup
+	tb.Cleanup(func() {
+		_ = listener.Close()
+		standby.Kill(tb) // That ends its connection.
+		running.Wait()
+	})
+	running.Go(func() {
+		for {
+			follower, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			primary, err := net.Dial("unix", filepath.Join(s.dir, socket))
+			if err != nil {
+				_ = follower.Close()
+				continue
+			}
+			running.Go(func() { link.carry(follower, primary) })
+			running.Go(func() { new(SlowLink).carry(primary, follower) })
+		}
+	})
+	conninfo := "host=" + dir + " user=postgres application_name=" + standbyName
+	err = errors.Join(own(dir), standby.configure(map[string]string{"primary_conninfo": conninfo}))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	standby.Restart(tb)
+	s.AwaitStandby(tb)
+	return link
+}
+
+// carry delivers each message after the delay, until one side closes its connection.
+func (l *SlowLink) carry(from, to net.Conn) {
+	type message struct {
+		data []byte
+		due  time.Time
+	}
+	underWay := make(chan message, 4096)
+	var delivering sync.WaitGroup
+	defer delivering.Wait()
+	defer close(underWay)
+	delivering.Go(func() {
+		defer to.Close()
+		for m := range underWay {
+			time.Sleep(time.Until(m.due))
+			_, _ = to.Write(m.data) // After an error, the other direction closes from.
+		}
+	})
+	buffer := make([]byte, 64<<10)
+	for {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		underWay <- message{data: slices.Clone(buffer[:n]), due: time.Now().Add(time.Duration(l.delay.Load()))}
+	}
+}

@@ -1,0 +1,37 @@
+package mcp_test
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+)
+
+// TestSlowCommits runs an approved call once, on a PostgreSQL whose standby is far away.
+func TestSlowCommits(t *testing.T) {
+	t.Parallel()
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, commit := range []time.Duration{1100 * time.Millisecond, 3 * time.Second} {
+		running.Go(func() {
+			t.Run(commit.String(), func(t *testing.T) { slowCommits(newWorld(t, proxies[0]), commit) })
+		})
+	}
+}
+
+func slowCommits(w *world, commit time.Duration) {
+	database := pgtest.Start(w, pgtest.Newest(w), nil)
+	link := database.DistantStandby(w)
+	w.onLaptop()
+	w.env = append(w.env, "PAWL_STORE="+database.DSN("postgres", "postgres"))
+	w.typed(0, "migrate")
+	a := w.agent()
+	request := a.call("waiting", create, credit)
+	a.stop() // Otherwise, the proxy can start the call before the commits are slow.
+	w.typed(0, "approve", request.id)
+
+	link.SetDelay(commit)
+	w.agent().until("succeeded", create, credit)
+	w.ran(1)
+}
