@@ -18,8 +18,8 @@ func (g *Gate) change(ctx context.Context, id driver.OperationID, decide driver.
 // apply is Apply, and tells if there is a new reason to suspect that the action happened twice [M7].
 func (g *Gate) apply(ctx context.Context, id driver.OperationID, decide driver.Decision) (after driver.Operation, at time.Time, err error) {
 	var before atomic.Uint32 // the marks; the store can go on after the caller left
-	g.entrance.push()
-	defer g.entrance.leave()
+	ticket := g.entrance.push()
+	defer g.entrance.leave(ticket)
 	after, at, err = Apply(ctx, g.store, g.writeBound(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		before.Store(uint32(o.Marks))
 		return decide(o, now)

@@ -19,19 +19,27 @@ const (
 
 // entrance lets new operations in only as fast as the store finishes those that are in [G2]. It counts the writes that
 // are under way. Those of owners never wait here, so admitted work goes before new work.
+//
+// A write that hangs, for example on a dead connection, says nothing about the store's load. So while the entrance is
+// busy, it counts only the writes of the present period and of the one before.
 type entrance struct {
-	patience time.Duration // how long a request waits for its turn
+	timeout time.Duration // StoreCallTimeout, which is the length of a period; a request waits for half of it
 
 	mu          sync.Mutex
-	writes      int
-	waiting     list.List // the requests in their order, each as a channel that its turn closes
-	room        int       // how many may wait; about as many as get their turn in half of the patience
+	period      ticket
+	begun       wait.Stopwatch // since the period began
+	writes      [2]int         // of the present period, and of the one before
+	waiting     list.List      // of *newcomer, in the order of arrival
+	room        int            // how many may wait; about as many as get their turn in a quarter of the timeout
 	unconfirmed int
 	logged      wait.Stopwatch // since the last refusal in the log
 }
 
-func newEntrance(patience time.Duration) *entrance {
-	return &entrance{patience: patience, room: mostWaiting}
+// ticket names the period in which a write began.
+type ticket uint64
+
+func newEntrance(timeout time.Duration) *entrance {
+	return &entrance{timeout: timeout, room: mostWaiting}
 }
 
 // isFull reports whether enter would refuse a request now. That spares an overloaded process the work of preparing it.
@@ -42,59 +50,81 @@ func (e *entrance) isFull() bool {
 }
 
 func (e *entrance) full() bool {
-	return e.unconfirmed >= mostUnconfirmed || e.writes >= mostWrites && e.waiting.Len() >= e.room
+	if e.busy() && e.begun.Elapsed() >= e.timeout {
+		e.period++
+		e.begun, e.writes = wait.Start(), [2]int{0, e.writes[0]}
+		e.callNext()
+	}
+	return e.unconfirmed >= mostUnconfirmed || e.busy() && e.waiting.Len() >= e.room
 }
 
-// enter waits for the turn of an admission. If it returns nil, call leave after the write.
-func (e *entrance) enter(ctx context.Context) error {
-	e.mu.Lock()
-	if e.full() {
-		e.mu.Unlock()
-		return rules.Overloaded()
-	}
-	if e.writes < mostWrites { // then none waits
-		e.writes++
-		e.room = min(e.room+1, mostWaiting)
-		e.mu.Unlock()
-		return nil
-	}
-	ahead, turn := e.waiting.Len(), make(chan struct{})
-	place := e.waiting.PushBack(turn)
-	e.mu.Unlock()
+func (e *entrance) busy() bool { return e.writes[0]+e.writes[1] >= mostWrites }
 
-	waited := wait.Start()
-	wait.SleepUnless(ctx, turn, e.patience)
-
+// enter waits for the turn of an admission. Unless it returns an error, call leave after the write.
+func (e *entrance) enter(ctx context.Context) (ticket, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if waited.Elapsed() > e.patience/2 { // those that would wait as long are better refused immediately
+	if e.full() {
+		return 0, rules.Overloaded()
+	}
+	if !e.busy() { // then none waits
+		e.room = min(e.room+1, mostWaiting)
+		return e.count(), nil
+	}
+	ahead, me := e.waiting.Len(), &newcomer{called: make(chan struct{})}
+	place, waited := e.waiting.PushBack(me), wait.Start()
+
+	e.mu.Unlock()
+	wait.SleepUnless(ctx, me.called, e.timeout/2)
+	e.mu.Lock()
+
+	if waited.Elapsed() > e.timeout/4 { // those that would wait as long are better refused immediately
 		e.room = min(e.room, ahead/2)
 	}
 	select {
-	case <-turn:
-		return nil
+	case <-me.called:
+		return me.ticket, nil
 	default:
 	}
 	e.waiting.Remove(place)
-	return rules.Overloaded()
+	return 0, rules.Overloaded()
+}
+
+// newcomer is a request that waits for its turn.
+type newcomer struct {
+	called chan struct{} // is closed when it has its ticket
+	ticket ticket
 }
 
 // push counts a write that doesn't wait. Call leave after it.
-func (e *entrance) push() {
+func (e *entrance) push() ticket {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.writes++
+	return e.count()
 }
 
-// leave ends a write, and gives its place to the request that has waited longest.
-func (e *entrance) leave() {
+func (e *entrance) count() ticket {
+	e.writes[0]++
+	return e.period
+}
+
+// leave ends a write.
+func (e *entrance) leave(t ticket) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.writes > mostWrites || e.waiting.Len() == 0 {
-		e.writes--
-		return
+	if age := e.period - t; age < ticket(len(e.writes)) {
+		e.writes[age]--
 	}
-	close(e.waiting.Remove(e.waiting.Front()).(chan struct{}))
+	e.callNext()
+}
+
+// callNext gives the free places to the requests that have waited longest.
+func (e *entrance) callNext() {
+	for !e.busy() && e.waiting.Len() > 0 {
+		next := e.waiting.Remove(e.waiting.Front()).(*newcomer)
+		next.ticket = e.count()
+		close(next.called)
+	}
 }
 
 // countUnconfirmed changes the number of admissions whose rows this process looks for.

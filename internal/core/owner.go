@@ -193,8 +193,8 @@ func (o *owner) shortReport(ctx context.Context, out rules.Outcome, pause time.D
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	g.entrance.push()
-	defer g.entrance.leave()
+	ticket := g.entrance.push()
+	defer g.entrance.leave(ticket)
 	ok, err := g.reporter.Report(ctx, driver.Report{
 		ID: op.ID, Fence: o.by.Fence, OwnedSince: o.by.Since,
 		Status: decided.Next.Status, Result: decided.Next.Result, Reason: decided.Next.Reason, Pause: pause,

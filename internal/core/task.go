@@ -71,7 +71,7 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 	admitting, cancel := context.WithTimeout(ctx, g.writeBound())
 	defer cancel()
 	op, fresh, err = x.insert(admitting, g.store, start)
-	g.entrance.leave()
+	g.entrance.leave(x.ticket)
 	if err == nil && ctx.Err() != nil { // the caller has left, and would never get the token
 		err = rules.NotConfirmed(ctx.Err())
 	}

@@ -507,3 +507,24 @@ func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
 		})
 	}
 }
+
+// Writes that hang on a dead connection don't keep new requests from a store that works.
+func TestDeadConnectionIsNoOverload(t *testing.T) { // [G2]
+	scenario(t, func(w *world) {
+		p := w.startBlind()
+		var admissions atomic.Int32
+		p.link.disturb(func(call string) fault {
+			if call == "Admit" && admissions.Add(1) <= 256 {
+				return fault{before: 20 * time.Second}
+			}
+			return fault{}
+		})
+		var callers sync.WaitGroup
+		w.offer(p, &callers, "hanging ", 256, 4)
+		later := w.offer(p, &callers, "later ", 256, 1)
+		callers.Wait()
+		if later.refused > 0 {
+			w.Errorf("%d requests are refused, three seconds after the last write began to hang", later.refused)
+		}
+	})
+}
