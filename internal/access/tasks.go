@@ -59,7 +59,11 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 	// Take the permission back, as a gate does when it is too late for a call.
 	const late = "too little time was left for a call"
 	_, err = s.gates.tasks.ReportTask(ctx, token, rules.Outcome{Type: rules.OutcomeNotSent, Reason: late})
-	return api.Task{}, cmp.Or(err, driver.Errorf(driver.ErrNotOwner, "%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late))
+	if err != nil { // its reason could say that nothing was written, and the permission stands
+		return api.Task{}, driver.Errorf(driver.ErrUnavailable, "%s, and the permission wasn't taken back: %v", late, err)
+	}
+	return api.Task{}, driver.Errorf(driver.ErrNotOwner,
+		"%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late)
 }
 
 // ConfirmTask is StartTask for an owner that has made no call. It can be repeated, and adds no second permission. It never

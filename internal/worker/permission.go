@@ -107,5 +107,8 @@ func (o *Owner) withoutPermission(s rules.Situation, why error) rules.Step {
 	if step.Outcome.Type == rules.OutcomeFailed && !o.Holds { // the backend has recorded that along with its refusal
 		return rules.Step{Move: rules.MoveLeave}
 	}
+	if step.Move == rules.MoveReport && driver.ClassOf(why) == driver.ErrMisconfigured {
+		step.Outcome.Reason = "the permission couldn't be used: " + why.Error()
+	}
 	return step
 }

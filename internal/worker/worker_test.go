@@ -13,6 +13,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/internal/worker"
 	"github.com/pawl-go/pawl/memstore"
@@ -21,9 +22,10 @@ import (
 
 // fault is what happens to one call of the backend.
 type fault struct {
-	delay time.Duration // of the response
-	fail  bool          // the request never arrives
-	lose  bool          // the response is lost
+	delay  time.Duration // of the response
+	fail   bool          // the request never arrives
+	refuse bool          // the connection is refused
+	lose   bool          // the response is lost
 }
 
 // line is the real session of a command, behind a connection with faults.
@@ -47,6 +49,9 @@ func newLine(t *testing.T, tm timings.Timings, f func(string, int) fault) *line 
 func send[T any](l *line, call string, do func() (T, error)) (none T, _ error) {
 	l.counts[call]++
 	f, lost := l.fault(call, l.counts[call]), driver.Errorf(driver.ErrUnavailable, "no response")
+	if f.refuse {
+		return none, &driver.Error{Class: driver.ErrUnavailable, Reason: rules.ReasonUnreachable, Text: "no connection"}
+	}
 	if f.fail {
 		return none, lost
 	}
@@ -217,6 +222,19 @@ func TestPermit_Twice(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := second.Permit(t.Context(), 0, false); !errors.Is(err, driver.ErrNotOwner) || l.row(t).Standing != 1 {
+		t.Errorf("got the error %v with %d permissions", err, l.row(t).Standing)
+	}
+}
+
+// A question that never left has no permission to give back, so an earlier one stays.
+func TestPermit_TwiceDuringAnOutage(t *testing.T) {
+	l := newLine(t, timings.Timings{}, func(call string, number int) fault { return fault{refuse: call == "start" && number == 2} })
+	first := l.admit(t)
+	second := *first
+	if err := first.Permit(t.Context(), 0, false); err != nil {
+		t.Fatal(err)
+	}
+	if err := second.Permit(t.Context(), 0, false); !errors.Is(err, driver.ErrUnavailable) || l.row(t).Standing != 1 {
 		t.Errorf("got the error %v with %d permissions", err, l.row(t).Standing)
 	}
 }
