@@ -20,7 +20,7 @@ type inTx struct{}
 //
 // The transaction holds the file's write lock, so all other writes wait until do returns: do nothing slow in
 // it, and call the store only through in. After Timings.AdmissionBound, the transaction is rolled back. The store's own
-// writes get their turn between two transactions. If a transaction doesn't get its turn within Timings.StoreCallTimeout, do
+// writes get their turn between two transactions. If a transaction doesn't get its turn within Timings.AdmissionBound, do
 // isn't called, and the error is ErrNotConfirmed.
 //
 // If do ignores the error of a statement, SQLite can have rolled back the whole transaction: that happens if
@@ -31,7 +31,7 @@ func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx *Tx, i
 		return err
 	}
 	defer s.calls.Done()
-	waiting, cancel := context.WithTimeout(ctx, s.patience(admission))
+	waiting, cancel := context.WithTimeout(ctx, s.patience(usual))
 	defer cancel()
 	select {
 	case s.lent <- struct{}{}: // one at a time, because the others would keep the readers' connections
