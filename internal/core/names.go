@@ -21,7 +21,7 @@ func (g *Gate) checkName(ctx context.Context, u driver.Use, c driver.Caller) err
 	exists := func(u driver.Use) (bool, error) {
 		k, err := g.find(ctx, rules.OperationID(g.identity.Secret, u, c))
 		if err != nil && u.IsKey() {
-			err = rules.NotConfirmed(err) // an earlier request can have started the operation
+			err = unread(err)
 		}
 		return k.Operation != nil || k.Grant != nil, err
 	}

@@ -199,3 +199,27 @@ func TestCase_CF18_ATokenThatWasSignedAgain(t *testing.T) {
 		w.fails("Execute for another intent", err, pawl.ErrKeyReused)
 	})
 }
+
+// replaced is a store whose reads find out that it has become another one.
+type replaced struct{ *link }
+
+func (replaced) Find(context.Context, driver.OperationID) (driver.Known, error) {
+	return driver.Known{}, driver.Errorf(driver.ErrMisconfigured, "the store was replaced")
+}
+
+// No request is told to repeat what will fail each time.
+func TestALastingErrorOfARead(t *testing.T) {
+	scenario(t, func(w *world) {
+		granted := w.issue(w.start(), "ticket-42")
+		w.wrap = func(l *link) driver.Store { return replaced{l} }
+		p := w.start()
+		for name, r := range map[string]pawl.Request{
+			"under a grant":     granted,
+			"without the grant": {Under: pawl.Grant{ID: "missing"}, Caller: ana, Intent: c250},
+			"an unclean key":    under("order-17 "),
+		} {
+			_, err := p.Execute(w.Context(), r)
+			w.fails(name, err, pawl.ErrMisconfigured)
+		}
+	})
+}
