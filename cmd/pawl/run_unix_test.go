@@ -190,7 +190,7 @@ func TestRun_StartsAfterOneThatDidnt(t *testing.T) {
 	startRun(t, c)
 	third := runOnce(t, folder, "echo >> started")
 	_ = third.Run()
-	if said := fmt.Sprint(third.Stderr); !strings.Contains(said, "an earlier run started the command") {
+	if said := fmt.Sprint(third.Stderr); !strings.Contains(said, "an earlier run may have started the command") {
 		t.Errorf("a run beside it says: %s", said)
 	}
 	if err := os.WriteFile(folder+"/go", nil, 0o600); err != nil {

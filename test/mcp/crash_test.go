@@ -136,18 +136,19 @@ func TestProxyRecordsTheOutcomeAfterItsClientLeft(t *testing.T) {
 	})
 }
 
-// If the permission comes late, another process can own the operation by then [O5].
-func TestLatePermissionIsNotUsed(t *testing.T) {
+// If the response with the permission is lost, the proxy confirms the permission, and no person is asked [O5, G3].
+func TestLostPermissionIsConfirmed(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		var once sync.Once
 		w.around.Store(new(func(r *http.Request, serve func()) {
 			serve()
-			if w.events.add(path.Base(r.URL.Path)); path.Base(r.URL.Path) == "start" {
-				once.Do(func() { time.Sleep(1100 * time.Millisecond) })
+			w.events.add(path.Base(r.URL.Path))
+			if path.Base(r.URL.Path) == "start" {
+				once.Do(func() { panic(http.ErrAbortHandler) })
 			}
 		}))
 		w.agent().run("succeeded", create, credit)
-		w.equal("a second permission", strings.Count(w.events.String(), "start") > 1, true)
+		w.equal("a confirmation", strings.Contains(w.events.String(), "confirm"), true)
 		w.ran(1)
 	})
 }
