@@ -210,7 +210,7 @@ func (d Desk) Ask(q Question, a *Answer) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), q.Patience)
 	defer cancel()
 	if *a, err = d.do(ctx, q); err != nil {
-		*a = Answer{State: stateOfError(err), Text: err.Error()}
+		*a = Answer{State: stateOfError(err), Text: err.Error(), Reason: driver.ReasonOf(err)}
 	}
 	return nil
 }
@@ -264,6 +264,7 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 	a := Answer{State: succeeded, Text: op.Result, First: this.first.Load(), Marked: op.DuplicateSuspected}
 	if err != nil {
 		a.State, a.Text = stateOfError(err), err.Error()
+		a.Reason = driver.ReasonOf(err)
 	}
 	if d.store == nil && a.State == used { // The HTTP API has one status for both reasons, and Execute refuses no repeat.
 		a.State = revoked

@@ -91,6 +91,7 @@ type Question struct {
 type Answer struct {
 	State  state
 	Text   string // the result of a success; otherwise, a reason or an error
+	Reason string // of an error
 	First  bool   // This call admitted the operation.
 	Marked bool   // Pawl suspects a duplicate.
 	Rows   int    // in the ledger, at a look

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -256,6 +257,9 @@ func (r *run) judge(o *order) {
 		switch {
 		case e.State == unanswered:
 			r.count("calls without an answer", 1)
+			if e.Reason == rules.ReasonOverloaded {
+				r.count("calls without an answer: refused as overloaded", 1)
+			}
 		case e.verb == look:
 			last = e.State
 		}

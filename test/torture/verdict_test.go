@@ -42,7 +42,8 @@ func (o *order) verdict() (found []string) {
 			last = e
 		}
 	}
-	find(unstarted, o.needsApproval() && last.State == granted) // [Q9]
+	ranUnseen := purged && o.books.calls > 0                                  // On a busy machine, the audit can come after the purge.
+	find(unstarted, o.needsApproval() && last.State == granted && !ranUnseen) // [Q9]
 	find(twice, len(o.books.credits) > 1)
 	find(unfinished, !purged && (last.State == unanswered || last.State == open) || last.State == waiting && last.Text == "")
 	for _, e := range history {
@@ -202,11 +203,12 @@ func TestVerdict(t *testing.T) {
 		"issue:granted perform:succeeded execute: look:succeeded":   {notLinearizable},
 		"issue:granted revoke:used execute:open:first look:waiting": {notLinearizable},
 
-		"ask:asked execute:absent bob: carol:granted perform:succeeded look:succeeded": nil,
-		"ask:asked bob: carol:granted look:granted":                                    {unstarted},
-		"ask:asked bob: carol:granted look:asked":                                      {lost, notLinearizable},
-		"ask:asked bob: carol:granted execute:absent withdraw:revoked look:revoked":    {notLinearizable},
-		"ask:asked bob: bob:granted perform:succeeded look:succeeded":                  {unapprovedRan, notLinearizable},
+		"ask:asked execute:absent bob: carol:granted perform:succeeded look:succeeded":  nil,
+		"ask:asked bob: carol:granted look:granted perform:succeeded later look:absent": nil,
+		"ask:asked bob: carol:granted look:granted":                                     {unstarted},
+		"ask:asked bob: carol:granted look:asked":                                       {lost, notLinearizable},
+		"ask:asked bob: carol:granted execute:absent withdraw:revoked look:revoked":     {notLinearizable},
+		"ask:asked bob: bob:granted perform:succeeded look:succeeded":                   {unapprovedRan, notLinearizable},
 	} {
 		o, now := &order{}, time.Duration(0)
 		if strings.HasPrefix(history, "ask") {
