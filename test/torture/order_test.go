@@ -167,6 +167,9 @@ func (o *order) story() string {
 			}
 		}
 		fmt.Fprintf(&b, "\n%9.4f to %8.4f s  %-9s %-7s  %s %q first=%t", e.from.Seconds(), e.to.Seconds(), e.instance, e.verb, cmp.Or(e.State, "no answer"), e.Text, e.First)
+		if o.Kind == ledger && e.verb == look {
+			fmt.Fprintf(&b, " rows=%d", e.Rows)
+		}
 	}
 	return b.String()
 }

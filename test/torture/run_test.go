@@ -178,7 +178,12 @@ func (r *run) follow(busy context.Context, o *order) {
 // audit reads an order from the store until its operation has ended or waits for a person. An approved one starts by itself.
 func (r *run) audit(o *order) {
 	for {
-		if s := r.inTurn(o, look, oldestAge).State; s != open && (s != granted || !o.needsApproval() || o.age() > retention) {
+		a := r.inTurn(o, look, oldestAge)
+		if o.Kind == ledger && a.State == succeeded && a.Rows == 0 { // The violation then shows whether the row is lost or late.
+			time.Sleep(15 * time.Second)
+			r.inTurn(o, look, oldestAge)
+		}
+		if s := a.State; s != open && (s != granted || !o.needsApproval() || o.age() > retention) {
 			return
 		}
 		time.Sleep(500 * time.Millisecond)
