@@ -84,7 +84,7 @@ func (o *order) doubt(harms *timeline, lease func(instance string) time.Duration
 	var excuses []doubt
 	suspects := o.suspects(record)
 	for _, s := range suspects {
-		for _, candidate := range o.owners(s) {
+		for _, candidate := range o.owners(s, harms.clockLag) {
 			excuse := harms.excuse(candidate, s, lease(candidate.instance))
 			if excuse != noDoubt {
 				excuses = append(excuses, excuse)
@@ -127,7 +127,7 @@ func (o *order) suspects(record *Record) []ownership {
 
 // owners returns the instance that said that it had an ownership. If none did, it returns each one that can have
 // written the row without hearing the confirmation.
-func (o *order) owners(s ownership) (possible []owner) {
+func (o *order) owners(s ownership, clockLag time.Duration) (possible []owner) {
 	from, until := s.from.Add(-clockStep), s.until.Add(-clockStep) // The store's clock is ahead by up to clockStep.
 	admission := s.fence == 0
 	for _, n := range o.notes {
@@ -141,7 +141,7 @@ func (o *order) owners(s ownership) (possible []owner) {
 	for _, e := range o.history {
 		asked := o.begun.Add(e.from)
 		switch {
-		case e.verb != execute || asked.After(s.from):
+		case e.verb != execute || asked.After(s.from.Add(clockLag)):
 		case admission && e.First:
 			return []owner{{instance: e.instance, since: asked}}
 		case e.instance == clientName || admission && e.State == unanswered: // The client doesn't say what it admitted.

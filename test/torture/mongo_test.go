@@ -64,6 +64,7 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	c.routers[0].AddShard(c.shards[0])
 	c.routers[0].AddShard(c.shards[1])
 	c.run = newRun(t, "mongodb://"+c.routers[0].Address+"/torture")
+	c.harms.clockLag = time.Second // The store estimates the time from its last look at the clock.
 	_, err := c.routers[0].Client.Database("torture").Collection("ledger").Indexes().CreateOne(c.ctx, mongo.IndexModel{Keys: bson.M{"account": 1}})
 	must(t, err)
 	s.slow = []fault{c.slowCommits(c.holdSecondaries)}

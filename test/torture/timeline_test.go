@@ -21,6 +21,8 @@ type timeline struct {
 	mu      sync.Mutex
 	periods []period
 
+	clockLag time.Duration // how much earlier than a request the time in its row can be
+
 	lastWrite time.Time // of the test's own writes to PostgreSQL
 	outage    bool      // An outage is under way.
 	suspect   bool      // An outage was under way at some time since lastWrite.
