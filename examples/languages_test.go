@@ -3,11 +3,19 @@ package examples
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -156,14 +164,38 @@ func (p *program) killedInCall(args ...string) bool {
 	return true
 }
 
+// loseFirstResponses puts a proxy before the server, which loses the first response to each path with one of these ends.
+func (p *program) loseFirstResponses(ends ...string) {
+	const variable = "PAWL_SERVER="
+	at := slices.IndexFunc(p.env, func(v string) bool { return strings.HasPrefix(v, variable) })
+	server, err := url.Parse(strings.TrimPrefix(p.env[at], variable))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	var lost sync.Map
+	proxy := httputil.NewSingleHostReverseProxy(server)
+	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
+	proxy.ModifyResponse = func(r *http.Response) error {
+		end := "/" + path.Base(r.Request.URL.Path)
+		if _, before := lost.LoadOrStore(end, true); !before && slices.Contains(ends, end) {
+			return errors.New("lost")
+		}
+		return nil
+	}
+	front := httptest.NewServer(proxy)
+	p.t.Cleanup(front.Close)
+	p.env[at] = variable + front.URL
+}
+
 func live(t *testing.T, p *program) {
 	for _, ticket := range []string{"ticket-42", "unused"} {
 		if got := p.run("approve", ticket, "A-1187", "250.00", "10s"); got != (answer{Grant: ticket}) {
 			t.Fatalf("approve: got %+v", got)
 		}
 	}
-	// If the machine is busy, the permission can come too late for a call. Then recover gets the task.
-	for args := []string{"apply", "ticket-42"}; !p.killedInCall(args...); args = []string{"recover"} {
+	p.loseFirstResponses("/tasks", "/confirm")
+	if !p.killedInCall("apply", "ticket-42") { // [G3]
+		t.Fatal("after lost responses, the program made no call")
 	}
 
 	if got := p.run("apply", "ticket-42"); got != (answer{Status: "admitted"}) {

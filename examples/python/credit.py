@@ -12,6 +12,7 @@ import sys
 import time
 import urllib.error
 import urllib.request
+import uuid
 from pathlib import Path
 
 ALICE = {"principal": "alice"}  # the agent who applies credits
@@ -24,6 +25,7 @@ def pawl(path, body):
     Returns the status, the answer, and the time before the last attempt.
     """
     headers = {"Authorization": "Bearer " + os.environ["PAWL_TOKEN"], "Content-Type": "application/json"}
+    headers["Pawl-Attempt"] = str(uuid.uuid4())  # new for each call of this function, and the same when it repeats
     request = urllib.request.Request(os.environ["PAWL_SERVER"] + path, json.dumps(body).encode(), headers)
     while True:
         asked = time.monotonic()
@@ -51,11 +53,12 @@ def apply(ticket):
 def perform(answer, asked):
     """Calls billing, if that is still allowed, and reports the outcome."""
     task, key = answer["task"], answer["operation"]["id"]
-    if time.monotonic() - asked < task["call_within_ms"] / 1000:
-        outcome = {"status": "succeeded", "result": create_credit(key, task["intent"]["details"])}
-    else:
-        outcome = {"status": "not_sent", "reason": "the permission came too late"}
-    return report(answer, outcome)
+    while time.monotonic() - asked >= task.get("call_within_ms", 0) / 1000:
+        status, confirmed, asked = pawl(f"/v1/tasks/{key}/confirm", {"token": task["token"]})
+        if status != 200:
+            return report(answer, {"status": "not_sent", "reason": "the permission came too late"})
+        task = confirmed["task"]
+    return report(answer, {"status": "succeeded", "result": create_credit(key, task["intent"]["details"])})
 
 
 def report(answer, outcome):
@@ -72,10 +75,9 @@ def recover():
             break
         time.sleep(1)
     stalled = answer["tasks"][0]
-    key, token = stalled["operation"]["id"], stalled["task"]["token"]
+    key = stalled["operation"]["id"]
     if not stalled["task"]["may_have_been_called"]:
-        status, answer, asked = pawl(f"/v1/tasks/{key}/start", {"token": token})
-        return perform(answer, asked) if status == 200 else answer
+        return perform(stalled, time.monotonic())
     if found := find_credit(key):
         return report(stalled, {"status": "succeeded", "result": found})
     return report(stalled, {"status": "needs_reconciliation", "reason": "billing has no such credit, but it may still arrive"})

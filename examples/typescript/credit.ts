@@ -4,6 +4,7 @@
 // node credit.js apply ticket-42
 // node credit.js recover
 // node credit.js status ticket-42
+import { randomUUID } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import createClient from "openapi-fetch";
@@ -41,14 +42,19 @@ async function approve(id: string, account: string, amount: string, lifetime: st
 
 async function apply(grant: string) {
   const asked = performance.now();
-  const { data, error } = await pawl.POST("/v1/tasks", { body: { under: { grant }, caller: alice } });
+  const params = { header: { "Pawl-Attempt": randomUUID() } }; // if a response is lost, send gets the same task again
+  const { data, error } = await pawl.POST("/v1/tasks", { params, body: { under: { grant }, caller: alice } });
   return data ? perform(data, asked) : (error.operation ?? error);
 }
 
 /** Calls billing, if that is still allowed, and reports the outcome. */
 async function perform({ operation, task }: Task, asked: number) {
-  if (performance.now() - asked > task.call_within_ms!) {
-    return report(operation.id, task.token, { status: "not_sent", reason: "the permission came too late" });
+  while (performance.now() - asked >= (task.call_within_ms ?? 0)) {
+    asked = performance.now();
+    const params = { path: { id: operation.id } };
+    const { data } = await pawl.POST("/v1/tasks/{id}/confirm", { params, body: { token: task.token } });
+    if (!data) return report(operation.id, task.token, { status: "not_sent", reason: "the permission came too late" });
+    task = data.task;
   }
   return report(operation.id, task.token, { status: "succeeded", result: await createCredit(operation.id, task.intent.details) });
 }
@@ -69,11 +75,7 @@ async function recover() {
   }
   const { id } = stalled.operation;
   const { token } = stalled.task;
-  if (!stalled.task.may_have_been_called) {
-    const asked = performance.now();
-    const { data, error } = await pawl.POST("/v1/tasks/{id}/start", { params: { path: { id } }, body: { token } });
-    return data ? perform(data, asked) : error;
-  }
+  if (!stalled.task.may_have_been_called) return perform(stalled, performance.now());
   const result = findCredit(id);
   if (result) return report(id, token, { status: "succeeded", result });
   return report(id, token, { status: "needs_reconciliation", reason: "billing has no such credit, but it may still arrive" });
