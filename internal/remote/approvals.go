@@ -32,6 +32,7 @@ func (c *Server) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 		r, failed := c.AwaitReview(polling, waiting.OperationID, body.Caller, longestPoll)
 		switch {
 		case driver.ClassOf(failed) == driver.ErrUnavailable || r.Status == rules.RequestWaiting:
+		case driver.ReasonOf(failed) == reasonNotPawl: // a proxy can have no route while the server restarts
 		case r.Status == rules.RequestExpired:
 			return api.Waiting{}, rules.RequestExpiry(r.ID, r.Reason)
 		default:

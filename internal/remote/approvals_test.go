@@ -30,6 +30,7 @@ type office struct {
 	closed chan struct{}
 
 	older    bool          // the server refuses the parameter wait
+	noRoute  atomic.Bool   // a proxy responds with 404
 	cutAfter time.Duration // a proxy ends each request after this time
 
 	requests, questions, open atomic.Int32
@@ -70,6 +71,11 @@ func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
 	o.requests.Add(1)
 	if r.Method == http.MethodPost && r.URL.Path == "/v1/approvals" {
 		o.questions.Add(1)
+	}
+	if o.noRoute.Load() {
+		page := httptest.NewRecorder()
+		http.NotFound(page, r)
+		return page.Result(), nil
 	}
 	o.open.Add(1)
 	defer o.open.Add(-1)
@@ -134,6 +140,11 @@ func TestAskLetsTheServerWait(t *testing.T) {
 		}, nil, 67, 2},
 		{"a proxy that ends long polls", func(o *office) {
 			o.cutAfter = 5 * time.Second
+			o.answerAfter(time.Minute, true)
+		}, nil, 25, 2},
+		{"a proxy without a route during a restart", func(o *office) {
+			time.AfterFunc(15*time.Second, func() { o.noRoute.Store(true) })
+			time.AfterFunc(25*time.Second, func() { o.noRoute.Store(false) })
 			o.answerAfter(time.Minute, true)
 		}, nil, 25, 2},
 		{"the client is closed", func(o *office) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -113,6 +114,7 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 			err = &driver.Error{Class: driver.ClassOf(err), Text: err.Error(), Cause: err}
 		}
 		next := max(pauses.Next(), r.retryAfter)
+		next += rand.N(next / 2) // callers that were refused together must not return together
 		if class := driver.ClassOf(err); q.once || class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
 			return r, err
 		}
@@ -209,7 +211,7 @@ func (r response) error(server, requestID string) error {
 	case r.status == http.StatusUnauthorized:
 		const text = "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired"
 		return rules.Refused(api.ReasonUnauthorized, text, server)
-	case r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError:
+	case r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError || r.isProxysFailure():
 		text := fmt.Sprintf("the server %s can't answer now, and its status is %d; repeat the call", server, r.status)
 		err := &driver.Error{Class: driver.ErrUnavailable, Text: text}
 		if r.problem.Type == "/problems/too-many-requests" { // a proxy can have passed the request on before its own 429
@@ -219,5 +221,14 @@ func (r response) error(server, requestID string) error {
 	case r.status == http.StatusInternalServerError:
 		return driver.Errorf("", "the server %s has an internal error; its log says more about the request %s", server, requestID)
 	}
-	return driver.Errorf(driver.ErrMisconfigured, "%s doesn't answer as a Pawl server, and its status is %d; check the URL%s", server, r.status, spelling.Hint(server))
+	text := fmt.Sprintf("%s doesn't answer as a Pawl server, and its status is %d; check the URL%s", server, r.status, spelling.Hint(server))
+	return &driver.Error{Class: driver.ErrMisconfigured, Reason: reasonNotPawl, Text: text}
+}
+
+// reasonNotPawl is the reason of a response that no call of a Pawl server gives.
+const reasonNotPawl = "not_a_pawl_server"
+
+// isProxysFailure reports whether a proxy gave up on a request, which the server can have got.
+func (r response) isProxysFailure() bool {
+	return r.problem.Type == "" && (r.status == http.StatusInternalServerError || r.status == http.StatusRequestTimeout)
 }

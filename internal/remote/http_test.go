@@ -7,8 +7,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -119,4 +122,45 @@ func TestRefusalKeepsItsStatus(t *testing.T) {
 			t.Errorf("%d %q: got %d %q", c.status, c.sent, driver.HTTPStatus(err), driver.ReasonOf(err))
 		}
 	}
+}
+
+// crowded is a server that takes 20 requests in each 100 ms, and refuses the others.
+type crowded struct {
+	mu       sync.Mutex
+	arrivals map[time.Time]int
+}
+
+func (c *crowded) RoundTrip(*http.Request) (*http.Response, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slot, w := time.Now().Truncate(100*time.Millisecond), httptest.NewRecorder()
+	c.arrivals[slot]++
+	w.Header().Set("Content-Type", "application/json")
+	if c.arrivals[slot] > 20 {
+		w.Header().Set("Retry-After", "1")
+		problem(http.StatusServiceUnavailable, "not-confirmed", rules.ReasonOverloaded)(w, nil)
+	}
+	return w.Result(), nil
+}
+
+func TestRefusedCallersSpreadOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, err := New("http://pawl.example", "", &http.Client{Transport: &crowded{arrivals: map[time.Time]int{}}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var gaveUp atomic.Int32
+		var callers sync.WaitGroup
+		for range 400 {
+			callers.Go(func() {
+				if _, err := c.send(t.Context(), call{method: http.MethodGet, path: "/healthz"}); err != nil {
+					gaveUp.Add(1)
+				}
+			})
+		}
+		callers.Wait()
+		if gaveUp.Load() > 0 {
+			t.Errorf("%d of 400 callers gave up on a server that could take them all in two seconds", gaveUp.Load())
+		}
+	})
 }
