@@ -50,6 +50,7 @@ type Client struct {
 
 	rescues     *core.Slots
 	lookups     core.Pace
+	unheard     unheard
 	unconfirmed atomic.Int32 // see reclaim
 
 	open context.Context // ends with Close

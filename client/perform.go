@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -152,18 +153,41 @@ func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *
 		return
 	}
 	x.admitted <- t.Operation
-	owner := c.own(ctx, t, func() { x.respond(t.Operation, api.StatusError(t.Operation)) })
-	owner.Holds = *attempt.Start
-	var result worker.Result // its events have the errors
-	if registered, ok := c.handlers[t.Operation.Kind]; h != nil {
-		result, _ = owner.Run(ctx, c.action(ctx, t, *h))
-	} else if ok {
-		result, _ = owner.Run(ctx, c.action(ctx, t, registered))
-	} else {
-		result, _ = owner.GiveBack(ctx, "the program that started the operation has no handler for its kind")
+	for holds := *attempt.Start; c.perform(ctx, t, h, holds, x); holds = false {
+		t, err = c.retake(body)
+		if err != nil {
+			return
+		}
 	}
+}
+
+// perform performs a task that this request has got, and responds. It reports true if the task got no permission, and was
+// given back. holds says that the request asked for a permission.
+func (c *Client) perform(ctx context.Context, t Task, h *core.Handler, holds bool, x *execution) (again bool) {
+	if registered, ok := c.handlers[t.Operation.Kind]; h == nil && ok {
+		h = &registered
+	}
+	result, err := c.run(ctx, t, h, holds, func() { x.respond(t.Operation, api.StatusError(t.Operation)) })
 	op := result.Operation.Read()
 	x.respond(op, api.StatusError(op))
+	return err == nil && result.Uncalled != nil && result.Outcome.Status == api.NotSent
+}
+
+// retake gets a task again that this request gave back. No recovery may be there to perform it: the client can be passive,
+// and only this request has a caller's own function [G3].
+func (c *Client) retake(r api.Request) (Task, error) {
+	ctx, cancel := context.WithTimeout(c.open, timings.Timings{}.Filled().CallWindow)
+	defer cancel()
+	pauses := wait.Backoff{First: time.Second, Longest: 30 * time.Second}
+	for pauses.Sleep(ctx, nil) {
+		t, err := taskOf(c.server.AdmitTask(ctx, api.TaskRequest{Request: r, Start: new(false)}))
+		class := driver.ClassOf(err)
+		notDue := class == driver.ErrRefused && t.Operation.Status == pawl.StatusAdmitted && t.Operation.Reason != ""
+		if !notDue && class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
+			return t, err
+		}
+	}
+	return Task{}, ctx.Err()
 }
 
 // mostUnconfirmed is how many admissions with a lost response a client looks for at the same time.
@@ -175,23 +199,59 @@ func (c *Client) reclaim(attempt api.TaskRequest, lost error) (api.Task, error) 
 	if c.unconfirmed.Add(1) > mostUnconfirmed {
 		return api.Task{}, lost
 	}
-	return worker.Reclaim(c.open, c.server, attempt, lost)
+	told := c.unheard.begin(time.Second) // the attempt has been repeated for seconds already
+	defer told()
+	return worker.Reclaim(c.open, searching{Admitter: c.server, missing: told}, attempt, lost)
 }
 
-// own returns this process as the owner of a task. What only this process knows, such as a success or a call that
-// wasn't sent, is reported again until the server confirms it, or the client closes [G3]. delayed is called before each repetition.
-func (c *Client) own(ctx context.Context, t Task, delayed func()) *worker.Owner {
+// searching calls missing when the server says that it has no such operation.
+type searching struct {
+	worker.Admitter
+	missing func()
+}
+
+func (s searching) Status(ctx context.Context, r api.Request) (api.Operation, error) {
+	op, err := s.Admitter.Status(ctx, r)
+	if errors.Is(err, driver.ErrNotFound) {
+		s.missing()
+	}
+	return op, err
+}
+
+// run brings a task to its end, with a handler that can be nil. What only this process knows, such as a success or a call
+// that wasn't sent, is reported again until the server confirms it, or the client closes [G3]. delayed is called before
+// each repetition. The events have the errors too.
+func (c *Client) run(ctx context.Context, t Task, h *core.Handler, holds bool, delayed func()) (worker.Result, error) {
+	told := c.unheard.begin(t.FinishWithin / 2)
+	defer told()
 	pauses := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
-	return &worker.Owner{
+	owner := worker.Owner{
 		Backend: c.server,
 		Task:    t.body,
-		Repeat: func(out api.Outcome, _ error) bool {
+		Holds:   holds,
+		Repeat: func(out api.Outcome, err error) bool {
 			delayed()
+			if driver.ClassOf(err) != driver.ErrUnavailable { // this can last, and recovery must go on
+				told()
+			}
 			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation // else the lease's end says the same
 			return known && pauses.Sleep(c.open, nil)
 		},
 		Tell: func(event string, elapsed time.Duration, err error) { c.tell(ctx, event, t, elapsed, err) },
 	}
+	if h == nil {
+		return owner.GiveBack(ctx, "the program that started the operation has no handler for its kind")
+	}
+	if t.MayHaveBeenCalled { // whatever this owner says, a doubt remains
+		told()
+	}
+	action := c.action(ctx, t, *h)
+	call := action.Call
+	action.Call = func(ctx context.Context, limit time.Duration) api.Outcome {
+		told()
+		return call(ctx, limit)
+	}
+	return owner.Run(ctx, action)
 }
 
 // action returns how a handler performs a task.

@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/service"
 )
 
 // losing loses the first responses to each call whose path ends with one of the suffixes.
@@ -43,7 +47,7 @@ func TestLostPermissions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			lossy := &http.Client{Transport: &losing{left: map[string]int{"/tasks": 2, "/start": 1, "/confirm": 2}}}
+			lossy := &http.Client{Transport: &losing{left: map[string]int{"/tasks": 2, "/confirm": 3}}}
 			c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: lossy}, handler(w))
 			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 			_, _ = c.Execute(t.Context(), r)
@@ -121,4 +125,90 @@ func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4]
 	if op, err := living.Wait(t.Context(), r); err != nil || post.running.Load() > 16 {
 		t.Errorf("got %+v, %v, while %d letters hang", op, err, post.running.Load())
 	}
+}
+
+// transport is an http.RoundTripper.
+type transport func(*http.Request) (*http.Response, error)
+
+func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// TestProxyGivesUp: a proxy's own error doesn't say that the server has admitted nothing [G3].
+func TestProxyGivesUp(t *testing.T) {
+	for _, status := range []int{http.StatusRequestTimeout, http.StatusInternalServerError, http.StatusGatewayTimeout} {
+		w := newWorld(t)
+		first := &faulty{seen: map[string]bool{}, fail: func(r *http.Response) (*http.Response, error) {
+			page := httptest.NewRecorder()
+			page.WriteHeader(status)
+			return page.Result(), r.Body.Close()
+		}}
+		c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: first}}, pawl.Handle(w))
+		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+		if op, err := c.Execute(t.Context(), r); w.called(op.ID) == 0 && !errors.Is(err, pawl.ErrPending) {
+			t.Fatalf("after %d: got %v", status, err)
+		}
+		if op, err := open(t, w.serve(t, nil), token, nil).Wait(t.Context(), r); err != nil || w.called(op.ID) != 1 {
+			t.Errorf("after %d: got %v after %d calls", status, err, w.called(op.ID))
+		}
+	}
+}
+
+// TestFunctionRunsAfterItsLeaseEnded: no recovery has the function, so its request gets the task again [G3].
+func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
+	w := newWorld(t)
+	var paused atomic.Bool
+	pausing := transport(func(r *http.Request) (*http.Response, error) {
+		response, err := http.DefaultTransport.RoundTrip(r)
+		if err == nil && strings.HasSuffix(r.URL.Path, "/confirm") && !paused.Swap(true) {
+			w.advance(time.Minute)
+			return nil, errors.Join(response.Body.Close(), errors.New("connection reset"))
+		}
+		return response, err
+	})
+	c := open(t, w.serve(t, nil), token, &client.Options{HTTP: &http.Client{Transport: pausing}})
+	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+	_, _ = client.ExecuteFunc(t.Context(), c, r, w.Perform)
+	if op, err := c.Wait(t.Context(), r); err != nil || w.called(op.ID) != 1 {
+		t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
+	}
+}
+
+// TestRecoveryWaitsForItsOwnProcess: after an outage beyond the lease, "not sent" arrives before the client's own recovery [G3].
+func TestRecoveryWaitsForItsOwnProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		gate, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: quiet()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		tokens := service.Tokens{service.HashToken(token): {Rights: service.AllRights()}}
+		server, err := service.New(t.Context(), gate, tokens.Authenticate, &service.Options{Logger: quiet()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Stop()
+		begun := time.Now()
+		network := transport(func(r *http.Request) (*http.Response, error) {
+			call, outage := path.Base(r.URL.Path), 2*time.Minute
+			if call == "report" { // recovery would get through first
+				outage += 10 * time.Second
+			}
+			elapsed := time.Since(begun)
+			if elapsed > 0 && elapsed < outage {
+				return nil, errors.New("no route")
+			}
+			response := httptest.NewRecorder()
+			server.ServeHTTP(response, r)
+			if elapsed == 0 && call == "confirm" {
+				return nil, errors.New("connection reset")
+			}
+			return response.Result(), nil
+		})
+		c := open(t, "http://pawl.example.com", token, &client.Options{HTTP: &http.Client{Transport: network}}, pawl.Handle(performs{w}))
+		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+		_, _ = c.Execute(t.Context(), r)
+		time.Sleep(4 * time.Minute)
+		if op, err := c.Status(t.Context(), r); err != nil || w.called(op.ID) != 1 {
+			t.Errorf("got %s (%s) after %d calls", op.Status, op.Reason, w.called(op.ID))
+		}
+	})
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -51,9 +52,29 @@ func (c *Client) recovering() {
 	})
 }
 
+// unheard counts the owners in this process that have made no call, and haven't reached the server for a long time. While
+// there is one, recovery waits. After an outage, it would otherwise take over their operations before they can say that no
+// call has left [G3].
+type unheard struct{ count atomic.Int32 }
+
+// begin counts an owner after a time, until told is called. Only the first call of told counts.
+func (u *unheard) begin(after time.Duration) (told func()) {
+	timer := time.AfterFunc(after, func() { u.count.Add(1) })
+	return sync.OnceFunc(func() {
+		if !timer.Stop() {
+			u.count.Add(-1)
+		}
+	})
+}
+
+func (u *unheard) any() bool { return u.count.Load() > 0 }
+
 // rescuer returns what takes over stalled operations, and works on each in the background. Each kind has its own slots [G4].
 func (c *Client) rescuer(ctx context.Context, running *sync.WaitGroup) core.Starter {
 	return func(kinds []string, limit int) (int, error) {
+		if c.unheard.any() {
+			return 0, nil
+		}
 		tasks, err := c.RecoverTasks(ctx, kinds, limit)
 		for _, t := range tasks {
 			// A handler that ignores its context keeps its slot, and delays the pass, only as long as the lease.
@@ -86,7 +107,7 @@ func (c *Client) rescuer(ctx context.Context, running *sync.WaitGroup) core.Star
 // rescue finds out the outcome of an operation that was taken over, or performs it if no call can have left.
 func (c *Client) rescue(ctx context.Context, t Task, h core.Handler) {
 	c.tell(ctx, core.EventTakeover, t, 0, nil)
-	_, _ = c.own(ctx, t, func() {}).Run(ctx, c.action(ctx, t, h)) // its events have the errors
+	_, _ = c.run(ctx, t, &h, false, func() {})
 }
 
 // watching looks up the operations that wait for a person, until the client closes. Each kind has its own pace.

@@ -134,7 +134,8 @@ func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 	switch e.Type {
 	case pawl.EventRequest, pawl.EventRepeat:
 		t.requests.WithLabelValues(kind, resultOf(e)).Inc()
-		if status := driver.HTTPStatus(e.Err); e.Operation == "" && status/100 == 4 {
+		refused := driver.HTTPStatus(e.Err)/100 == 4 || driver.ReasonOf(e.Err) == overloaded
+		if e.Operation == "" && refused {
 			t.refusals.WithLabelValues(strings.ReplaceAll(driver.ReasonOf(e.Err), " ", "_")).Inc()
 		}
 	case pawl.EventAdmission, pawl.EventCall, pawl.EventLookup, pawl.EventReport:
@@ -183,3 +184,6 @@ func resultOf(e pawl.Event) string {
 	}
 	return "error"
 }
+
+// overloaded is the reason of a request that the store had no room for.
+const overloaded = "overloaded"

@@ -82,6 +82,9 @@ func (c *runCommand) Run(ctx context.Context) error {
 			}
 			return before(taskOf(t))
 		}
+		if class := driver.ClassOf(err); class == driver.ErrUnavailable || class == driver.ErrNotConfirmed {
+			return fmt.Errorf("this run didn't start the command: %w", err)
+		}
 		if err != nil {
 			return err
 		}
@@ -115,7 +118,7 @@ func before(t task) error {
 		if t.Reason != "" {
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; repeat the same command in a few seconds", t.ID)
 		}
-		return driver.Errorf(driver.ErrPending, "an earlier run may have started the command, and hasn't reported its end; if it still runs, wait with: pawl status %s --wait 10m; if it died, find out what happened, and record it with pawl resolve", t.ID)
+		return driver.Errorf(driver.ErrPending, "an earlier run may have started the command, and hasn't reported its end; if it still runs, wait with: pawl status %s --wait 10m; if it died, repeat this command after its --timeout, which is safe; if the command still doesn't run then, find out what happened, and record it with pawl resolve", t.ID)
 	case pawl.StatusUnknown, pawl.StatusNeedsReconciliation:
 		return unknown(t.ID, "an earlier run ended, and")
 	}

@@ -32,6 +32,7 @@ type task struct {
 	Token             string `json:"token,omitempty"` // a secret: who has it owns the operation
 	Attempt           int    `json:"attempt,omitempty"`
 	MayHaveBeenCalled bool   `json:"may_have_been_called"`       // an earlier attempt can have performed the action
+	Overdue           bool   `json:"overdue,omitzero"`           // the time for attempts is over
 	FinishWithin      int64  `json:"finish_within_ms,omitempty"` // the action must end by then
 }
 
@@ -40,7 +41,7 @@ func taskOf(body api.Task) task {
 	t := body.Task
 	return task{
 		Operation: body.Operation, Principal: t.Caller.Principal, Tenant: t.Caller.Tenant, IdentityProvider: t.Caller.IdentityProvider,
-		Token: t.Token, Attempt: t.Attempt, MayHaveBeenCalled: t.MayHaveBeenCalled, FinishWithin: t.FinishWithin,
+		Token: t.Token, Attempt: t.Attempt, MayHaveBeenCalled: t.MayHaveBeenCalled, Overdue: t.Overdue, FinishWithin: t.FinishWithin,
 	}
 }
 

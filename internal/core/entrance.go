@@ -134,6 +134,13 @@ func (e *entrance) countUnconfirmed(change int) {
 	e.unconfirmed += change
 }
 
+// hasManyUnconfirmed reports whether those admissions come near their limit.
+func (e *entrance) hasManyUnconfirmed() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.unconfirmed > mostUnconfirmed/2
+}
+
 // mayLog reports true at most once a second. A line for each refusal would cost more than the operation that it refuses.
 func (e *entrance) mayLog() bool {
 	e.mu.Lock()

@@ -33,7 +33,7 @@ func (x *execution) firstOwner(op driver.Operation) *owner {
 
 // reclaim looks for the row of an admission that ended with an error. It returns nil if there is none, or if it is a
 // rival's.
-func (x *execution) reclaim(ctx context.Context, lost error) *owner {
+func (x *execution) reclaim(lost error) *owner {
 	g := x.g
 	if x.fence == 0 || !rules.MayHaveAdmitted(lost) {
 		return nil
@@ -44,11 +44,11 @@ func (x *execution) reclaim(ctx context.Context, lost error) *owner {
 	defer release()
 	retry, looking := retry{gate: g, pauses: newPauses()}, wait.Start()
 	for {
-		// A missing row proves nothing while the write can still be on its way.
-		last := looking.Elapsed() > g.identity.Timings.ExecutionLease || g.background.Err() != nil
-		reading, cancel := context.WithTimeout(ctx, g.writeBound())
-		k, err := g.store.Find(reading, x.target.ID)
-		cancel()
+		// A missing row proves nothing while the write can still be on its way. But such searches must not keep new work
+		// from a store that responds again.
+		last := looking.Elapsed() > g.identity.Timings.ExecutionLease || g.background.Err() != nil ||
+			g.entrance.hasManyUnconfirmed() && looking.Elapsed() > g.identity.Timings.StoreCallTimeout
+		k, err := g.findUntilClose(x.target.ID)
 		switch {
 		case err == nil && k.Operation != nil:
 			return x.firstOwner(*k.Operation)
@@ -58,4 +58,16 @@ func (x *execution) reclaim(ctx context.Context, lost error) *owner {
 			return nil
 		}
 	}
+}
+
+// findUntilClose waits for a read as long as for an owner's write, because a replicated store confirms it with one. It
+// doesn't make Close wait that long.
+func (g *Gate) findUntilClose(id driver.OperationID) (driver.Known, error) {
+	ctx, limit := g.background, g.writeBound()
+	if ctx.Err() != nil {
+		ctx, limit = context.WithoutCancel(ctx), lastChance
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return g.store.Find(ctx, id)
 }

@@ -65,6 +65,9 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 	if x.handler == nil {
 		return x.earlierTask(op, err)
 	}
+	if x.exists { // on a slow store, a worker wouldn't wait for an admission and a takeover
+		return x.takeOverTask(ctx, start)
+	}
 	if err := x.enter(ctx); err != nil {
 		return Task{}, false, err
 	}
@@ -93,7 +96,7 @@ func (x *execution) giveBack(ctx context.Context, lost error) {
 	}
 	ctx = context.WithoutCancel(ctx)
 	x.g.begin(func() {
-		if o := x.reclaim(ctx, lost); o != nil {
+		if o := x.reclaim(lost); o != nil {
 			o.conclude(ctx, rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the store didn't confirm the admission in time"})
 		}
 	})
@@ -109,8 +112,8 @@ func (x *execution) takeOverTask(ctx context.Context, start bool) (t Task, fresh
 	if !rules.NeverCalled(op) {
 		return x.earlierTask(op, nil)
 	}
-	taken, ok := g.takeOver(ctx, op.ID, x.handler)
-	if !ok {
+	taken, err := g.takeOver(ctx, op.ID, x.handler, rules.NeverCalled)
+	if err != nil {
 		return x.earlierTask(op, nil)
 	}
 	t = g.task(taken, x.handler, false, taken.OwnedSince)
@@ -297,10 +300,12 @@ func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limi
 func (g *Gate) ResumeTask(ctx context.Context, k driver.Known) (_ Task, taken bool) {
 	op, h := *k.Operation, g.taskHandler(k.Operation.Intent.Kind)
 	_, reserved := g.forTasks(op.Intent.Kind)
-	if due, _ := rules.TakeOver(op, 0, "", k.Now); due.Write && reserved == nil { // most calls find that it still runs, and need no lock
-		op, taken = g.takeOver(ctx, op.ID, h)
+	due, _ := rules.TakeOver(op, 0, "", k.Now)
+	if !due.Write || reserved != nil { // most calls find that it still runs, and need no lock
+		return Task{}, false
 	}
-	if !taken {
+	op, err := g.takeOver(ctx, op.ID, h, func(driver.Operation) bool { return true })
+	if err != nil {
 		return Task{}, false
 	}
 	g.event(ctx, Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status})

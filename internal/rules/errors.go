@@ -93,7 +93,7 @@ func StatusError(o driver.Operation) error {
 
 // Overloaded returns the error of a request that was refused at the entrance.
 func Overloaded() error {
-	const text = "more requests arrive than the store can take, and this one wrote nothing; repeat the same request later"
+	const text = "the store is overloaded or doesn't respond, and this request wrote nothing; repeat the same request later"
 	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonOverloaded, Text: text}
 }
 

@@ -97,7 +97,7 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 			c.observe(out, e)
 			return c.done(), nil
 		}
-		if out.Type == OutcomeNotSent && o.Standing > 0 && o.Permitted <= by.Fence && !o.Status.Settled() {
+		if out.Type == OutcomeNotSent && by.Holds(o) && !o.Status.Settled() {
 			c.log(e, out, logged) // a person who must decide learns that this owner made no call [G3]
 			return c.done(), NotOwner(o)
 		}
@@ -119,7 +119,10 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 		c.next.Reason = out.Reason
 		c.release(pause)
 	default:
-		c.next.Status, c.next.Reason, c.next.Permitted = driver.Unknown, out.Reason, 0
+		c.next.Status, c.next.Reason = driver.Unknown, out.Reason
+		if by.Holds(o) { // it has used its permission; an earlier owner can still say that it didn't use its own
+			c.next.Permitted = 0
+		}
 		c.release(pause)
 	}
 	c.write = true

@@ -118,7 +118,7 @@ func MayHavePermitted(err error) bool {
 	case driver.ErrNotOwner, driver.ErrNotFound, driver.ErrRefused, driver.ErrInvalid:
 		return false
 	}
-	return !NothingWritten(err)
+	return true
 }
 
 // Settles reports whether the provider's answer can end an operation that waits for a person. A failure can't, if

@@ -25,8 +25,9 @@ func NewAttempt(r api.Request, start bool) api.TaskRequest {
 	return api.TaskRequest{Request: r, Start: &start, Attempt: rand.Text()}
 }
 
-// patience is how long Admit looks for an admission whose response was lost.
-const patience = 15 * time.Second
+// patience is how long Admit looks for an admission whose response was lost. Such a row has no permission, so giving up
+// only delays the action until the lease's end, and a script must not hang behind a proxy without a server.
+const patience = 30 * time.Second
 
 // Admit returns a task without a permission, for a caller that waits. If an earlier request may have performed the action,
 // it returns only the operation, and ErrRefused.

@@ -18,9 +18,17 @@ func (o *Owner) Permit(ctx context.Context, need time.Duration, uncalled bool) e
 	if why == nil {
 		return nil
 	}
-	step := o.withoutPermission(rules.Situation{}, why)
-	if _, err := o.record(ctx, step); err != nil {
+	r, err := o.record(ctx, o.withoutPermission(rules.Situation{}, why))
+	if err != nil {
 		return err
+	}
+	return whyUncalled(r, why)
+}
+
+// whyUncalled returns the error of a call that got no permission. If the task was given back, a repeated request gets it.
+func whyUncalled(r Result, why error) error {
+	if r.Outcome.Status == api.NotSent && driver.ClassOf(why) == driver.ErrNotOwner {
+		return driver.Errorf(driver.ErrUnavailable, "the permission to start came too late; nothing ran; repeat the request in a few seconds")
 	}
 	return why
 }
@@ -30,17 +38,15 @@ const mostLate = 3
 
 // permit returns nil if a call that can take as long as need may start now [O5]. If the permission is late, or its
 // response is lost, permit confirms it while the lease lasts [G1].
-func (o *Owner) permit(ctx context.Context, need time.Duration, uncalled bool) (why error) {
-	switch {
-	case o.Task.Task.CallWithin > 0:
+func (o *Owner) permit(ctx context.Context, need time.Duration, uncalled bool) error {
+	if !uncalled {
+		return o.start(ctx, need)
+	}
+	var why error
+	if o.Task.Task.CallWithin > 0 {
 		o.Holds = true
-	case o.Holds:
-		why = o.ask(ctx, o.Backend.ConfirmTask)
-		if driver.ClassOf(why) == driver.ErrMisconfigured { // an older server, which returns no task for a repeated request
-			why = o.ask(ctx, o.Backend.StartTask)
-		}
-	default:
-		why = o.ask(ctx, o.Backend.StartTask)
+	} else {
+		why = o.askFirst(ctx)
 	}
 	for late, lost := 0, 0; ; {
 		if why == nil {
@@ -49,7 +55,7 @@ func (o *Owner) permit(ctx context.Context, need time.Duration, uncalled bool) (
 		} else {
 			lost++
 		}
-		if driver.ClassOf(why) != driver.ErrUnavailable || !uncalled || late == mostLate {
+		if driver.ClassOf(why) != driver.ErrUnavailable || late == mostLate {
 			return why
 		}
 		if lost > 1 && (o.left() <= 0 || o.Repeat == nil || !o.Repeat(api.Outcome{}, why)) {
@@ -63,10 +69,33 @@ func (o *Owner) permit(ctx context.Context, need time.Duration, uncalled bool) (
 	}
 }
 
+// start asks once for a task that a program can have used before. A "not sent" would then take back a permission that was
+// used, so start leads to one only if this question itself can have been granted.
+func (o *Owner) start(ctx context.Context, need time.Duration) error {
+	err := o.ask(ctx, o.Backend.StartTask)
+	if err == nil {
+		return o.check(need)
+	}
+	o.Holds = driver.ClassOf(err) == driver.ErrUnavailable && !rules.NothingWritten(err)
+	return err
+}
+
+// askFirst asks for a confirmation, because a StartTask that arrives late would add a second permission.
+func (o *Owner) askFirst(ctx context.Context) error {
+	held := o.Holds
+	err := o.ask(ctx, o.Backend.ConfirmTask)
+	if driver.ClassOf(err) != driver.ErrMisconfigured {
+		return err
+	}
+	o.Holds = held // an older server lacks that call
+	return o.ask(ctx, o.Backend.StartTask)
+}
+
 // question is StartTask or ConfirmTask of a backend.
 type question func(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
 
-// ask asks for permission once.
+// ask asks for permission once. Even a question that never left makes the owner give its task back, so that a repeated
+// request needn't wait for the lease's end.
 func (o *Owner) ask(ctx context.Context, q question) error {
 	permitted, err := q(ctx, o.Task.Operation.ID, api.TaskStart{Token: o.Task.Task.Token})
 	o.Holds = o.Holds || rules.MayHavePermitted(err)

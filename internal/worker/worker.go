@@ -117,7 +117,7 @@ func (o *Owner) call(ctx context.Context, a Action, s rules.Situation) (Result, 
 		step.Outcome.Reason = a.Doubt + ", and the timings of its kind allow no other call"
 	}
 	r, err := o.record(ctx, step)
-	r.Uncalled = why
+	r.Uncalled = whyUncalled(r, why)
 	return r, err
 }
 

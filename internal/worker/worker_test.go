@@ -22,10 +22,10 @@ import (
 
 // fault is what happens to one call of the backend.
 type fault struct {
-	delay  time.Duration // of the response
-	fail   bool          // the request never arrives
-	refuse bool          // the connection is refused
-	lose   bool          // the response is lost
+	delay time.Duration // of the response
+	fail  bool          // the request never arrives
+	err   error         // the request never arrives, and has this error
+	lose  bool          // the response is lost
 }
 
 // line is the real session of a command, behind a connection with faults.
@@ -49,8 +49,8 @@ func newLine(t *testing.T, tm timings.Timings, f func(string, int) fault) *line 
 func send[T any](l *line, call string, do func() (T, error)) (none T, _ error) {
 	l.counts[call]++
 	f, lost := l.fault(call, l.counts[call]), driver.Errorf(driver.ErrUnavailable, "no response")
-	if f.refuse {
-		return none, &driver.Error{Class: driver.ErrUnavailable, Reason: rules.ReasonUnreachable, Text: "no connection"}
+	if f.err != nil {
+		return none, f.err
 	}
 	if f.fail {
 		return none, lost
@@ -71,14 +71,14 @@ func (l *line) AdmitTask(ctx context.Context, r api.TaskRequest) (api.Task, erro
 }
 
 func (l *line) StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
-	return send(l, "start", func() (api.Task, error) { return l.Session.StartTask(ctx, id, s) })
+	return send(l, "ask", func() (api.Task, error) { return l.Session.StartTask(ctx, id, s) })
 }
 
 func (l *line) ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
 	if l.older {
 		return api.Task{}, driver.Errorf(driver.ErrMisconfigured, "the status is 404")
 	}
-	return send(l, "confirm", func() (api.Task, error) { return l.Session.ConfirmTask(ctx, id, s) })
+	return send(l, "ask", func() (api.Task, error) { return l.Session.ConfirmTask(ctx, id, s) })
 }
 
 func (l *line) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
@@ -124,12 +124,12 @@ func once(name string, f fault) func(string, int) fault {
 
 func always(f fault) func(string, int) fault { return func(string, int) fault { return f } }
 
-// outage loses the response to the first start, and then as many requests as it lasts seconds.
+// outage loses the response to the first question for permission, and then as many requests as it lasts seconds.
 func outage(seconds int) func(string, int) fault {
 	failed := 0
-	return func(call string, _ int) fault {
-		if call == "admit" || call == "start" {
-			return fault{lose: call == "start"}
+	return func(call string, number int) fault {
+		if call == "admit" || call == "ask" && number == 1 {
+			return fault{lose: call == "ask"}
 		}
 		failed++
 		return fault{fail: failed <= seconds}
@@ -148,15 +148,15 @@ func TestRun(t *testing.T) {
 		"responses of 1.1 s":                {fault: always(fault{delay: 1100 * time.Millisecond}), called: true},
 		"responses at the declared bounds":  {fault: always(fault{delay: 12 * time.Second}), called: true},
 		"the admission's response is lost":  {fault: once("admit", fault{lose: true}), called: true},
-		"the permission's response is lost": {fault: once("start", fault{lose: true}), called: true},
-		"the question never arrives":        {fault: once("start", fault{fail: true}), called: true},
-		"a pause after the permission":      {fault: once("start", fault{delay: 20 * time.Second}), called: true},
+		"the permission's response is lost": {fault: once("ask", fault{lose: true}), called: true},
+		"the question never arrives":        {fault: once("ask", fault{fail: true}), called: true},
+		"a pause after the permission":      {fault: once("ask", fault{delay: 20 * time.Second}), called: true},
 		"the report's response is lost":     {fault: once("report", fault{lose: true}), called: true},
 		"a short outage":                    {fault: outage(10), called: true},
 		"an outage beyond the lease":        {fault: outage(300)},
-		"a pause beyond the lease":          {fault: once("start", fault{delay: time.Hour})},
+		"a pause beyond the lease":          {fault: once("ask", fault{delay: time.Hour})},
 		"an older server":                   {fault: always(fault{}), older: true, called: true},
-		"an older server's lost permission": {fault: once("start", fault{lose: true}), older: true},
+		"an older server's lost permission": {fault: once("ask", fault{lose: true}), older: true},
 		"a FirstCallWithin that was set": {
 			fault: always(fault{delay: 1100 * time.Millisecond}), timings: timings.Timings{FirstCallWithin: time.Second},
 		},
@@ -197,9 +197,10 @@ func TestPermit(t *testing.T) {
 		"usable":                        {fault: always(fault{}), need: 24 * time.Second},
 		"too short":                     {fault: always(fault{}), need: 25 * time.Second, want: driver.ErrMisconfigured},
 		"too late for a long call":      {fault: always(fault{delay: 5 * time.Second}), need: 20 * time.Second, uncalled: true, want: driver.ErrUnavailable},
-		"lost, and confirmed":           {fault: once("start", fault{lose: true}), uncalled: true},
-		"lost, and perhaps used before": {fault: once("start", fault{lose: true}), want: driver.ErrUnavailable},
-		"late, and perhaps used before": {fault: once("start", fault{delay: 15 * time.Second}), want: driver.ErrUnavailable},
+		"lost, and confirmed":           {fault: once("ask", fault{lose: true}), uncalled: true},
+		"lost, and perhaps used before": {fault: once("ask", fault{lose: true}), want: driver.ErrUnavailable},
+		"after the lease":               {fault: once("ask", fault{delay: time.Minute}), uncalled: true, want: driver.ErrUnavailable},
+		"late, and perhaps used before": {fault: once("ask", fault{delay: 15 * time.Second}), want: driver.ErrUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -213,30 +214,47 @@ func TestPermit(t *testing.T) {
 	}
 }
 
-// A script that asks again after its call is refused, and its permission stays.
+// A script that asks again after its call keeps the permission that it has used, whatever goes wrong before the server.
 func TestPermit_Twice(t *testing.T) {
-	l := newLine(t, timings.Timings{}, always(fault{}))
-	first := l.admit(t)
-	second := *first
-	if err := first.Permit(t.Context(), 0, false); err != nil {
-		t.Fatal(err)
-	}
-	if err := second.Permit(t.Context(), 0, false); !errors.Is(err, driver.ErrNotOwner) || l.row(t).Standing != 1 {
-		t.Errorf("got the error %v with %d permissions", err, l.row(t).Standing)
+	for name, refusal := range map[string]error{
+		"the server refuses": nil,
+		"no connection":      &driver.Error{Class: driver.ErrUnavailable, Reason: rules.ReasonUnreachable},
+		"a proxy's 404":      driver.Errorf(driver.ErrMisconfigured, "not a Pawl server"),
+		"an internal error":  errors.New("the status is 500"),
+		"an expired token":   driver.Errorf(driver.ErrRefused, "the status is 401"),
+	} {
+		l := newLine(t, timings.Timings{}, always(fault{}))
+		first := l.admit(t)
+		second := *first
+		if err := first.Permit(t.Context(), 0, false); err != nil {
+			t.Fatal(err)
+		}
+		l.fault = once("ask", fault{err: refusal})
+		l.counts["ask"] = 0
+		if err := second.Permit(t.Context(), 0, false); err == nil || l.row(t).Standing != 1 {
+			t.Errorf("%s: got the error %v with %d permissions", name, err, l.row(t).Standing)
+		}
 	}
 }
 
-// A question that never left has no permission to give back, so an earlier one stays.
-func TestPermit_TwiceDuringAnOutage(t *testing.T) {
-	l := newLine(t, timings.Timings{}, func(call string, number int) fault { return fault{refuse: call == "start" && number == 2} })
-	first := l.admit(t)
-	second := *first
-	if err := first.Permit(t.Context(), 0, false); err != nil {
-		t.Fatal(err)
-	}
-	if err := second.Permit(t.Context(), 0, false); !errors.Is(err, driver.ErrUnavailable) || l.row(t).Standing != 1 {
-		t.Errorf("got the error %v with %d permissions", err, l.row(t).Standing)
-	}
+// A command that stops before it has a permission frees its task, so that the repeated one needn't wait for the lease.
+func TestPermit_Stopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine(t, timings.Timings{}, always(fault{}))
+		owner := l.admit(t)
+		owner.Repeat = nil
+		l.fault = func(call string, _ int) fault {
+			if call != "ask" {
+				return fault{}
+			}
+			return fault{err: &driver.Error{Class: driver.ErrUnavailable, Reason: rules.ReasonUnreachable}}
+		}
+		if err := owner.Permit(t.Context(), 0, true); !errors.Is(err, driver.ErrUnavailable) {
+			t.Errorf("got the error %v", err)
+		}
+		time.Sleep(time.Second)
+		l.admit(t)
+	})
 }
 
 // Of two identical requests whose responses are lost, only the one that was admitted gets a task [G3].

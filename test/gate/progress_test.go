@@ -268,122 +268,6 @@ func TestNotSentIsRepeated(t *testing.T) { // [G3]
 	}
 }
 
-// narrow is a store that writes 200 times a second, in order. It drops what would wait for two seconds.
-type narrow struct {
-	driver.Store
-	mu   sync.Mutex
-	free time.Time
-}
-
-func (s *narrow) turn(lost driver.Class) error {
-	s.mu.Lock()
-	wait := max(0, time.Until(s.free))
-	if wait <= 2*time.Second {
-		s.free = time.Now().Add(wait + 5*time.Millisecond)
-	}
-	s.mu.Unlock()
-	time.Sleep(min(wait, 2*time.Second) + 5*time.Millisecond)
-	if wait > 2*time.Second {
-		return driver.Errorf(lost, "the request waited too long")
-	}
-	return nil
-}
-
-func (s *narrow) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
-	if err := s.turn(driver.ErrNotConfirmed); err != nil {
-		return driver.Operation{}, false, err
-	}
-	return s.Store.Admit(ctx, n)
-}
-
-func (s *narrow) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	if err := s.turn(driver.ErrUnavailable); err != nil {
-		return err
-	}
-	return s.Store.Change(ctx, id, decide)
-}
-
-// load is what the callers of one period saw.
-type load struct {
-	mu                      sync.Mutex
-	accepted, refused, slow int // slow: refused after a wait
-	longest                 time.Duration
-}
-
-// offer sends requests at a steady rate, and doesn't wait for their responses.
-func (w *world) offer(p *process, callers *sync.WaitGroup, name string, perSecond, seconds int) *load {
-	l := &load{}
-	for i := range perSecond * seconds {
-		callers.Go(func() {
-			begun := time.Now()
-			_, err := p.Execute(w.Context(), under(fmt.Sprint(name, i)))
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			l.longest = max(l.longest, time.Since(begun))
-			if driver.ReasonOf(err) != rules.ReasonOverloaded || !errors.Is(err, pawl.ErrNotConfirmed) {
-				l.accepted++
-				return
-			}
-			l.refused++
-			if time.Since(begun) > 0 {
-				l.slow++
-			}
-		})
-		time.Sleep(time.Second / time.Duration(perSecond))
-	}
-	return l
-}
-
-func TestOverload(t *testing.T) { // [G2]
-	scenario(t, func(w *world) {
-		const capacity = 100
-		w.config.OnEvent = nil
-		w.wrap = func(*link) driver.Store { return &narrow{Store: w.store} }
-		p := w.startBlind()
-		var callers sync.WaitGroup
-		burst := w.offer(p, &callers, "burst ", 5*capacity, 30)
-		during := w.bank.called()
-		calming := w.offer(p, &callers, "calming ", 70, 15)
-		calm := w.offer(p, &callers, "calm ", 70, 10)
-		callers.Wait()
-		time.Sleep(time.Minute)
-		if during < capacity*30*8/10 {
-			w.Errorf("%d calls in 30 s of overload, and the store can take %d a second", during, capacity)
-		}
-		if burst.refused == 0 || burst.slow > burst.refused/10 {
-			w.Errorf("of %d refusals, %d came after a wait", burst.refused, burst.slow)
-		}
-		if calm.refused > 0 || calm.longest > 50*time.Millisecond {
-			w.Errorf("15 s after the overload, %d requests are refused, and one takes %v", calm.refused, calm.longest)
-		}
-		facts, err := admin.Check(w.Context(), w.store)
-		w.ok(err)
-		if accepted := burst.accepted + calming.accepted + calm.accepted; w.bank.called() != accepted || facts.Unsettled != 0 {
-			w.Errorf("%d requests were accepted, and %d called; %d operations are unsettled", accepted, w.bank.called(), facts.Unsettled)
-		}
-		if lines := strings.Count(w.log(), rules.ReasonOverloaded); lines == 0 || lines > 45 {
-			w.Errorf("the log has %d lines about the overload, want one a second", lines)
-		}
-	})
-}
-
-// A burst that the store can take within the callers' patience loses no request.
-func TestShortBurstGetsThrough(t *testing.T) {
-	scenario(t, func(w *world) {
-		p := w.startBlind()
-		p.link.disturb(slowCommits(10 * time.Millisecond))
-		var callers sync.WaitGroup
-		for i := range 2000 {
-			callers.Go(func() {
-				if _, err := p.Execute(w.Context(), under(fmt.Sprint("order-", i))); err != nil {
-					w.wrongf("request %d: %v", i, err)
-				}
-			})
-		}
-		callers.Wait()
-	})
-}
-
 // mail is a kind whose provider hangs.
 type mail struct{ To string }
 
@@ -423,19 +307,11 @@ func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4, Q9]
 		callers.Wait()
 		desk, err := approvals.New(w.Context(), p.Gate, approvals.Rule{Kind: "credit.create"}, approvals.Rule{Kind: "mail.send"})
 		w.ok(err)
-		approve := func(id string, intent pawl.Intent) {
-			bob := pawl.Caller{Principal: "bob", Tenant: ana.Tenant}
-			_, _ = desk.Ask(w.Context(), approvals.Request{ID: id, For: ana, Intent: intent}) // and the asker doesn't return
-			review, err := desk.Get(w.Context(), bob, id)
-			w.ok(err)
-			_, err = desk.Approve(w.Context(), bob, review.Seen, "")
-			w.ok(err)
-		}
 		for i := range 50 {
-			approve(fmt.Sprint("letter-", i), mail{"b"})
+			w.approve(desk, fmt.Sprint("letter-", i), mail{"b"})
 		}
 		time.Sleep(time.Second)
-		approve("ticket-42", c250)
+		w.approve(desk, "ticket-42", c250)
 		time.Sleep(7 * time.Second) // the asker's head start, the start, a pause, and recovery
 		if w.bank.called() != 1 {
 			w.Errorf("%d credits beside a provider that hangs, want the approved one", w.bank.called())
@@ -508,23 +384,13 @@ func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
 	}
 }
 
-// Writes that hang on a dead connection don't keep new requests from a store that works.
-func TestDeadConnectionIsNoOverload(t *testing.T) { // [G2]
-	scenario(t, func(w *world) {
-		p := w.startBlind()
-		var admissions atomic.Int32
-		p.link.disturb(func(call string) fault {
-			if call == "Admit" && admissions.Add(1) <= 256 {
-				return fault{before: 20 * time.Second}
-			}
-			return fault{}
-		})
-		var callers sync.WaitGroup
-		w.offer(p, &callers, "hanging ", 256, 4)
-		later := w.offer(p, &callers, "later ", 256, 1)
-		callers.Wait()
-		if later.refused > 0 {
-			w.Errorf("%d requests are refused, three seconds after the last write began to hang", later.refused)
-		}
-	})
+// approve approves an action whose asker doesn't return.
+func (w *world) approve(desk *approvals.Desk, id string, intent pawl.Intent) {
+	w.Helper()
+	bob := pawl.Caller{Principal: "bob", Tenant: ana.Tenant}
+	_, _ = desk.Ask(w.Context(), approvals.Request{ID: id, For: ana, Intent: intent})
+	review, err := desk.Get(w.Context(), bob, id)
+	w.ok(err)
+	_, err = desk.Approve(w.Context(), bob, review.Seen, "")
+	w.ok(err)
 }

@@ -143,12 +143,12 @@ func TestLostPermissionIsConfirmed(t *testing.T) {
 		w.around.Store(new(func(r *http.Request, serve func()) {
 			serve()
 			w.events.add(path.Base(r.URL.Path))
-			if path.Base(r.URL.Path) == "start" {
+			if path.Base(r.URL.Path) == "confirm" {
 				once.Do(func() { panic(http.ErrAbortHandler) })
 			}
 		}))
 		w.agent().run("succeeded", create, credit)
-		w.equal("a confirmation", strings.Contains(w.events.String(), "confirm"), true)
+		w.equal("a confirmation", strings.Count(w.events.String(), "confirm") > 1, true)
 		w.ran(1)
 	})
 }

@@ -1,0 +1,144 @@
+package gate_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/idempotency"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// These tests follow an operation whose owner has said that it made no call.
+
+// storyOf returns what a person reads, without times and fences.
+func storyOf(w *world, id string) string {
+	o := w.row(id)
+	s := fmt.Sprintf("%v, standing %d, %q:", o.Status, o.Standing, o.Reason)
+	log, err := w.store.Entries(w.Context(), uuid.MustParse(id))
+	w.ok(err)
+	for _, e := range log {
+		s += fmt.Sprintf(" [%s by %s: %s]", e.Type, e.Source, e.Outcome)
+	}
+	return s
+}
+
+// A "not sent" that was heard already must not suggest later that another owner's call never left.
+func TestRepeatedNotSentMisleadsNoPerson(t *testing.T) { // [G3]
+	scenario(t, func(w *world) {
+		w.store = w.storeWith(timings.Timings{})
+		w.config.Passive = true
+		a := w.start(pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+			return pawl.NotSent("no connection"), nil
+		}}}))
+		w.config.Passive = false
+		b := w.start(pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+			w.bank.create(c.OperationID, c.Intent)
+			return pawl.Outcome{}, errors.New("no response")
+		}}}))
+		var changes atomic.Int32
+		until := time.Now().Add(20 * time.Second)
+		a.link.disturb(func(call string) fault {
+			if call != "Change" {
+				return fault{}
+			}
+			first := changes.Add(1) == 1
+			return fault{lose: first, fail: !first && time.Now().Before(until)}
+		})
+		_, _ = a.Execute(w.Context(), under("order-17"))
+		time.Sleep(time.Minute)
+		op, _ := b.Status(w.Context(), under("order-17"))
+		log, _ := w.store.Entries(w.Context(), uuid.MustParse(op.ID))
+		for _, e := range log {
+			if e.Outcome == "not sent" {
+				w.Errorf("%d credits, and the person reads: %s", w.bank.count(op.ID), storyOf(w, op.ID))
+			}
+		}
+	})
+}
+
+func TestFunctionRunsAfterAFailedTakeover(t *testing.T) { // [G3]
+	scenario(t, func(w *world) {
+		w.config.Passive = true
+		p := w.startBlind()
+		var changes atomic.Int32
+		p.link.disturb(func(call string) fault {
+			if call == "Admit" {
+				return fault{after: 40 * time.Second} // longer than the lease
+			}
+			return fault{fail: call == "Change" && changes.Add(1) == 3} // confirm, not sent, takeover
+		})
+		_, _ = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), teller{bank: w.bank}.Perform)
+		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+	})
+}
+
+// If another owner has called meanwhile, the request leaves the operation to recovery, which looks it up.
+func TestRequestRetakesOnlyWhatWasNotCalled(t *testing.T) {
+	scenario(t, func(w *world) {
+		w.store = w.storeWith(timings.Timings{})
+		w.config.Passive = true
+		a := w.start() // has Find
+		b := w.start(w.teller(func(t *teller) {
+			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+				w.bank.create(c.OperationID, c.Intent)
+				return pawl.Outcome{}, errors.New("no response")
+			}
+		}))
+		var changes atomic.Int32
+		a.link.disturb(func(call string) fault {
+			if call == "Admit" {
+				return fault{after: 40 * time.Second}
+			}
+			if call == "Change" && changes.Add(1) == 3 { // the takeover waits for its turn
+				return fault{before: 3 * time.Second}
+			}
+			return fault{}
+		})
+		start := time.Now()
+		_, _ = a.Execute(w.Context(), under("order-17"))
+		time.Sleep(41*time.Second - time.Since(start))
+		w.ok(b.Recover(w.Context()))
+		time.Sleep(10 * time.Second)
+		if op, _ := b.Status(w.Context(), under("order-17")); op.Status != pawl.StatusUnknown {
+			w.Errorf("Find would return the credit, but the operation is %s", storyOf(w, op.ID))
+		}
+	})
+}
+
+func TestSlowStore_MiddlewareAfterNotSent(t *testing.T) { // [G1]
+	scenario(t, func(w *world) {
+		p := w.start()
+		middleware := idempotency.New(p.Gate, func(*http.Request) pawl.Caller { return ana }, nil)
+		created := http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+			w.bank.create(idempotency.OperationID(r.Context()), c250)
+			response.WriteHeader(http.StatusCreated)
+		})
+		send := func() int {
+			request, response := httptest.NewRequest(http.MethodPost, "/credits", nil), httptest.NewRecorder()
+			request.Header.Set("Idempotency-Key", "order-17")
+			middleware(created).ServeHTTP(response, request)
+			return response.Code
+		}
+		p.link.disturb(func(call string) fault { return fault{lose: call == "Admit", after: time.Millisecond} })
+		codes := []int{send()}
+		time.Sleep(time.Second)
+		p.link.disturb(slowCommits(7 * time.Second))
+		for range 4 {
+			time.Sleep(40 * time.Second)
+			codes = append(codes, send())
+		}
+		time.Sleep(time.Minute)
+		if w.bank.called() != 1 {
+			w.Errorf("%d calls after the responses %v", w.bank.called(), codes)
+		}
+	})
+}
