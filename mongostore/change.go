@@ -11,7 +11,7 @@ import (
 
 // Change implements driver.Store.
 func (s *Store) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	_, err := callOne(asOwner(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (any, error) {
+	_, err := callOne(wait.WithPriority(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (any, error) {
 		return nil, s.change(ctx, id, s.hold, decide)
 	})
 	return err
@@ -75,7 +75,7 @@ func notFound(id driver.OperationID) error {
 
 // TakeOver implements driver.Store.
 func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
-	return viewed(asOwner(ctx), s, func(ctx context.Context, v view) (changed []driver.Operation, decided error) {
+	return viewed(wait.WithPriority(ctx), s, func(ctx context.Context, v view) (changed []driver.Operation, decided error) {
 		due := append(doc("phase", phaseOpen, "since", doc("$lte", v.now)), operationsOf(q.Kinds, q.Tenants, q.Issuers)...)
 		rows, err := s.search(ctx, due, doc("since", 1), q.Limit)
 		if err != nil {

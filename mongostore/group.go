@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const (
@@ -35,18 +36,11 @@ type queue[Q, A any] struct {
 type member[Q, A any] struct {
 	question Q
 	since    time.Time
-	owner    bool // see asOwner
+	owner    bool // see wait.WithPriority
 	answer   A
 	err      error
 	done     chan struct{}
 }
-
-type ownerKey struct{}
-
-// asOwner marks a call that continues an admitted operation. Its questions go first, and can wait as long as the declared bounds.
-func asOwner(ctx context.Context) context.Context { return context.WithValue(ctx, ownerKey{}, true) }
-
-func isOwner(ctx context.Context) bool { return ctx.Value(ownerKey{}) != nil }
 
 func (m *member[Q, A]) isOwner() bool { return m.owner }
 
@@ -62,7 +56,7 @@ func (q *queue[Q, A]) ask(ctx context.Context, question Q) (none A, _ error) {
 		}
 		return answers[0], nil
 	}
-	m := &member[Q, A]{question: question, since: time.Now(), owner: isOwner(ctx), done: make(chan struct{})}
+	m := &member[Q, A]{question: question, since: time.Now(), owner: wait.HasPriority(ctx), done: make(chan struct{})}
 	q.mu.Lock()
 	if q.senders == 0 && !q.shared { // A lone caller needs no other goroutine. If it leaves, the driver closes the connection.
 		q.senders++

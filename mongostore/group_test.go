@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // stuck is a queue whose groups get no response until release is closed.
@@ -107,7 +108,7 @@ func TestQueue_Owners(t *testing.T) {
 		}
 		const admissions = 30 * largestGroup
 		q.arrive(t.Context(), t, admissions)
-		q.arrive(asOwner(t.Context()), t, 30*largestGroup)
+		q.arrive(wait.WithPriority(t.Context()), t, 30*largestGroup)
 		q.store.running.Wait()
 		equal(t, "the callers that failed", q.failed.Load(), int64(admissions))
 	})

@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // report is what Report adds to a document. Changing the operation's own fields would cost MongoDB a fifth more.
@@ -31,7 +32,7 @@ func reporterOf(o *driver.Operation) []byte {
 
 // Report implements driver.Reporter.
 func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	return callOne(asOwner(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+	return callOne(wait.WithPriority(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
 		_, ok, err := s.report(ctx, r)
 		return ok, err
 	})

@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // reading is the settings and the store's clock, as one query returned them.
@@ -129,7 +130,7 @@ func (v view) seal() seal {
 
 // sealFor returns the seal of a call's write. On a slow store, an owner's reading is seconds old, and its write can wait for its turn.
 func (s *Store) sealFor(ctx context.Context, v view) seal {
-	if isOwner(ctx) {
+	if wait.HasPriority(ctx) {
 		v.until = v.until.Add(rules.WriteBound(&s.identity.Timings))
 	}
 	return v.seal()

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Admit implements driver.Store.
@@ -107,6 +108,9 @@ func (s *Store) Issue(ctx context.Context, i driver.Issuance) (k driver.Known, e
 // Find implements driver.Store.
 func (s *Store) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
 	find, k := s.find(&id)
+	if wait.HasPriority(ctx) {
+		find.rank = owner
+	}
 	err := s.reads.send(ctx, find)
 	if err == nil && !find.found { // the table meta is empty
 		err = s.single(ctx, ordinary, find)

@@ -31,7 +31,8 @@ type entrance struct {
 	writes      [2]int         // of the present period, and of the one before
 	waiting     list.List      // of *newcomer, in the order of arrival
 	room        int            // how many may wait; about as many as get their turn in a quarter of the timeout
-	unconfirmed int
+	unconfirmed int            // admissions whose rows this process looks for
+	unread      int            // those of them for which the store hasn't answered a read yet
 	logged      wait.Stopwatch // since the last refusal in the log
 }
 
@@ -58,7 +59,7 @@ func (e *entrance) full() bool {
 	return e.unconfirmed >= mostUnconfirmed || e.busy() && e.waiting.Len() >= e.room
 }
 
-func (e *entrance) busy() bool { return e.writes[0]+e.writes[1] >= mostWrites }
+func (e *entrance) busy() bool { return e.writes[0]+e.writes[1]+e.unread >= mostWrites }
 
 // enter waits for the turn of an admission. Unless it returns an error, call leave after the write.
 func (e *entrance) enter(ctx context.Context) (ticket, error) {
@@ -132,6 +133,20 @@ func (e *entrance) countUnconfirmed(change int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.unconfirmed += change
+}
+
+// awaitRead counts an unconfirmed admission like a write that is under way, until answered is called. A store that can't
+// even say whether it has written gets no new work in its place. Only the first call of answered counts.
+func (e *entrance) awaitRead() (answered func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.unread++
+	return sync.OnceFunc(func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.unread--
+		e.callNext()
+	})
 }
 
 // hasManyUnconfirmed reports whether those admissions come near their limit.

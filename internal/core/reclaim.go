@@ -40,6 +40,8 @@ func (x *execution) reclaim(lost error) *owner {
 	}
 	g.entrance.countUnconfirmed(1)
 	defer g.entrance.countUnconfirmed(-1)
+	answered := g.entrance.awaitRead()
+	defer answered()
 	release := g.hold(x.target.ID)
 	defer release()
 	retry, looking := retry{gate: g, pauses: newPauses()}, wait.Start()
@@ -49,6 +51,9 @@ func (x *execution) reclaim(lost error) *owner {
 		last := looking.Elapsed() > g.identity.Timings.ExecutionLease || g.background.Err() != nil ||
 			g.entrance.hasManyUnconfirmed() && looking.Elapsed() > g.identity.Timings.StoreCallTimeout
 		k, err := g.findUntilClose(x.target.ID)
+		if err == nil {
+			answered()
+		}
 		switch {
 		case err == nil && k.Operation != nil:
 			return x.firstOwner(*k.Operation)
@@ -67,7 +72,7 @@ func (g *Gate) findUntilClose(id driver.OperationID) (driver.Known, error) {
 	if ctx.Err() != nil {
 		ctx, limit = context.WithoutCancel(ctx), lastChance
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(wait.WithPriority(ctx), limit)
 	defer cancel()
 	return g.store.Find(ctx, id)
 }

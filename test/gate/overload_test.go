@@ -162,13 +162,13 @@ func TestAdmitsAgainAfterAnOutage(t *testing.T) { // [G2]
 		p := w.startBlind()
 		p.link.disturb(func(string) fault { return fault{fail: true} })
 		var callers sync.WaitGroup
-		w.offer(p, &callers, "outage ", 1000, 5)
+		outage := w.offer(p, &callers, "outage ", 1000, 5)
 		p.link.disturb(nil)
 		time.Sleep(2 * time.Second)
 		later := w.offer(p, &callers, "later ", 100, 1)
 		callers.Wait()
-		if later.refused > 0 {
-			w.Errorf("%d requests are refused two seconds after the outage", later.refused)
+		if outage.accepted > 256 || later.refused > 0 {
+			w.Errorf("%d admissions are unconfirmed, and %d requests are refused two seconds after the outage", outage.accepted, later.refused)
 		}
 	})
 }
@@ -218,6 +218,23 @@ func TestApprovedActionBehindStuckOnes(t *testing.T) { // [Q9]
 		time.Sleep(time.Minute)
 		if w.bank.called() != 1 {
 			w.Errorf("%d calls", w.bank.called())
+		}
+	})
+}
+
+// If only writes fail, as on a full disk, the searches for their rows don't pile up until they close the entrance.
+func TestAdmitsAgainAfterFailedWrites(t *testing.T) { // [G2]
+	scenario(t, func(w *world) {
+		w.config.OnEvent = nil
+		p := w.startBlind()
+		p.link.disturb(on("Admit", fault{fail: true}))
+		var callers sync.WaitGroup
+		w.offer(p, &callers, "full ", 1000, 6)
+		p.link.disturb(nil)
+		later := w.offer(p, &callers, "later ", 100, 1)
+		callers.Wait()
+		if later.refused > 0 {
+			w.Errorf("%d requests are refused after the store writes again", later.refused)
 		}
 	})
 }
