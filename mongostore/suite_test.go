@@ -63,7 +63,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
 		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
 		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime, "nothing written": nothingWritten,
-		"busy transactions": busyTransactions, "an old reading": oldReading,
+		"busy transactions": busyTransactions, "an old reading": oldReading, "a late commit": lateCommit,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

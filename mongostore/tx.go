@@ -64,10 +64,11 @@ func (s *Store) PerformTx(ctx context.Context, n driver.NewOperation, write func
 
 // transaction is a driver.Writer in one attempt of a transaction.
 type transaction struct {
-	s        *Store
-	session  *mongo.Session
-	admitted bool
-	again    bool // the attempt failed before its first admission, and another one can succeed
+	s          *Store
+	session    *mongo.Session
+	admitted   bool
+	committing bool
+	again      bool // the attempt failed before its first admission, and another one can succeed
 }
 
 func inTransaction(ctx context.Context) bool { return mongo.SessionFromContext(ctx) != nil }
@@ -143,9 +144,8 @@ func (t *transaction) run(ctx context.Context, do func(context.Context, *transac
 	}
 	seated := false
 	defer func() { // also after a panic
-		ending, cancel := context.WithTimeout(context.Background(), s.identity.Timings.StoreCallTimeout)
-		defer cancel()
-		if t.session.EndSession(ending); seated { // rolls back
+		t.end()
+		if seated {
 			select {
 			case s.seats <- seat:
 			default:
@@ -182,7 +182,21 @@ func (t *transaction) commit(ctx context.Context, failed error) error {
 	// A canceled commit could leave the transaction open, with its locks.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.s.identity.Timings.AdmissionBound)
 	defer cancel()
+	t.committing = true
 	return t.session.CommitTransaction(ctx)
+}
+
+// end ends the session, and rolls back unless the commit has begun.
+//
+// After a commit timed out, MongoDB's driver still regards the transaction as open, and EndSession aborts it. A router passes that
+// on to every shard, and one that is only prepared obeys, even if another one has committed. So the driver gets no time to send it.
+func (t *transaction) end() {
+	ctx, cancel := context.WithTimeout(context.Background(), t.s.identity.Timings.StoreCallTimeout)
+	defer cancel()
+	if t.committing {
+		cancel()
+	}
+	t.session.EndSession(ctx)
 }
 
 func (t *transaction) do(ctx context.Context, lost driver.Class, do func(context.Context) error) error {
