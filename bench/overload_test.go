@@ -99,7 +99,7 @@ func (t target) load(tb testing.TB) (*load, func()) {
 
 // overloaded is what one target did.
 type overloaded struct {
-	capacity                 float64 // operations a second
+	capacity, capacityAfter  float64 // operations a second; a store that has grown can be slower
 	offered, finished        float64 // a second, during the overload
 	refused, failed          float64 // shares of the offered requests
 	normalMemory, peakMemory float64 // bytes
@@ -139,6 +139,10 @@ func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
 	})
 	o.recovered = l.untilNormal(normalShare*o.capacity, normal, s.recovery)
 	l.running.Wait()
+	o.capacityAfter = o.capacity
+	if !t.inProcess {
+		o.capacityAfter = l.saturate(s.capacity)
+	}
 	check(tb, l.gate.Close())
 	o.uncalled = unfinished(tb, l.store)
 	return o
@@ -173,9 +177,9 @@ func (o overloaded) row(name string, s schedule) string {
 	if o.recovered >= s.recovery {
 		recovered = fmt.Sprintf("**more than %.0f s**", s.recovery.Seconds())
 	}
-	return fmt.Sprintf("| %s | %.0f/s | %s | **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
-		name, o.capacity, offered, o.finished/o.capacity, o.peakMemory/o.normalMemory, o.normalMemory/1e6,
-		recovered, 100*o.refused, 100*o.failed, o.uncalled)
+	return fmt.Sprintf("| %s | %.0f/s, %.0f/s | %s | %.0f/s, **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
+		name, o.capacity, o.capacityAfter, offered, o.finished, 2*o.finished/(o.capacity+o.capacityAfter),
+		o.peakMemory/o.normalMemory, o.normalMemory/1e6, recovered, 100*o.refused, 100*o.failed, o.uncalled)
 }
 
 // targetVariable names the one target that a process measures. In a shared process, the memory that one target
@@ -193,7 +197,7 @@ func BenchmarkOverload(b *testing.B) {
 		}
 	}
 	head := []string{
-		"| | capacity | offered | finished | memory | normal again after | refused | other errors | uncalled |",
+		"| | capacity before, after | offered | finished | memory | normal again after | refused | other errors | uncalled |",
 		"|---|--:|--:|--:|--:|--:|--:|--:|--:|",
 	}
 	progress("%s", head[0])
