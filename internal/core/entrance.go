@@ -13,7 +13,7 @@ import (
 // The limits of an entrance.
 const (
 	mostWrites      = 256  // as many as a store sends in one group; more would only wait inside the store
-	mostWaiting     = 2048 // so that a short burst gets through
+	mostWaiting     = 1792 // so that a burst of 2,048 requests gets through
 	mostUnconfirmed = 4096 // admissions whose rows this process still looks for
 )
 
@@ -56,7 +56,11 @@ func (e *entrance) full() bool {
 		e.begun, e.writes = wait.Start(), [2]int{0, e.writes[0]}
 		e.callNext()
 	}
-	return e.unconfirmed >= mostUnconfirmed || e.busy() && e.waiting.Len() >= e.room
+	overflows := e.busy() && e.waiting.Len() >= e.room
+	if overflows && e.room > 2*mostWrites { // In a lasting overload, a longer queue only costs memory and time.
+		e.room--
+	}
+	return overflows || e.unconfirmed >= mostUnconfirmed
 }
 
 func (e *entrance) busy() bool { return e.writes[0]+e.writes[1]+e.unread >= mostWrites }
