@@ -88,7 +88,8 @@ func taskOf(b api.Task, err error) (Task, error) {
 		return Task{}, err
 	}
 	t := Task{
-		Operation: b.Operation.Read(), Intent: rules.RawIntent{Record: intent}, Token: b.Task.Token, Caller: pawl.Caller(b.Task.Caller), Attempt: b.Task.Attempt,
+		Operation: b.Operation.Read(), Intent: rules.RawIntent{Record: intent}, Token: b.Task.Token,
+		Caller: pawl.Caller(b.Task.Caller), Attempt: b.Task.Attempt,
 		MayHaveBeenCalled: b.Task.MayHaveBeenCalled,
 		CallWithin:        time.Duration(b.Task.CallWithin) * time.Millisecond,
 		FinishWithin:      time.Duration(b.Task.FinishWithin) * time.Millisecond,

@@ -151,7 +151,8 @@ type startCommand struct {
 
 // Help is the part of the help that is too long for one line.
 func (c *startCommand) Help() string {
-	return `Run it only before the action, never after an attempt with the same task. If the response is lost, this command reports that nothing was sent.`
+	return `Run it only before the action, never after an attempt with the same task.
+If the response is lost, this command reports that nothing was sent.`
 }
 
 // Run prints the task again, with the time that is left.
