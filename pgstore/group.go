@@ -194,26 +194,35 @@ func (q *queue) withdraw(r *request) bool {
 func (q *queue) serve(group []*request) {
 	for ; group != nil; group = q.next() {
 		q.write(group)
-		answered := group
-		answer := func() {
-			for _, r := range answered {
-				if r.err == errRefused && len(answered) > 1 { // perhaps because of another member
-					q.store.running.Go(func() {
-						r.err = nil
-						q.write([]*request{r})
-						close(r.done)
-					})
-				} else {
-					close(r.done)
-				}
-			}
-		}
-		if len(group) > smallGroup {
-			q.store.running.Go(answer) // the next group is sent first, so that the server needn't wait
+		if sent := group; len(sent) > smallGroup {
+			q.store.running.Go(func() { q.answer(sent) }) // the next group is sent first, so that the server needn't wait
 		} else {
-			answer()
+			q.answer(sent)
 			runtime.Gosched() // their next requests can be in the next group, which costs as much without them
 		}
+	}
+}
+
+// parts is the number of smaller groups that a refused one becomes.
+const parts = 4
+
+// answer answers the members of a group that was sent. If the server refused it, one member can be the reason, so it is
+// sent again in parts. A transaction for each member would fill the pool for longer than a lease if commits are slow [G1].
+func (q *queue) answer(group []*request) {
+	var again []*request
+	for _, r := range group {
+		if r.err == errRefused && len(group) > 1 {
+			r.err = nil
+			again = append(again, r)
+		} else {
+			close(r.done)
+		}
+	}
+	for part := range slices.Chunk(again, max(1, (len(again)+parts-1)/parts)) {
+		q.store.running.Go(func() {
+			q.write(part)
+			q.answer(part)
+		})
 	}
 }
 

@@ -220,8 +220,8 @@ func TestGroupWithoutResponse(t *testing.T) {
 	}
 }
 
-// TestRefusedGroup: if the server refuses a group because of one member, nothing of it was written, and each member
-// is sent by itself. What the server had answered before doesn't count.
+// TestRefusedGroup: if the server refuses a group because of one member, nothing of it was written, and it is
+// sent again in parts. What the server had answered before doesn't count.
 func TestRefusedGroup(t *testing.T) {
 	g := startGrouping(t)
 	g.exec(t, `ALTER TABLE @@.operations ADD CONSTRAINT broken CHECK (reason <> 'broken');
@@ -267,6 +267,40 @@ func TestGroupDoesNotWait(t *testing.T) {
 		})
 	}, append(calls, g.admits(t, late, true, ""))...)
 	end.Wait()
+}
+
+// TestGroupWithLockedRow: the other members of the group still share their commits, which can be slow.
+func TestGroupWithLockedRow(t *testing.T) { // [G1]
+	g := startGrouping(t)
+	ids := make([]driver.OperationID, 64)
+	for i := range ids {
+		ids[i] = mustAdmit(t, g.s, keyed(g.s)).ID
+	}
+	competitor := g.hold(t, "SELECT FROM @@.operations WHERE id = $1 FOR UPDATE", ids[0])
+	var others, end sync.WaitGroup
+	change := func(id driver.OperationID) { wantError(t, g.s.Change(t.Context(), id, addTakeover), "") }
+	calls := []func(){func() { change(ids[0]) }}
+	for _, id := range ids[1:] {
+		others.Add(1)
+		calls = append(calls, func() {
+			defer others.Done()
+			change(id)
+		})
+	}
+	end.Go(func() {
+		others.Wait()
+		competitor.run(t, "ROLLBACK")
+	})
+	first := mustAdmit(t, g.s, keyed(g.s)).ID
+	g.behind(&g.s.changes, func() { change(first) }, nothing, calls...)
+	end.Wait()
+
+	if n := g.count(t, "SELECT count(*) FROM @@.operations WHERE id = ANY ($1) AND takeovers = 1", ids); n != len(ids) {
+		t.Errorf("%d operations were changed once, want %d", n, len(ids))
+	}
+	if n := g.count(t, "SELECT count(DISTINCT xmin::text) FROM @@.operations WHERE id = ANY ($1)", ids); n > 20 {
+		t.Errorf("the changes took %d commits, want about 10: 3 for the parts of each size, and 1 for the locked row", n)
+	}
 }
 
 // TestOutage: requests whose callers left during an outage don't run after it.
