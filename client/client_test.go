@@ -174,16 +174,18 @@ func TestExecuteFunc(t *testing.T) {
 
 // faulty breaks the first response to each path, after the server did its work.
 type faulty struct {
-	seen map[string]bool
+	seen sync.Map
 	fail func(*http.Response) (*http.Response, error)
 }
 
 func (f *faulty) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil || f.seen[r.URL.Path] {
-		return response, err
+	if err != nil {
+		return nil, err
 	}
-	f.seen[r.URL.Path] = true
+	if _, seen := f.seen.LoadOrStore(r.URL.Path, true); seen {
+		return response, nil
+	}
 	return f.fail(response)
 }
 
@@ -202,7 +204,7 @@ func TestLostResponses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			c := open(t, w.serve(t, nil, pawl.Handle(w)), token, &client.Options{HTTP: &http.Client{Transport: &faulty{map[string]bool{}, fail}}})
+			c := open(t, w.serve(t, nil, pawl.Handle(w)), token, &client.Options{HTTP: &http.Client{Transport: &faulty{fail: fail}}})
 			grant, err := c.Issue(t.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: credit{"A", "1.00"}})
 			if err != nil {
 				t.Fatal(err)
@@ -213,7 +215,7 @@ func TestLostResponses(t *testing.T) {
 			}
 
 			// A permission whose response was lost is given back, not asked for again [O5].
-			worker := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{map[string]bool{}, fail}}}, pawl.Handle(w))
+			worker := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: fail}}}, pawl.Handle(w))
 			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 			if _, err := open(t, w.serve(t, nil), token, nil).AdmitTask(t.Context(), r, false); err != nil {
 				t.Fatal(err)
@@ -244,7 +246,7 @@ func TestLostAdmission(t *testing.T) {
 	lost := func(r *http.Response) (*http.Response, error) {
 		return nil, errors.Join(r.Body.Close(), errors.New("connection reset"))
 	}
-	c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{map[string]bool{}, lost}}}, pawl.Handle(performs{w}))
+	c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: lost}}}, pawl.Handle(performs{w}))
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 	_, _ = c.Execute(t.Context(), r)
 	op, err := c.Wait(t.Context(), r)

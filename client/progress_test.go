@@ -136,7 +136,7 @@ func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f
 func TestProxyGivesUp(t *testing.T) {
 	for _, status := range []int{http.StatusRequestTimeout, http.StatusInternalServerError, http.StatusGatewayTimeout} {
 		w := newWorld(t)
-		first := &faulty{seen: map[string]bool{}, fail: func(r *http.Response) (*http.Response, error) {
+		first := &faulty{fail: func(r *http.Response) (*http.Response, error) {
 			page := httptest.NewRecorder()
 			page.WriteHeader(status)
 			return page.Result(), r.Body.Close()
