@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -65,6 +66,7 @@ func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 			_, err := p.Execute(w.Context(), under("order-17"))
 			w.fails("Execute", err, pawl.ErrPending)
 			time.Sleep(10 * time.Minute) // until the call window has ended
+			synctest.Wait()
 			if (called > 1) != again {
 				w.Errorf("a lookup of %v: %d calls, want more than one: %v", lookup, called, again)
 			}
