@@ -51,6 +51,7 @@ type Note struct {
 // ownership is the time from an admission or takeover until the next takeover, on the store's clock.
 type ownership struct {
 	fence       uint64 // zero for the admission
+	byRequest   bool   // A request took the operation over, of which its instance has no event.
 	from, until time.Time
 }
 
@@ -107,7 +108,7 @@ func (o *order) suspects(record *Record) []ownership {
 		if e.Type == "takeover" {
 			current.until = e.At
 			all = append(all, current)
-			current = ownership{fence: e.Fence, from: e.At}
+			current = ownership{fence: e.Fence, byRequest: e.Source == "request", from: e.At}
 		}
 	}
 	if all == nil {
@@ -144,7 +145,7 @@ func (o *order) owners(s ownership, clockLag time.Duration) (possible []owner) {
 		case e.verb != execute || asked.After(s.from.Add(clockLag)):
 		case admission && e.First:
 			return []owner{{instance: e.instance, since: asked}}
-		case e.instance == clientName || admission && e.State == unanswered: // The client doesn't say what it admitted.
+		case e.instance == clientName, s.byRequest, admission && e.State == unanswered: // The client doesn't say what it admitted.
 			possible = append(possible, owner{instance: e.instance, since: later(asked, sent)})
 		}
 	}
@@ -257,6 +258,29 @@ func TestDoubt(t *testing.T) {
 		o.books.calls++
 		if got := o.doubt(harms, lease); got != noDoubt {
 			t.Errorf("%s: got %q for an operation that was called", name, got)
+		}
+	}
+}
+
+// TestDoubtAfterTakeoverByRequest has an owner that gave its operation back, and took it over again at second 5.
+func TestDoubtAfterTakeoverByRequest(t *testing.T) {
+	start := time.Now()
+	record := &Record{
+		Row: driver.Operation{CreatedAt: start, Status: driver.NeedsReconciliation, Permitted: 2},
+		Log: []driver.Entry{
+			{Type: "takeover", Source: "request", Fence: 2, At: start.Add(5 * time.Second)},
+			{Type: "takeover", Source: "recovery", Fence: 3, At: start.Add(15 * time.Second)},
+		},
+	}
+	o := &order{begun: start, history: []event{
+		{verb: execute, instance: libraryA},
+		{verb: look, Answer: Answer{State: waiting, Record: record}},
+	}}
+	kill := start.Add(6 * time.Second)
+	for killed, want := range map[string]doubt{libraryA: ownerKilled, libraryB: falseDoubt} {
+		harms := &timeline{periods: []period{{what: ownerKilled, instance: killed, from: kill, until: kill}}}
+		if got := o.doubt(harms, func(string) time.Duration { return 10 * time.Second }); got != want {
+			t.Errorf("%s was killed: got %q, want %q", killed, got, want)
 		}
 	}
 }
