@@ -32,7 +32,7 @@ func TestKill(t *testing.T) {
 	ends := map[string]end{
 		"before approvals": {"succeeded", 1}, "after approvals": {"succeeded", 1},
 		"before tasks": {"succeeded", 1}, "after tasks": {"succeeded", 1},
-		"before start": {"succeeded", 1}, "after start": {person, 0}, "after start, idempotent": {"succeeded", 1},
+		"before confirm": {"succeeded", 1}, "after confirm": {person, 0}, "after confirm, idempotent": {"succeeded", 1},
 		"during the tool": {person, 1}, "during the tool, idempotent": {"succeeded", 2},
 		"before report": {person, 1}, "before report, idempotent": {"succeeded", 2}, "after report, idempotent": {"succeeded", 1},
 	}
