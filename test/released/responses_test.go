@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // requests has a request in each line: the status of its response, its path, and its body. $ID and $TOKEN are of the last task.
@@ -114,6 +115,9 @@ func respond(t *testing.T, s *server, lines string) facts {
 		).Replace(request)
 		person, request, _ := strings.Cut(request, "/")
 		path, body, _ := strings.Cut("/"+request, " ")
+		if strings.HasSuffix(path, "/resume") {
+			time.Sleep(2 * time.Millisecond) // Both versions omit settled_for_ms while it is 0.
+		}
 		r := s.sendAs(cmp.Or(person, "alice"), path, body)
 		if strconv.Itoa(r.code) != want {
 			t.Errorf("%sgot %v, want the status %s", name, r, want)
