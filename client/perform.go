@@ -213,12 +213,12 @@ type searching struct {
 	missing func()
 }
 
-func (s searching) Status(ctx context.Context, r api.Request) (api.Operation, error) {
-	op, err := s.Admitter.Status(ctx, r)
+func (s searching) ReclaimTask(ctx context.Context, attempt api.TaskRequest) (api.Task, error) {
+	t, err := s.Admitter.ReclaimTask(ctx, attempt)
 	if errors.Is(err, driver.ErrNotFound) {
 		s.missing()
 	}
-	return op, err
+	return t, err
 }
 
 // run brings a task to its end, with a handler that can be nil. What only this process knows, such as a success or a call

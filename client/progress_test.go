@@ -176,16 +176,7 @@ func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
 func TestRecoveryWaitsForItsOwnProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		gate, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: quiet()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		tokens := service.Tokens{service.HashToken(token): {Rights: service.AllRights()}}
-		server, err := service.New(t.Context(), gate, tokens.Authenticate, &service.Options{Logger: quiet()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer server.Stop()
+		server := w.api(t, service.Credential{Rights: service.AllRights()})
 		begun := time.Now()
 		network := transport(func(r *http.Request) (*http.Response, error) {
 			call, outage := path.Base(r.URL.Path), 2*time.Minute
@@ -211,4 +202,60 @@ func TestRecoveryWaitsForItsOwnProcess(t *testing.T) {
 			t.Errorf("got %s (%s) after %d calls", op.Status, op.Reason, w.called(op.ID))
 		}
 	})
+}
+
+// TestLostAdmissionUnderOverload: a credential whose new work is refused still gets the task that has its permission [G2, G3].
+func TestLostAdmissionUnderOverload(t *testing.T) {
+	for name, outage := range map[string]time.Duration{"while its caller waits": 0, "after its caller left": 15 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				server := w.api(t, service.Credential{Rights: service.AllRights(), Rate: 1})
+				begun := time.Now()
+				network := transport(func(r *http.Request) (*http.Response, error) {
+					elapsed := time.Since(begun)
+					if elapsed > 0 && elapsed < outage {
+						return nil, errors.New("no route")
+					}
+					if elapsed > 0 { // other requests of this credential use its quota up
+						other := httptest.NewRequest(http.MethodGet, "/v1/operations", nil)
+						other.Header = r.Header
+						server.ServeHTTP(httptest.NewRecorder(), other)
+					}
+					response := httptest.NewRecorder()
+					server.ServeHTTP(response, r)
+					if elapsed == 0 {
+						return nil, errors.New("connection reset")
+					}
+					return response.Result(), nil
+				})
+				options := &client.Options{Passive: true, HTTP: &http.Client{Transport: network}}
+				c := open(t, "http://pawl.example.com", token, options, pawl.Handle(w))
+				_, _ = c.Execute(t.Context(), pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}})
+				time.Sleep(30 * time.Second)
+				page, err := w.store.Operations(t.Context(), driver.Filter{})
+				if err != nil || len(page.Items) != 1 {
+					t.Fatalf("got %d operations, and the error %v", len(page.Items), err)
+				}
+				if row := page.Items[0]; row.Status != driver.Succeeded || w.called(row.ID.String()) != 1 {
+					t.Errorf("got %s after %d calls", row.Status, w.called(row.ID.String()))
+				}
+			})
+		})
+	}
+}
+
+// api returns a server without a network, for tests with a simulated clock.
+func (w *world) api(t *testing.T, c service.Credential) *service.API {
+	gate, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: quiet()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tokens := service.Tokens{service.HashToken(token): c}
+	server, err := service.New(t.Context(), gate, tokens.Authenticate, &service.Options{Logger: quiet()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(server.Stop)
+	return server
 }

@@ -41,6 +41,7 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 		"POST /v1/operations":                   under("key", "k", intent("ok")),
 		"POST /v1/status":                       under("key", "k"),
 		"POST /v1/tasks":                        under("key", "k", mail),
+		"POST /v1/tasks/reclaim":                under("key", "k", mail),
 		"POST /v1/tasks/recover":                `{"kinds":["mail.send"],"limit":1}`,
 		"POST /v1/tasks/{id}/start":             `{` + token + `}`,
 		"POST /v1/tasks/{id}/confirm":           `{` + token + `}`,

@@ -23,6 +23,7 @@ func (s *server) requests() map[string]string {
 		"POST /v1/operations":                         under("key", "k", intent("x")),
 		"POST /v1/status":                             under("key", "k", intent("x")),
 		"POST /v1/tasks":                              under("key", "k", intent("x")),
+		"POST /v1/tasks/reclaim":                      under("key", "k", intent("x")),
 		"POST /v1/tasks/recover":                      `{"kinds":["credit.create"],"limit":9,` + asAlice + `}`,
 		"POST /v1/tasks/" + id + "/start":             token + `}`,
 		"POST /v1/tasks/" + id + "/confirm":           token + `}`,

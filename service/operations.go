@@ -67,12 +67,21 @@ func observe(x exchange, body api.Observation) error {
 
 func admitTask(x exchange, body api.TaskRequest) error {
 	body.Attempt = x.Header.Get(api.AttemptHeader)
-	task, err := x.session.AdmitTask(x.Context(), body)
+	x.status = http.StatusCreated
+	return x.answerTask(x.session.AdmitTask(x.Context(), body))
+}
+
+func reclaimTask(x exchange, body api.TaskRequest) error {
+	body.Attempt = x.Header.Get(api.AttemptHeader)
+	return x.answerTask(x.session.ReclaimTask(x.Context(), body))
+}
+
+// answerTask writes a task, or a refusal with the operation of an earlier request.
+func (x exchange) answerTask(task api.Task, err error) error {
 	if err != nil && task.Operation.ID != "" {
 		respond(x.w, task.Operation.Read(), err)
 		return nil
 	}
-	x.status = http.StatusCreated
 	return x.answer(task, err)
 }
 

@@ -138,6 +138,32 @@ func TestTaskAttempt(t *testing.T) {
 	}
 }
 
+// TestReclaimTask: it admits nothing, and returns a task only to the attempt that was admitted [G3].
+func TestReclaimTask(t *testing.T) {
+	s := newServer(t)
+	for _, start := range []string{"true", "false"} {
+		body, attempt := under("key", start, `"start":`+start, intent("x")), uuid.NewString()
+		reclaim := func(attempt string, want int) response {
+			t.Helper()
+			r := s.call(root, "POST /v1/tasks/reclaim", body, "Pawl-Attempt", attempt)
+			if r.status != want {
+				t.Fatalf("start %s: got %d %s, want %d", start, r.status, r.text, want)
+			}
+			return r
+		}
+		reclaim(attempt, 404)
+		reclaim(attempt, 404)
+		first := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
+		again := reclaim(attempt, 200)
+		if again.str("task.token") != first.str("task.token") || again.get("task.call_within_ms") != nil {
+			t.Errorf("start %s: the same attempt got %s", start, again.text)
+		}
+		reclaim(uuid.NewString(), 409)
+		reclaim("", 400)
+		s.want(422, root, "POST /v1/tasks/reclaim", under("key", start, intent("other")))
+	}
+}
+
 func TestWaitingTasks(t *testing.T) { // [G5]
 	s := newServer(t)
 	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))

@@ -107,6 +107,7 @@ type backend interface {
 	Withdraw(context.Context, api.Withdrawal) (approvals.Review, error)
 	Void(context.Context, api.Void) (api.ReviewList, error)
 
+	Status(context.Context, api.Request) (api.Operation, error)
 	worker.Admitter
 	worker.Backend
 	RecoverTasks(context.Context, api.Recovery) ([]api.Task, error)

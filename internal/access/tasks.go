@@ -18,30 +18,61 @@ var randomString = regexp.MustCompile(`^[\w-]{22,64}$`)
 
 // AdmitTask starts an operation that the caller performs. If an earlier request started it, even one of the same client, its call
 // can be on the way. Then the error is ErrRefused, and the task has only the operation.
-func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (v api.Task, err error) {
+func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
+	r, err := s.taskRequest(ctx, body)
+	if err == nil {
+		err = s.guard(ctx)
+	}
+	if err != nil {
+		return api.Task{}, err
+	}
+	watch := wait.Start()
+	task, fresh, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start, body.Attempt)
+	if err != nil {
+		return api.Task{}, err
+	}
+	return viewAdmitted(task, fresh, watch)
+}
+
+// ReclaimTask is AdmitTask for an attempt whose response was lost. It admits nothing, and its task has no permission. If
+// there is no operation yet, the error is ErrNotFound.
+func (s *Session) ReclaimTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
+	r, err := s.taskRequest(ctx, body)
+	if err != nil {
+		return api.Task{}, err
+	}
+	if body.Attempt == "" {
+		return api.Task{}, invalid("send the header %s with the string of the request whose response was lost", api.AttemptHeader)
+	}
+	watch := wait.Start()
+	task, fresh, err := s.gates.tasks.ReclaimTask(ctx, r, body.Attempt)
+	if err != nil {
+		return api.Task{}, err
+	}
+	return viewAdmitted(task, fresh, watch)
+}
+
+func (s *Session) taskRequest(ctx context.Context, body api.TaskRequest) (r core.Request, err error) {
 	if s.direct {
 		body.Caller, err = s.directCaller(ctx, body.Request)
 	}
 	r, wrong := s.request(body.Request)
-	if err = cmp.Or(err, wrong); err == nil {
-		err = s.guard(ctx)
-	}
-	if err != nil {
-		return v, err
+	if err = cmp.Or(err, wrong); err != nil {
+		return r, err
 	}
 	if body.Attempt != "" && !randomString.MatchString(body.Attempt) {
-		return v, invalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores", api.AttemptHeader)
+		return r, invalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores", api.AttemptHeader)
 	}
-	watch := wait.Start()
-	task, fresh, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start, body.Attempt)
-	switch {
-	case err != nil:
-	case fresh:
-		v = viewTask(task, watch)
-	default:
-		const used = "an earlier request created this operation; don't call the provider"
-		v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
+	return r, nil
+}
+
+// viewAdmitted returns a task, or only its operation and a refusal if an earlier request has created that.
+func viewAdmitted(task core.Task, fresh bool, watch wait.Stopwatch) (v api.Task, err error) {
+	if fresh {
+		return viewTask(task, watch), nil
 	}
+	const used = "an earlier request created this operation; don't call the provider"
+	v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
 	return v, err
 }
 

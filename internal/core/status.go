@@ -12,14 +12,15 @@ import (
 // Status returns the operation of a request. It checks the caller, not the grant, so it also answers after
 // the grant expired [S1].
 func (g *Gate) Status(ctx context.Context, r Request) (driver.Operation, error) {
-	op, err := g.lookAt(ctx, r)
+	op, err := g.lookAt(ctx, r, g.identity.Timings.StoreCallTimeout)
 	if err == nil {
 		err = rules.StatusError(op)
 	}
 	return op, err
 }
 
-func (g *Gate) lookAt(ctx context.Context, r Request) (driver.Operation, error) {
+// lookAt reads the operation of a request, and waits for the store at most as long as limit.
+func (g *Gate) lookAt(ctx context.Context, r Request, limit time.Duration) (driver.Operation, error) {
 	var read func(string) (driver.SignedGrant, error)
 	if g.verifier != nil {
 		read = g.verifier.Read // a token is only a name here
@@ -28,7 +29,9 @@ func (g *Gate) lookAt(ctx context.Context, r Request) (driver.Operation, error) 
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	k, err := g.find(ctx, t.ID)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	k, err := g.store.Find(ctx, t.ID)
 	if err != nil {
 		return driver.Operation{}, err
 	}

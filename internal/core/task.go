@@ -36,12 +36,33 @@ type Task struct {
 // attempt is a random string of the caller's, or empty. If an earlier request with the same one admitted the operation,
 // its response was lost. The caller then gets that task, and must ask ConfirmTask for the permission [G3].
 func (g *Gate) AdmitTask(ctx context.Context, r Request, start bool, attempt string) (t Task, fresh bool, err error) {
-	x := &execution{g: g, again: true, repeatable: attempt != ""}
+	return g.attempt(attempt).task(ctx, r, start)
+}
+
+// ReclaimTask is AdmitTask for an attempt whose response was lost. It admits nothing, and returns ErrNotFound if there is
+// no operation yet. The attempt can hold a permission, so it goes before new work, and costs one read [G2, G3].
+func (g *Gate) ReclaimTask(ctx context.Context, r Request, attempt string) (t Task, fresh bool, err error) {
+	op, err := g.lookAt(wait.WithPriority(ctx), r, g.writeBound())
+	if err != nil {
+		return Task{}, false, err
+	}
+	x := g.attempt(attempt)
+	if !rules.NeverCalled(op) {
+		return x.earlierTask(op, nil)
+	}
+	x.urgent = true
+	g.recent.add(op.ID)
+	return x.task(ctx, r, false) // it takes the operation over if its lease has ended
+}
+
+// attempt returns the execution of a request for a task. name is the caller's random string, or empty.
+func (g *Gate) attempt(name string) *execution {
+	x := &execution{g: g, again: true, repeatable: name != ""}
 	if x.repeatable {
-		hash := rules.KeyedHash(g.identity.TokenKey, "attempt", attempt)
+		hash := rules.KeyedHash(g.identity.TokenKey, "attempt", name)
 		x.fence = g.fence(binary.BigEndian.Uint64(hash[:]))
 	}
-	return x.task(ctx, r, start)
+	return x
 }
 
 // task is AdmitTask.

@@ -117,9 +117,18 @@ func (c *Server) Observe(ctx context.Context, operationID string, body api.Obser
 func (c *Server) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
 	q := call{method: http.MethodPost, path: "/v1/tasks", body: body}
 	if body.Attempt != "" {
-		q.header = http.Header{api.AttemptHeader: {body.Attempt}}
+		q.header, q.afterLoss = http.Header{api.AttemptHeader: {body.Attempt}}, reclaimPath
 	}
 	return readTask(c.send(ctx, q))
+}
+
+const reclaimPath = "/v1/tasks/reclaim"
+
+// ReclaimTask asks once for the task of an attempt whose response was lost. An older server lacks this call, and the error
+// is then ErrMisconfigured.
+func (c *Server) ReclaimTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
+	header := http.Header{api.AttemptHeader: {body.Attempt}}
+	return readTask(c.send(ctx, call{method: http.MethodPost, path: reclaimPath, header: header, body: body, once: true}))
 }
 
 // StartTask asks for permission to call the provider. It asks once: after a lost response, the permission stands, and the server

@@ -79,6 +79,7 @@ type call struct {
 	limit        time.Duration // for one response; the default is longestCall
 	once         bool          // don't repeat it
 	last         bool          // repeat it also while the client closes
+	afterLoss    string        // the path that finds what an earlier request has written; can be empty
 }
 
 // response is what the server answered.
@@ -106,7 +107,11 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 	pauses := wait.Backoff{First: ShortestPause, Longest: LongestPause}
 	mayHaveWritten := false
 	for {
-		r, err = c.sendOnce(ctx, q, body)
+		if mayHaveWritten && q.afterLoss != "" {
+			r, err = c.findOrSend(ctx, q, body)
+		} else {
+			r, err = c.sendOnce(ctx, q, body)
+		}
 		switch {
 		case !rules.NothingWritten(err):
 			mayHaveWritten = true
@@ -122,6 +127,17 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 			return r, err
 		}
 	}
+}
+
+// findOrSend repeats a call only if the server finds nothing of it. An overloaded server would refuse it as new work [G3].
+func (c *Server) findOrSend(ctx context.Context, q call, body []byte) (response, error) {
+	find := q
+	find.path = q.afterLoss
+	r, err := c.sendOnce(ctx, find, body)
+	if class := driver.ClassOf(err); class == driver.ErrNotFound || class == driver.ErrMisconfigured { // or an older server
+		return c.sendOnce(ctx, q, body)
+	}
+	return r, err
 }
 
 func (c *Server) sendOnce(ctx context.Context, q call, body []byte) (r response, err error) {

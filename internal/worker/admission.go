@@ -16,8 +16,8 @@ import (
 type Admitter interface {
 	// AdmitTask uses a grant or key.
 	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
-	// Status returns the operation of a request, whatever its status.
-	Status(context.Context, api.Request) (api.Operation, error)
+	// ReclaimTask returns the task of an attempt whose response was lost, and admits nothing.
+	ReclaimTask(context.Context, api.TaskRequest) (api.Task, error)
 }
 
 // NewAttempt returns a request that gets the same task if it is repeated. Stop repeating it when it has returned a task.
@@ -43,21 +43,17 @@ func Admit(ctx context.Context, b Admitter, r api.Request) (api.Task, error) {
 }
 
 // Reclaim returns the task of an attempt that ended with the error lost, if that attempt was admitted all the same [G3].
-// It looks until ctx ends, or until the admission can't arrive any more, and then returns lost. It first waits for the
-// operation to exist, so that it starts nothing which the attempt didn't.
+// It looks until ctx ends, or until the admission can't arrive any more, and then returns lost.
 func Reclaim(ctx context.Context, b Admitter, attempt api.TaskRequest, lost error) (api.Task, error) {
 	arrival := timings.Timings{}.Filled().ExecutionLease
 	pauses, looking := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}, wait.Start()
 	for {
 		last := looking.Elapsed() > arrival
-		_, err := b.Status(ctx, attempt.Request)
+		t, err := b.ReclaimTask(ctx, attempt)
 		switch class := driver.ClassOf(err); {
-		case err == nil:
-			t, err := b.AdmitTask(ctx, attempt)
-			if class := driver.ClassOf(err); class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
-				return t, err
-			}
-		case class == driver.ErrNotFound && !last, class == driver.ErrUnavailable:
+		case t.Operation.ID != "":
+			return t, err
+		case class == driver.ErrNotFound && !last, class == driver.ErrUnavailable, class == driver.ErrNotConfirmed:
 		default:
 			return api.Task{}, lost
 		}

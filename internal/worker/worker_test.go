@@ -70,6 +70,13 @@ func (l *line) AdmitTask(ctx context.Context, r api.TaskRequest) (api.Task, erro
 	return send(l, "admit", func() (api.Task, error) { return l.Session.AdmitTask(ctx, r) })
 }
 
+func (l *line) ReclaimTask(ctx context.Context, r api.TaskRequest) (api.Task, error) {
+	if l.older {
+		return api.Task{}, driver.Errorf(driver.ErrMisconfigured, "the status is 404")
+	}
+	return send(l, "reclaim", func() (api.Task, error) { return l.Session.ReclaimTask(ctx, r) })
+}
+
 func (l *line) StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
 	return send(l, "ask", func() (api.Task, error) { return l.Session.StartTask(ctx, id, s) })
 }
