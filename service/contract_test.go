@@ -179,6 +179,12 @@ func (c *contract) check(r *http.Request, status int, header http.Header, body [
 			return "", fmt.Errorf("%s %d: %w", call, status, err)
 		}
 	}
+	if types, ok := found["x-problem-types"].([]any); ok || status >= http.StatusBadRequest {
+		var problem struct{ Type string }
+		if err := json.Unmarshal(body, &problem); err != nil || !slices.Contains(types, any(problem.Type)) {
+			return "", fmt.Errorf("%s %d has the type %q, and its x-problem-types are %v", call, status, problem.Type, types)
+		}
+	}
 	return call + " " + strconv.Itoa(status), nil
 }
 
@@ -251,8 +257,8 @@ func TestMain(m *testing.M) {
 			}
 		}
 		types, _ := c.resolve(object{"$ref": "#/components/schemas/ProblemType"}, "")
-		for _, t := range types["oneOf"].([]any) {
-			if name := t.(object)["const"].(string); !c.seen[name] {
+		for _, t := range types["enum"].([]any) {
+			if name := t.(string); !c.seen[name] {
 				fmt.Printf("no test has seen a problem of the type %s, which is in the document\n", name)
 				code = 1
 			}

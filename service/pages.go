@@ -62,6 +62,7 @@ type parameter struct {
 type result struct {
 	Ref         string `yaml:"$ref"`
 	Description string
+	Problems    []string `yaml:"x-problem-types"`
 	content     `yaml:",inline"`
 }
 
@@ -76,11 +77,11 @@ type schema struct {
 	Type        string
 	Const       string
 	Enum        []string
+	Meanings    named[string] `yaml:"x-enumDescriptions"`
 	Pattern     string
 	Format      string
 	Items       *schema
 	OneOf       []*schema `yaml:"oneOf"`
-	AllOf       []*schema `yaml:"allOf"`
 	Required    []string
 	Properties  named[*schema]
 }
@@ -128,8 +129,8 @@ func newPages() (pages, error) {
 	add("/docs", "docs", d)
 	for _, s := range d.Components.Schemas {
 		if s.Name == "ProblemType" {
-			for _, p := range s.Value.OneOf {
-				add(p.Const, "problem", p)
+			for _, p := range s.Value.Meanings {
+				add(p.Name, "problem", p)
 			}
 		}
 	}

@@ -18,8 +18,9 @@ func TestPages(t *testing.T) {
 	}
 	pages := docs
 	types, _ := document().resolve(object{"$ref": "#/components/schemas/ProblemType"}, "")
-	for _, problem := range types["oneOf"].([]any) {
-		path, text := problem.(object)["const"].(string), problem.(object)["description"].(string)
+	for _, problem := range types["enum"].([]any) {
+		path := problem.(string)
+		text, _ := types["x-enumDescriptions"].(object)[path].(string)
 		page := s.want(200, "", "GET "+path, "").text
 		if first, _, _ := strings.Cut(text, " "); !strings.Contains(page, first) {
 			t.Errorf("%s doesn't have %q:\n%s", path, text, page)

@@ -1,7 +1,9 @@
 package released
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -51,10 +53,35 @@ func TestOpenAPI(t *testing.T) {
 	// By default, oasdiff lets optional parts of a response go, but programs read them.
 	levels := write(t, t.TempDir(), "levels", "response-optional-property-removed err\nresponse-non-success-status-removed err\n"+
 		"api-operation-id-removed err\nrequest-parameter-default-value-changed err\n")
+	current := inFirstForm(t, releasedtest.Root(t)+document)
 	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
 		output(t, command(t, "", oasdiff, "breaking", "--fail-on=WARN", "--allow-external-refs=false",
-			"--severity-levels", levels, source+document, releasedtest.Root(t)+document))
+			"--severity-levels", levels, inFirstForm(t, source+document), current))
 	})
+}
+
+// inFirstForm returns a copy of a document whose problems are written as in the first release: with allOf for each response's
+// x-problem-types, and with oneOf for the enum. Both forms allow the same responses, which oasdiff can't see. It still finds a new
+// type, on which a generated client would fail.
+func inFirstForm(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const problem = "{$ref: '#/components/schemas/Problem'}"
+	response := regexp.MustCompile(regexp.QuoteMeta(problem) + `\n +x-problem-types: \[(.*)\]`)
+	document := response.ReplaceAllStringFunc(string(text), func(found string) string {
+		types := response.FindStringSubmatch(found)[1]
+		allowed := "const: " + types
+		if strings.Contains(types, ",") {
+			allowed = "enum: [" + types + "]"
+		}
+		return "{allOf: [" + problem + ", {properties: {type: {" + allowed + "}}}]}"
+	})
+	document = regexp.MustCompile(`type: string\n +enum:(\n +- /problems/)`).ReplaceAllString(document, "oneOf:$1")
+	document = regexp.MustCompile(`(?m)^( +- )(/problems/\S+)$`).ReplaceAllString(document, "${1}const: $2")
+	return write(t, t.TempDir(), "openapi.yaml", document)
 }
 
 // tool builds a tool of tools/api/go.mod, and returns its path.

@@ -44,6 +44,13 @@ func TestOpenAPI(t *testing.T) {
 		case at(`^#/components/(schemas|responses|parameters|headers)/[^/]+$`) && !regexp.MustCompile(place+`\b`).Match(text):
 			t.Errorf("%s is unused", place)
 		}
+		// openapi-python-client drops each response that has one of these forms, and then returns None for it.
+		if object["allOf"] != nil {
+			t.Errorf("%s has allOf, which generators of clients can't read; use a plain $ref", place)
+		}
+		if at(`/oneOf/\d+$`) && object["const"] != nil {
+			t.Errorf("%s is a constant in oneOf, which generators of clients can't read; use an enum", place)
+		}
 		choices, _ := object["enum"].([]any)
 		examples, _ := object["examples"].([]any)
 		for _, value := range append(choices, examples...) {
