@@ -1,6 +1,7 @@
 package mongostore
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -93,6 +94,20 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 			t.Errorf("got the warnings %q and the error %v, want %d", f.Warnings, err, want)
 		}
 		must(t, Migrate(t.Context(), uri, nil))
+	}
+
+	// With a much shorter leeway, a purge could overtake an admission that is under way [P5].
+	var waits []time.Duration
+	for _, leeway := range []time.Duration{time.Hour, time.Hour - time.Second, time.Second} {
+		o := Options{Timings: timings.Timings{AdmissionLeeway: leeway}, AdoptTimings: true}
+		o.wait = func(_ context.Context, d time.Duration) error {
+			waits = append(waits, d)
+			return nil
+		}
+		openWired(t, uri, o)
+	}
+	if len(waits) != 1 || waits[0] != s.longestWrite() {
+		t.Errorf("the changes of the leeway waited for %v, want only the last one to wait for %v", waits, s.longestWrite())
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			}
 		}
 		t := s.identity.Timings
-		margin := t.AdmissionLeeway + max(t.PurgeMargin, s.longestWrite())
+		margin := s.keptAfterExpiry()
 		due := doc("phase", doc("$in", []phase{phaseAsked, phaseGranted, phaseSettled, phaseNoticed}), // [P3]
 			"since", doc("$lte", v.now.Add(-t.RetainOperations)), "operation.grantexpiry", doc("$not", doc("$gte", v.now.Add(-margin)))) // [P1]
 		for {
@@ -68,6 +68,11 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			}
 		}
 	})
+}
+
+// keptAfterExpiry is for how long after a grant's expiry its operation is kept in any case.
+func (s *Store) keptAfterExpiry() time.Duration {
+	return s.identity.Timings.AdmissionLeeway + max(s.identity.Timings.PurgeMargin, s.longestWrite())
 }
 
 func (s *Store) purge(ctx context.Context, rows []*row, done *driver.PurgeReport) error {

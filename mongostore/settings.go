@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -82,19 +83,39 @@ func (s *Store) set(ctx context.Context, change func(m *settings, now time.Time)
 
 // adopt replaces the timings that all instances agree on.
 func (s *Store) adopt(ctx context.Context) error {
-	next := s.identity.Timings.Agreed()
-	_, err := s.set(ctx, func(m *settings, now time.Time) bool {
+	adoption := rules.Adoption{From: s.agreed, To: s.identity.Timings.Agreed()} // a reading with other timings is an error
+	if maps.Equal(adoption.From, adoption.To) {
+		return nil
+	}
+	shutOut := false
+	written, err := s.set(ctx, func(m *settings, now time.Time) bool {
 		// An earlier grant may have been revoked, and its row deleted, in the belief that it had expired [P1].
 		if old := m.Timings["MaxGrantLifetime"]; s.identity.Timings.MaxGrantLifetime > old {
 			m.RaisedAt, m.LifetimeBefore = now, min(old, cmp.Or(m.LifetimeBefore, old))
 		}
-		m.Timings = next
-		return !maps.Equal(next, s.agreed)
+		m.Epoch, shutOut = adoption.Epoch(m.Epoch, now) // [P5]
+		m.Timings = adoption.To
+		return true
 	})
-	if err == nil {
-		s.agreed = next
+	if err != nil {
+		return err
 	}
-	return err
+	s.agreed = adoption.To
+	if shutOut {
+		rules.TellShutOut(ctx, s.options.Logger, written.Epoch)
+	}
+	return after("the timings are changed", s.outwait(ctx, adoption.From))
+}
+
+// outwait waits until no admission under the former timings can take effect, if a purge under the present ones could
+// delete the operation of its grant first [P5].
+func (s *Store) outwait(ctx context.Context, agreed timings.Agreed) error {
+	former, err := agreed.Join(timings.Timings{})
+	if err != nil || former.AdmissionLeeway+longestWriteOf(&former) <= s.keptAfterExpiry() {
+		return err
+	}
+	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way", "for", longestWriteOf(&former).String())
+	return s.options.wait(ctx, longestWriteOf(&former))
 }
 
 // drain waits until no write can take effect that was decided under earlier settings.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // reading is the settings and the store's clock, as one query returned them.
@@ -142,8 +143,10 @@ func validator() bson.D {
 
 // longestWrite is how long after a reading a write can take effect: until the slowest clock passes the seal, which is rounded
 // to a second, and then until the shard ends the command.
-func (s *Store) longestWrite() time.Duration {
-	return 2*s.identity.Timings.AdmissionBound + s.identity.Timings.ClockStepBound + time.Second
+func (s *Store) longestWrite() time.Duration { return longestWriteOf(&s.identity.Timings) }
+
+func longestWriteOf(t *timings.Timings) time.Duration {
+	return 2*t.AdmissionBound + t.ClockStepBound + time.Second
 }
 
 // unbounded says why longestWrite doesn't hold, or returns "". The cluster's time never goes back, so it stands still after a

@@ -259,3 +259,26 @@ func TestRaiseEpochWaits(t *testing.T) {
 		t.Error("the operation isn't marked")
 	}
 }
+
+// TestAdoptionWaitsForAdmissions: shorter timings could let a purge delete the row that stops an admission which is under way [P5].
+func TestAdoptionWaitsForAdmissions(t *testing.T) {
+	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
+	var adopting sync.WaitGroup
+	err := s.InTx(t.Context(), func(ctx context.Context, _ pgx.Tx, in driver.Writer) error {
+		if _, _, err := in.Admit(ctx, keyed(s)); err != nil {
+			return err
+		}
+		adopting.Go(func() {
+			if _, err := p.try(t, Options{Timings: timings.Timings{AdmissionLeeway: timings.None}, AdoptTimings: true}); err != nil {
+				t.Error(err)
+			}
+		})
+		p.await(t, "SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = '@@.operations'::regclass")
+		return nil
+	})
+	adopting.Wait()
+	if err != nil {
+		t.Error(err)
+	}
+}

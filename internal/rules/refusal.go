@@ -59,7 +59,7 @@ func (v View) explainTerm(failed Term, t Target, k driver.Known) error {
 			"what was approved as %s differs from what this request asks for; nothing ran; ask for a new approval of what is wanted now",
 			Quoted(t.Use.Name)))
 	case termEpoch:
-		return invalidated(t, k.Epoch)
+		return invalidated(t, k)
 	case termIssued:
 		return Refused(ReasonFuture,
 			"the grant's issue time is more than %v ahead of the store's clock; check the issuer's clock", limits.IssueSkew)
@@ -71,14 +71,17 @@ func (v View) explainTerm(failed Term, t Target, k driver.Known) error {
 	return NotGranted(t.Use)
 }
 
-func invalidated(t Target, epoch driver.Epoch) error {
+func invalidated(t Target, k driver.Known) error {
 	if t.Terms == driver.TermsStored {
 		return Refused(ReasonEpoch,
 			"grant %s was invalidated by an operator; issue the same approval again, or ask for it again", Quoted(t.Use.Name))
 	}
-	return Refused(ReasonEpoch,
-		"the grant was issued at %s, and this store accepts none from before %s; sign it again with the same ID",
-		t.Signed.IssuedAt.Format(time.RFC3339), epoch.Since.Format(time.RFC3339))
+	advice := "sign it again with the same ID"
+	if t.Signed.ExpiresAt.Before(k.Now) { // its operation can have been deleted, and a new token would then run it again [P5]
+		advice = "it has also expired, and may have been used; find out whether the action happened before you approve it again"
+	}
+	return Refused(ReasonEpoch, "the grant was issued at %s, and this store accepts none from before %s; %s",
+		t.Signed.IssuedAt.Format(time.RFC3339), k.Epoch.Since.Format(time.RFC3339), advice)
 }
 
 func lastsTooLong(s driver.SignedGrant, limits driver.GrantLimits) error {

@@ -1,6 +1,7 @@
 -- Reads what the store is, and what all instances agree on.
 SELECT m.version, m.store_id, m.realm, m.secret, m.token_key, m.revision, m.replicated,
        m.admission_bound, m.replication_wait_bound, m.clock_step_bound, m.admission_leeway, m.issue_skew, m.purge_margin,
-       m.max_grant_lifetime, m.retain_operations, m.raised_at, m.lifetime_before
+       m.max_grant_lifetime, m.retain_operations, m.raised_at, m.lifetime_before,
+       m.epoch, m.epoch_since, statement_timestamp()
   FROM pawl.meta AS m
  WHERE m.one

@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,6 +42,9 @@ func TestBinaries(t *testing.T) {
 	t.Run("per day", func(t *testing.T) { testPerDay(t, current) })
 	eachRelease(t, func(t *testing.T, release releasedtest.Release, source string) {
 		v := versions{release: release, released: releasedtest.Build(t, source), current: current, source: source}
+		var waiting sync.WaitGroup // for a test that mostly waits for the store's clock
+		defer waiting.Wait()
+		waiting.Go(func() { t.Run("raised leeway", v.testRaisedLeeway) })
 		t.Run("flags", func(t *testing.T) { compare(t, v.released, v.current, flags) })
 		t.Run("output", func(t *testing.T) { compare(t, v.released, v.current, commandOutput) })
 		t.Run("scripts", v.testScripts)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -171,4 +172,31 @@ func TestTermsChangeWhileOpen(t *testing.T) {
 	_, err = db.ExecContext(t.Context(), "UPDATE pawl_meta SET realm = 'another'")
 	must(t, err)
 	s.ends("another store", request(pawl.Key("order-17")), string(driver.ErrMisconfigured)) // [A1]
+}
+
+// TestRaisedLeeway: a longer leeway shuts out the earlier grants of other issuers, and nothing else [P5].
+func TestRaisedLeeway(t *testing.T) {
+	eachStore(t, func(t *testing.T, o opener) {
+		tm := short(time.Hour)
+		s := newShop(t, o.open(t, tm))
+		created := s.clock().Epoch.Since
+		own, used := s.issued("own", time.Hour), s.signed("used", created, time.Hour)
+		s.ends("before any change", used, "")
+
+		tm.PurgeMargin, tm.IssueSkew = time.Minute, time.Minute
+		s = newShop(t, o.open(t, tm))
+		s.ends("after harmless changes", s.signed("a", created, time.Hour), "")
+
+		tm.AdmissionLeeway = time.Minute
+		s = newShop(t, o.open(t, tm))
+		s.ends("signed before the raise", s.signed("b", created, time.Hour), rules.ReasonEpoch)
+		s.ends("signed again", s.signed("b", s.clock().Now, time.Hour), "")
+		s.ends("a repeated request", used, "")
+		s.ends("the store's own grant", own, "")
+
+		_, err := s.gate.Execute(t.Context(), s.signed("c", created, time.Microsecond))
+		if driver.ReasonOf(err) != rules.ReasonEpoch || strings.Contains(err.Error(), "sign it again") {
+			t.Errorf("a grant whose operation can have been deleted gets the error %v", err)
+		}
+	})
 }

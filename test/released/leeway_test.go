@@ -1,0 +1,128 @@
+package released
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/jwtgrant"
+	"github.com/pawl-go/pawl/mongostore"
+	"github.com/pawl-go/pawl/pgstore"
+	"github.com/pawl-go/pawl/sqlitestore"
+)
+
+const (
+	// briefTimings let a store delete the operation of a grant within seconds.
+	briefTimings = "AdmissionBound=1s;ReplicationWaitBound=0s;ClockStepBound=0s;IssueSkew=0s;" +
+		"AdmissionLeeway=0s;PurgeMargin=1100ms;MaxGrantLifetime=1s;RetainOperations=2100ms"
+	longLeeway = "AdmissionLeeway=1h;MaxGrantLifetime=1s;RetainOperations=2h"
+)
+
+// testRaisedLeeway uses two grants of another issuer, and purges their operations. After the release has raised the leeway, the
+// first grant runs again, so the test can fail. After the working tree has raised it, both versions refuse the second one [P5].
+func (v versions) testRaisedLeeway(t *testing.T) {
+	onEachStore(t, v.release, func(t *testing.T, address string) {
+		folder := deploy(t, v.released, address, "\ngrant_issuers: {other: other.json}"+plainConfig)
+		adopt := func(binary, timings string) (log string) {
+			c := command(t, folder, binary, "migrate", "--config", "pawl.yaml", "--adopt-timings", timings)
+			output(t, c)
+			return fmt.Sprint(c.Stderr)
+		}
+		adopt(v.released, briefTimings)
+		store := openStore(t, address)
+		other := newIssuer(t, folder, store.Identity().Realm)
+		s := serve(t, v.released, folder)
+		first, second := other.use(t, s), other.use(t, s)
+		check(t, s.stop())
+		await(t, "no operation is settled", func() bool {
+			_, err := store.Purge(t.Context(), 100)
+			left, unread := store.Operations(t.Context(), driver.Filter{Statuses: []driver.Status{driver.Succeeded}})
+			return err == nil && unread == nil && len(left.Items) == 0
+		})
+		check(t, store.Close())
+
+		adopt(v.released, longLeeway)
+		s = serve(t, v.released, folder)
+		s.expect(t, http.StatusCreated, "alice", "/v1/tasks", first)
+		check(t, s.stop())
+
+		adopt(v.released, "AdmissionLeeway=0s")
+		if log := adopt(v.current, longLeeway); !strings.Contains(log, "sign it again") {
+			t.Errorf("pawl migrate doesn't say what to do about the grants that it shut out: %q", log)
+		}
+		for _, binary := range []string{v.released, v.current} {
+			s = serve(t, binary, folder)
+			s.expect(t, http.StatusForbidden, "alice", "/v1/tasks", second)
+			other.use(t, s)
+		}
+	})
+}
+
+// openStore opens a store in this process.
+func openStore(t *testing.T, address string) (store driver.Store) {
+	t.Helper()
+	var err error
+	quiet := slog.New(slog.DiscardHandler)
+	switch path, isFile := strings.CutPrefix(address, "sqlite:"); {
+	case isFile:
+		store, err = sqlitestore.Open(t.Context(), path, &sqlitestore.Options{Logger: quiet})
+	case strings.HasPrefix(address, "mongodb"):
+		store, err = mongostore.Open(t.Context(), address, &mongostore.Options{Logger: quiet})
+	default:
+		store, err = pgstore.Open(t.Context(), address, &pgstore.Options{Logger: quiet})
+	}
+	check(t, err)
+	t.Cleanup(func() { _ = store.Close() })
+	return store
+}
+
+// issuer is another service that signs grants.
+type issuer struct {
+	keys   *jwtgrant.Keys
+	realm  string
+	signed int
+}
+
+func newIssuer(t *testing.T, folder, realm string) *issuer {
+	keys, err := jwtgrant.OpenKeys(filepath.Join(folder, "grants.keys"))
+	check(t, err)
+	public, err := keys.PublicSet()
+	check(t, err)
+	write(t, folder, "other.json", string(public))
+	return &issuer{keys: keys, realm: realm}
+}
+
+// use lets an operation succeed under a new grant, and returns the request. A grant lasts for only a second, so use signs
+// grants until the server admits one.
+func (i *issuer) use(t *testing.T, s *server) (request string) {
+	t.Helper()
+	var task response
+	await(t, "the server admits a signed grant", func() bool {
+		i.signed++
+		issued := time.Now().Truncate(time.Second)
+		token, err := i.keys.Sign(t.Context(), driver.SignedGrant{
+			Issuer: "other", ID: fmt.Sprint("ticket-", i.signed), Realm: i.realm, For: driver.Caller{Principal: "alice"},
+			Intent: driver.Intent{Kind: "credit.create", Details: "{}"}, IssuedAt: issued, ExpiresAt: issued.Add(time.Second),
+		})
+		check(t, err)
+		request = fmt.Sprintf(`{"under": {"token": %q}}`, token)
+		task = s.send("/v1/tasks", request)
+		return task.code == http.StatusCreated
+	})
+	s.succeed(t, task)
+	return request
+}
+
+// succeed reports the success of a task.
+func (s *server) succeed(t *testing.T, task response) {
+	t.Helper()
+	report := fmt.Sprintf(`{"token": %q, "outcome": {"status": "succeeded", "result": "cr_1"}}`, task.Task.Token)
+	await(t, "the server records a success", func() bool {
+		return s.send("/v1/tasks/"+task.Operation.ID+"/report", report).code == http.StatusOK
+	})
+}
