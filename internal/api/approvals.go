@@ -36,6 +36,13 @@ type Waiting struct {
 	OperationID string `json:"operation_id"`
 	Status      string `json:"status"`
 	Detail      string `json:"detail"`
+	Link        string `json:"link,omitempty"` // the page on which people answer; it can be relative to the server
+}
+
+// LinkedReview is a request, and the page on which people answer it.
+type LinkedReview struct {
+	approvals.Review
+	Link string `json:"link,omitempty"`
 }
 
 // AwaitReview reads a request until it no longer waits, the wait is over, ctx ends, or closed is closed.

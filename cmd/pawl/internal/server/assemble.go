@@ -28,7 +28,7 @@ import (
 
 // assemble builds what the configuration describes on a store, calls do, and closes what it built.
 func (p *process) assemble(ctx context.Context, s driver.Store, do func() error) (err error) {
-	options := service.Options{Tasks: map[string]timings.Kind{}}
+	options := service.Options{Tasks: map[string]timings.Kind{}, Link: askersLink(p.started)}
 	for name, kind := range p.started.Kinds {
 		options.Tasks[name] = kind.Timings()
 	}

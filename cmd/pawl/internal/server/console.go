@@ -102,6 +102,14 @@ func requestPage(c config.Console) string {
 	return strings.TrimSuffix(c.URL, "/") + "/requests/{id}"
 }
 
+// askersLink returns the link for responses. Unlike one in a notice, it can be a path, because the asker knows the server.
+func askersLink(c config.Config) string {
+	if c.Notify.Link != "" || c.Console.URL == "" {
+		return c.Notify.Link
+	}
+	return strings.TrimSuffix(c.Console.URL, "/") + "/requests/{id}"
+}
+
 // checkConsole finds credentials that can do more in the console than their configuration suggests.
 func (a *callers) checkConsole(c config.Config, warn func(...string)) error {
 	for _, secret := range a.people.secrets {
