@@ -1,0 +1,230 @@
+// Sends requests to the server, over connections that are reused.
+
+import * as http from "node:http";
+import * as https from "node:https";
+import type { SecureContextOptions } from "node:tls";
+import { Backoff, Stopwatch, sleep } from "./clock.js";
+import { asProblem, Misconfigured, Problem } from "./errors.js";
+import { isRecord } from "./json.js";
+import type { Operation } from "./result.js";
+
+const patienceMs = 10_000; // how long a request is repeated
+const longestResponseMs = 15_000;
+const largestResponse = 64 << 20;
+const longestIdleMs = 30_000; // a firewall can forget an idle connection without telling either end
+
+const problemTypes = [
+  "invalid",
+  "refused",
+  "expired",
+  "key-reused",
+  "not-confirmed",
+  "unavailable",
+  "not-found",
+  "misconfigured",
+  "not-the-owner",
+];
+
+export type Headers = Record<string, string>;
+
+/** The stopwatch was started before the request was sent. */
+export type Response<Body> = { status: number; body: Body; watch: Stopwatch };
+
+type Sending = {
+  headers?: Headers;
+  /** Don't repeat the request. */
+  once?: boolean;
+  /** Repeat it even while the client closes. */
+  last?: boolean;
+  /** How long the server may hold the request. Closing the client ends such a request. */
+  waitMs?: number;
+  /** The path that finds what a lost request wrote. */
+  afterLoss?: string;
+};
+
+/** Where the server is, and how this program identifies itself. */
+export class Address {
+  readonly url: string;
+  readonly #parts: URL;
+  readonly #token: string;
+  readonly #tls: SecureContextOptions | undefined;
+
+  constructor(url: string, token: string, tls: SecureContextOptions | undefined) {
+    if (!/^https?:\/\/[^@?#\s]+$/.test(url) || !URL.canParse(url)) {
+      throw new Misconfigured(
+        "the server's URL must be like https://pawl.example.com; set PAWL_SERVER, or pass server",
+      );
+    }
+    if (!/^[!-~]+$/.test(token)) {
+      throw new Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token");
+    }
+    if (tls && !url.startsWith("https:")) {
+      throw new Misconfigured("tls is set, so the server's URL must start with https://");
+    }
+    this.url = url.replace(/\/+$/, "");
+    this.#parts = new URL(url);
+    this.#token = token;
+    this.#tls = tls;
+  }
+
+  agent(): http.Agent {
+    const options = { keepAlive: true, timeout: longestIdleMs };
+    return this.#parts.protocol === "https:" ? new https.Agent({ ...this.#tls, ...options }) : new http.Agent(options);
+  }
+
+  /** The path is sent as it is. A URL would take an ID such as ".." for a folder. */
+  request(agent: http.Agent, method: string, path: string, headers?: Headers): http.ClientRequest {
+    const { protocol, hostname, port, pathname } = this.#parts;
+    return (protocol === "https:" ? https : http).request({
+      agent,
+      method,
+      hostname: hostname.startsWith("[") ? hostname.slice(1, -1) : hostname,
+      port,
+      path: pathname.replace(/\/+$/, "") + path,
+      headers: { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json", ...headers },
+    });
+  }
+}
+
+/** The server as one session uses it. Redirects are never followed. */
+export class Server {
+  readonly url: string;
+  readonly #address: Address;
+  readonly #closing: AbortSignal;
+  readonly #agent: http.Agent;
+
+  constructor(address: Address, closing: AbortSignal) {
+    this.url = address.url;
+    this.#address = address;
+    this.#closing = closing;
+    this.#agent = address.agent();
+  }
+
+  /** Sends a POST, or a GET without a body, and repeats it for ten seconds. Throws Problem unless it succeeds. */
+  async send<Body>(path: string, body: object | undefined, how: Sending = {}): Promise<Response<Body>> {
+    const data = body && JSON.stringify(body);
+    const watch = new Stopwatch();
+    const pauses = new Backoff();
+    let unanswered = false;
+    for (;;) {
+      try {
+        const found = unanswered && how.afterLoss && (await this.#find<Body>(how.afterLoss, data, how));
+        return found || (await this.#sendOnce<Body>(path, data, how));
+      } catch (error) {
+        const problem = asProblem(error);
+        unanswered ||= problem.temporary && !problem.wroteNothing;
+        problem.unanswered = unanswered;
+        // Callers that were refused together must not return together.
+        const pause = Math.max(pauses.next(), problem.retryAfterMs) * (1 + Math.random() / 2);
+        if (how.once || !problem.temporary || watch.elapsed() + pause > patienceMs) throw problem;
+        if (!(await sleep(pause, how.last ? undefined : this.#closing))) throw problem;
+      }
+    }
+  }
+
+  /** An overloaded server would refuse a repeated request as new work, but not this one. */
+  async #find<Body>(path: string, data: string | undefined, how: Sending): Promise<Response<Body> | undefined> {
+    try {
+      return await this.#sendOnce(path, data, how);
+    } catch (error) {
+      if (asProblem(error).is("not-found", "misconfigured")) return undefined; // an older server lacks the path
+      throw error;
+    }
+  }
+
+  #sendOnce<Body>(path: string, data: string | undefined, how: Sending): Promise<Response<Body>> {
+    return new Promise((resolve, reject) => {
+      const watch = new Stopwatch();
+      const request = this.#address.request(this.#agent, data ? "POST" : "GET", path, how.headers);
+      let connected = false;
+      const end = () => {
+        clearTimeout(timer);
+        if (how.waitMs) this.#closing.removeEventListener("abort", giveUp);
+      };
+      const fail = (why: string) => {
+        end();
+        request.destroy();
+        const text = `no response from ${this.url}: ${why}; check that the server is running`;
+        reject(new Problem("unavailable", text, connected ? "" : "unreachable"));
+      };
+      const giveUp = () => fail("it took too long");
+      const timer = setTimeout(giveUp, longestResponseMs + (how.waitMs ?? 0));
+      if (how.waitMs) this.#closing.addEventListener("abort", giveUp);
+      request.on("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.name));
+      request.on("socket", (socket) => {
+        if (request.reusedSocket || !socket.connecting) connected = true;
+        if (connected) return;
+        socket.once("encrypted" in socket ? "secureConnect" : "connect", () => {
+          connected = true;
+        });
+      });
+      request.on("response", (response) => {
+        const chunks: Buffer[] = [];
+        let size = 0;
+        response.on("error", () => fail("the response was cut off"));
+        response.on("data", (chunk: Buffer) => {
+          chunks.push(chunk);
+          size += chunk.length;
+          if (size > largestResponse) fail("the response is too large");
+        });
+        response.on("end", () => {
+          end();
+          const body = read(this.url, response, Buffer.concat(chunks).toString());
+          if (body instanceof Problem) reject(body);
+          else resolve({ status: response.statusCode ?? 0, body: body as Body, watch });
+        });
+      });
+      request.end(data);
+    });
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+}
+
+function read(url: string, response: http.IncomingMessage, text: string): object | Problem {
+  let body: unknown;
+  try {
+    body = JSON.parse(text);
+  } catch {
+    // The response of a proxy has no JSON.
+  }
+  const status = response.statusCode ?? 0;
+  if (status < 300 && response.headers["content-type"]?.startsWith("application/json")) {
+    return isRecord(body) ? body : new Problem("unavailable", `the response from ${url} was cut off`);
+  }
+  const problem = problemOf(url, response, isRecord(body) ? body : {});
+  problem.retryAfterMs = (Number(response.headers["retry-after"]) || 0) * 1000;
+  return problem;
+}
+
+type Document = { type?: unknown; detail?: string; reason?: string; operation?: Operation };
+
+function problemOf(url: string, response: http.IncomingMessage, body: Document): Problem {
+  const status = response.statusCode ?? 0;
+  const type = String(body.type ?? "").replace(/.*\//, "");
+  if (problemTypes.includes(type)) return new Problem(type, body.detail ?? type, body.reason, body.operation);
+  if (status >= 300 && status < 400) {
+    const text = `${url} redirects the request with the status ${status}; use the URL that it leads to`;
+    return new Problem("misconfigured", text);
+  }
+  if (status === 401) {
+    const text = `the server ${url} doesn't accept the token; check that it is complete and hasn't expired`;
+    return new Problem("refused", text, "unauthorized");
+  }
+  if (status === 413) {
+    return new Problem("invalid", "the request is too large; replace large details with their ID or hash");
+  }
+  if (status === 429 || status > 500 || (!type && (status === 408 || status === 500))) {
+    const text = `the server ${url} can't respond now, and its status is ${status}; repeat the call`;
+    // A proxy can have passed the request on before its own 429.
+    return new Problem("unavailable", text, type === "too-many-requests" ? "overloaded" : "");
+  }
+  if (status === 500) {
+    const request = response.headers["x-request-id"];
+    return new Problem("internal", `the server ${url} has an internal error; its log says more about ${request}`);
+  }
+  const text = `${url} doesn't respond as a Pawl server, and its status is ${status}; check the URL`;
+  return new Problem("misconfigured", text);
+}
