@@ -69,11 +69,12 @@ type devServer struct {
 	*exec.Cmd `json:"-"`
 	URL       string
 	Token     string
+	Console   string
 }
 
-func serve(t *testing.T, folder string) *devServer {
+func serve(t *testing.T, folder string, flags ...string) *devServer {
 	t.Helper()
-	s := &devServer{Cmd: command(t, folder, "serve", "--dev", "--json", "--listen", "127.0.0.1:0")}
+	s := &devServer{Cmd: command(t, folder, append([]string{"serve", "--dev", "--json", "--listen", "127.0.0.1:0"}, flags...)...)}
 	out, err := s.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

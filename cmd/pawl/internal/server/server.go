@@ -4,10 +4,7 @@ package server
 import (
 	"cmp"
 	"context"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/base64"
 	"log/slog"
 	"net"
 	"net/http"
@@ -23,8 +20,6 @@ import (
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
-	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/jwtgrant"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/telemetry"
 	"github.com/pawl-go/pawl/webhook"
@@ -70,29 +65,6 @@ func Run(ctx context.Context, path string, load func() (config.Config, error), h
 	ready := func(url string) error { slog.Info("pawl: ready", "url", url, "version", version); return nil }
 	return store.With(ctx, func(s driver.Store) error {
 		return p.assemble(ctx, s, func() error { return p.serve(ctx, "listen", ready) })
-	})
-}
-
-// RunDev serves one token with all rights, and creates the file of keys. The default token is the same after each
-// start, because it is derived from a secret of the store.
-func RunDev(ctx context.Context, s driver.Store, address, keys, token string, ready func(url, token, signIn string) error) error {
-	if _, err := jwtgrant.OpenKeys(keys); err != nil {
-		return err
-	}
-	key := s.Identity().TokenKey
-	derived, err := hkdf.Key(sha256.New, key[:], nil, "pawl serve --dev", 24)
-	token = cmp.Or(token, base64.RawURLEncoding.EncodeToString(derived))
-	dev := config.Credential{Principal: "dev", Rights: service.AllRights(), TokenHashes: []config.Hash{config.Hash(service.HashToken(token))}}
-	p := process{started: config.Config{
-		Listen: address, LogLevel: "info", ShutdownTimeout: 30 * time.Second, SigningKeys: keys, Credentials: map[string]config.Credential{"dev": dev},
-		Console: config.Console{URL: "/console/", Tokens: true},
-	}}
-	p.warn(secret.Doubts("PAWL_DEV_TOKEN", token)...)
-	if err := cmp.Or(err, p.use(ctx, p.started)); err != nil {
-		return err
-	}
-	return p.assemble(ctx, s, func() error {
-		return p.serve(ctx, "--listen", func(url string) error { return ready(url, token, url+p.console.SignInLink(token)) })
 	})
 }
 

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/base64"
+	"time"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/secret"
+	"github.com/pawl-go/pawl/jwtgrant"
+	"github.com/pawl-go/pawl/service"
+)
+
+// Dev describes a development server.
+type Dev struct {
+	Address string
+	Keys    string   // the file with the keys that sign grants; RunDev creates it
+	Token   string   // for programs; the default is derived from a secret of the store, so each start has the same
+	Ask     []string // the kinds that wait for one person's yes
+}
+
+// RunDev serves one token with all rights except approve. With Ask, the link signs a browser in as another person, who can approve.
+func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, signIn string) error) error {
+	if _, err := jwtgrant.OpenKeys(d.Keys); err != nil {
+		return err
+	}
+	derived, err := deriveToken(s, "pawl serve --dev")
+	if err != nil {
+		return err
+	}
+	token := cmp.Or(d.Token, derived)
+	c := config.Config{
+		Listen:          d.Address,
+		LogLevel:        "info",
+		ShutdownTimeout: 30 * time.Second,
+		SigningKeys:     d.Keys,
+		Credentials:     map[string]config.Credential{"dev": devCredential("dev", token, service.AllRights()...)},
+		Console:         config.Console{URL: "/console/", Tokens: true},
+	}
+	for _, kind := range d.Ask {
+		c.Approvals = append(c.Approvals, config.Rule{Kind: kind})
+	}
+	browser := token
+	if len(d.Ask) > 0 { // [Q3] the program never gets this token
+		browser, err = deriveToken(s, "pawl serve --dev --ask")
+		if err != nil {
+			return err
+		}
+		const name = "dev-approver"
+		c.Credentials[name] = devCredential(name, browser, service.Approve, service.Operate, service.Revoke)
+	}
+	p := process{started: c}
+	p.warn(secret.Doubts("PAWL_DEV_TOKEN", token)...)
+	if err := p.use(ctx, c); err != nil {
+		return err
+	}
+	return p.assemble(ctx, s, func() error {
+		return p.serve(ctx, "--listen", func(url string) error { return ready(url, token, url+p.console.SignInLink(browser)) })
+	})
+}
+
+func deriveToken(s driver.Store, purpose string) (string, error) {
+	key := s.Identity().TokenKey
+	derived, err := hkdf.Key(sha256.New, key[:], nil, purpose, 24)
+	return base64.RawURLEncoding.EncodeToString(derived), err
+}
+
+func devCredential(principal, token string, rights ...service.Right) config.Credential {
+	return config.Credential{
+		Principal:   principal,
+		Rights:      rights,
+		TokenHashes: []config.Hash{config.Hash(service.HashToken(token))},
+	}
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestServe_Ask: only the browser that signed in can approve [Q3], even after a restart, and the store of --dev gets no rule.
+func TestServe_Ask(t *testing.T) {
+	folder := t.TempDir()
+	flags := []string{"--ask", "refund.create", "--ask", "mail.send", "--ask", "mail.send"}
+	type response struct {
+		OperationID string `json:"operation_id"`
+		Status      any
+		Grant, Type string
+	}
+	post := func(s *devServer, path, body string) (r response) {
+		t.Helper()
+		if err := s.call(t.Context(), http.MethodPost, path, body, &r); err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	const refund = `"intent": {"kind": "refund.create", "details": {}}`
+	const ask, once = `{"id": "refund-17", ` + refund + `}`, `{"under": {"key": "k"}, ` + refund + `}`
+
+	first := serve(t, folder, flags...)
+	asked := post(first, "/v1/approvals", ask)
+	mail := post(first, "/v1/approvals", `{"id": "mail-17", "intent": {"kind": "mail.send", "details": {}}}`)
+	if asked.Status != "waiting" || mail.Status != "waiting" {
+		t.Fatalf("got %+v and %+v, want two requests that wait", asked, mail)
+	}
+	for _, attempt := range [][2]string{
+		{"/v1/tasks", once},
+		{"/v1/answers", `{"seen": "` + asked.OperationID + `", "approve": true, "caller": {"principal": "dev-approver"}}`},
+	} {
+		if got := post(first, attempt[0], attempt[1]); got.Type != "/problems/refused" {
+			t.Errorf("%s with the program's token: got %+v", attempt[0], got)
+		}
+	}
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	browser := &http.Client{Jar: jar}
+	visit(t, browser, first.Console, nil, "none")
+	_, _ = first.Process.Kill(), first.Wait()
+
+	second := serve(t, folder, flags...)
+	if second.Token != first.Token {
+		t.Errorf("the token has changed from %s to %s", first.Token, second.Token)
+	}
+	address := second.URL + "/console/requests/" + asked.OperationID
+	form := url.Values{"decision": {"approve"}}
+	page := visit(t, browser, address, nil, "none")
+	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {
+		form.Set(field[1], field[2])
+	}
+	visit(t, browser, address, form, "cross-site")
+	if got := post(second, "/v1/approvals", ask); got.Status != "waiting" {
+		t.Errorf("after a form from another site: got %+v", got)
+	}
+	visit(t, browser, address, form, "same-origin")
+	if got := post(second, "/v1/approvals", ask); got.Grant != "refund-17" {
+		t.Errorf("after the click: got %+v", got)
+	}
+
+	if got := post(serve(t, folder), "/v1/tasks", once); got.Type != "" {
+		t.Errorf("without --ask: got %+v", got)
+	}
+}
+
+// visit gets a page or posts a form, as a browser does that comes from a site.
+func visit(t *testing.T, browser *http.Client, address string, form url.Values, site string) string {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, strings.NewReader(form.Encode()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if form != nil {
+		r.Method = http.MethodPost
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	r.Header.Set("Sec-Fetch-Site", site)
+	response, err := browser.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+func TestShellWord(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("this system has no sh")
+	}
+	for _, value := range []string{"http://127.0.0.1:7295", "http://[::1]:7295", `it's "$HOME" ~ *`} {
+		got, err := exec.CommandContext(t.Context(), "sh", "-c", "export V="+shellWord(value)+`; printf %s "$V"`).Output()
+		if err != nil || string(got) != value {
+			t.Errorf("%s became %s, %v", value, got, err)
+		}
+	}
+}
