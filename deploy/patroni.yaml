@@ -40,6 +40,8 @@ postgresql:
   authentication:
     superuser: {username: postgres}
     replication: {username: replicator}
+  # Without this, a new copy for a standby first waits several minutes for a checkpoint.
+  basebackup: {checkpoint: fast}
   # Replace 10.0.0.0/8 with the network of your hosts.
   pg_hba:
     - host all all 127.0.0.1/32 scram-sha-256

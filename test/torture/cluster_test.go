@@ -145,7 +145,7 @@ func (c *cluster) whole() (primary *machine, standbys []*machine) {
 			if err != nil || behind != nil {
 				if behind != nil && c.witness != nil && time.Since(since) > 25*time.Second {
 					c.copyAgain(behind)
-					since = time.Now().Add(15 * time.Second)
+					since = time.Now().Add(30 * time.Second) // Another request would cancel the copy.
 				}
 				continue
 			}
