@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -108,7 +109,14 @@ func (j job) work(ctx context.Context) (err error) {
 		handlers = append(handlers, pawl.Handle(finder{teller{kind: kind, bank: bank}}))
 	}
 	withoutFind := pawl.Handle(teller{kind: blind, bank: bank})
-	onEvent := func(ctx context.Context, e pawl.Event) { tell(ctx, bank, e) }
+	// OnEvent must not wait. In a burst, hundreds of goroutines queue up for the bank's connection.
+	notes := make(chan Note, mostNotes)
+	var passing sync.WaitGroup
+	defer passing.Wait()
+	open, stop := context.WithCancel(ctx)
+	defer stop()
+	passing.Go(func() { passNotes(open, notes, bank) })
+	onEvent := func(ctx context.Context, e pawl.Event) { tell(ctx, notes, e) }
 	var d Desk
 	if strings.HasPrefix(j.Store, "http:") {
 		options := &client.Options{Logger: quiet, OnEvent: onEvent}
@@ -158,7 +166,7 @@ type requestKey struct{}
 
 // tell notes which request admitted an operation, sends unusual events to the test, and reports internal errors.
 // A handler's own errors aren't Pawl's.
-func tell(ctx context.Context, bank *rpc.Client, e pawl.Event) {
+func tell(ctx context.Context, notes chan<- Note, e pawl.Event) {
 	if e.Err != nil && driver.ClassOf(e.Err) == "" && e.Type != pawl.EventCall && e.Type != pawl.EventLookup {
 		fmt.Fprintf(os.Stderr, "%s of operation %s: %v\n", e.Type, e.Operation, e.Err)
 	}
@@ -186,7 +194,22 @@ func tell(ctx context.Context, bank *rpc.Client, e pawl.Event) {
 	}
 	if n.Order != "" {
 		n.Text = fmt.Sprintf("%s after %v: %v", e.Status, e.Elapsed.Round(time.Millisecond), e.Err)
-		bank.Go("Bank.Note", n, new(bool), make(chan *rpc.Call, 1))
+		notes <- n
+	}
+}
+
+// mostNotes is more than the events of a burst.
+const mostNotes = 1 << 14
+
+// passNotes sends notes to the test until ctx ends.
+func passNotes(ctx context.Context, notes <-chan Note, bank *rpc.Client) {
+	for {
+		select {
+		case n := <-notes:
+			bank.Go("Bank.Note", n, new(bool), make(chan *rpc.Call, 1))
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
