@@ -2,14 +2,11 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"net/http"
 	"net/url"
 	"slices"
 	"time"
 
-	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
@@ -136,53 +133,4 @@ func unusedApprovals(v *visit) error {
 		return err
 	}
 	return v.show("approvals", "Unused approvals", p)
-}
-
-// export sends all operations that fit the filters, however old. After an error in a later page, it breaks the connection, so that
-// the browser doesn't keep a part of the list as the whole.
-func export(v *visit) error {
-	q, err := v.query()
-	if err != nil {
-		return err
-	}
-	begun := false
-	err = api.WriteCSV(v.ctx, v.w, func(_ context.Context, f admin.Filter) (api.OperationList, error) {
-		page, err := v.exportPage(q, f)
-		if err == nil && !begun {
-			begun = true
-			v.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-			v.w.Header().Set("Content-Disposition", `attachment; filename="operations.csv"`)
-		}
-		return page, err
-	}, admin.Filter{Since: q.Since, Until: q.Until, Statuses: only(q.View), Kinds: only(q.Kind), Tenants: only(q.Tenant)})
-	if err != nil && begun {
-		v.note(err)
-		panic(http.ErrAbortHandler)
-	}
-	return err
-}
-
-// exportPage lets the store apply the filter if it can, which saves reading each operation again.
-func (v *visit) exportPage(q access.Query, f admin.Filter) (api.OperationList, error) {
-	if q.Text+q.Principal == "" && !slices.Contains([]string{access.NeedsPerson, access.InProgress, access.Disputed}, q.View) {
-		return v.session.Operations(v.ctx, f)
-	}
-	q.Cursor = f.Cursor
-	found, err := v.session.Search(v.ctx, q)
-	page := api.OperationList{Next: found.Next}
-	for _, row := range found.Rows {
-		if h, err := v.session.History(v.ctx, row.ID.String()); err == nil {
-			page.Operations = append(page.Operations, h.Operation)
-		} else if !errors.Is(err, driver.ErrNotFound) {
-			return page, err
-		}
-	}
-	return page, err
-}
-
-func only(value string) []string {
-	if value == "" {
-		return nil
-	}
-	return []string{value}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -73,7 +72,13 @@ func (a *API) export(x exchange) error {
 	if err = cmp.Or(err, wrong); err != nil {
 		return err
 	}
-	return a.sendCSV(x, func(w io.Writer) error { return api.WriteCSV(x.Context(), w, x.session.Operations, f) })
+	return a.sendCSV(x, api.ExportOfOperations(f), func(w io.Writer) (int, error) {
+		return api.WriteCSV(x.Context(), w, x.session.Operations, f)
+	})
+}
+
+func reportExport(x exchange, body api.Export) error {
+	return x.answer(struct{}{}, x.session.ReportExport(x.Context(), body))
 }
 
 // download notes whether a part of a response was written.
@@ -89,12 +94,12 @@ func (d *download) Write(b []byte) (int, error) {
 
 // sendCSV sends all pages of a list. After an error in a later page, it breaks the connection, so that no client takes a part of the
 // list for all of it.
-func (a *API) sendCSV(x exchange, write func(io.Writer) error) error {
+func (a *API) sendCSV(x exchange, e api.Export, write func(io.Writer) (int, error)) error {
 	setType(x.w, "text/csv; charset=utf-8")
 	d := &download{Writer: x.w}
-	err := write(d)
+	err := x.session.Export(x.Context(), e, "http", func() (int, error) { return write(d) })
 	if err != nil && d.begun {
-		a.log.LogAttrs(x.Context(), slog.LevelWarn, "pawl: an export ended early", causes(err)...)
+		a.note(x.Context(), x.Pattern, err, causes(err)...)
 		panic(http.ErrAbortHandler)
 	}
 	return err

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
@@ -39,9 +39,9 @@ type operationsCommand struct {
 	Stalled bool     `help:"Only those that no process takes over."`
 	Status  []string `help:"Only those with this status."`
 	listFlags
-	Since string `placeholder:"DATE" help:"Only those created from this date on, in UTC, such as 2026-03-01, or from a time, such as 2026-03-01T08:00:00+01:00."`
-	Until string `placeholder:"DATE" help:"Only those created until the end of this date, or before this time."`
-	CSV   bool   `help:"Print all pages for a spreadsheet, with approver, caller, times, and outcome."`
+	periodFlags
+	actor
+	CSV bool `help:"Print all pages for a spreadsheet, with approver, caller, times, and outcome."`
 }
 
 // listFlags select from a list.
@@ -61,7 +61,7 @@ func withNext(rows [][]string, next string) [][]string {
 
 // Run prints one page, or all of them as CSV.
 func (c *operationsCommand) Run(ctx context.Context) error {
-	since, until, err := api.ParsePeriod(c.Since, c.Until)
+	since, until, err := c.period()
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,9 @@ func (c *operationsCommand) Run(ctx context.Context) error {
 			f.StalledFor = rules.StalledAfter(timings.Timings{}.Filled()) // a command doesn't know a server's timings
 		}
 		if c.CSV {
-			return api.WriteCSV(ctx, os.Stdout, b.Operations, f)
+			return c.export(ctx, b, api.ExportOfOperations(f), func(w io.Writer) (int, error) {
+				return api.WriteCSV(ctx, w, b.Operations, f)
+			})
 		}
 		page, err := b.Operations(ctx, f)
 		if err != nil {

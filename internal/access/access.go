@@ -5,6 +5,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -50,7 +51,8 @@ type Gates struct {
 	gate   *core.Gate
 	tasks  *core.Gate // performs nothing itself
 	signer driver.Signer
-	desk   *desk.Desk // can be nil
+	desk   *desk.Desk   // can be nil
+	log    *slog.Logger // nil is the default
 }
 
 // New returns the gates of a server. Tasks get a gate of their own, with the configuration c and the timings of kinds.
@@ -60,7 +62,7 @@ func New(ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Conf
 	if err != nil {
 		return Gates{}, err
 	}
-	g := Gates{gate.Store(), core.Unseal(gate), core.Unseal(tasks), signer, nil}
+	g := Gates{store: gate.Store(), gate: core.Unseal(gate), tasks: core.Unseal(tasks), signer: signer, log: c.Logger}
 	g.tasks.Join(g.gate)
 	g.tasks.RefuseTasks(g.gate.KindsWithoutTasks())
 	return g, g.tasks.RegisterTasks(kinds)

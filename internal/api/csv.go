@@ -6,30 +6,51 @@ import (
 	"encoding/csv"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// WriteCSV writes all pages of a list of operations, for a spreadsheet. It writes nothing before it has the first page.
-func WriteCSV(ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (OperationList, error), f admin.Filter) error {
+// table writes CSV page by page. It writes nothing before it has the first page.
+type table struct {
+	to     *csv.Writer
+	header []string // nil after the first page
+	rows   int      // that were passed on, even if the writer then failed
+}
+
+func newTable(w io.Writer, columns ...string) *table {
+	columns[0] = "\ufeff" + columns[0] // without a byte order mark, Excel doesn't read UTF-8
+	return &table{to: csv.NewWriter(w), header: columns}
+}
+
+func (t *table) addPage(rows [][]string) error {
+	t.rows += len(rows)
+	if t.header != nil {
+		rows = slices.Insert(rows, 0, t.header)
+		t.header = nil
+	}
+	return t.to.WriteAll(rows)
+}
+
+// WriteCSV writes all pages of a list of operations, for a spreadsheet, and returns the number of rows.
+func WriteCSV(ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (OperationList, error), f admin.Filter) (int, error) {
 	if f.Since.IsZero() {
 		f.Since = time.Unix(0, 0) // only the list of a period has the approvers
 	}
-	table := csv.NewWriter(w)
-	rows := [][]string{{
-		"\ufeffid", // without a byte order mark, Excel doesn't read UTF-8
-		"status", "kind", "grant", "key", "issuer", "approved_by", "approved_at", "principal", "tenant", "identity_provider",
-		"created_at", "settled_at", "settled_by", "result", "result_base64", "reason", "duplicate_suspected", "erased", "details",
-	}}
+	t := newTable(w,
+		"id", "status", "kind", "grant", "key", "issuer", "approved_by", "approved_at", "principal", "tenant", "identity_provider",
+		"created_at", "settled_at", "settled_by", "result", "result_base64", "reason", "duplicate_suspected", "erased", "details")
 	for {
 		page, err := list(ctx, f)
 		if err != nil {
-			return err
+			return t.rows, err
 		}
+		var rows [][]string
 		for _, o := range page.Operations {
 			rows = append(rows, []string{
 				o.ID, o.Status, cell(o.Kind), cell(o.Grant), cell(o.Key), cell(o.Issuer), cell(o.ApprovedBy), Time(o.ApprovedAt),
@@ -38,38 +59,80 @@ func WriteCSV(ctx context.Context, w io.Writer, list func(context.Context, admin
 				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), cell(string(o.Details)),
 			})
 		}
-		if err := table.WriteAll(rows); err != nil || page.Next == "" {
-			return err
+		if err := t.addPage(rows); err != nil || page.Next == "" {
+			return t.rows, err
 		}
-		rows, f.Cursor = nil, page.Next
+		f.Cursor = page.Next
 	}
 }
 
-// WriteReviewsCSV is WriteCSV for requests for approval, with a row for each of their events.
-func WriteReviewsCSV(w io.Writer, f approvals.Filter, list func(approvals.Filter) (ReviewList, error)) error {
-	table := csv.NewWriter(w)
-	rows := [][]string{{
-		"\ufeffoperation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
-		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details",
-	}}
-	for f.Limit = 100; ; {
-		page, err := list(f)
-		if err != nil {
-			return err
-		}
-		for _, r := range page.Approvals {
-			for _, e := range r.Events {
-				rows = append(rows, []string{
-					r.OperationID, cell(r.ID), r.Status, cell(r.Kind), cell(r.For), cell(r.Tenant), cell(r.IdentityProvider), Time(e.At), e.What,
-					cell(e.Source), cell(e.Credential), e.Outcome, strconv.FormatBool(e.Own), e.Effect, cell(e.Reason), cell(e.Rule), cell(string(r.Details)),
-				})
-			}
-		}
-		if err := table.WriteAll(rows); err != nil || page.Next == "" {
-			return err
-		}
-		rows, f.Cursor = nil, page.Next
+// EventFilter selects requests, and their events by the time of each. So adjacent periods share no event, and leave none out.
+type EventFilter struct {
+	approvals.Filter
+	For          string // the asker's principal; empty selects all
+	Since, Until time.Time
+}
+
+// EventsOf returns the selected events of a request.
+func (f EventFilter) EventsOf(r approvals.Review) []admin.Event {
+	if f.For != "" && f.For != r.For {
+		return nil
 	}
+	return slices.DeleteFunc(slices.Clone(r.Events), func(e admin.Event) bool { // [L2]
+		return e.At.Before(f.Since) || !f.Until.IsZero() && !e.At.Before(f.Until)
+	})
+}
+
+// WriteReviewsCSV is WriteCSV for requests for approval, with a row for each of their events.
+//
+// A request moves in the list when it stops waiting, and to its start when it is asked again. So WriteReviewsCSV skips the
+// requests that it has written, and finally reads the start again.
+func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (ReviewList, error)) (int, error) {
+	t := newTable(w,
+		"operation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
+		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details", "by_identity_provider", "by_subject")
+	written := map[string]bool{}
+	var begun time.Time // the export didn't begin earlier
+	read := func(until func(approvals.Review) bool) error {
+		next := f.Filter
+		next.Limit = 100
+		for {
+			page, err := list(next)
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, r := range page.Approvals {
+				if t.header != nil && r.AskedAt.After(begun) {
+					begun = r.AskedAt
+				}
+				if events := f.EventsOf(r); len(events) > 0 && !written[r.OperationID] {
+					written[r.OperationID] = true
+					rows = append(rows, eventRows(r, events)...)
+				}
+			}
+			if err := t.addPage(rows); err != nil || page.Next == "" || slices.ContainsFunc(page.Approvals, until) {
+				return err
+			}
+			next.Cursor = page.Next
+		}
+	}
+	err := read(func(approvals.Review) bool { return false })
+	if err == nil && f.Cursor == "" {
+		err = read(func(r approvals.Review) bool { return r.Status != rules.RequestWaiting && r.AskedAt.Before(begun) })
+	}
+	return t.rows, err
+}
+
+func eventRows(r approvals.Review, events []admin.Event) (rows [][]string) {
+	for _, e := range events {
+		rows = append(rows, []string{
+			r.OperationID, cell(r.ID), r.Status, cell(r.Kind), cell(r.For), cell(r.Tenant), cell(r.IdentityProvider),
+			Time(e.At), e.What, cell(e.Source), cell(e.Credential), e.Outcome, strconv.FormatBool(e.Own), e.Effect,
+			cell(e.Reason), cell(e.Rule), cell(string(r.Details)), cell(e.IdentityProvider), cell(e.Subject),
+		})
+	}
+	return rows
 }
 
 var (

@@ -110,10 +110,7 @@ func (d *Desk) void(k driver.Known, by Person, why string, selected func(Yes) bo
 	for _, i := range places {
 		yes := s.Request.Log[i]
 		s.Request.Log[i].Rule = ""
-		voided := by.entry(k, rules.EntryVoided, "the yes of "+yes.By+" is void")
-		if why != "" {
-			voided.Why += ": " + why
-		}
+		voided := by.entry(k, rules.EntryVoided, rules.VoidOf(yes.By, why))
 		voided.Rule = yes.Rule
 		voided.People = yes.People
 		s.Request.Log = append(s.Request.Log, voided)

@@ -233,3 +233,9 @@ func (c *Server) History(ctx context.Context, operationID string) (api.History, 
 func (c *Server) Resolve(ctx context.Context, operationID string, body api.Resolution) (api.OperatorOperation, error) {
 	return read[api.OperatorOperation](c.sendAbout(ctx, operationID, call{method: http.MethodPost, path: "/v1/operations/{id}/resolution", body: body}))
 }
+
+// ReportExport makes the server log an export. An older server lacks this call.
+func (c *Server) ReportExport(ctx context.Context, e api.Export) error {
+	_, err := c.send(ctx, call{method: http.MethodPost, path: "/v1/exports", body: e, once: true}) // a repetition would log it twice
+	return err
+}

@@ -22,3 +22,12 @@ const (
 func largeResult(result []byte) []byte {
 	return fmt.Appendf(nil, `{"size":%d,"sha256":"%x"}`, len(result), sha256.Sum256(result))
 }
+
+// VoidOf returns the Why of the entry that voids a person's yes. Only this text tells whose rule the entry has.
+func VoidOf(person, why string) string {
+	text := "the yes of " + person + " is void"
+	if why != "" {
+		text += ": " + why
+	}
+	return text
+}

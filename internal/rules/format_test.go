@@ -58,3 +58,16 @@ func TestFormatOfEffects(t *testing.T) {
 		frozen(t, log[0].Effect, c.want)
 	}
 }
+
+func TestFormatOfVoid(t *testing.T) {
+	frozen(t, VoidOf("bob", "left"), "the yes of bob is void: left")
+	log := []driver.RequestEntry{
+		{Type: EntryYes, By: "bob"},
+		{Type: EntryYes, By: "bobby"},
+		{Type: EntryVoided, Why: "the yes of bobby is void", Rule: "second"},
+		{Type: EntryVoided, Why: "the yes of bob is void: left", Rule: "first"},
+		{Type: EntryYes, By: "bob"},
+		{Type: EntryVoided, Why: "the yes of bob is void", Rule: "third"},
+	}
+	frozen(t, voidedRule(log, 0)+" "+voidedRule(log, 1)+" "+voidedRule(log, 4), "first second third")
+}

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -123,10 +124,8 @@ func RequestEvents(k driver.Known, rule string) (events []HistoryEvent) {
 	log := RequestLog(k)
 	for i, e := range log {
 		event := HistoryEvent{At: e.At, What: e.Type, Source: e.By, Reason: e.Why, Rule: e.Rule, Credential: e.Credential, Own: e.Own}
-		if e.Subject != "" {
-			event.IdentityProvider = e.IdentityProvider
-			event.Subject = e.Subject
-		}
+		event.IdentityProvider = e.IdentityProvider
+		event.Subject = e.Subject
 		if e.Type == EntryYes || e.Type == EntryNo {
 			event.What, event.Outcome = "answered", e.Type
 		}
@@ -134,12 +133,34 @@ func RequestEvents(k driver.Known, rule string) (events []HistoryEvent) {
 		case e.Type != EntryYes:
 		case e.Rule == "":
 			event.Effect = "is void"
+			event.Rule = voidedRule(log, i)
 		case !Counts(log, i, rule) && !hasMetRule(log, i):
 			event.Effect = "no longer counts"
 		}
 		events = append(events, event)
 	}
 	return events
+}
+
+// voidedRule returns the rule under which a void yes was given. If one person has several, it pairs them with their voids
+// in the order of the log.
+func voidedRule(log []driver.RequestEntry, yes int) string {
+	by, earlier := log[yes].By, 0
+	for _, e := range log[:yes] {
+		if e.Type == EntryYes && e.Rule == "" && e.By == by {
+			earlier++
+		}
+	}
+	for _, e := range log {
+		if e.Type != EntryVoided || e.Why != VoidOf(by, "") && !strings.HasPrefix(e.Why, VoidOf(by, "")+": ") {
+			continue
+		}
+		if earlier == 0 {
+			return e.Rule
+		}
+		earlier--
+	}
+	return ""
 }
 
 // RequestRevocation returns what makes the ID of k's request permanently unusable.

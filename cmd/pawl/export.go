@@ -1,0 +1,41 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// periodFlags select by time.
+type periodFlags struct {
+	Since string `placeholder:"DATE" help:"Only those from this date on, in UTC, such as 2026-03-01, or from a time, such as 2026-03-01T08:00:00+01:00."`
+	Until string `placeholder:"DATE" help:"Only those until the end of this date, or before this time."`
+}
+
+func (p periodFlags) period() (since, until time.Time, err error) {
+	return api.ParsePeriod(p.Since, p.Until)
+}
+
+// export prints CSV, and then has the backend log that, even after Ctrl-C.
+func (a actor) export(ctx context.Context, b backend, e api.Export, write func(io.Writer) (int, error)) error {
+	signal.Ignore(syscall.SIGPIPE) // otherwise, a reader that leaves early would end the process before its line
+	rows, err := write(os.Stdout)
+	e, began := e.Ended(rows, err)
+	if !began {
+		return err
+	}
+	e.From = api.By(pawl.Caller{Principal: a.By})
+	reporting, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	if failed := b.ReportExport(reporting, e); failed != nil {
+		warn(fmt.Sprintf("the log may have no line for this export of %d rows: %v", rows, failed))
+	}
+	return err
+}

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"encoding/csv"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+)
+
+// TestRequestsThatMoveAreExportedOnce: requests change between the pages of an export [L2].
+func TestRequestsThatMoveAreExportedOnce(t *testing.T) {
+	request := func(id, status string, asked int64) approvals.Review {
+		return approvals.Review{
+			OperationID: id,
+			Status:      status,
+			AskedAt:     time.Unix(asked, 0),
+			Events:      []admin.Event{{At: time.Unix(1, 0), What: "asked"}},
+		}
+	}
+	pages := [][]approvals.Review{
+		{request("answered meanwhile", "waiting", 50)},
+		{request("answered meanwhile", "approved", 50), request("old", "expired", 10)},
+		nil, // "asked again" has left this page
+		{request("new", "waiting", 70)},
+		{request("asked again", "approved", 60)},
+		{request("answered meanwhile", "approved", 50), request("old", "expired", 10)},
+	}
+	var text strings.Builder
+	read := 0
+	n, err := WriteReviewsCSV(&text, EventFilter{}, func(approvals.Filter) (ReviewList, error) {
+		page := ReviewList{Approvals: pages[read], Next: strconv.Itoa(read)} // a further call would be needless, and panics
+		read++
+		if read == 3 {
+			page.Next = ""
+		}
+		return page, nil
+	})
+	rows, unreadable := csv.NewReader(strings.NewReader(text.String())).ReadAll()
+	if err != nil || unreadable != nil || n != len(rows)-1 {
+		t.Fatalf("got %d rows, %v, and %v:\n%s", n, err, unreadable, &text)
+	}
+	var ids []string
+	for _, row := range rows[1:] {
+		ids = append(ids, row[0])
+	}
+	if want := []string{"answered meanwhile", "old", "new", "asked again"}; !slices.Equal(ids, want) {
+		t.Errorf("got %q, want %q", ids, want)
+	}
+}
