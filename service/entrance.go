@@ -11,7 +11,13 @@ import (
 type entrance = core.Sealed[access.Entrance[Credential]]
 
 func (a *API) newEntrance() entrance {
-	return core.Seal(access.Entrance[Credential]{Gates: a.gates, Log: a.log, Authenticate: a.authenticate, Enter: a.enter})
+	return core.Seal(access.Entrance[Credential]{
+		Gates:        a.gates,
+		Log:          a.log,
+		Authenticate: a.authenticate,
+		Convert:      Credential.access,
+		Enter:        a.enter,
+	})
 }
 
 // enter is access.Entrance.Enter.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
@@ -42,7 +44,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	f, err := c.facts(ctx)
 	var unable error // why a store with the right settings admits nothing
 	if err == nil && len(f.Problems) == 0 && !c.PrintConfig {
-		unable, err = c.try(ctx, &f)
+		unable, err = c.try(ctx, &f.Facts)
 	}
 	if unable != nil {
 		f.Problems = append(f.Problems, unable.Error())
@@ -57,8 +59,13 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		"guarantee": f.Guarantee, "problems": f.Problems, "warnings": f.Warnings, "settings": f.Settings, "declared": f.Declared,
 		"unsettled": f.Unsettled, "waiting": f.Waiting, "stalled": f.Stalled, "oldest": f.Oldest.String(),
 	}
+	rows := factRows(f.Facts)
+	if f.Survey != nil {
+		v["rules"], v["rules_fingerprint"] = f.Survey.Rules, f.Survey.Fingerprint
+		rows = append(rows, surveyRows(*f.Survey)...)
+	}
 	if !c.PrintConfig {
-		err = c.print(v, factRows(f))
+		err = c.print(v, rows)
 	}
 	if err == nil && unable != nil {
 		return unable
@@ -70,13 +77,14 @@ func (c *checkCommand) Run(ctx context.Context) error {
 }
 
 // facts checks the server with its store, or without a configuration, only the store.
-func (c *checkCommand) facts(ctx context.Context) (f driver.Facts, err error) {
+func (c *checkCommand) facts(ctx context.Context) (f server.Report, err error) {
 	if !c.configured() {
 		store, err := c.address()
 		if err != nil {
 			return f, err
 		}
-		return store.Inspect(ctx)
+		f.Facts, err = store.Inspect(ctx)
+		return f, err
 	}
 	settings, err := c.settings("")
 	if err != nil {
@@ -142,4 +150,65 @@ func factRows(f driver.Facts) [][]string {
 		unsettled += "; the oldest is " + text(f.Oldest) + " old"
 	}
 	return append(rows, []string{"unsettled", unsettled})
+}
+
+// surveyRows shows each rule, and below it, who can answer.
+func surveyRows(s server.Survey) (rows [][]string) {
+	if len(s.Rules) == 0 {
+		return nil
+	}
+	for _, r := range s.Rules {
+		rows = append(rows, []string{"rule", text(r.Rule)})
+		for _, a := range r.Answerers {
+			rows = append(rows, []string{"  by", text(whoAnswers(a) + "; " + forTenants(a))})
+		}
+		if !r.CanBeMet {
+			rows = append(rows, []string{"", "this rule can never be met here"})
+		}
+	}
+	return append(rows, []string{"rules", "have the fingerprint " + s.Fingerprint})
+}
+
+func whoAnswers(a server.Answerer) string {
+	switch {
+	case a.Credential != "" && a.Person != "":
+		return fmt.Sprintf("%q, with the credential %q", a.Person, a.Credential)
+	case a.CountsAsOne:
+		return fmt.Sprintf("any name that the credential %q sends, all as one person", a.Credential)
+	case a.Credential != "":
+		return fmt.Sprintf("any name that the credential %q sends", a.Credential)
+	}
+	place := "signed in at " + a.SignIn
+	if a.SignIn == "proxy" {
+		place = "signed in at the console's proxy"
+	}
+	switch {
+	case a.Person == "":
+		return fmt.Sprintf("each member of %s, %s", quotedAll(a.Groups), place)
+	case a.Groups != nil:
+		return fmt.Sprintf("%q as a member of %s, %s", a.Person, quotedAll(a.Groups), place)
+	}
+	return fmt.Sprintf("%q, %s", a.Person, place)
+}
+
+func forTenants(a server.Answerer) string {
+	switch {
+	case a.AnyTenant && a.SignIn != "":
+		return "for their own tenant"
+	case a.AnyTenant:
+		return "for any tenant"
+	case slices.Equal(a.Tenants, []string{""}):
+		return "for requests without a tenant"
+	case len(a.Tenants) == 1:
+		return "for the tenant " + quotedAll(a.Tenants)
+	}
+	return "for the tenants " + quotedAll(a.Tenants)
+}
+
+func quotedAll(names []string) string {
+	var quoted []string
+	for _, name := range names {
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	return strings.Join(quoted, " and ")
 }

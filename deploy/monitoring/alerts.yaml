@@ -108,6 +108,14 @@ groups:
           summary: "{{ $labels.instance }} can't apply all of its configuration, and may not start again: read its log."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
+      - alert: PawlRulesDiffer
+        expr: count by (realm) (count by (realm, fingerprint) (pawl_rules_info)) > 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The servers of the store {{ $labels.realm }} have {{ $value }} different sets of rules or approvers: give all the same configuration."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#servers-have-different-rules
+
       - alert: PawlCertificateExpires
         expr: pawl_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 10m

@@ -171,3 +171,31 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlReloadFailed", alertstate="firing", instance="a", severity="warning"}', value: 1}
+
+  - name: a rollout of new rules takes 25 minutes, and another store has rules of its own
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_rules_info{instance="a", realm="shop", fingerprint="old"}', values: '1x9 stale'}
+      - {series: 'pawl_rules_info{instance="a", realm="shop", fingerprint="new"}', values: '_x10 1x90'}
+      - {series: 'pawl_rules_info{instance="b", realm="shop", fingerprint="old"}', values: '1x34 stale'}
+      - {series: 'pawl_rules_info{instance="b", realm="shop", fingerprint="new"}', values: '_x35 1x65'}
+      - {series: 'pawl_rules_info{instance="c", realm="bank", fingerprint="other"}', values: '1x100'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 34m}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 42m}
+      - {expr: 'ALERTS', eval_time: 90m}
+
+  - name: one server has missed a reload
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_rules_info{instance="a", realm="shop", fingerprint="old"}', values: '1x9 stale'}
+      - {series: 'pawl_rules_info{instance="a", realm="shop", fingerprint="new"}', values: '_x10 1x90'}
+      - {series: 'pawl_rules_info{instance="b", realm="shop", fingerprint="old"}', values: '1x100'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 35m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 45m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlRulesDiffer", alertstate="firing", realm="shop", severity="warning"}', value: 1}

@@ -170,6 +170,12 @@ func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review
 	return review(d.Answer(ctx, by, body.Seen, body.Why, *body.Approve))
 }
 
+// TryYes is Answer for a trial. It reports whether the yes counts, and doesn't use the store.
+func (s *Session) TryYes(t *desk.Trial, named *api.Caller) bool {
+	d, by, err := s.atDesk(Approve, named)
+	return err == nil && d.TryYes(t, by)
+}
+
 // Withdraw ends the caller's own request.
 func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.Review, error) {
 	d, by, err := s.atDesk(Execute, body.Caller)

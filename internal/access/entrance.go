@@ -15,6 +15,7 @@ type Entrance[C any] struct {
 	Gates        Gates
 	Log          *slog.Logger
 	Authenticate func(ctx context.Context, token string) (C, error)
+	Convert      func(C) Credential
 
 	// Enter counts a request for a right, and returns its session. If the credential is over its quota, the session is nil.
 	// In both cases, call leave after the request.

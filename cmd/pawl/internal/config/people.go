@@ -54,7 +54,6 @@ type approvers struct {
 	tokens   []driver.Caller // of the personal credentials
 	programs []string        // the credentials that can name any person, with any role
 	signIns  []string        // the identity providers and the proxy
-	groups   []string        // that these name in their rights
 }
 
 func (c Config) approvers(people *desk.People) approvers {
@@ -71,7 +70,6 @@ func (c Config) approvers(people *desk.People) approvers {
 	add := func(name string, rights map[string][]service.Right) {
 		if slices.Contains(slices.Concat(slices.Collect(maps.Values(rights))...), service.Approve) {
 			a.signIns = append(a.signIns, name)
-			a.groups = slices.AppendSeq(a.groups, maps.Keys(rights))
 		}
 	}
 	for _, issuer := range slices.Sorted(maps.Keys(c.IdentityProviders)) {
@@ -81,8 +79,7 @@ func (c Config) approvers(people *desk.People) approvers {
 	return a
 }
 
-// approvalWarnings names the mistakes that let an action run without its rule, let one person count twice, or leave a
-// request without anyone to answer it.
+// approvalWarnings names the mistakes that let an action run without its rule, or let one person count twice.
 func (c Config) approvalWarnings() []string {
 	people, err := c.ListOfPeople()
 	if err != nil || len(c.Approvals) == 0 {
@@ -90,11 +87,6 @@ func (c Config) approvalWarnings() []string {
 	}
 	a := c.approvers(people)
 	warnings := slices.Concat(c.kindsWithoutRules(), c.similarKinds(), c.unneededRoles())
-	for _, r := range c.Approvals {
-		if warning := c.tooFewPeople(a, r); warning != "" && !slices.Contains(warnings, warning) {
-			warnings = append(warnings, warning)
-		}
-	}
 	if slices.ContainsFunc(c.Approvals, func(r Rule) bool { return !r.Free }) {
 		warnings = slices.Concat(warnings, c.unjoinedNames(a), a.similarNames(), c.namesakes(a))
 	}
@@ -165,42 +157,6 @@ func (a approvers) similarNames() (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// tooFewPeople returns a warning if the configuration shows that a rule can't be met.
-func (c Config) tooFewPeople(a approvers, r Rule) string {
-	byGroup := r.Role == "" || slices.Contains(a.groups, r.Role) || len(c.Roles[r.Role]) > 0
-	if r.Free || a.programs != nil || a.signIns != nil && byGroup {
-		return ""
-	}
-	found := map[string]bool{}
-	for _, who := range a.tokens {
-		if r.Role != "" && !slices.Contains(a.people.Roles(who, nil), r.Role) {
-			continue
-		}
-		if person := a.people.Find(who); person != nil {
-			who.Principal = person.Name
-		}
-		found[spelling.Fold(who.Principal)] = true
-	}
-	for name, person := range c.People {
-		if a.signIns != nil && slices.Contains(person.Roles, r.Role) {
-			found[spelling.Fold(name)] = true
-		}
-	}
-	needs := "the right approve"
-	if r.Role != "" {
-		needs = fmt.Sprintf("the role %q and the right approve", r.Role)
-	}
-	switch {
-	case len(found) == 0:
-		return fmt.Sprintf("no one has %s, so no one can answer the rule for %s that needs that; "+
-			"correct the rule, or add the people", needs, r.Kind)
-	case len(found) < int(r.People):
-		return fmt.Sprintf("a rule for %s needs %d people with %s, and the configuration has only %d; "+
-			"correct the rule, or add the people", r.Kind, r.People, needs, len(found))
-	}
-	return ""
 }
 
 // unjoinedNames warns if one person can have two names, and Pawl doesn't know it [Q3].

@@ -22,17 +22,9 @@ func TestMistakesInRulesAreNamed(t *testing.T) {
 	)
 	twoProviders := strings.Replace(byEmail, "{a:", "{b: {audience: p, keys: k, rights: {staff: [approve]}}, a:", 1)
 	for lines, want := range map[string]string{
-		bob + carol + twoLeads:                              "^$",
-		bob + "approvals: [{kind: pay, role: leads}]":       `^no one has the role "leads"`,
-		bob + phone + twoLeads:                              "^a rule for pay needs 2 people .* only 1",
-		anyone:                                              "^no one has the right approve",
-		"approvals: [{kind: pay, free: true}]":              "^$",
-		office + twoLeads:                                   "^$",
-		byEmail + anyone:                                    "^$",
-		byEmail + twoLeads:                                  `^no one has the role "lead"`,
-		byEmail + twoLeads + "roles: {lead: [staff]}":       "^$",
-		byEmail + twoLeads + "people: {a: {roles: [lead]}}": "only 1",
-		bob + carol + twoLeads + "people: {bob: {other_names: [carol]}}": "only 1",
+		bob + carol + twoLeads: "^$",
+		office + twoLeads:      "^$",
+		byEmail + anyone:       "^$",
 
 		bob + anyone + "kinds: {pays: {}}":          "^the kind pays has no rule.* the rule for pay ",
 		bob + anyone + "kinds: {pays: {}, pay: {}}": "^$",

@@ -64,6 +64,7 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 		return err
 	}
 	defer p.api.Stop()
+	p.survey(s.Identity().Realm)
 	if err := p.route(gate); err != nil {
 		return err
 	}

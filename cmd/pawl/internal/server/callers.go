@@ -52,6 +52,12 @@ func openCallers(c config.Config, last *callers, warn func(...string)) (*callers
 	return a, errors.Join(wrongTLS, wrongConsole, wrongPeople, wrongTokens, wrongSecret, wrongProviders)
 }
 
+// sameAccess reports whether the same people and programs can call, with the same rights and roles.
+func (a *callers) sameAccess(other *callers) bool {
+	return a.approvers.equal(other.approvers) && reflect.DeepEqual(a.tokens, other.tokens) &&
+		reflect.DeepEqual(a.providers, other.providers) && reflect.DeepEqual(a.people.ways, other.people.ways)
+}
+
 // openCredentials accepts the tokens of all credentials, except those that two of them share.
 func (a *callers) openCredentials(c config.Config, last *callers, warn func(...string)) error {
 	var wrong []error

@@ -16,18 +16,27 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
+// Report is what a check has found out.
+type Report struct {
+	driver.Facts
+	Survey *Survey // nil without a configuration, or if no server can start with it
+}
+
 // Check does all that a server does before it takes its ports, but recovers and purges nothing. It returns the facts of the
 // store with the server's problems and warnings. After an error, the facts still have the warnings.
-func Check(ctx context.Context, c config.Config) (facts driver.Facts, err error) {
+func Check(ctx context.Context, c config.Config) (facts Report, err error) {
 	p := process{started: c, checking: true}
-	defer func() { facts.Warnings = append(facts.Warnings, p.warnings...) }()
+	defer func() {
+		facts.Warnings = append(facts.Warnings, p.warnings...)
+		facts.Survey = p.surveyed.Load()
+	}()
 	store, endTraces, err := p.prepare(ctx)
 	if err != nil {
 		return facts, err
 	}
 	defer endTraces()
 	assemble := func(s driver.Store) error { return p.assemble(ctx, s, func() error { return nil }) }
-	if facts, err = store.Inspect(ctx); err == nil && len(facts.Problems) == 0 {
+	if facts.Facts, err = store.Inspect(ctx); err == nil && len(facts.Problems) == 0 {
 		err = store.Open(ctx, assemble) // its realm, timings, and secret must fit too
 	} else {
 		err = cmp.Or(inMemory(assemble), err)

@@ -251,17 +251,23 @@ func (p people) byProxy(h http.Header) (c service.Credential, err error) {
 			return c, fmt.Errorf("the proxy must send the header %s once", name)
 		}
 	}
-	c.Caller = pawl.Caller{Principal: h.Get(p.proxy.UserHeader), Tenant: h.Get(p.proxy.TenantHeader), IdentityProvider: p.proxy.IdentityProvider}
+	user := h.Get(p.proxy.UserHeader)
+	groups := []string{user}
+	if p.proxy.GroupsHeader != "" {
+		groups = p.groupsIn(h)
+	}
+	return p.behindProxy(user, h.Get(p.proxy.TenantHeader), groups)
+}
+
+// behindProxy returns the credential of a person whom the proxy has named.
+func (p people) behindProxy(user, tenant string, groups []string) (c service.Credential, _ error) {
+	c.Caller = pawl.Caller{Principal: user, Tenant: tenant, IdentityProvider: p.proxy.IdentityProvider}
 	if c.Limits = pawl.Limits(p.proxy.Limits); p.proxy.TenantHeader != "" {
 		if c.Limits.Tenants != nil && !slices.Contains(c.Limits.Tenants, c.Caller.Tenant) {
 			return service.Credential{}, fmt.Errorf("the tenant %.255q isn't one of the proxy's tenants", c.Caller.Tenant)
 		}
 		c.Limits.Tenants = []string{c.Caller.Tenant}
 		c.OwnTenant = true
-	}
-	groups := []string{c.Caller.Principal}
-	if p.proxy.GroupsHeader != "" {
-		groups = p.groupsIn(h)
 	}
 	for _, group := range groups {
 		group = strings.TrimSpace(group)

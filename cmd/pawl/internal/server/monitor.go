@@ -61,6 +61,9 @@ func (p *process) Collect(metrics chan<- prometheus.Metric) {
 	}
 	send("pawl_config_reload_failed", "1 if the server couldn't apply all of its configuration, or read all of its files, the last time.",
 		nil, failed)
+	survey := p.surveyed.Load()
+	send("pawl_rules_info", "Always 1. The fingerprint is of the rules for approvals, the list of people, and who can answer.",
+		prometheus.Labels{"realm": survey.realm, "fingerprint": survey.Fingerprint}, 1)
 	a := p.callers.Load()
 	if a.tls != nil {
 		send("pawl_certificate_expiry_timestamp_seconds", "When the server's certificate expires.", nil, a.tls.Certificates[0].Leaf.NotAfter.Unix())

@@ -73,13 +73,17 @@ func logFailedReload(err error) {
 
 // reload applies as much of a configuration as it can, and voids the answers of those who may no longer give them.
 func (p *process) reload(ctx context.Context, c config.Config) error {
-	before := p.callers.Load().approvers
+	last := p.callers.Load()
+	before := last.approvers
 	unusable := p.use(ctx, c)
 	after := p.callers.Load().approvers
 	if !after.equal(before) {
 		p.desk.SetPeople(after.people)
 		p.warn(before.split(after)...)
 		p.replaced = append(p.replaced, replacement{approvers: before, at: time.Now()})
+	}
+	if surveyed := p.surveyed.Load(); surveyed != nil && !last.sameAccess(p.callers.Load()) {
+		p.survey(surveyed.realm)
 	}
 	return errors.Join(unusable, p.voidLostAnswers(ctx, after))
 }

@@ -27,13 +27,14 @@ import (
 
 // process is one server.
 type process struct {
-	path    string // of the configuration
-	load    func() (config.Config, error)
-	hangups <-chan os.Signal
-	started config.Config // with what only a restart changes
-	latest  config.Config // with what reload changes
-	level   slog.LevelVar
-	callers atomic.Pointer[callers]
+	path     string // of the configuration
+	load     func() (config.Config, error)
+	hangups  <-chan os.Signal
+	started  config.Config // with what only a restart changes
+	latest   config.Config // with what reload changes
+	level    slog.LevelVar
+	callers  atomic.Pointer[callers]
+	surveyed atomic.Pointer[Survey] // of callers; nil before the assembly
 
 	replaced     []replacement // whose answers aren't certainly void yet
 	reloadFailed atomic.Bool
