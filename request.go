@@ -90,6 +90,19 @@ type Observation struct {
 	Intent      Intent // as the provider has it
 	Outcome     Outcome
 	Source      string
+	For         ObservedCaller // for whom the call ran, as the provider has it; optional
+}
+
+// ObservedCaller has the parts of a [Caller] that a provider reports. Pawl compares each part that isn't nil with the operation's.
+// A pointer to an empty value says that the caller had no such part. The order of scopes doesn't matter.
+//
+//	pawl.ObservedCaller{Principal: &event.User, Generation: &event.Session}
+type ObservedCaller struct {
+	Principal        *string
+	Tenant           *string
+	IdentityProvider *string
+	Scopes           *[]string
+	Generation       *string
 }
 
 // Status is the status of an operation.
@@ -100,7 +113,7 @@ const (
 	StatusAdmitted            Status = "admitted"
 	StatusUnknown             Status = "unknown"
 	StatusNeedsReconciliation Status = "needs_reconciliation" // an operator must find out the outcome
-	StatusConflict            Status = "conflict"             // the provider reported a success for another intent
+	StatusConflict            Status = "conflict"             // the provider reported a success for another intent or caller
 	StatusFailed              Status = "failed"
 	StatusSucceeded           Status = "succeeded"
 	StatusRevoked             Status = "revoked" // the grant was revoked before its use

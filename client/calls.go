@@ -102,12 +102,20 @@ func (c *Client) Get(ctx context.Context, operationID string, caller pawl.Caller
 
 // Observe records an outcome that the provider reports, for example by a webhook. Check the webhook's signature
 // first.
+//
+// If the observation has For, and the server is too old to compare callers, nothing is recorded, and the error is ErrInvalid.
 func (c *Client) Observe(ctx context.Context, o pawl.Observation) error {
 	intent, err := api.IntentOf(o.Intent)
 	if err != nil {
 		return err
 	}
-	return c.server.Observe(ctx, o.OperationID, api.Observation{Intent: intent, Outcome: api.OutcomeOf(core.Unseal(o.Outcome)), From: api.By(pawl.Caller{Principal: o.Source})})
+	caller, err := api.ObservedCallerOf(o.For)
+	if err != nil {
+		return err
+	}
+	return c.server.Observe(ctx, o.OperationID, api.Observation{
+		Intent: intent, For: caller, Outcome: api.OutcomeOf(core.Unseal(o.Outcome)), From: api.By(pawl.Caller{Principal: o.Source}),
+	})
 }
 
 // operation sends a request, and returns its operation as a gate does.

@@ -208,6 +208,7 @@ func suite(t *testing.T, w *world, g gate) {
 	t.Run("requests", func(t *testing.T) { testRequests(t, w, g) })
 	t.Run("grants", func(t *testing.T) { testGrants(t, w, g) })
 	t.Run("observations", func(t *testing.T) { testObservations(t, g) })
+	t.Run("observed caller", func(t *testing.T) { testObservedCaller(t, g) })
 	t.Run("a caller that leaves", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -410,6 +411,44 @@ func testGrants(t *testing.T, w *world, g gate) {
 	compare(t, "expired", op, err, none, pawl.ErrExpired)
 	op, err = g.Status(ctx, r)
 	compare(t, "Status after expiry", op, err, want, nil)
+}
+
+// testObservedCaller: a late outcome from another session settles nothing, and the caller learns neither its result nor its
+// session [M10, S1].
+func testObservedCaller(t *testing.T, g gate) {
+	r := pawl.Request{Under: pawl.Key("observed for"), Caller: alice, Intent: credit{"panics", "5.00"}}
+	op, err := g.Execute(t.Context(), r)
+	if !errors.Is(err, pawl.ErrPending) {
+		t.Fatalf("got %v", err)
+	}
+	id := op.ID
+	observe := func(caller pawl.ObservedCaller, out pawl.Outcome) error {
+		return g.Observe(t.Context(), pawl.Observation{OperationID: id, Intent: r.Intent, For: caller, Outcome: out, Source: "webhook"})
+	}
+	if err := observe(pawl.ObservedCaller{Principal: new("")}, pawl.Succeeded("cr_8")); !errors.Is(err, pawl.ErrInvalid) {
+		t.Errorf("an empty principal: got %v", err)
+	}
+	other := pawl.ObservedCaller{Principal: &alice.Principal, Generation: new("session-8")}
+	if err := errors.Join(observe(other, pawl.Failed("declined")), observe(other, pawl.Succeeded("cr_8"))); err != nil {
+		t.Fatal(err)
+	}
+	want := pawl.Operation{
+		Kind: "credit.create", Details: details("panics", "5.00"), Status: pawl.StatusConflict, DuplicateSuspected: true,
+		Reason: "a success was reported for another caller; what differs: generation",
+	}
+	op, err = g.Execute(t.Context(), r)
+	compare(t, "for another session", op, err, want, pawl.ErrPending)
+
+	own := pawl.ObservedCaller{
+		Principal: &alice.Principal, Tenant: &alice.Tenant, IdentityProvider: &alice.IdentityProvider,
+		Scopes: &alice.Scopes, Generation: &alice.Generation,
+	}
+	if err := observe(own, pawl.Succeeded("cr_7")); err != nil {
+		t.Fatal(err)
+	}
+	want.Status, want.Reason, want.Result = pawl.StatusSucceeded, "", "cr_7"
+	op, err = g.Execute(t.Context(), r)
+	compare(t, "for the caller", op, err, want, nil)
 }
 
 func testObservations(t *testing.T, g gate) {

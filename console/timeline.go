@@ -132,7 +132,8 @@ func reportLine(e admin.Event) line {
 }
 
 func beginsConflict(e admin.Event) bool {
-	return e.What == "observation" && e.Effect == "applied" && e.Outcome == "succeeded" && strings.HasPrefix(e.Reason, "another intent")
+	return e.What == "observation" && e.Effect == "applied" && e.Outcome == "succeeded" &&
+		(strings.HasPrefix(e.Reason, "another intent") || strings.HasPrefix(e.Reason, "another caller"))
 }
 
 // phaseAfter returns the phase that an event begins, or the zero value.

@@ -3,10 +3,12 @@ package webhook
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/place"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Fields finds an observation in a JSON body. Its method Read is a [Reader]. OperationID, Status, Result, and the values
@@ -24,6 +26,10 @@ type Fields struct {
 	// Result is the same text that is reported as the operation's result. If the two differ, Pawl suspects that the
 	// action happened twice.
 	Result string
+
+	// For has the parts of the caller that the provider sends back, and where it has them. The parts are principal, tenant,
+	// identity_provider, scopes, and generation. Scopes can be a list, or one string with spaces between them. For is optional.
+	For map[string]string
 }
 
 // Read returns the observation. If the status is final and one of the other members is missing, the error is
@@ -53,6 +59,10 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 	for name, at := range f.Details {
 		details[name] = find(at)
 	}
+	caller := map[string]json.RawMessage{}
+	for part, at := range f.For {
+		caller[part] = find(at)
+	}
 	if missing != "" {
 		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body has no member %s", missing)
 	}
@@ -60,5 +70,30 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 	if err == nil {
 		o.Intent, err = pawl.NewIntent(f.Kind, raw)
 	}
+	if err == nil {
+		o.For, err = readCaller(caller)
+	}
 	return o, err
+}
+
+// readCaller reads the parts of a caller. A provider's metadata often has only strings, and its IDs can be numbers.
+func readCaller(found map[string]json.RawMessage) (pawl.ObservedCaller, error) {
+	parts := map[string]any{}
+	for name, raw := range found {
+		isString, isNumber := raw[0] == '"', raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9'
+		switch {
+		case name == "scopes" && isString:
+			parts[name] = strings.Fields(place.Text(raw))
+		case isNumber:
+			parts[name] = place.Text(raw)
+		default:
+			parts[name] = raw
+		}
+	}
+	raw, err := json.Marshal(parts)
+	if err != nil {
+		return pawl.ObservedCaller{}, err
+	}
+	caller, err := rules.ReadObservedCaller(raw)
+	return pawl.ObservedCaller(caller), err
 }

@@ -197,6 +197,24 @@ func TestFields(t *testing.T) {
 	}
 }
 
+func TestFieldsFor(t *testing.T) {
+	f := fields()
+	f.For = map[string]string{"principal": "data.user", "scopes": "data.scope"}
+	for caller, want := range map[string]*pawl.ObservedCaller{
+		`"user": "eve", "scope": "read refund"`: {Principal: new("eve"), Scopes: &[]string{"read", "refund"}},
+		`"user": 1187, "scope": ["a b"]`:        {Principal: new("1187"), Scopes: &[]string{"a b"}},
+		`"user": "eve", "scope": ""`:            {Principal: new("eve"), Scopes: &[]string{}},
+		`"user": "eve"`:                         nil,
+		`"user": null, "scope": ""`:             nil,
+		`"user": {}, "scope": ""`:               nil,
+	} {
+		o, err := f.Read([]byte(`{"type": "refund.canceled", "data": {"key": "k", "order": "1187", "amount": "2", ` + caller + `}}`))
+		if want == nil && driver.ClassOf(err) != driver.ErrInvalid || want != nil && (err != nil || !cmp.Equal(o.For, *want)) {
+			t.Errorf("%s: got %+v and the error %v", caller, o.For, err)
+		}
+	}
+}
+
 func TestFieldsMissing(t *testing.T) {
 	for body, class := range map[string]driver.Class{
 		`{"type": "refund.succeeded", "data": {"id": "re_1", "order": "1187", "amount": "250.00"}}`:          "", // not ours

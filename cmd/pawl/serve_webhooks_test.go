@@ -36,7 +36,7 @@ credentials:
   app: {token_file: token, rights: [execute], principal: alice}
 webhooks:
   payments:
-    {signature_header: X-Signature, secret_file: token, operation_id: key, kind: refund, details: {order: order}, status: type, succeeded: [done], result: id}
+    {signature_header: X-Signature, secret_file: token, operation_id: key, kind: refund, details: {order: order}, status: type, succeeded: [done], failed: [declined], result: id, for: {principal: user}}
   credits:
     {signature_header: X-Signature, secret_file: token, operation_id: key, kind: credit, details: {order: order}, status: type, succeeded: [done], result: id}
 notify: {url: "`+receiver.URL+`", secret_file: notify, events: [settled], allow_addresses: [127.0.0.0/8]}
@@ -64,8 +64,12 @@ notify: {url: "`+receiver.URL+`", secret_file: notify, events: [settled], allow_
 	if status := post("/v1/tasks", `{"under": {"key": "return-7"}, "intent": {"kind": "refund", "details": {"order": "1187"}}}`, &task); status != 201 {
 		t.Fatalf("the task has the status %d", status)
 	}
+	declined := fmt.Sprintf(`{"type": "declined", "key": %q, "order": "1187", "user": "eve"}`, task.Operation.ID)
+	if status := post("/webhooks/payments", declined, nil); status != 204 { // if it counted, the success would contradict it
+		t.Errorf("the webhook for another caller gets the status %d", status)
+	}
 	for _, name := range []string{"credits", "payments"} { // the provider sends it to both, and one is for another kind
-		if status := post("/webhooks/"+name, fmt.Sprintf(`{"type": "done", "key": %q, "order": "1187", "id": "re_1"}`, task.Operation.ID), nil); status != 204 {
+		if status := post("/webhooks/"+name, fmt.Sprintf(`{"type": "done", "key": %q, "order": "1187", "id": "re_1", "user": "alice"}`, task.Operation.ID), nil); status != 204 {
 			t.Errorf("the webhook gets the status %d", status)
 		}
 	}

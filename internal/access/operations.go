@@ -54,12 +54,13 @@ func (s *Session) Observe(ctx context.Context, operationID string, body api.Obse
 	source, err := s.caller(Evidence, body.Caller)
 	intent, wrongIntent := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
 	out, wrongOutcome := body.Outcome.Read(api.Succeeded, api.Failed, api.Unknown)
-	if err = cmp.Or(err, wrongIntent, wrongOutcome); err != nil {
+	caller, wrongCaller := body.ObservedCaller()
+	if err = cmp.Or(err, wrongIntent, wrongOutcome, wrongCaller); err != nil {
 		return "", err
 	}
 	op, err := s.operation(ctx, Evidence, operationID)
 	if err == nil {
-		op, err = s.gates.tasks.Observe(ctx, rules.Observation{ID: op.ID, Intent: intent, Outcome: out, Source: source.Principal})
+		op, err = s.gates.tasks.Observe(ctx, rules.Observation{ID: op.ID, Intent: intent, For: caller, Outcome: out, Source: source.Principal})
 	}
 	return pawl.Status(op.Status.String()), err
 }

@@ -16,7 +16,7 @@ import (
 const (
 	Stalled      = "stalled"      // no process takes it over
 	Twice        = "twice"        // two successes with different results
-	Mismatched   = "mismatched"   // settled, and a success for another intent
+	Mismatched   = "mismatched"   // settled, and a success for another intent or caller
 	Reversed     = "reversed"     // the provider reported a failure after its success
 	Contradicted = "contradicted" // any other success and failure
 )
@@ -24,11 +24,12 @@ const (
 // Row is an operation or an unused grant in a list. It has its whole details.
 type Row struct {
 	driver.Brief
-	State      string
-	ReportedAt time.Time     // of a marked operation: the time of its last log entry
-	Resolved   bool          // that entry is a person's resolution
-	Reported   driver.Intent // see rules.Difference
-	Grant      *driver.Grant // in a list, only an unused grant has it
+	State       string
+	ReportedAt  time.Time     // of a marked operation: the time of its last log entry
+	Resolved    bool          // that entry is a person's resolution
+	Reported    driver.Intent // see rules.Difference
+	OtherCaller string        // see rules.CallerDifference
+	Grant       *driver.Grant // in a list, only an unused grant has it
 }
 
 // briefOf returns the operation, or else the grant, with its whole details.
@@ -77,6 +78,7 @@ func (s *Session) row(ctx context.Context, id driver.OperationID) (Row, driver.K
 	if len(log) > 0 {
 		last := log[len(log)-1]
 		row.ReportedAt, row.Resolved, row.Reported = last.At, last.Type == "resolution", rules.Difference(log)
+		row.OtherCaller = rules.CallerDifference(log)
 	}
 	if rules.Reversed(*k.Operation, log) {
 		row.State = Reversed

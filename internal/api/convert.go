@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"reflect"
 	"regexp"
 	"slices"
@@ -176,4 +177,21 @@ func ParsePeriod(since, until string) (from, to time.Time, err error) {
 		err = driver.Errorf(driver.ErrInvalid, "since must be before until")
 	}
 	return from, to, err
+}
+
+// ObservedCallerOf returns the JSON of an observed caller. If no part is named, that is nil, which released servers accept.
+func ObservedCallerOf(c pawl.ObservedCaller) (json.RawMessage, error) {
+	normal, err := rules.ObservedCaller(c).Normal()
+	if err != nil || normal == (rules.ObservedCaller{}) {
+		return nil, err
+	}
+	return json.Marshal(normal)
+}
+
+// ObservedCaller returns the caller for whom the call ran.
+func (o Observation) ObservedCaller() (rules.ObservedCaller, error) {
+	if o.For == nil || string(o.For) == "null" {
+		return rules.ObservedCaller{}, nil
+	}
+	return rules.ReadObservedCaller(o.For)
 }

@@ -90,7 +90,11 @@ func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operat
 	if ob.Outcome.Type > rules.OutcomeFailed {
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "an observation must be succeeded, failed, or unknown")
 	}
-	ob.Outcome = ob.Outcome.Bounded()
+	caller, err := ob.For.Normal()
+	if err != nil {
+		return driver.Operation{}, err
+	}
+	ob.For, ob.Outcome = caller, ob.Outcome.Bounded()
 	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
 	defer cancel()
 	return g.observe(ctx, ob)

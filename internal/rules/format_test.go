@@ -33,6 +33,12 @@ func TestFormatOfDifference(t *testing.T) {
 	frozen(t, Difference(log).Details, `{"amount":"<2>","note":null}`)
 }
 
+func TestFormatOfAnotherCaller(t *testing.T) {
+	ob := Observation{For: ObservedCaller{Tenant: new("acme")}, Outcome: Outcome{Type: OutcomeSucceeded}}
+	log := Observe(driver.Operation{Status: driver.Admitted}, ob, false, time.Time{}).Entries
+	frozen(t, log[0].Reason, "another caller: the tenant is \"acme\", not \"\"\nanother intent")
+}
+
 func TestFormatOfEffects(t *testing.T) {
 	success := Outcome{Type: OutcomeSucceeded, Result: []byte("cr_1")}
 	for _, c := range []struct {

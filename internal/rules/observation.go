@@ -16,7 +16,10 @@ import (
 
 // CompareAndObserve decides what an observation changes.
 func CompareAndObserve(secret [32]byte, o driver.Operation, ob Observation, now time.Time) driver.Change {
-	if o.Erased != nil { // only a hash of the details is left
+	if o.Erased != nil { // only hashes of the details and the caller are left
+		if ob.For.fitsErased(secret, o) {
+			ob.For = ObservedCaller{}
+		}
 		return Observe(o, ob, Compare(secret, o, o.Use, ob.Intent, o.Caller).Intent, now)
 	}
 	c := comparison{allowNull: ob.Outcome.Type != OutcomeFailed}

@@ -166,15 +166,18 @@ func (c *change) handOver(by Owner, reason string) {
 type Observation struct {
 	ID      driver.OperationID
 	Intent  driver.Intent // as the provider has it
+	For     ObservedCaller
 	Outcome Outcome
 	Source  string
 }
 
-// Observe decides what an observation changes. sameIntent says whether its intent is the operation's.
+// Observe decides what an observation changes. sameIntent says whether its intent is the operation's. An observation for
+// another intent or another caller settles nothing.
 func Observe(o driver.Operation, ob Observation, sameIntent bool, now time.Time) driver.Change {
 	c := change{next: o, now: now}
 	e := driver.Entry{Type: "observation", Source: ob.Source}
-	if sameIntent {
+	other := ob.For.against(o)
+	if sameIntent && other == (otherCaller{}) { // [M10]
 		c.observe(ob.Outcome, e)
 		return c.done()
 	}
@@ -184,13 +187,25 @@ func Observe(o driver.Operation, ob Observation, sameIntent bool, now time.Time)
 			effect = mismatched
 		}
 		if o.Status < driver.Conflict {
-			c.next.Status, c.next.Reason = driver.Conflict, "a success was reported for another intent"
+			c.next.Status, c.next.Reason = driver.Conflict, conflictReason(sameIntent, other)
 			c.next.RecoverAt = time.Time{} // no call may start [M8]; a running one can still report
 			effect = applied
 		}
 	}
-	c.log(e, Outcome{Type: ob.Outcome.Type, Reason: difference(o, ob)}.Bounded(), effect)
+	c.log(e, Outcome{Type: ob.Outcome.Type, Reason: mismatch(o, ob, sameIntent, other)}.Bounded(), effect)
 	return c.done()
+}
+
+// conflictReason returns the reason of a conflict. The operation's caller reads it, so it has no reported value [S1].
+func conflictReason(sameIntent bool, other otherCaller) string {
+	const reported = "a success was reported for "
+	switch {
+	case other.parts == "":
+		return reported + "another intent"
+	case sameIntent:
+		return reported + "another caller; what differs: " + other.parts
+	}
+	return reported + "another intent and another caller; what differs: intent, " + other.parts
 }
 
 // Resolution is a person's decision about an operation.

@@ -56,6 +56,14 @@ func webhook(t rules.OutcomeType, text string, sameIntent bool) report {
 	}
 }
 
+// webhookFor is a webhook with the operation's intent. The row's caller has the generation "".
+func webhookFor(generation string, t rules.OutcomeType, text string) report {
+	return func(r *row) error {
+		ob := rules.Observation{For: rules.ObservedCaller{Generation: &generation}, Outcome: outcome(t, text), Source: "webhook"}
+		return r.apply(rules.Observe(r.Operation, ob, true, r.now), nil)
+	}
+}
+
 func outcome(t rules.OutcomeType, text string) rules.Outcome {
 	if t == rules.OutcomeSucceeded {
 		return rules.Outcome{Type: t, Result: []byte(text)}
@@ -123,6 +131,7 @@ func (r *row) end() end { return end{r.Status, string(r.Result), r.Marks} }
 func TestCase_CE12_EveryOrderOfReportsEndsAlike(t *testing.T) { // [M4]
 	reports := []report{
 		owner2(succeeded, "cr_1"), owner1(unknown, ""), webhook(failed, "no", true), webhook(succeeded, "cr_9", false), webhook(succeeded, "", true),
+		webhookFor("8", succeeded, "cr_8"), webhookFor("8", failed, "no"),
 	}
 	for standing := 1; standing <= 2; standing++ {
 		ends := map[int]end{} // by the set of reports
@@ -208,7 +217,7 @@ func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 			by := rapid.SampledFrom(owners).Draw(t, "owner")
 			r.now = r.now.Add(time.Duration(rapid.IntRange(0, 40).Draw(t, "passed")) * time.Second)
 			before := r.Operation
-			switch rapid.IntRange(0, 6).Draw(t, "call") {
+			switch rapid.IntRange(0, 7).Draw(t, "call") {
 			case 0:
 				_ = r.apply(rules.Report(r.Operation, by, out, 0, r.now))
 			case 1:
@@ -224,6 +233,8 @@ func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 				_ = r.apply(rules.Permit(r.Operation, by, promise, r.now))
 			case 6:
 				_ = r.apply(rules.HandOver(r.Operation, by, "", r.now))
+			case 7:
+				_ = webhookFor("8", out.Type, "c")(r)
 			}
 			switch {
 			case r.Status < before.Status || r.Fence < before.Fence:
@@ -232,6 +243,8 @@ func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 				t.Fatalf("a final outcome didn't move the fence [M2]")
 			case !r.Status.Open() && !r.RecoverAt.IsZero():
 				t.Fatalf("recovery would take over an operation that is %v [M8]", r.Status)
+			case string(r.Result) == "c" || r.Reason == "c":
+				t.Fatalf("an outcome for another caller was recorded [M10]")
 			case before.Marks&^r.Marks != 0:
 				t.Fatalf("the marks went from %b to %b [M7]", before.Marks, r.Marks)
 			case before.Status == driver.Succeeded && string(r.Result) != string(before.Result):

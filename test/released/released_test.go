@@ -53,6 +53,7 @@ func TestBinaries(t *testing.T) {
 		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
 		t.Run("side by side", v.testSideBySide)
 		t.Run("counts", v.testCounts)
+		t.Run("observed caller", v.testObservedCaller)
 		if release == releasedtest.First {
 			return
 		}

@@ -153,6 +153,7 @@ type Webhook struct {
 	Succeeded       []string          `yaml:"succeeded" help:"The statuses that mean that the action happened."`
 	Failed          []string          `yaml:"failed,omitempty" help:"The statuses that mean that nothing happened and nothing will."`
 	Result          string            `yaml:"result,omitempty" help:"Where the same text is that your program reports as the result."`
+	For             map[string]string `yaml:"for,omitempty" help:"Each part of the caller that the provider sends back, and where it is: principal, tenant, identity_provider, scopes, or generation. A webhook for another caller settles nothing."`
 }
 
 // Notify names a receiver of webhooks.

@@ -56,6 +56,10 @@ func (c Config) validate() error {
 		check(webhookName.MatchString(name), "the webhook %q must have a name of letters, digits, and -, because it is a part of the URL", name)
 		check(w.SignatureHeader != "" && w.SecretFile != "" && w.OperationID != "" && w.Kind != "" && w.Status != "" && w.Succeeded != nil,
 			"the webhook %q needs signature_header, secret_file, operation_id, kind, status, and succeeded", name)
+		for part, at := range w.For {
+			check(slices.Contains(rules.CallerParts(), part) && at != "",
+				"the webhook %q has %q under for; it must be one of %s, with a place", name, part, strings.Join(rules.CallerParts(), ", "))
+		}
 	}
 	n := c.Notify
 	check((n.URL+n.URLFile != "") == (n.SecretFile != "" || n.Chat()), "notify needs url and secret_file, or for a chat, url_file and format")

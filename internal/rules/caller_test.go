@@ -1,0 +1,192 @@
+package rules_test
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// observer decides what an observation with the operation's intent changes.
+type observer func(o driver.Operation, ob rules.Observation, now time.Time) driver.Change
+
+func rightObserver(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
+	return rules.CompareAndObserve([32]byte{}, o, ob, now)
+}
+
+func alice() driver.Caller {
+	return driver.Caller{Principal: "alice", Tenant: "acme", IdentityProvider: "okta", Scopes: []string{"read", "refund"}, Generation: "7"}
+}
+
+// naming is one way to name a caller, and whether it differs from alice.
+type naming struct {
+	caller  rules.ObservedCaller
+	differs bool
+}
+
+// namings returns each combination of parts that aren't named, are alice's, are empty, or are another's.
+func namings() []naming {
+	all := []naming{{}}
+	extend := func(part func(*rules.ObservedCaller) **string, own string, others ...string) {
+		for _, n := range all {
+			for _, value := range append(others, own) {
+				next := naming{caller: n.caller, differs: n.differs || value != own}
+				*part(&next.caller) = &value
+				all = append(all, next)
+			}
+		}
+	}
+	extend(func(c *rules.ObservedCaller) **string { return &c.Principal }, "alice", "Alice", "SECRET")
+	extend(func(c *rules.ObservedCaller) **string { return &c.Tenant }, "acme", "")
+	extend(func(c *rules.ObservedCaller) **string { return &c.IdentityProvider }, "okta", "SECRET")
+	extend(func(c *rules.ObservedCaller) **string { return &c.Generation }, "7", "", "SECRET")
+	for _, n := range all {
+		for i, scopes := range [][]string{{"refund", "read", "refund"}, nil, {"read"}, {"read", "refund", "SECRET"}} {
+			n.caller.Scopes = &scopes
+			all = append(all, naming{caller: n.caller, differs: n.differs || i > 0})
+		}
+	}
+	return all
+}
+
+// observerMistake returns the first mistake of an observer, or "". For alice, it must do what it does without a caller. For
+// another caller, it must leave the same row as for another intent, so all that is proven about that case holds here too.
+func observerMistake(observe observer) string {
+	for status := driver.Admitted; status <= driver.Revoked; status += 10 {
+		r := takenOver(1)
+		r.Status, r.Caller = status, alice()
+		for _, out := range []rules.Outcome{outcome(succeeded, "SECRET"), outcome(failed, "no"), outcome(unknown, "")} {
+			for _, n := range namings() {
+				got := observe(r.Operation, rules.Observation{For: n.caller, Outcome: out}, r.now)
+				want := rules.Observe(r.Operation, rules.Observation{Outcome: out}, !n.differs, r.now)
+				if n.differs && strings.Contains(got.Next.Reason+string(got.Next.Result), "SECRET") {
+					return fmt.Sprintf("%v, %v: the caller learns %q and %q", status, out.Type, got.Next.Reason, got.Next.Result)
+				}
+				got.Next.Reason = want.Next.Reason
+				if !reflect.DeepEqual(got.Next, want.Next) || got.Entries[0].Effect != want.Entries[0].Effect {
+					return fmt.Sprintf("%v, %v, differs = %t: got %+v, want %+v", status, out.Type, n.differs, got, want)
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func TestCase_CE3_AnotherCallerSettlesNothing(t *testing.T) { // [M8, M10, S1]
+	if mistake := observerMistake(rightObserver); mistake != "" {
+		t.Error(mistake)
+	}
+}
+
+func TestEveryWrongObserverIsCaught(t *testing.T) {
+	telling := func(edit func(*driver.Operation, *rules.Observation)) observer {
+		return func(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
+			edit(&o, &ob)
+			return rightObserver(o, ob, now)
+		}
+	}
+	for name, wrong := range map[string]observer{
+		"ignores the generation": telling(func(_ *driver.Operation, ob *rules.Observation) { ob.For.Generation = nil }),
+		"takes an empty tenant for an unnamed one": telling(func(_ *driver.Operation, ob *rules.Observation) {
+			if ob.For.Tenant != nil && *ob.For.Tenant == "" {
+				ob.For.Tenant = nil
+			}
+		}),
+		"accepts fewer scopes": telling(func(o *driver.Operation, ob *rules.Observation) {
+			if ob.For.Scopes != nil {
+				ob.For.Scopes = new(append(alice().Scopes, *ob.For.Scopes...))
+			}
+		}),
+		"lets a failure settle": telling(func(_ *driver.Operation, ob *rules.Observation) {
+			if ob.Outcome.Type == failed {
+				ob.For = rules.ObservedCaller{}
+			}
+		}),
+		"tells the caller who it was": func(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
+			c := rightObserver(o, ob, now)
+			c.Next.Reason = c.Entries[0].Reason
+			return c
+		},
+	} {
+		if observerMistake(wrong) == "" {
+			t.Errorf("an observer that %s isn't caught", name)
+		}
+	}
+}
+
+func TestAPersonSeesWhatDiffers(t *testing.T) {
+	r := takenOver(1)
+	r.Caller, r.Intent = alice(), driver.Intent{Kind: "refund", Details: `{"amount":"1"}`}
+	c := rightObserver(r.Operation, rules.Observation{
+		Intent:  driver.Intent{Kind: "refund", Details: `{"amount":"2"}`},
+		For:     rules.ObservedCaller{Principal: new("alice"), Generation: new("8"), Scopes: &[]string{"e", "d", "c", "b", "a", "read"}},
+		Outcome: outcome(succeeded, "cr_9"),
+	}, r.now)
+	const values = `the generation is "8", not "7"; the scopes add "a", "b", "c", 2 more and lack "refund"`
+	for _, text := range [][2]string{
+		{c.Next.Reason, "a success was reported for another intent and another caller; what differs: intent, generation, scopes"},
+		{rules.HistoryReason(c.Entries[0]), "another caller: " + values + "; another intent"},
+		{rules.CallerDifference(c.Entries), values},
+		{rules.Difference(c.Entries).Details, `{"amount":"2"}`},
+	} {
+		if text[0] != text[1] {
+			t.Errorf("got %q, want %q", text[0], text[1])
+		}
+	}
+}
+
+// TestObservedCallerOfAnErasedOperation: a late success corrects a failure only if the hashes confirm its caller [M10].
+func TestObservedCallerOfAnErasedOperation(t *testing.T) {
+	o := driver.Operation{Status: driver.Failed, Erased: rules.RequestHashes([32]byte{}, driver.Use{}, driver.Intent{}, alice())}
+	for _, n := range namings() {
+		identity, session := 0, 0
+		for _, part := range []*string{n.caller.Principal, n.caller.Tenant, n.caller.IdentityProvider} {
+			if part != nil {
+				identity++
+			}
+		}
+		for _, named := range []bool{n.caller.Scopes != nil, n.caller.Generation != nil} {
+			if named {
+				session++
+			}
+		}
+		want := end{Status: driver.Failed, Marks: driver.Mismatched}
+		if !n.differs && identity%3 == 0 && session%2 == 0 {
+			want = end{Status: driver.Succeeded, Marks: driver.Contradicted}
+		}
+		c := rightObserver(o, rules.Observation{For: n.caller, Outcome: outcome(succeeded, "SECRET")}, begin)
+		if got := (&row{Operation: c.Next}).end(); got != want || strings.Contains(c.Entries[0].Reason, "SECRET") {
+			t.Fatalf("differs = %t, with %d and %d parts: got %+v and %+v, want %+v", n.differs, identity, session, got, c.Entries, want)
+		}
+	}
+}
+
+func TestReadObservedCaller(t *testing.T) {
+	for raw, want := range map[string]*rules.ObservedCaller{
+		`{}`:                                  {},
+		`{"tenant": "", "scopes": []}`:        {Tenant: new(""), Scopes: &[]string{}},
+		`{"scopes": ["b", "a", "b"]}`:         {Scopes: &[]string{"a", "b"}},
+		`{"generation": "0"}`:                 {Generation: new("0")},
+		`{"generation": 0}`:                   nil,
+		`{"tenant": null}`:                    nil,
+		`{"scopes": null}`:                    nil,
+		`{"scopes": [""]}`:                    nil,
+		`{"principal": ""}`:                   nil,
+		`{"principal": "a\nb"}`:               nil,
+		`{"Principal": "alice"}`:              nil,
+		`{"tenant": "acme", "tenant": "bcd"}`: nil,
+		`"alice"`:                             nil,
+	} {
+		got, err := rules.ReadObservedCaller([]byte(raw))
+		if err == nil {
+			got, err = got.Normal()
+		}
+		if want == nil && driver.ClassOf(err) != driver.ErrInvalid || want != nil && (err != nil || !reflect.DeepEqual(got, *want)) {
+			t.Errorf("%s: got %+v and the error %v", raw, got, err)
+		}
+	}
+}
