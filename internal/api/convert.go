@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
@@ -111,8 +112,20 @@ func OutcomeOf(o rules.Outcome) Outcome {
 	o = o.Bounded()
 	body := Outcome{Status: strings.ReplaceAll(o.Type.String(), " ", "_"), Reason: o.Reason}
 	body.Result, body.ResultBase64 = splitResult(string(o.Result))
+	if strings.ContainsFunc(body.Result, isRefused) {
+		body.Result, body.ResultBase64 = "", o.Result
+	}
+	body.Reason = strings.Map(func(r rune) rune {
+		if isRefused(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, body.Reason)
 	return body
 }
+
+// isRefused reports whether a server refuses a body with this character. It would then never record the outcome.
+func isRefused(r rune) bool { return r == 0 || unicode.Is(unicode.Noncharacter_Code_Point, r) }
 
 // ResolutionOf returns an operator's decision.
 func ResolutionOf(r admin.Resolution) Resolution {
