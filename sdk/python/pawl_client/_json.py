@@ -19,6 +19,10 @@ DEEPEST = 64
 LARGEST_RESULT = 64 << 10
 LONGEST_REASON = 1 << 10
 
+# The server refuses a body with U+0000, a surrogate, or a noncharacter. It would then never record the outcome.
+_PLANE_ENDS = "".join(chr(plane << 16 | end) for plane in range(17) for end in (0xFFFE, 0xFFFF))
+_REFUSED = re.compile(f"[\0\ud800-\udfff\ufdd0-\ufdef{_PLANE_ENDS}]")
+
 
 def copy_details(details: object) -> JSON:
     """Returns a copy of details. Raises Invalid if JSON would change them."""
@@ -100,10 +104,11 @@ def encode_result(value: object) -> str:
         text: str = value
     else:
         text = json.dumps(value, default=plain, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
-    data = text.encode(errors="backslashreplace")  # a lone surrogate becomes its escape in JSON
+        text = _REFUSED.sub(lambda match: json.dumps(match[0])[1:-1], text)
+    data = text.encode()
     if len(data) > LARGEST_RESULT:
         return f'{{"size":{len(data)},"sha256":"{hashlib.sha256(data).hexdigest()}"}}'
-    return data.decode()
+    return text
 
 
 def _refuse_constant(name: str) -> NoReturn:
@@ -122,4 +127,4 @@ def decode_result(text: str) -> Any:
 
 def bounded(reason: str) -> str:
     """Returns a reason that the server accepts."""
-    return reason.replace("\0", "\ufffd").encode(errors="replace")[:LONGEST_REASON].decode(errors="ignore")
+    return _REFUSED.sub("\ufffd", reason).encode()[:LONGEST_REASON].decode(errors="ignore")

@@ -41,10 +41,11 @@ class Owner:
         self._delayed = delayed
         self._pauses = Backoff()
 
-    def run(self) -> JSON:
-        """Returns the operation as this process knows it in the end."""
+    def run(self, request: object = None) -> JSON:
+        """Returns the operation as this process knows it in the end. If request was unheard, this owner is too."""
         if not self._called:
-            self._session.begin_unheard(self, self._task.finish_within / 2)
+            self._session.begin_unheard(self, self._task.left() - self._task.finish_within / 2)
+        self._session.pass_unheard(request, self)
         try:
             return self._run()
         finally:
@@ -163,6 +164,7 @@ class Owner:
         task = self._task
         report = {"token": task.token, "outcome": result}
         while True:
+            last = self._session.closing.is_set()
             try:
                 operation = self._session.server.send(f"/v1/tasks/{task.id}/report", report, last=True).body
             except Problem as problem:
@@ -172,8 +174,9 @@ class Owner:
                     return known
                 if result["status"] in ("unknown", "needs_reconciliation"):  # the lease's end says the same
                     return known
-                if not self._repeat(problem, known):
+                if last:
                     return known
+                self._repeat(problem, known)  # if the client closes in this pause, the report gets one more round
             else:
                 self._recorded = True
                 if operation["status"] == "needs_reconciliation":

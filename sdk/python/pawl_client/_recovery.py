@@ -31,17 +31,21 @@ class Recovery:
     def keep(self) -> None:
         """Recovers until the client closes."""
         pauses = Backoff(RECOVER_EVERY, 60)
+        failing = False
         while True:
             pause: float = RECOVER_EVERY
             try:
-                self._drain()
+                self._drain(once=True)  # a repeated request would skip the check for unheard owners
                 pauses = Backoff(RECOVER_EVERY, 60)
+                failing = False
             except Problem as problem:
-                if not self._session.closing.is_set():
+                if not failing or not problem.temporary:
                     log.warning("pawl: the worker can't get tasks of the kind %s: %s", self._handler.kind, problem)
+                failing = True
+                pause = max(pause, min(problem.retry_after, 60))
                 if not problem.temporary:  # after an outage, approved actions must not wait long
                     pause = pauses.next()
-            if self._lookups_are_due():
+            if not failing and self._lookups_are_due():
                 self._session.spawn(self._look_up_waiting)
             if not self._session.sleep(pause):
                 return
@@ -49,14 +53,14 @@ class Recovery:
     def run_once(self) -> int:
         """Makes one pass, waits for its tasks, and returns their number."""
         try:
-            count = self._drain()
+            count = self._drain(once=False)
             if self._lookups_are_due():
                 self._look_up_waiting()
             return count
         finally:
             self._await_slots(SLOTS)
 
-    def _drain(self) -> int:
+    def _drain(self, once: bool) -> int:
         """Takes tasks as slots become free, so that no lease runs while its task waits for a slot."""
         count = 0
         while True:
@@ -64,7 +68,7 @@ class Recovery:
             if self._session.closing.is_set() or self._session.has_unheard():
                 return count
             request = {"kinds": [self._handler.kind], "limit": limit, "caller": {"principal": "recovery"}}
-            response = self._session.server.send("/v1/tasks/recover", request)
+            response = self._session.server.send("/v1/tasks/recover", request, once=once)
             for body in response.body["tasks"]:
                 task = Task(body["operation"], body["task"], response.watch)
                 with self._changed:

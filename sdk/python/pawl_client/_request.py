@@ -126,6 +126,7 @@ class Request:
         try:
             response: Response | None = self._admit(request, start)
         except Problem as problem:
+            self._session.end_unheard(self)
             if problem.operation:  # an earlier request started it
                 return self._respond(problem.operation)
             if problem.reason == "revoked":
@@ -136,7 +137,7 @@ class Request:
         while response:
             task = Task(response.body["operation"], response.body["task"], response.watch)
             owner = Owner(self._caller, self._handler, task, start, self._respond)
-            self._respond(owner.run())
+            self._respond(owner.run(self))
             response = self._retake(request) if owner.gave_back else None
             start = False
 
@@ -151,11 +152,8 @@ class Request:
             lost = problem
         text = f"the server didn't confirm the action, and it can still run; repeat the call with the same ID: {lost}"
         self._end(Ending(error=Unavailable(text)))
-        self._session.begin_unheard(self, 1)  # the attempt has been repeated for seconds already
-        try:
-            return self._reclaim(request, attempt, lost)
-        finally:
-            self._session.end_unheard(self)
+        self._session.begin_unheard(self, 0)  # the attempt has been repeated for seconds already
+        return self._reclaim(request, attempt, lost)
 
     def _reclaim(self, request: JSON, attempt: dict[str, str], lost: Problem) -> Response:
         """Looks for the task of a lost attempt, until the admission can't arrive any more. It starts nothing new."""

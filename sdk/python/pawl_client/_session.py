@@ -94,6 +94,12 @@ class Session:
         """
         self._unheard[owner] = (Stopwatch(), after)
 
+    def pass_unheard(self, request: object, owner: object) -> None:
+        """A reclaimed task can have lost its lease already, so recovery must go on waiting without a gap."""
+        if request in self._unheard:
+            self._unheard[owner] = self._unheard[request]
+            self.end_unheard(request)
+
     def end_unheard(self, owner: object) -> None:
         self._unheard.pop(owner, None)
 

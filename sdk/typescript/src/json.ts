@@ -9,7 +9,10 @@ const deepest = 64;
 const largestResult = 64 << 10;
 const longestReason = 1 << 10;
 
-/** Reports whether JSON has all that a value holds, and writes it as an object. */
+// The server refuses a body with U+0000, a surrogate, or a noncharacter. It would then never record the outcome.
+const refused = /[\0\p{Cs}\p{Noncharacter_Code_Point}]/gu;
+
+/** Reports whether a value is an ordinary object, unlike an array, a Map, or a Date. */
 export function isRecord(value: unknown): value is Details {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
@@ -75,10 +78,14 @@ export function stringify(value: unknown): string {
 export function encodeResult(value: unknown): string {
   if (value === undefined) return "";
   const isPlain = typeof value === "string" && !/\p{C}/u.test(value) && decodeResult(value) === value;
-  const text = isPlain ? value : stringify(value);
+  const text = isPlain ? value : stringify(value).replace(refused, asEscape);
   const size = Buffer.byteLength(text);
   if (size <= largestResult) return text;
   return JSON.stringify({ size, sha256: createHash("sha256").update(text).digest("hex") });
+}
+
+function asEscape(character: string): string {
+  return character.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /** Returns the value of a recorded result. */
@@ -93,6 +100,6 @@ export function decodeResult(text: string): unknown {
 
 /** Returns a reason that the server accepts. */
 export function bounded(reason: string): string {
-  const bytes = Buffer.from(reason.replaceAll("\0", "\ufffd")).subarray(0, longestReason);
+  const bytes = Buffer.from(reason.replace(refused, "\ufffd")).subarray(0, longestReason);
   return new TextDecoder().decode(bytes, { stream: true }); // it holds back a character that was cut
 }

@@ -39,19 +39,24 @@ export class Owner {
     this.#delayed = delayed;
   }
 
-  /** Returns the operation as this process knows it in the end. */
-  async run(): Promise<Operation> {
+  /** Returns the operation as this process knows it in the end. If request was unheard, this owner is too. */
+  async run(request?: object): Promise<Operation> {
+    if (!this.#called) this.#session.beginUnheard(this, this.#task.leftMs() - this.#task.terms.finish_within_ms / 2);
+    if (request) this.#session.passUnheard(request, this);
+    try {
+      return await this.#run();
+    } finally {
+      this.#session.endUnheard(this);
+    }
+  }
+
+  #run(): Promise<Operation> {
     const { find, idempotent } = this.#kind.handler;
     if (this.#called && find) return this.#lookUp();
     if (this.#called && !idempotent) {
       return this.#handOver("a call may have reached the provider, and the action has no find");
     }
-    if (!this.#called) this.#session.beginUnheard(this, this.#task.terms.finish_within_ms / 2);
-    try {
-      return await this.#call();
-    } finally {
-      this.#session.endUnheard(this);
-    }
+    return this.#call();
   }
 
   async #lookUp(): Promise<Operation> {
@@ -164,6 +169,7 @@ export class Owner {
     const { id, terms } = this.#task;
     const report = { token: terms.token, outcome: result };
     for (;;) {
+      const last = this.#session.closing;
       try {
         const { body } = await this.#session.server.send<Operation>(`/v1/tasks/${id}/report`, report, { last: true });
         this.#recorded = true;
@@ -175,7 +181,8 @@ export class Owner {
         const known = this.#unrecorded(result);
         if (problem.is("not-the-owner", "not-found", "invalid")) return known;
         if (["unknown", "needs_reconciliation"].includes(result.status)) return known; // the lease's end says the same
-        if (!(await this.#repeat(problem, known))) return known;
+        if (last) return known;
+        await this.#repeat(problem, known); // if the client closes in this pause, the report gets one more round
       }
     }
   }

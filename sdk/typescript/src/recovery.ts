@@ -29,25 +29,30 @@ export class Recovery {
   async keep(): Promise<void> {
     let pauses = new Backoff(recoverEveryMs, 60_000);
     let pause: number;
+    let failing = false;
     do {
       pause = recoverEveryMs;
       try {
-        await this.#drain();
+        await this.#drain({ once: true }); // a repeated request would skip the check for unheard owners
         pauses = new Backoff(recoverEveryMs, 60_000);
+        failing = false;
       } catch (error) {
         const problem = asProblem(error);
-        if (this.#session.closing) return;
-        this.#session.warn(`the worker can't get tasks of the kind ${this.#kind.name}: ${problem.message}`);
+        if (!failing || !problem.temporary) {
+          this.#session.warn(`the worker can't get tasks of the kind ${this.#kind.name}: ${problem.message}`);
+        }
+        failing = true;
+        pause = Math.max(pause, Math.min(problem.retryAfterMs, 60_000));
         if (!problem.temporary) pause = pauses.next(); // after an outage, approved actions must not wait long
       }
-      if (this.#lookupsAreDue()) this.#session.track(this.#lookUpWaiting());
+      if (!failing && this.#lookupsAreDue()) this.#session.track(this.#lookUpWaiting());
     } while (await this.#session.sleep(pause));
   }
 
   /** Makes one pass, waits for its tasks, and returns their number. */
   async runOnce(): Promise<number> {
     try {
-      const count = await this.#drain();
+      const count = await this.#drain({ once: false });
       if (this.#lookupsAreDue()) await this.#lookUpWaiting();
       return count;
     } finally {
@@ -56,14 +61,15 @@ export class Recovery {
   }
 
   /** Takes tasks as slots become free, so that no lease runs while its task waits for a slot. */
-  async #drain(): Promise<number> {
+  async #drain(how: { once: boolean }): Promise<number> {
     let count = 0;
     for (;;) {
       while (this.#running.size >= slots) await Promise.race(this.#running);
       if (this.#session.closing || this.#session.hasUnheard()) return count;
       const limit = slots - this.#running.size;
       const request = { kinds: [this.#kind.name], limit, caller: { principal: "recovery" } };
-      const { body, watch } = await this.#session.server.send<{ tasks: TaskBody[] }>("/v1/tasks/recover", request);
+      const { server } = this.#session;
+      const { body, watch } = await server.send<{ tasks: TaskBody[] }>("/v1/tasks/recover", request, how);
       for (const task of body.tasks) this.#finish(new Task(task, watch));
       count += body.tasks.length;
       if (body.tasks.length < limit) return count;

@@ -171,6 +171,7 @@ export class Request {
     try {
       response = await this.#admit({ ...request, start });
     } catch (error) {
+      this.#session.endUnheard(this);
       const problem = asProblem(error);
       if (problem.operation) return this.#respond(problem.operation); // an earlier request started it
       if (problem.reason === "revoked") return this.#resolve(refused(problem.message));
@@ -181,7 +182,7 @@ export class Request {
     while (response) {
       const task = new Task(response.body, response.watch);
       const owner = new Owner(this.#session, this.#kind, task, start, (operation) => this.#respond(operation));
-      this.#respond(await owner.run());
+      this.#respond(await owner.run(this));
       response = owner.gaveBack ? await this.#retake(request) : undefined;
       start = false;
     }
@@ -198,12 +199,8 @@ export class Request {
     }
     const text = "the server didn't confirm the action, and it can still run; repeat the call with the same ID";
     this.#reject(new Unavailable(`${text}: ${lost.message}`));
-    this.#session.beginUnheard(this, 1000); // the attempt has been repeated for seconds already
-    try {
-      return await this.#reclaim(request, headers, lost);
-    } finally {
-      this.#session.endUnheard(this);
-    }
+    this.#session.beginUnheard(this, 0); // the attempt has been repeated for seconds already
+    return this.#reclaim(request, headers, lost);
   }
 
   /** Looks for the task of a lost attempt, until the admission can't arrive any more. It starts nothing new. */

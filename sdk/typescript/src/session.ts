@@ -52,6 +52,13 @@ export class Session {
     this.#unheard.set(owner, { watch: new Stopwatch(), afterMs });
   }
 
+  /** A reclaimed task can have lost its lease already, so recovery must go on waiting without a gap. */
+  passUnheard(request: object, owner: object): void {
+    const entry = this.#unheard.get(request);
+    if (entry) this.#unheard.set(owner, entry);
+    this.endUnheard(request);
+  }
+
   endUnheard(owner: object): void {
     this.#unheard.delete(owner);
   }
