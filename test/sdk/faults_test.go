@@ -1,0 +1,306 @@
+package sdk
+
+import (
+	"database/sql"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// How long some faults last. A busy machine can make them miss their aim, but can't make a correct client fail.
+const (
+	signalArrives = time.Second
+	storeHangs    = 6 * time.Second // longer than a write may take, and than a permission lasts
+)
+
+// headStart is longer than the server leaves an approved action to its asker.
+const headStart = 3 * time.Second
+
+// lostOnce loses each request of each usual way once, and each response.
+func lostOnce() (rows []situation) {
+	for _, way := range []struct {
+		name  string
+		setup setup
+		steps []string
+	}{
+		{"with a find", setup{find: true}, []string{"approvals", "tasks", "report"}},
+		{"without a find", setup{}, []string{"approvals", "tasks", "confirm", "report"}},
+		{"in a worker", setup{worker: true}, []string{"recover", "confirm", "report"}},
+	} {
+		begin := func(w *world, prepare func()) *app {
+			a := w.approved(setup{find: way.setup.find})
+			prepare()
+			if way.setup.worker {
+				a.do(command{Do: "worker"})
+			} else {
+				w.want(a.ask(), "done")
+			}
+			return a
+		}
+		rows = append(rows, situation{name: "these are all requests " + way.name, play: func(w *world) {
+			var before int
+			begin(w, func() { before = len(w.proxy.seen()) })
+			w.ends("succeeded", 1)
+			for _, step := range w.proxy.seen()[before:] { // a busy server can make a client repeat, reclaim, confirm, and read
+				if !slices.Contains(way.steps, step) && !slices.Contains([]string{"reclaim", "confirm", "read", "status"}, step) {
+					w.failf("no situation loses the request %s", step)
+				}
+			}
+		}})
+		for _, step := range way.steps {
+			for what, f := range map[string]fault{"request": loseRequest, "response": loseResponse} {
+				rows = append(rows, situation{
+					name: fmt.Sprintf("%s, the %s of %s is lost", way.name, what, step),
+					kind: kind{short: step == "recover"}, // only the lease's end frees that task
+					play: func(w *world) { w.succeeds(begin(w, func() { w.proxy.first(1, step, f) })) },
+				})
+			}
+		}
+	}
+	return rows
+}
+
+func slowNetwork() []situation {
+	return []situation{
+		{name: "a task's response is cut off", play: func(w *world) {
+			a := w.approved(setup{find: true})
+			w.proxy.first(1, "tasks", cutResponse)
+			w.want(a.ask(), "done")
+			w.succeeds(a)
+		}},
+		{name: "a lost task is reclaimed from an overloaded server", play: func(w *world) { // [G2, G3]
+			a := w.approved(setup{find: true})
+			var admissions, reclaims atomic.Int32
+			w.proxy.set(func(x *exchange) *response {
+				switch {
+				case x.step == "tasks" && admissions.Add(1) == 1:
+					return w.insist(x)
+				case x.step == "tasks":
+					return problem(http.StatusServiceUnavailable, `{"type": "/problems/not-confirmed", "reason": "overloaded"}`)
+				case x.step == "reclaim" && reclaims.Add(1) == 1:
+					return loseResponse(x)
+				}
+				return x.forward()
+			})
+			w.want(a.begin(command{Do: "ask", Wait: 100}).result(), "done", "Unavailable")
+			w.ends("succeeded", 1)
+		}},
+		{name: "a lost task is reclaimed after its caller gave up", play: func(w *world) { // [G3]
+			a := w.approved(setup{find: true})
+			w.cutAfterAdmission()
+			w.want(a.begin(command{Do: "ask"}).result(), "Unavailable")
+			w.proxy.mend()
+			w.succeeds(a)
+		}},
+		// The worker of the Go client can slip in between the reclaim and the report.
+		{name: "a worker waits until its own process was heard", kind: kind{short: true}, except: []string{golang}, play: func(w *world) { // [G3]
+			a := w.approved(setup{find: true})
+			w.cutAfterAdmission()
+			a.do(command{Do: "worker"})
+			w.want(a.begin(command{Do: "ask"}).result(), "Unavailable")
+			w.pause(4 * time.Second) // the lease ends
+			w.proxy.set(func(x *exchange) *response {
+				if x.step == "reclaim" || x.outcome == "not_sent" {
+					w.pause(3 * time.Second) // the worker has its turn
+				}
+				if len(w.provider.callsOf("find")) > 0 {
+					w.provider.violate("false doubt: the worker took over from its own process")
+				}
+				return x.forward()
+			})
+			w.succeeds(a)
+		}},
+		{name: "a late permission is confirmed", play: func(w *world) { // [G1]
+			a := w.approved(setup{find: true})
+			w.proxy.first(1, "tasks", delayPermission)
+			w.want(a.ask(), "done")
+			w.succeeds(a)
+		}},
+		{name: "permissions stay late, and not_sent is lost", play: func(w *world) { // [G3]
+			a := w.approved(setup{})
+			var reports atomic.Int32
+			w.proxy.set(func(x *exchange) *response {
+				switch {
+				case x.step == "confirm" && reports.Load() == 0:
+					return delayPermission(x)
+				case x.step == "report" && reports.Add(1) < 3:
+					return loseRequest(x)
+				}
+				return x.forward()
+			})
+			w.want(a.do(command{Do: "ask"}), "waiting", "unknown")
+			w.succeeds(a) // without a worker
+		}},
+		{name: "no permission arrives within the lease", kind: kind{short: true}, play: func(w *world) { // [G3]
+			a := w.approved(setup{})
+			var gaveBack atomic.Bool
+			w.proxy.set(func(x *exchange) *response {
+				if x.outcome == "not_sent" {
+					gaveBack.Store(true)
+				}
+				if x.step == "confirm" && !gaveBack.Load() {
+					return loseResponse(x)
+				}
+				return x.forward()
+			})
+			w.want(a.do(command{Do: "ask"}), "waiting", "unknown")
+			w.succeeds(a)
+		}},
+		{name: "a report outlasts a token that isn't accepted", play: func(w *world) {
+			a := w.approved(setup{})
+			w.proxy.first(2, "report", func(*exchange) *response { return problem(http.StatusUnauthorized, `{}`) })
+			w.want(a.do(command{Do: "ask"}), "done", "unknown")
+			w.succeeds(a)
+		}},
+		{name: "a client waits as long as Retry-After says", kind: kind{rule: "none"}, play: func(w *world) {
+			a := w.open(setup{})
+			w.proxy.first(1, "tasks", func(*exchange) *response {
+				r := problem(http.StatusTooManyRequests, `{"type": "/problems/too-many-requests"}`)
+				r.header.Set("Retry-After", "3")
+				return r
+			})
+			begun := time.Now()
+			w.want(a.do(command{Do: "once", Wait: 100}), "done")
+			if took := time.Since(begun); took < 3*time.Second {
+				w.failf("the client came back after %v", took)
+			}
+		}},
+		{name: "an older server loses the response of start", play: func(w *world) {
+			a := w.approved(setup{})
+			var starts, reports atomic.Int32
+			w.proxy.set(func(x *exchange) *response {
+				switch {
+				case x.step == "confirm" || x.step == "reclaim":
+					return problem(http.StatusNotFound, `{"type": "/problems/no-such-call"}`)
+				case x.step == "report":
+					reports.Add(1)
+				case x.step == "start" && starts.Add(1) == 1:
+					return loseResponse(x)
+				case x.step == "start" && reports.Load() == 0:
+					w.provider.violate("a repeated start")
+				}
+				return x.forward()
+			})
+			w.want(a.do(command{Do: "ask"}), "waiting", "unknown")
+			w.succeeds(a)
+		}},
+	}
+}
+
+// insist forwards a request until the server accepts it, however busy it is, and loses the response.
+func (w *world) insist(x *exchange) *response {
+	for w.ctx.Err() == nil {
+		if r := x.forward(); r != nil && r.status != http.StatusServiceUnavailable {
+			break
+		}
+	}
+	return nil
+}
+
+// cutAfterAdmission lets only a request for approval and the first admission through, and loses the admission's response.
+func (w *world) cutAfterAdmission() {
+	var admissions atomic.Int32
+	w.proxy.set(func(x *exchange) *response {
+		switch {
+		case x.step == "approvals":
+			return x.forward()
+		case x.step == "tasks" && admissions.Add(1) == 1:
+			return w.insist(x)
+		}
+		return nil
+	})
+}
+
+func crashes() []situation {
+	killedInTheCall := func(w *world, s setup) *app {
+		a := w.approved(setup{find: s.find, alone: true})
+		called, _ := w.provider.refundSlowly()
+		a.begin(command{Do: "ask"})
+		called()
+		a.kill()
+		return w.open(s)
+	}
+	return []situation{
+		{name: "the program is killed in the call, with a find", kind: kind{short: true}, play: func(w *world) {
+			a := killedInTheCall(w, setup{find: true})
+			w.want(a.do(command{Do: "ask"}), "unknown")
+			a.do(command{Do: "worker"})
+			w.succeeds(a)
+		}},
+		{name: "the program is killed in the call, without a find", kind: kind{short: true}, play: func(w *world) {
+			a := killedInTheCall(w, setup{worker: true})
+			w.ends("needs_reconciliation", 1)
+			w.want(a.do(command{Do: "ask"}), "unknown")
+		}},
+		{name: "the program is killed before its permission", kind: kind{short: true}, play: func(w *world) {
+			a := w.approved(setup{alone: true})
+			var admitted atomic.Bool
+			w.proxy.set(func(x *exchange) *response {
+				if x.step == "approvals" {
+					return x.forward()
+				}
+				if x.step == "tasks" {
+					w.insist(x)
+					admitted.Store(true)
+				}
+				return nil
+			})
+			a.begin(command{Do: "ask"})
+			w.until("the action is admitted", admitted.Load)
+			a.kill()
+			w.proxy.CloseClientConnections()
+			w.proxy.set(func(x *exchange) *response {
+				if x.step == "reclaim" { // of the dead program
+					return nil
+				}
+				return x.forward()
+			})
+			w.succeeds(w.open(setup{worker: true}))
+		}},
+		{name: "the server is killed in the call", ownServer: true, play: func(w *world) {
+			a := w.approved(setup{})
+			called, release := w.provider.refundSlowly()
+			c := a.begin(command{Do: "ask"})
+			called()
+			w.server.kill()
+			release()
+			w.want(c.result(), "done", "unknown")
+			w.check(w.server.start())
+			w.succeeds(a) // without a find and a worker
+		}},
+		{name: "the server is killed after the admission", ownServer: true, play: func(w *world) {
+			a := w.approved(setup{find: true})
+			w.proxy.first(1, "tasks", func(x *exchange) *response {
+				defer w.server.kill()
+				return w.insist(x)
+			})
+			c := a.begin(command{Do: "ask", Wait: 100})
+			w.until("the server is down", func() bool { return w.server.url() == "" })
+			w.check(w.server.start())
+			w.want(c.result(), "done", "Unavailable")
+			w.succeeds(a)
+		}},
+		{name: "a slow store", ownServer: true, play: func(w *world) { // [G1, G3]
+			a := w.approved(setup{})
+			db, err := sql.Open("sqlite", w.server.store()+"?_txlock=immediate&_pragma=busy_timeout(60000)")
+			w.check(err)
+			defer db.Close()
+			var held [3]atomic.Bool
+			w.proxy.set(func(x *exchange) *response {
+				if i := slices.Index([]string{"tasks", "confirm", "report"}, x.step); i >= 0 && !held[i].Swap(true) {
+					lock, err := db.BeginTx(w.ctx, nil)
+					if err != nil {
+						w.provider.violate("the store can't be locked: " + err.Error())
+						return nil
+					}
+					time.AfterFunc(storeHangs, func() { _ = lock.Rollback() })
+				}
+				return x.forward()
+			})
+			w.want(a.ask(), "done")
+			w.succeeds(a)
+		}},
+	}
+}

@@ -1,0 +1,104 @@
+package sdk
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+func kindsOfLanguageTests() map[string]kind {
+	return map[string]kind{"python.once": {rule: "none"}, "node.once": {rule: "none"}, "refund.create": {rule: "free: true"}}
+}
+
+// languageTests returns the tests that concern only one language.
+func (r *rig) languageTests() map[string]func(*testing.T) {
+	return map[string]func(*testing.T){
+		"only Python":  func(t *testing.T) { r.run(t, r.project, r.variables(t), r.python, "python_test.py") },
+		"only Node.js": func(t *testing.T) { r.run(t, r.project, r.variables(t), r.node, "node_test.cjs") },
+		"the manual":   r.testManual,
+	}
+}
+
+// variables tell a program where the server is, also behind TLS.
+func (r *rig) variables(t *testing.T) []string {
+	target, err := url.Parse(r.server.url())
+	check(t, err)
+	front := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(target))
+	front.Config.ErrorLog = log.New(io.Discard, "", 0) // a client refuses its certificate
+	front.StartTLS()
+	t.Cleanup(front.Close)
+	return []string{
+		"PAWL_SERVER=" + target.String(),
+		"PAWL_TOKEN=" + appToken,
+		"TLS_SERVER=" + front.URL,
+		"TLS_CERTIFICATE=" + string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw})),
+		"COMPARISONS=" + comparisons(t),
+	}
+}
+
+// comparisons returns values, and for each pair whether the server takes them for the same in a success and in a failure.
+func comparisons(t *testing.T) string {
+	const values = `[null, true, false, "true", "True", 0, 1, "0", "1", "", 250, 250.5, "250", "250.00", "250.50", "250.5", "25", "2.5e2",
+		"250.0\n", 100, "100.0", "10", -1.5e-7, "-0.00000015", "-1.5e-7", 9007199254740991, "9007199254740991", "0.0",
+		[], [1], ["1"], [true], [null], [1, 1], {}, {"a": 1}, {"a": "1.0"}, {"a": null}, {"b": 1}, {"a": 1, "b": 1}]`
+	var list []json.RawMessage
+	check(t, json.Unmarshal([]byte(values), &list))
+	var intents []driver.Intent
+	for _, value := range list {
+		intent, err := rules.NewIntent("a.b", []byte(`{"x": `+string(value)+`}`))
+		check(t, err)
+		intents = append(intents, intent)
+	}
+	var agree strings.Builder
+	for _, approved := range intents {
+		for _, theirs := range intents {
+			for _, as := range []rules.OutcomeType{rules.OutcomeSucceeded, rules.OutcomeFailed} {
+				agree.WriteString(map[bool]string{true: "y", false: "n"}[rules.Agrees(approved, theirs, as)])
+			}
+		}
+	}
+	return `{"values": ` + values + `, "agree": "` + agree.String() + `"}`
+}
+
+// testManual runs the programs of the reference page. Python performs the action, and TypeScript gets its result.
+func (r *rig) testManual(t *testing.T) {
+	page := read(t, "../../docs/reference/packages.md")
+	code := func(language string) string {
+		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(page)[1]
+	}
+	const pythonBilling = `
+class billing:
+    is_closed = lambda order: False
+    refund = lambda key, order, amount: {"order": order}
+`
+	const typescriptBilling = `
+declare const billing: {
+  isClosed(order: string): Promise<boolean>;
+  refund(key: string, order: string, amount: string): Promise<{ id: string }>;
+  find(key: string): Promise<{ id: string; order: string; amount: string } | undefined>;
+};
+`
+	project := t.TempDir()
+	check(t, os.CopyFS(project, os.DirFS(r.project)))
+	check(t, os.WriteFile(filepath.Join(project, "page.py"), []byte(pythonBilling+code("python")), 0o600))
+	check(t, os.WriteFile(filepath.Join(project, "page.mts"), []byte(typescriptBilling+code("ts")), 0o600))
+	r.run(t, project, nil, filepath.Join(r.nodeModules, ".bin/tsc"), "--strict", "--module", "nodenext", "--skipLibCheck",
+		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "page.mts")
+	for _, args := range [][]string{{r.python, "page.py"}, {r.node, "page.mjs"}} {
+		if got := r.run(t, project, r.variables(t), args...); !strings.HasSuffix(got, `Done: {"order":"17"}`+"\n") {
+			t.Errorf("%s printed %q", args[1], got)
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package sdk
+
+// mistake is a wrong variant of the packages, and the situation that must catch it.
+type mistake struct {
+	name    string
+	row     string
+	verdict string // a part of it
+	patches []patch
+}
+
+// patch replaces a piece of one file. For TypeScript, that is the compiled file.
+type patch struct{ language, file, right, wrong string }
+
+const neverEnds = "waited in vain until the operation ends"
+
+func mistakes() []mistake {
+	return []mistake{
+		{
+			name:    "it gives up a lost admission",
+			row:     "a lost task is reclaimed after its caller gave up",
+			verdict: neverEnds,
+			patches: []patch{
+				{pythonSync, "_request.py", "if problem.decided or not problem.unanswered:", "if True:"},
+				{typescript, "request.js", "lost.decided || !lost.unanswered", "true"},
+			},
+		},
+		{
+			name:    "it repeats an admission as new work",
+			row:     "a lost task is reclaimed from an overloaded server",
+			verdict: neverEnds,
+			patches: []patch{
+				{pythonAsync, "_request.py", `"/v1/tasks/reclaim"`, `"/v1/tasks"`},
+				{typescript, "request.js", `"/v1/tasks/reclaim"`, `"/v1/tasks"`},
+			},
+		},
+		{
+			name:    "it ignores call_within_ms",
+			row:     "a late permission is confirmed",
+			verdict: "a permission that had run out",
+			patches: []patch{
+				{pythonAsync, "_task.py", "self._watch.elapsed() <= self.call_within", "True"},
+				{typescript, "owner.js", "this.#task.mayStart()", "true"},
+			},
+		},
+		{
+			name:    "it counts from the response",
+			row:     "a late permission is confirmed",
+			verdict: "a permission that had run out",
+			patches: []patch{
+				{pythonSync, "_http.py", "content), watch)", "content), Stopwatch())"},
+				{typescript, "http.js", "body: body, watch }", "body, watch: new clock_js_1.Stopwatch() }"},
+			},
+		},
+		{
+			name:    "it keeps a permission that it didn't use",
+			row:     "an older server loses the response of start",
+			verdict: neverEnds,
+			patches: []patch{
+				{pythonSync, "_owner.py", "if not self._holds:", "if True:"},
+				{typescript, "owner.js", "if (!this.#holds)", "if (true)"},
+			},
+		},
+		{
+			name:    "it repeats a question for permission",
+			row:     "an older server loses the response of start",
+			verdict: "a repeated start",
+			patches: []patch{
+				{pythonAsync, "_owner.py", "once=True", "once=False"},
+				{typescript, "owner.js", "once: true", "once: false"},
+			},
+		},
+		{
+			name:    "it takes an error for not_sent",
+			row:     "an error without a find goes to a person",
+			verdict: "must get unknown",
+			patches: []patch{
+				{pythonSync, "_task.py", `outcome("unknown", f"the function`, `outcome("not_sent", f"the function`},
+				{typescript, "task.js", "outcome(\"unknown\", `the function", "outcome(\"not_sent\", `the function"},
+			},
+		},
+		{
+			name:    "it calls again if find has nothing",
+			row:     "the call reaches the provider late",
+			verdict: "two actions",
+			patches: []patch{
+				{
+					pythonAsync, "_owner.py", "if handler.idempotent:",
+					"task.call_within = 60\n            if True:",
+				},
+				{
+					typescript, "owner.js", "if (this.#kind.handler.idempotent)",
+					"this.#task.terms.call_within_ms = 60000; if (true)",
+				},
+			},
+		},
+		{
+			name:    "it doesn't compare what find has",
+			row:     "find has another amount",
+			verdict: "a wrong outcome",
+			patches: []patch{
+				{pythonSync, "_owner.py", "if not agrees(", "if False and not agrees("},
+				{typescript, "owner.js", "if (!(0, json_js_1.agrees)(", "if (false && !(0, json_js_1.agrees)("},
+			},
+		},
+		{
+			name:    "it doesn't call find",
+			row:     "find has the record",
+			verdict: "a lost outcome",
+			patches: []patch{
+				{pythonAsync, "_owner.py", "if self._called and self._handler.find:", "if False:"},
+				{typescript, "owner.js", "if (this.#called && find)", "if (false)"},
+			},
+		},
+		{
+			name:    "it gives up a report",
+			row:     "a report outlasts a token that isn't accepted",
+			verdict: neverEnds,
+			patches: []patch{
+				{pythonSync, "_owner.py", "if last:", "if True:"},
+				{typescript, "owner.js", "if (last)", "if (true)"},
+			},
+		},
+		{
+			name:    "it doesn't wait for running calls at its end",
+			row:     "a worker ends cleanly after SIGTERM",
+			verdict: "a lost outcome",
+			patches: []patch{
+				{pythonSync, "_session.py", "lambda: not self._running", "lambda: True"},
+				{typescript, "session.js", "while (this.#running.size > 0 &&", "while (false &&"},
+			},
+		},
+		{
+			name:    "its worker takes over from its own process",
+			row:     "a worker waits until its own process was heard",
+			verdict: "false doubt",
+			patches: []patch{
+				{pythonAsync, "_recovery.py", "self._session.has_unheard()", "False"},
+				{typescript, "recovery.js", "this.#session.hasUnheard()", "false"},
+			},
+		},
+		{
+			name:    "it logs the message of an error",
+			row:     "find has the record",
+			verdict: "has the secret",
+			patches: []patch{
+				{pythonSync, "_session.py", "[type(error).__name__, *places]", "[repr(error), *places]"},
+				{typescript, "session.js", "${what} ${describe(error)}", "${what} ${error}"},
+			},
+		},
+	}
+}

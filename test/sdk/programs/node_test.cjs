@@ -1,0 +1,135 @@
+// What only JavaScript can get wrong: modules, its types, and the event loop. languages_test.go runs it.
+
+const assert = require("node:assert/strict");
+const { execFileSync } = require("node:child_process");
+const { randomUUID } = require("node:crypto");
+const { test } = require("node:test");
+const { Invalid, Misconfigured, Pawl, Refused, Unavailable } = require("pawl-client");
+const { Stopwatch } = require("./node_modules/pawl-client/dist/clock.js");
+const { agrees } = require("./node_modules/pawl-client/dist/json.js");
+
+const kind = "node.once";
+const alice = { user: "alice", waitMs: 100_000 };
+
+function action(t, perform, options = {}) {
+  const pawl = new Pawl(options);
+  t.after(() => pawl.close());
+  return pawl.action(kind, { perform });
+}
+
+test("ESM and CommonJS have the same classes", async () => {
+  assert.equal((await import("pawl-client")).Refused, Refused);
+});
+
+test("a program ends by itself", () => {
+  const program = `new (require("pawl-client").Pawl)().action("${kind}", { perform: () => "ran" })
+    .once("${randomUUID()}", {}, ${JSON.stringify(alice)}).then((result) => console.log(result.value))`;
+  assert.equal(String(execFileSync(process.execPath, ["-e", program], { timeout: 100_000 })), "ran\n");
+});
+
+test("details that would change are refused", async (t) => {
+  const echo = action(t, (_, { x }) => x);
+  const cycle = [];
+  cycle.push(cycle);
+  const wrong = [2 ** 53, 1e22, Number.NaN, 1n, new Date(), new Map(), [undefined], () => {}, cycle, "\ud800"];
+  for (const x of [...wrong, "x".repeat(20_000), "x".repeat(300_000)]) {
+    await assert.rejects(echo.once(randomUUID(), { x }, alice), Invalid);
+  }
+  for (const x of [2 ** 53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "😀", undefined, JSON.parse('{"__proto__": 1}')]) {
+    assert.deepEqual((await echo.once(randomUUID(), { x }, alice)).value, x);
+  }
+});
+
+test("arguments are checked", async (t) => {
+  const nothing = action(t, () => {});
+  await assert.rejects(nothing.ask("a", {}, {}), Invalid);
+  await assert.rejects(nothing.withdraw(randomUUID(), alice), Invalid);
+  for (const id of ["", 17]) await assert.rejects(nothing.once(id, {}, alice), Invalid);
+  for (const options of [{ user: "" }, { tenant: "a" }, { ...alice, waitMs: Number.NaN }]) {
+    await assert.rejects(nothing.once("a", {}, options), Invalid);
+  }
+  for (const handler of [() => {}, { *perform() {} }, { perform() {}, timeoutMs: 0 }]) {
+    assert.throws(() => new Pawl().action(kind, handler), Misconfigured);
+  }
+  for (const options of [{ server: "" }, { server: "http://a:secret@b" }, { token: "a\nsecret" }]) {
+    assert.throws(
+      () => new Pawl(options),
+      (error) => error instanceof Misconfigured && !error.message.includes("secret"),
+    );
+  }
+});
+
+test("a caller that has left starts nothing", async (t) => {
+  const id = randomUUID();
+  const nothing = action(t, () => {});
+  await assert.rejects(nothing.once(id, {}, { ...alice, signal: AbortSignal.abort() }), { name: "AbortError" });
+  assert.equal(await nothing.status(id, { user: "alice" }), undefined);
+});
+
+test("results of common types", async (t) => {
+  const results = [{ cents: 2n ** 70n, day: new Date(0) }, "\ud800", () => {}];
+  const recorded = [{ cents: "1180591620717411303424", day: "1970-01-01T00:00:00.000Z" }, "\ud800", undefined];
+  const pick = action(t, (_, { i }) => results[i], { logger: { warn() {} } });
+  for (const [i, value] of recorded.entries()) {
+    const result = await pick.once(randomUUID(), { i }, alice);
+    assert.deepEqual([result.status, result.value], ["done", value]);
+  }
+});
+
+test("only onError gets what was thrown, even if it throws too", async (t) => {
+  const thrown = [new Error("secret\n    at secret"), "secret", null, Object.create(null)];
+  const told = [];
+  const log = [];
+  const onError = (error) => {
+    told.push(error);
+    throw error;
+  };
+  const failing = action(t, (_, { i }) => Promise.reject(thrown[i]), { onError, logger: { warn: (m) => log.push(m) } });
+  for (const i of thrown.keys()) {
+    assert.match((await failing.once(randomUUID(), { i }, { user: "alice" })).text, /isn't known/);
+  }
+  assert.deepEqual(told, thrown);
+  assert.doesNotMatch(log.join(), /secret/);
+});
+
+test("the signal aborts after the timeout, and a late success counts", async () => {
+  const late = new Pawl().action(kind, {
+    timeoutMs: 10,
+    perform: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve("late"))),
+  });
+  assert.equal((await late.once(randomUUID(), {}, alice)).value, "late");
+});
+
+test("TLS needs a trusted certificate", async (t) => {
+  const server = process.env.TLS_SERVER;
+  const trusting = action(t, () => "ran", { server, tls: { ca: process.env.TLS_CERTIFICATE } });
+  for (const id of [randomUUID(), randomUUID()]) assert.equal((await trusting.once(id, {}, alice)).value, "ran");
+  const pawl = new Pawl({ server });
+  const refusal = assert.rejects(pawl.action(kind, { perform() {} }).once(randomUUID(), {}, alice), (error) => {
+    return error instanceof Unavailable && /CERT/.test(error.message);
+  });
+  await pawl.close(); // it ends the repetitions
+  await refusal;
+});
+
+test("suspended time counts", (t) => {
+  const watch = new Stopwatch();
+  const now = Date.now();
+  const clock = t.mock.method(Date, "now", () => now + 3600_000);
+  assert.ok(watch.elapsed() >= 3600_000);
+  clock.mock.mockImplementation(() => 0);
+  assert.ok(watch.elapsed() >= 0);
+});
+
+test("the comparison is the server's", () => {
+  const { values, agree } = JSON.parse(process.env.COMPARISONS);
+  let next = 0;
+  for (const approved of values) {
+    for (const theirs of values) {
+      for (const allowNull of [true, false]) {
+        const pair = JSON.stringify([approved, theirs, allowNull]);
+        assert.equal(agrees(approved, theirs, allowNull), agree[next++] === "y", pair);
+      }
+    }
+  }
+});

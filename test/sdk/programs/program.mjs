@@ -1,0 +1,75 @@
+// Uses the package as the test commands it. program_test.go describes the messages.
+
+import { createInterface } from "node:readline";
+import { Found, NotSent, Pawl, Refused } from "pawl-client";
+
+const replies = new Map();
+const running = new Map();
+const clients = new Map();
+let calls = 0;
+
+function write(message) {
+  console.log(JSON.stringify(message));
+}
+
+async function askProvider(kind, name, { key, user, tenant }, details) {
+  const call = ++calls;
+  write({ call, kind, function: name, details, key, user, tenant });
+  const reply = await new Promise((resolve) => replies.set(call, resolve));
+  switch (reply.do) {
+    case "refuse":
+      throw new Refused(reply.reason);
+    case "not send":
+      throw new NotSent(reply.reason);
+    case "fail":
+      throw new Error(reply.reason);
+    case "return no JSON":
+      return Object.assign(reply, { itself: reply });
+    case "find":
+      return new Found(reply.details, reply.value, { status: reply.status, reason: reply.reason });
+    default:
+      return reply.value;
+  }
+}
+
+function open({ client, server, token, kinds, find, idempotent }) {
+  const pawl = new Pawl({ server, token });
+  const actions = {};
+  for (const kind of kinds) {
+    actions[kind] = pawl.action(kind, {
+      perform: (call, details) => askProvider(kind, "perform", call, details),
+      find: find ? (call, details) => askProvider(kind, "find", call, details) : undefined,
+      idempotent,
+    });
+  }
+  clients.set(client, { pawl, actions });
+}
+
+async function obey(command) {
+  if (command.do === "open") return open(command);
+  const { pawl, actions } = clients.get(command.client);
+  if (command.do === "work") return void pawl.work().then(() => process.exit());
+  if (command.do in pawl) return { value: await pawl[command.do]() };
+  const { number, kind, id, details, user, tenant, wait = 0 } = command;
+  running.set(number, new AbortController());
+  const options = { user, tenant, waitMs: wait * 1000, signal: running.get(number).signal };
+  const args = ["ask", "once"].includes(command.do) ? [id, details, options] : [id, options];
+  const result = await actions[kind][command.do](...args);
+  return { ...result, operation_id: result?.operationId };
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const command = JSON.parse(line);
+  const { number } = command;
+  if (command.reply) {
+    replies.get(command.reply)(command);
+  } else if (command.cancel) {
+    running.get(command.cancel).abort();
+  } else {
+    obey(command).then(
+      (result) => write({ number, ...result }),
+      (error) => write({ number, error: error.name, text: error.message }),
+    );
+  }
+}
+process.exit();

@@ -1,0 +1,259 @@
+"""What only Python can get wrong: threads, loops, fork, and its types. languages_test.go runs it."""
+
+import asyncio
+import contextvars
+import dataclasses
+import datetime
+import itertools
+import json
+import multiprocessing
+import os
+import signal
+import ssl
+import subprocess
+import sys
+import threading
+import time
+import unittest
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+from typing import Any
+from unittest import mock
+
+from pawl_client import Action, Call, Invalid, Misconfigured, Pawl, Result, Unavailable
+from pawl_client._clock import Stopwatch
+from pawl_client._json import agrees
+
+KIND = "python.once"
+PATIENCE = 100
+
+
+def new_id() -> str:
+    return str(uuid.uuid4())
+
+
+def once(action: Action, id: str = "", /, **details: Any) -> Result:
+    return action.once(id or new_id(), details, user="alice", wait=PATIENCE)
+
+
+async def once_async(action: Action, id: str = "", /, **details: Any) -> Result:
+    return await action.once_async(id or new_id(), details, user="alice", wait=PATIENCE)
+
+
+class Tests(unittest.TestCase):
+    def setUp(self) -> None:
+        self.errors: list[BaseException] = []
+        self.pawl = Pawl(on_error=lambda error, call: self.errors.append(error))
+        self.addCleanup(self.pawl.close)
+
+    def action(self, function: Any) -> Action:
+        return self.pawl.action(KIND)(function)
+
+    def test_ordinary_function_runs_in_the_callers_thread(self) -> None:
+        action = self.action(lambda call: threading.get_ident())
+        self.assertEqual(once(action).value, threading.get_ident())
+
+    def test_ordinary_function_stays_off_the_loop_and_sees_the_context(self) -> None:
+        variable = contextvars.ContextVar[str]("variable")
+        action = self.action(lambda call: [variable.get(), threading.current_thread().name])
+
+        async def main() -> Result:
+            variable.set("set")
+            return await once_async(action)
+
+        self.assertEqual(asyncio.run(main()).value, ["set", "pawl"])
+
+    def test_async_function_keeps_one_loop(self) -> None:
+        @self.action
+        async def action(call: Call) -> str:
+            return str(id(asyncio.get_running_loop()))
+
+        async def main() -> None:
+            mine = str(id(asyncio.get_running_loop()))
+            self.assertEqual((await once_async(action)).value, mine)
+            async with self.pawl.worker():
+                self.assertEqual((await asyncio.to_thread(once, action)).value, mine)
+
+        self.assertEqual(once(action).value, once(action).value)
+        asyncio.run(main())
+
+    def test_hidden_async_function_runs(self) -> None:
+        action = self.action(lambda call: asyncio.sleep(0, "ran"))
+        self.assertEqual(once(action).value, "ran")
+        self.assertEqual(asyncio.run(once_async(action)).value, "ran")
+
+    def test_blocking_the_loop_is_refused_before_anything_is_used(self) -> None:
+        @self.action
+        async def action(call: Call) -> None: ...
+
+        async def main() -> None:
+            id = new_id()
+            for blocking in (lambda: once(action, id), self.pawl.recover, self.pawl.close, self.pawl.work):
+                self.assertRaises(Misconfigured, blocking)
+            self.assertRaises(Misconfigured, self.pawl.worker().__enter__)
+            self.assertIsNone(await action.status_async(id, user="alice"))
+
+        asyncio.run(main())
+
+    def test_full_executor_delays_nothing(self) -> None:
+        action = self.action(lambda call: "ran")
+
+        async def main() -> None:
+            loop, released = asyncio.get_running_loop(), threading.Event()
+            loop.set_default_executor(ThreadPoolExecutor(1))
+            loop.run_in_executor(None, released.wait)
+            self.assertEqual((await once_async(action)).value, "ran")
+            await self.pawl.close_async()
+            released.set()
+
+        asyncio.run(main())
+
+    def test_outcome_outlives_the_callers_loop(self) -> None:
+        id, called, released = new_id(), threading.Event(), threading.Event()
+        action = self.action(lambda call: called.set() or released.wait())
+
+        async def main() -> None:
+            task = asyncio.create_task(once_async(action, id))
+            await asyncio.to_thread(called.wait)
+            task.cancel()
+
+        asyncio.run(main())
+        released.set()
+        self.assertEqual(once(action, id).status, "done")
+
+    def test_interrupt_after_the_call_loses_no_outcome(self) -> None:
+        id, action = new_id(), self.action(lambda call: "ran")
+        server = self.pawl._session().server
+        send = server.send
+
+        def interrupting(path: str, *args: Any, **options: Any) -> Any:
+            if path.endswith("/report"):
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+            return send(path, *args, **options)
+
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        with mock.patch.object(server, "send", interrupting):
+            self.assertRaises(KeyboardInterrupt, once, action, id)
+        self.assertEqual(once(action, id).value, "ran")
+
+    def test_interrupt_in_the_call_is_unknown(self) -> None:
+        @self.action
+        def action(call: Call) -> None:
+            raise KeyboardInterrupt
+
+        id = new_id()
+        self.assertRaises(KeyboardInterrupt, once, action, id)
+        self.pawl.close()
+        self.assertIn("isn't known", action.once(id, {}, user="alice").text)
+        self.assertIsInstance(self.errors[0], KeyboardInterrupt)
+
+    def test_exit_waits_for_a_running_call(self) -> None:
+        id = new_id()
+        program = f"""
+import threading, time, pawl_client
+called = threading.Event()
+action = pawl_client.Pawl().action("{KIND}")(lambda call: called.set() or time.sleep(1) or "ran")
+threading.Thread(target=lambda: action.once("{id}", {{}}, user="alice"), daemon=True).start()
+called.wait()
+"""
+        subprocess.run([sys.executable, "-c", program], check=True, timeout=PATIENCE)
+        self.assertEqual(self.action(lambda call: "again").once(id, {}, user="alice").value, "ran")
+
+    def test_threads_and_forks_share_no_connection(self) -> None:
+        @self.action
+        async def action(call: Call, number: int) -> int:
+            return number
+
+        def many(first: int) -> None:
+            numbers = list(range(first, first + 12))
+            with ThreadPoolExecutor(4) as threads:
+                self.assertEqual([r.value for r in threads.map(lambda n: once(action, number=n), numbers)], numbers)
+
+        many(0)  # the children inherit idle connections, and the traces of threads and of a loop
+        children = [multiprocessing.get_context("fork").Process(target=many, args=[n]) for n in (100, 200)]
+        for child in children:
+            child.start()
+        many(300)
+        for child in children:
+            child.join()
+            self.assertEqual(child.exitcode, 0)
+
+    def test_dropped_client_leaves_no_threads(self) -> None:
+        before = set(threading.enumerate())
+        once(Pawl().action(KIND)(lambda call: None))
+        for thread in set(threading.enumerate()) - before:
+            thread.join(PATIENCE)
+            self.assertFalse(thread.is_alive())
+
+    def test_details_that_would_change_are_refused(self) -> None:
+        action = self.action(lambda call, x: x)
+        cycle: list[Any] = []
+        cycle.append(cycle)
+        wrong = [2**53, -(2**53), 1e22, float("nan"), float("inf"), Decimal(1), {1: 2}, {3}, b"", cycle, "\ud800"]
+        for value in [*wrong, "x" * 20_000, "x" * 300_000]:
+            self.assertRaises(Invalid, once, action, x=value)
+        for value in (2**53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "9007199254740993", "😀"):
+            self.assertEqual(once(action, x=value).value, value)
+
+    def test_details_that_dont_fit_are_refused(self) -> None:
+        id, action = new_id(), self.action(lambda call, order: order)
+        for details in ({}, {"order": 1, "more": 2}, {"order": 1, "call": 2}):
+            self.assertRaises(Invalid, once, action, id, **details)
+        self.assertEqual(once(action, id, order=1).value, 1)
+
+    def test_arguments_are_checked(self) -> None:
+        action = self.action(lambda call: None)
+        wrong: list[dict[str, Any]] = [
+            {"id": ""},
+            {"id": 17},
+            {"user": ""},
+            {"user": None, "tenant": "a"},
+            {"wait": -1},
+        ]
+        for arguments in wrong:
+            self.assertRaises(Invalid, action.once, **{"id": "a", "details": {}, "user": "alice", **arguments})
+        self.assertRaises(Invalid, action.withdraw, new_id(), user="alice")
+        self.assertRaises(Misconfigured, self.action, lambda call: None)
+        self.assertRaises(Misconfigured, self.pawl.action("generator"), lambda call: (yield))
+        for server, token in [("", "t"), ("pawl:7295", "t"), ("http://a:secret@b", "t"), ("http://b", "a\nsecret")]:
+            with self.assertRaises(Misconfigured) as caught:
+                Pawl(server, token)
+            self.assertNotIn("secret", str(caught.exception))
+
+    def test_results_of_common_types(self) -> None:
+        @dataclasses.dataclass
+        class Refund:
+            amount: Decimal
+            day: datetime.date
+
+        results = [Refund(Decimal("2.50"), datetime.date(2026, 3, 31)), 2**70, "\ud800", float("nan")]
+        action = self.action(lambda call, i: results[i])
+        recorded = [{"amount": "2.50", "day": "2026-03-31"}, 2**70, "\ud800", None]
+        for i, value in enumerate(recorded):
+            result = once(action, i=i)
+            self.assertEqual((result.status, result.value), ("done", value))
+
+    def test_tls_needs_a_trusted_certificate(self) -> None:
+        url = os.environ["TLS_SERVER"]
+        trusting = Pawl(url, tls=ssl.create_default_context(cadata=os.environ["TLS_CERTIFICATE"]))
+        action = trusting.action(KIND)(lambda call: "ran")
+        self.assertEqual([once(action).value, once(action).value], ["ran", "ran"])
+        with mock.patch("pawl_client._http.PATIENCE", 0), self.assertRaisesRegex(Unavailable, "certificate"):
+            once(Pawl(url).action(KIND)(lambda call: "ran"))
+
+    def test_suspended_time_counts(self) -> None:
+        watch = Stopwatch()
+        with mock.patch("time.time", return_value=time.time() + 3600):
+            self.assertGreaterEqual(watch.elapsed(), 3600)
+        with mock.patch("time.time", return_value=0):
+            self.assertGreaterEqual(watch.elapsed(), 0)
+
+    def test_comparison_is_the_servers(self) -> None:
+        table = json.loads(os.environ["COMPARISONS"])
+        pairs = itertools.product(table["values"], table["values"], (True, False))
+        for (approved, theirs, allow_null), want in zip(pairs, table["agree"], strict=True):
+            self.assertEqual(agrees(approved, theirs, allow_null), want == "y", (approved, theirs, allow_null))
+
+
+unittest.main()

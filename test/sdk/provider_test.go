@@ -1,0 +1,151 @@
+package sdk
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+)
+
+// No log or error may contain these.
+const (
+	amount   = "731.25"
+	refundID = "re_8812"
+)
+
+// provider is the billing system of one situation. It doesn't recognize repeated keys, so each call that it accepts is
+// one more refund.
+type provider struct {
+	world *world
+
+	mu         sync.Mutex
+	scripts    map[string][]script // by function; for its next calls
+	calls      []message
+	refunds    []message
+	forbidden  string // why no client may call now
+	violations []string
+}
+
+// script is what the provider does with one call. It returns what the program's function does then.
+type script func(call message) command
+
+// receive notes a call, and replies in the background.
+func (p *provider) receive(call message, reply func(command)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.calls = append(p.calls, call)
+	if call.Function == "perform" && p.forbidden != "" {
+		p.violations = append(p.violations, "a call "+p.forbidden)
+	}
+	next := map[string]script{"perform": p.refund, "find": p.find}[call.Function]
+	if scripts := p.scripts[call.Function]; len(scripts) > 0 {
+		next = scripts[0]
+		p.scripts[call.Function] = scripts[1:]
+	}
+	go func() { // a script ends with its world
+		p.world.changed()
+		reply(next(call))
+	}()
+}
+
+// will sets what the next calls of a function get. Later ones get the usual reply.
+func (p *provider) will(function string, scripts ...script) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.scripts[function] = scripts
+}
+
+func (p *provider) forbid(why string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forbidden = why
+}
+
+func (p *provider) refund(call message) command {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, earlier := range p.refunds {
+		if earlier.Details["order"] == call.Details["order"] {
+			p.violations = append(p.violations, fmt.Sprintf("two actions for the order %v", call.Details["order"]))
+		}
+	}
+	p.refunds = append(p.refunds, call)
+	return command{Do: "return", Value: record(call)}
+}
+
+func (p *provider) find(call message) command {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, refund := range p.refunds {
+		if refund.Key == call.Key {
+			return command{Do: "return", Value: record(refund)}
+		}
+	}
+	return command{Do: "return"}
+}
+
+func record(refund message) details {
+	r := maps.Clone(refund.Details)
+	r["id"] = refundID
+	return r
+}
+
+// refundThen makes the refund, and lets the function do something else than return it.
+func (p *provider) refundThen(reply command) script {
+	return func(call message) command {
+		p.refund(call)
+		return reply
+	}
+}
+
+// refundSlowly makes the refund, and responds when release is called. called waits until the refund is made.
+func (p *provider) refundSlowly() (called, release func()) {
+	released := make(chan struct{})
+	p.will("perform", func(call message) command {
+		reply := p.refund(call)
+		p.world.changed()
+		select {
+		case <-released:
+		case <-p.world.ctx.Done():
+		}
+		return reply
+	})
+	called = func() { p.world.until("the provider is called", func() bool { return p.actions() > 0 }) }
+	return called, func() { close(released) }
+}
+
+func just(reply command) script { return func(message) command { return reply } }
+
+// timeout is an error whose text must stay out of the log.
+func timeout() command { return command{Do: "fail", Reason: "no response for " + amount} }
+
+func (p *provider) actions() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.refunds)
+}
+
+func (p *provider) callsOf(function string) (calls []message) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, call := range p.calls {
+		if call.Function == function {
+			calls = append(calls, call)
+		}
+	}
+	return calls
+}
+
+func (p *provider) violation() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.violations) == 0 {
+		return ""
+	}
+	return p.violations[0]
+}
+
+func (p *provider) violate(what string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.violations = append(p.violations, what)
+}

@@ -1,0 +1,173 @@
+package sdk
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+)
+
+// other ends the name of a situation's second kind.
+const other = ".other"
+
+// rig is what all situations share.
+type rig struct {
+	tools
+	binary  string
+	project string
+	server  *server
+	traffic *traffic
+}
+
+// traffic carries all requests to the servers, and keeps a busy machine from being overrun.
+type traffic struct {
+	*http.Transport
+	open atomic.Int32
+	line sync.Mutex
+}
+
+func (t *traffic) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !r.URL.Query().Has("wait") {
+		t.open.Add(1)
+		defer t.open.Add(-1)
+	}
+	return t.Transport.RoundTrip(r)
+}
+
+// await returns when the servers have room for one more situation.
+func (t *traffic) await() {
+	t.line.Lock()
+	defer t.line.Unlock()
+	for time.Sleep(40 * time.Millisecond); t.open.Load() > 2; {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// TestPackages runs everything that needs a server. Almost all of its time passes in leases and pauses, so all subtests run
+// at the same time, whatever the flag -parallel says.
+func TestPackages(t *testing.T) {
+	t.Parallel()
+	r := &rig{tools: installed(t), traffic: &traffic{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}}
+	defer r.traffic.CloseIdleConnections()
+	r.binary = releasedtest.Build(t, releasedtest.Root(t))
+	r.project = r.newProject(t)
+
+	rows, languages := situations(), r.languages(t, r.project)
+	kinds := kindsOfLanguageTests()
+	var subtests []func()
+	add := func(name string, k kind, test func(t *testing.T, kind string)) {
+		kind := fmt.Sprintf("refund.k%d", len(subtests))
+		kinds[kind] = k
+		kinds[kind+other] = k
+		subtests = append(subtests, func() { t.Run(name, func(t *testing.T) { r.traffic.await(); test(t, kind) }) })
+	}
+	shared := map[string]*program{}
+	for _, l := range languages {
+		shared[l.name] = r.start(t, l)
+	}
+	caught := 0
+	for _, row := range rows {
+		for _, l := range languages {
+			if slices.Contains(row.except, l.name) {
+				continue
+			}
+			add(l.name+"/"+row.name, row.kind, func(t *testing.T, kind string) {
+				if wrong := r.world(t, l, shared[l.name], row, kind).play(row.play); wrong != "" {
+					t.Error(wrong)
+				}
+			})
+		}
+		for _, m := range mistakes() {
+			if m.row != row.name {
+				continue
+			}
+			caught++
+			for _, p := range m.patches {
+				add("wrong "+p.language+"/"+m.name, row.kind, func(t *testing.T, kind string) { r.catch(t, m, p, row, kind) })
+			}
+		}
+	}
+	if caught != len(mistakes()) {
+		t.Fatal("a mistake names a situation that doesn't exist")
+	}
+	for name, test := range r.languageTests() {
+		subtests = append(subtests, func() { t.Run(name, func(t *testing.T) { r.traffic.await(); test(t) }) })
+	}
+
+	var err error
+	r.server, err = newServer(t.Context(), r.binary, t.TempDir(), kinds)
+	check(t, err)
+	defer r.server.kill()
+	var running sync.WaitGroup
+	for _, subtest := range subtests {
+		running.Go(subtest)
+		time.Sleep(time.Millisecond) // they get in line in this order
+	}
+	running.Wait()
+	for name, p := range shared {
+		if log := p.log.String(); secretIn(log) != "" || strings.Contains(log, "internal error") {
+			t.Errorf("the log of %s has a secret or an internal error:\n%s", name, log)
+		}
+	}
+}
+
+func (r *rig) start(t *testing.T, l language) *program {
+	p, err := start(t.Context(), l)
+	check(t, err)
+	t.Cleanup(p.kill)
+	return p
+}
+
+func (r *rig) world(t *testing.T, l language, shared *program, row situation, name string) *world {
+	w := &world{
+		ctx:      t.Context(),
+		language: l,
+		shared:   shared,
+		server:   r.server,
+		http:     &http.Client{Transport: r.traffic},
+		kind:     name,
+		patience: 2 * time.Minute,
+	}
+	if row.ownServer {
+		w.http.Transport = r.traffic.Transport // its faults must not hold up the others
+		var err error
+		w.server, err = newServer(t.Context(), r.binary, t.TempDir(), map[string]kind{name: row.kind})
+		check(t, err)
+		t.Cleanup(w.server.kill)
+	}
+	return w
+}
+
+// catch shows that a situation fails for a patched copy of a package.
+func (r *rig) catch(t *testing.T, m mistake, p patch, row situation, kind string) {
+	project := t.TempDir()
+	check(t, os.CopyFS(project, os.DirFS(r.project)))
+	file := filepath.Join(project, pythonPackage, p.file)
+	if p.language == typescript {
+		file = filepath.Join(project, nodePackage, "dist", p.file)
+	}
+	text := read(t, file)
+	if n := strings.Count(text, p.right); n != 1 {
+		t.Fatalf("%s has %q %d times; change the patch", p.file, p.right, n)
+	}
+	check(t, os.WriteFile(file, []byte(strings.Replace(text, p.right, p.wrong, 1)), 0o600))
+	languages := r.languages(t, project)
+	l := languages[slices.IndexFunc(languages, func(l language) bool { return l.name == p.language })]
+	program := r.start(t, l)
+	w := r.world(t, l, program, row, kind)
+	if m.verdict == neverEnds {
+		w.endsWithin = 8 * time.Second
+	}
+	w.programs = append(w.programs, program)
+	if wrong := w.play(row.play); !strings.Contains(string(wrong), m.verdict) {
+		t.Errorf("the verdict is %q, and must have %q", wrong, m.verdict)
+	}
+}

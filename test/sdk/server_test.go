@@ -1,0 +1,134 @@
+package sdk
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pawl-go/pawl/sqlitestore"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// The tokens of the program, and of the people who answer and operate.
+const (
+	appToken    = "app-0123456789abcdef0123456789abcdef"
+	peopleToken = "people-0123456789abcdef0123456789abcdef"
+)
+
+// With these bounds, a permission lasts 5 seconds, and a lease is 7 seconds longer than the kind's timeout.
+func shortBounds() timings.Timings {
+	return timings.Timings{AdmissionBound: time.Second, ReplicationWaitBound: timings.None, ClockStepBound: timings.None}
+}
+
+// kind is how the server is configured for one kind of action.
+type kind struct {
+	short   bool   // a lease lasts 10 seconds; otherwise, it outlasts the test, however busy the machine is
+	promise bool   // the provider recognizes repeated keys
+	rule    string // the default needs one lead; "none" is no rule
+}
+
+// server is pawl serve on a store of its own.
+type server struct {
+	binary, folder string
+
+	mu      sync.Mutex
+	address string // empty while it is down
+	stop    func()
+}
+
+func newServer(ctx context.Context, binary, folder string, kinds map[string]kind) (*server, error) {
+	var settings, rules []string
+	for name, k := range kinds {
+		setting := "call_timeout: 5m"
+		if k.short {
+			setting = "call_timeout: 3s"
+		}
+		if k.promise {
+			setting += ", provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1m}"
+		}
+		settings = append(settings, fmt.Sprintf("%s: {%s}", name, setting))
+		switch k.rule {
+		case "":
+			rules = append(rules, fmt.Sprintf("{kind: %s, role: lead}", name))
+		case "none":
+		default:
+			rules = append(rules, fmt.Sprintf("{kind: %s, %s}", name, k.rule))
+		}
+	}
+	config := fmt.Sprintf(`
+store: sqlite:pawl.db
+listen: 127.0.0.1:0
+console: {url: /console/, tokens: true}
+credentials:
+  app: {token_file: app.token, rights: [execute, on_behalf, evidence], requests_per_second: 100000}
+  people: {token_file: people.token, rights: [approve, operate, on_behalf], signs_people_in: true, requests_per_second: 100000}
+kinds: {%s}
+approvals: [%s]
+`, strings.Join(settings, ", "), strings.Join(rules, ", "))
+	for name, text := range map[string]string{"pawl.yaml": config, "app.token": appToken, "people.token": peopleToken} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+			return nil, err
+		}
+	}
+	s := &server{binary: binary, folder: folder}
+	if err := sqlitestore.Migrate(ctx, s.store(), &sqlitestore.Options{Timings: shortBounds()}); err != nil {
+		return nil, err
+	}
+	return s, s.start()
+}
+
+func (s *server) store() string { return filepath.Join(s.folder, "pawl.db") }
+
+func (s *server) start() error {
+	process := exec.Command(s.binary, "serve", "--config", "pawl.yaml")
+	process.Dir = s.folder
+	process.Env = []string{}
+	log, err := process.StderrPipe()
+	if err != nil {
+		return err
+	}
+	if err := process.Start(); err != nil {
+		return err
+	}
+	var ready struct{ URL string }
+	var said strings.Builder
+	for lines := bufio.NewScanner(log); ready.URL == ""; {
+		if !lines.Scan() {
+			return fmt.Errorf("the server didn't start: %w\n%s", process.Wait(), &said)
+		}
+		said.WriteString(lines.Text() + "\n")
+		_ = json.Unmarshal(lines.Bytes(), &ready) // a warning can come first
+	}
+	var reading sync.WaitGroup
+	reading.Go(func() { _, _ = io.Copy(io.Discard, log) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.address = ready.URL
+	s.stop = sync.OnceFunc(func() {
+		_ = process.Process.Kill()
+		reading.Wait()
+		_ = process.Wait()
+	})
+	return nil
+}
+
+func (s *server) kill() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.address = ""
+	s.stop()
+}
+
+func (s *server) url() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.address
+}

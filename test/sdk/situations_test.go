@@ -1,0 +1,353 @@
+package sdk
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// situation is one row of the table. Besides what it checks itself, each row fails after a second action, a call
+// without a permission, or a secret in a log or an error.
+type situation struct {
+	name      string
+	kind      kind
+	ownServer bool
+	except    []string // the languages that can't get into it
+	play      func(w *world)
+}
+
+const (
+	golang      = "Go"
+	pythonSync  = "Python"
+	pythonAsync = "async Python"
+	typescript  = "TypeScript"
+)
+
+func situations() []situation {
+	return slices.Concat(slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), requests()) // the slowest first
+}
+
+func requests() []situation {
+	return []situation{
+		{name: "a request waits, and runs once after its yes", play: func(w *world) {
+			a := w.approved(setup{find: true})
+			w.want(a.do(command{Do: "status"}), "waiting")
+			if len(w.provider.callsOf("perform")) > 0 {
+				w.failf("the action ran before it was asked for again")
+			}
+			w.want(a.ask(), "done")
+			w.want(a.do(command{Do: "status"}), "done")
+			w.succeeds(a)
+			call := w.provider.callsOf("perform")[0]
+			if call.Key != w.operation().ID || call.User != w.user() || call.Details["amount"] != amount {
+				w.failf("the function got %+v", call)
+			}
+		}},
+		{name: "a caller waits for the yes", play: func(w *world) {
+			a := w.open(setup{})
+			w.want(a.do(command{Do: "ask"}), "waiting")
+			waiting := a.begin(command{Do: "ask", Wait: 100})
+			w.until("the caller waits", func() bool { return w.proxy.count("approvals") > 1 })
+			w.check(w.answer("bob", "17", true))
+			w.want(waiting.result(), "done")
+			w.succeeds(a)
+		}},
+		{name: "a wait doesn't renew an expired request", kind: kind{rule: "role: lead, answer_within: 2s"}, play: func(w *world) {
+			w.want(w.open(setup{}).ask(), "refused")
+		}},
+		{name: "a request links to its page", except: []string{golang}, play: func(w *world) {
+			a := w.open(setup{})
+			for _, do := range []string{"ask", "status"} {
+				m := w.want(a.do(command{Do: do}), "waiting")
+				if m.OperationID == "" || m.Link != w.proxy.URL+"/console/requests/"+m.OperationID {
+					w.failf("%s returned the link %q for the operation %q", do, m.Link, m.OperationID)
+				}
+			}
+		}},
+		{name: "a denial", play: func(w *world) {
+			a := w.open(setup{find: true, worker: true})
+			w.want(a.do(command{Do: "ask"}), "waiting")
+			w.check(w.answer("bob", "17", false))
+			if m := w.want(a.ask(), "refused"); !strings.Contains(m.Text, "checked") {
+				w.failf("the text lacks the lead's reason: %s", m.Text)
+			}
+			w.want(a.do(command{Do: "status"}), "refused")
+			w.ends("revoked", 0)
+		}},
+		{name: "a lead can't approve their own request", play: func(w *world) {
+			a := w.open(setup{})
+			w.want(a.do(command{Do: "ask"}), "waiting")
+			if w.answer(w.user(), "17", true) == nil {
+				w.failf("the asker's own yes counted")
+			}
+			w.want(a.do(command{Do: "ask"}), "waiting")
+		}},
+		{name: "a withdrawal after the yes", play: func(w *world) {
+			a := w.approved(setup{})
+			w.want(a.do(command{Do: "withdraw"}), "refused")
+			w.want(a.ask(), "refused")
+			w.ends("revoked", 0)
+		}},
+		{name: "a withdrawal after the action", play: func(w *world) {
+			a := w.approved(setup{})
+			w.want(a.ask(), "done")
+			w.want(a.do(command{Do: "withdraw"}), "done")
+		}},
+		{name: "tenants", play: func(w *world) {
+			w.tenant = "acme & söhne"
+			a := w.approved(setup{})
+			w.want(a.do(command{Do: "status", Tenant: "another"}), "nothing")
+			w.want(a.do(command{Do: "status"}), "waiting")
+			w.want(a.ask(), "done")
+			if op := w.ends("succeeded", 1); op.Tenant != w.tenant || w.provider.callsOf("perform")[0].Tenant != w.tenant {
+				w.failf("the operation or its call lacks the tenant")
+			}
+		}},
+		{name: "once", kind: kind{rule: "none"}, play: func(w *world) {
+			a := w.open(setup{})
+			w.want(a.do(command{Do: "status"}), "nothing")
+			for _, do := range []string{"once", "once", "status"} {
+				w.want(a.do(command{Do: do, Wait: 100}), "done")
+			}
+			w.want(a.do(command{Do: "once", Details: details{"order": "17", "amount": "1.00"}}), "Reused")
+			w.want(a.do(command{Do: "ask", ID: "18"}), "NotAllowed")
+			w.ends("succeeded", 1)
+		}},
+		{name: "an approval covers nothing else", play: func(w *world) {
+			a := w.approved(setup{})
+			w.want(a.do(command{Do: "once"}), "NotAllowed")
+			w.want(a.do(command{Do: "ask", Details: details{"order": "17", "amount": "9999.00"}}), "Reused")
+			w.want(a.do(command{Do: "ask", User: "mallory"}), "Reused")
+			w.want(a.ask(), "done")
+			w.succeeds(a)
+		}},
+		{name: "a wrong token is no doubt", play: func(w *world) {
+			a := w.approved(setup{})
+			w.want(w.open(setup{token: appToken + "x"}).ask(), "NotAllowed")
+			w.want(a.do(command{Do: "status"}), "waiting")
+		}},
+		{name: "a race over two processes", play: func(w *world) {
+			apps := []*app{w.approved(setup{find: true}), w.open(setup{alone: true})}
+			called, release := w.provider.refundSlowly()
+			var calls []call
+			for i := range 16 {
+				calls = append(calls, apps[i%2].begin(command{Do: "ask", Wait: 100}))
+			}
+			called()
+			w.until("the others wait for the outcome", func() bool { return w.proxy.count("tasks") >= len(calls) })
+			release()
+			for _, c := range calls {
+				w.want(c.result(), "done")
+			}
+			w.succeeds(apps[0])
+		}},
+		{name: "a caller leaves during the call", except: []string{pythonSync}, play: func(w *world) {
+			a := w.approved(setup{})
+			called, release := w.provider.refundSlowly()
+			c := a.begin(command{Do: "ask"})
+			called()
+			a.write(command{Cancel: c.number})
+			w.want(c.result(), "CancelledError", "AbortError", "unknown")
+			w.want(a.do(command{Do: "ask"}), "unknown")
+			release()
+			w.succeeds(a)
+		}},
+		{name: "a redirect gets no token", except: []string{golang}, play: func(w *world) {
+			w.proxy.set(func(*exchange) *response {
+				return &response{status: http.StatusTemporaryRedirect, header: http.Header{"Location": {"/elsewhere"}}}
+			})
+			w.want(w.open(setup{}).ask(), "Misconfigured")
+			if w.proxy.count("elsewhere") > 0 {
+				w.failf("the client followed the redirect")
+			}
+		}},
+		{name: "connections are reused until the server closes them", kind: kind{rule: "none"}, play: func(w *world) {
+			a := w.open(setup{})
+			for i := range 10 {
+				if i == 5 {
+					w.proxy.CloseClientConnections()
+				}
+				w.want(a.do(command{Do: "once", ID: fmt.Sprint(i), Wait: 100}), "done")
+			}
+			w.proxy.mu.Lock()
+			defer w.proxy.mu.Unlock()
+			if n := len(w.proxy.connections); n >= 10 {
+				w.failf("ten actions needed %d connections", n)
+			}
+		}},
+	}
+}
+
+func outcomes() []situation {
+	return []situation{
+		{name: "the provider refuses", play: func(w *world) {
+			a := w.approved(setup{find: true})
+			w.provider.will("perform", just(command{Do: "refuse", Reason: "closed\x00\uffff" + strings.Repeat("é", 2000)}))
+			for range 2 {
+				if m := w.want(a.ask(), "refused"); !strings.Contains(m.Text, "closed") {
+					w.failf("the text lacks the provider's reason: %s", m.Text)
+				}
+			}
+			w.ends("failed", 0)
+		}},
+		{name: "a call that wasn't sent is made again", play: func(w *world) {
+			a := w.approved(setup{})
+			w.provider.will("perform", just(command{Do: "not send", Reason: "no connection"}))
+			w.want(a.do(command{Do: "ask"}), "waiting")
+			a.do(command{Do: "worker"})
+			w.succeeds(a)
+		}},
+		{name: "each result is a success", kind: kind{rule: "none"}, play: func(w *world) {
+			a := w.open(setup{})
+			run := func(order string, reply command) (first, repeated any) {
+				w.provider.will("perform", w.provider.refundThen(reply))
+				c := command{Do: "once", ID: order, Wait: 100}
+				return w.want(a.do(c), "done").Value, w.want(a.do(c), "done").Value
+			}
+			values := []any{nil, "cr_1", "é\n\x00", "\uffff\U0001fffe", false, 0.0, []any{1.5, "a"}, details{"a": details{"b": nil}}}
+			if w.language.name != golang { // its results are bytes
+				values = append(values, "", "123", "null", `{"a":1}`, "NaN")
+			}
+			for i, value := range values {
+				first, repeated := run(fmt.Sprint(i), command{Do: "return", Value: value})
+				if !reflect.DeepEqual(first, value) || !reflect.DeepEqual(repeated, value) {
+					w.failf("the result %#v came back as %#v, and then as %#v", value, first, repeated)
+				}
+			}
+			run("no JSON", command{Do: "return no JSON"})
+			large, _ := run("large", command{Do: "return", Value: strings.Repeat("é", 1<<20)})
+			if text, _ := json.Marshal(large); !strings.Contains(string(text), `"size":2097152`) {
+				w.failf("a large result came back as %.100s", text)
+			}
+		}},
+		{name: "an error without a find goes to a person", play: func(w *world) {
+			a := w.inDoubt(setup{}, w.provider.refundThen(timeout()))
+			w.ends("needs_reconciliation", 1)
+			w.want(a.do(command{Do: "ask"}), "unknown")
+		}},
+		{name: "an idempotent call is repeated with its key", kind: kind{promise: true}, play: func(w *world) {
+			w.succeeds(w.inDoubt(setup{idempotent: true}, just(timeout())))
+			if calls := w.provider.callsOf("perform"); len(calls) != 2 || calls[0].Key != calls[1].Key {
+				w.failf("the calls were %+v", calls)
+			}
+		}},
+		{name: "only the server's promise allows a second call", play: func(w *world) {
+			w.inDoubt(setup{idempotent: true}, w.provider.refundThen(timeout()))
+			w.ends("needs_reconciliation", 1)
+		}},
+		{name: "a refusal of the second call goes to a person", kind: kind{promise: true}, play: func(w *world) {
+			a := w.inDoubt(setup{idempotent: true}, w.provider.refundThen(timeout()), just(command{Do: "refuse", Reason: "no"}))
+			w.ends("needs_reconciliation", 1)
+			w.want(a.do(command{Do: "ask"}), "unknown")
+		}},
+	}
+}
+
+// inDoubt lets the first call end without an outcome, and then starts a worker.
+func (w *world) inDoubt(s setup, calls ...script) *app {
+	a := w.approved(s)
+	w.provider.will("perform", calls...)
+	w.want(a.do(command{Do: "ask"}), "unknown")
+	a.do(command{Do: "worker"})
+	return a
+}
+
+func lookups() []situation {
+	found := func(status string, amount any) script {
+		d := details{"order": "17", "amount": amount}
+		return just(command{Do: "find", Status: status, Details: d, Value: details{"id": refundID}, Reason: "declined"})
+	}
+	row := func(name, status string, actions int, answers ...script) situation {
+		return situation{name: name, play: func(w *world) {
+			w.provider.will("find", answers...)
+			first := just(timeout())
+			if actions > 0 {
+				first = w.provider.refundThen(timeout())
+			}
+			w.inDoubt(setup{find: true}, first)
+			w.ends(status, actions)
+			if n := len(w.provider.callsOf("find")); n < len(answers) {
+				w.failf("a wrong outcome: the operation ended after %d of %d lookups", n, len(answers))
+			}
+		}}
+	}
+	return []situation{
+		row("find has the record", "succeeded", 1),
+		row("find has the amount as a number", "succeeded", 1, found("done", 731.25)),
+		row("find doesn't know the amount", "succeeded", 1, found("done", nil)),
+		row("find has a failure", "failed", 0, found("refused", amount)),
+		row("find has another amount", "conflict", 1, found("done", "73.12")),
+		row("find has a failure without the amount", "needs_reconciliation", 0, found("refused", nil)),
+		row("find has no final outcome yet", "succeeded", 1, found("unknown", amount), found("done", amount)),
+		row("find fails at first", "succeeded", 1, just(timeout()), just(command{Do: "refuse", Reason: "404"}), found("done", amount)),
+		row("find returns an empty list", "failed", 0, just(command{Do: "return", Value: []any{}}), found("refused", amount)),
+		row("the call reaches the provider late", "succeeded", 1, just(command{Do: "return"}), just(command{Do: "return"})),
+		{name: "find has nothing, and the call is idempotent", kind: kind{promise: true}, play: func(w *world) {
+			w.succeeds(w.inDoubt(setup{find: true, idempotent: true}, just(timeout())))
+		}},
+		{name: "lookups go on while a person decides", play: func(w *world) { // [G5]
+			a := w.inDoubt(setup{}, w.provider.refundThen(timeout()))
+			w.ends("needs_reconciliation", 1)
+			w.want(w.open(setup{find: true}).do(command{Do: "recover"}), "nothing")
+			w.succeeds(a)
+		}},
+	}
+}
+
+func workers() []situation {
+	return []situation{
+		{name: "a worker starts what its asker left", play: func(w *world) {
+			w.succeeds(w.approved(setup{worker: true}))
+		}},
+		{name: "one pass finishes more actions than it has slots", play: func(w *world) {
+			a := w.open(setup{})
+			for i := range 18 {
+				w.want(a.do(command{Do: "ask", ID: fmt.Sprint(i)}), "waiting")
+				w.check(w.answer("bob", fmt.Sprint(i), true))
+			}
+			w.pause(headStart)
+			m := w.want(a.do(command{Do: "recover"}), "nothing")
+			n, reports := w.provider.actions(), w.proxy.count("report")
+			if n != 18 || reports < n || m.Value != nil && m.Value != 18.0 {
+				w.failf("the pass returned %v after %d actions and %d reports", m.Value, n, reports)
+			}
+		}},
+		{name: "a provider that hangs delays no other kind", play: func(w *world) { // [G4]
+			a := w.open(setup{})
+			a.register(command{Kinds: []string{w.kind + other, w.kind}})
+			hanging := make(chan struct{})
+			defer close(hanging)
+			hang := func(message) command {
+				<-hanging
+				return command{Do: "return"}
+			}
+			w.provider.will("perform", slices.Repeat([]script{hang}, 16)...)
+			for i := range 16 {
+				w.want(a.do(command{Do: "ask", Kind: w.kind + other, ID: fmt.Sprint(i)}), "waiting")
+				w.check(w.answer("bob", fmt.Sprint(i), true))
+			}
+			a.do(command{Do: "worker"})
+			w.until("all slots are taken", func() bool { return len(w.provider.callsOf("perform")) == 16 })
+			w.want(a.do(command{Do: "ask"}), "waiting")
+			w.check(w.answer("bob", "17", true))
+			w.until("the other kind runs", func() bool { return w.provider.actions() == 1 })
+		}},
+		{name: "a worker ends cleanly after SIGTERM", play: func(w *world) {
+			a := w.approved(setup{alone: true})
+			called, release := w.provider.refundSlowly()
+			a.do(command{Do: "work"})
+			called()
+			w.check(a.process.Process.Signal(syscall.SIGTERM))
+			w.pause(signalArrives)
+			release()
+			<-a.ended
+			if code, status := a.process.ProcessState.ExitCode(), w.operation().Status; code != 0 || status != "succeeded" {
+				w.failf("a lost outcome: the exit code is %d, and the operation is %s\n%s", code, status, &a.log)
+			}
+		}},
+	}
+}

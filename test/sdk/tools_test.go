@@ -1,0 +1,132 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+// tools are what sdk/setup has installed.
+type tools struct {
+	python, ruff, node, nodeModules, cache string
+}
+
+func installed(t *testing.T) tools {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts Python and Node.js")
+	}
+	cache := absolute(t, cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), "sdk")
+	for _, name := range []string{"python", "node", "npm"} {
+		if _, err := os.Stat(filepath.Join(cache, name, "installed")); err != nil {
+			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
+		}
+	}
+	return tools{
+		python:      filepath.Join(cache, "python/bin/python"),
+		ruff:        filepath.Join(cache, "python/bin/ruff"),
+		node:        filepath.Join(cache, "node/bin/node"),
+		nodeModules: filepath.Join(cache, "npm/node_modules"),
+		cache:       cache,
+	}
+}
+
+func absolute(t *testing.T, path ...string) string {
+	t.Helper()
+	whole, err := filepath.Abs(filepath.Join(path...))
+	check(t, err)
+	return whole
+}
+
+// env has none of the developer's variables, such as PAWL_SERVER.
+func (s tools) env() []string {
+	return []string{"PATH=" + filepath.Dir(s.node) + ":/usr/bin:/bin", "PYTHONDONTWRITEBYTECODE=1"}
+}
+
+// run runs a command that must succeed, and returns its output.
+func (s tools) run(t *testing.T, folder string, env []string, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	c := exec.CommandContext(ctx, args[0], args[1:]...)
+	c.Dir = folder
+	c.Env = append(s.env(), env...)
+	out, err := c.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// The places of the packages in a project.
+const (
+	pythonPackage = "pawl_client"
+	nodePackage   = "node_modules/pawl-client"
+)
+
+// newProject returns a folder that has the programs, and both packages as they are installed.
+func (s tools) newProject(t *testing.T) string {
+	t.Helper()
+	folder := t.TempDir()
+	check(t, os.CopyFS(folder, os.DirFS("programs")))
+	check(t, os.CopyFS(filepath.Join(folder, pythonPackage), os.DirFS("../../sdk/python/pawl_client")))
+	source := s.typescript(t)
+	s.run(t, source, nil, "node_modules/.bin/tsc", "--outDir", filepath.Join(folder, nodePackage, "dist"))
+	copyFile(t, filepath.Join(folder, nodePackage, "package.json"), "../../sdk/typescript/package.json")
+	return folder
+}
+
+// typescript returns a copy of sdk/typescript that has its tools.
+func (s tools) typescript(t *testing.T) string {
+	t.Helper()
+	folder := t.TempDir()
+	check(t, os.CopyFS(filepath.Join(folder, "src"), os.DirFS("../../sdk/typescript/src")))
+	for _, name := range []string{"package.json", "tsconfig.json", "biome.json"} {
+		copyFile(t, filepath.Join(folder, name), "../../sdk/typescript/"+name)
+	}
+	check(t, os.Symlink(s.nodeModules, filepath.Join(folder, "node_modules")))
+	return folder
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	check(t, err)
+	return string(text)
+}
+
+func copyFile(t *testing.T, to, from string) {
+	t.Helper()
+	check(t, os.WriteFile(to, []byte(read(t, from)), 0o600))
+}
+
+// languages returns the ways to run the programs of a project.
+func (s tools) languages(t *testing.T, project string) []language {
+	self, err := os.Executable()
+	check(t, err)
+	return []language{
+		{name: golang, folder: project, env: []string{asProgram + "=1"}, args: []string{self}},
+		{name: pythonSync, folder: project, env: s.env(), args: []string{s.python, "program.py", "sync"}},
+		{name: pythonAsync, folder: project, env: s.env(), args: []string{s.python, "program.py", "async"}},
+		{name: typescript, folder: project, env: s.env(), args: []string{s.node, "program.mjs"}},
+	}
+}
+
+func TestLintersAndTypes(t *testing.T) {
+	t.Parallel()
+	s := installed(t)
+	programs := absolute(t, "programs")
+	s.run(t, "../../sdk/python", nil, s.ruff, "check", "--no-cache", "--config", "pyproject.toml", ".", programs)
+	s.run(t, "../../sdk/python", nil, s.ruff, "format", "--no-cache", "--config", "pyproject.toml", "--diff", ".", programs)
+	s.run(t, "../../sdk/python", nil, s.python, "-m", "mypy", "--strict", "--cache-dir", filepath.Join(s.cache, "mypy"), "pawl_client")
+	source := s.typescript(t)
+	check(t, os.CopyFS(filepath.Join(source, "programs"), os.DirFS(programs)))
+	s.run(t, source, nil, "node_modules/.bin/biome", "ci", "--error-on-warnings")
+	s.run(t, source, nil, "node_modules/.bin/tsc", "--noEmit")
+}

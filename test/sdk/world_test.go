@@ -1,0 +1,339 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/remote"
+)
+
+// world is one situation in one language. It has its own kind, user, proxy, and provider.
+type world struct {
+	ctx      context.Context
+	language language
+	shared   *program
+	server   *server
+	http     *http.Client
+	kind     string
+	tenant   string
+	patience time.Duration // for one step
+
+	// endsWithin is a shorter patience for the end of an operation. With a wrong package, that may never come.
+	endsWithin time.Duration
+
+	proxy    *proxy
+	provider *provider
+	programs []*program // of this world alone
+	apps     []*app
+	checks   []func()
+
+	mu     sync.Mutex
+	change chan struct{} // is closed, and replaced, after each request and call
+}
+
+// verdict ends a situation. It isn't a test's failure, because wrong packages must get one.
+type verdict string
+
+func (w *world) failf(format string, args ...any) { panic(verdict(fmt.Sprintf(format, args...))) }
+
+func (w *world) check(err error) {
+	if err != nil {
+		w.failf("%v", err)
+	}
+}
+
+// play runs a situation, and returns what went wrong.
+func (w *world) play(situation func(*world)) (wrong verdict) {
+	var cancel context.CancelFunc
+	w.ctx, cancel = context.WithCancel(w.ctx)
+	w.change = make(chan struct{})
+	w.provider = &provider{world: w, scripts: map[string][]script{}}
+	w.proxy = newProxy(w)
+	defer func() {
+		cancel()
+		for _, p := range w.programs {
+			p.kill()
+		}
+		w.proxy.Close()
+		switch r := recover().(type) {
+		case nil:
+		case verdict:
+			wrong = verdict(fmt.Sprintf("%s\nrequests: %s", r, strings.Join(slices.Compact(w.proxy.seen()), " ")))
+		default:
+			panic(r)
+		}
+	}()
+	situation(w)
+	for _, a := range w.apps {
+		if a.program == w.shared {
+			a.do(command{Do: "close"}) // a second action would have started by now
+		}
+	}
+	w.checkProvider()
+	for _, check := range w.checks {
+		check()
+	}
+	for _, p := range w.programs {
+		w.checkSecrets(p.log.String())
+	}
+	return ""
+}
+
+func (w *world) atEnd(check func()) { w.checks = append(w.checks, check) }
+
+func (w *world) checkProvider() {
+	if violation := w.provider.violation(); violation != "" {
+		w.failf("%s", violation)
+	}
+}
+
+func (w *world) checkSecrets(text string) {
+	if secret := secretIn(text); secret != "" {
+		w.failf("a log or an error has the secret %q:\n%s", secret, text)
+	}
+}
+
+func secretIn(text string) string {
+	for _, secret := range []string{appToken, amount, refundID} {
+		if strings.Contains(text, secret) {
+			return secret
+		}
+	}
+	return ""
+}
+
+func (w *world) changed() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	close(w.change)
+	w.change = make(chan struct{})
+}
+
+// until waits for a condition that a request or a call brings about.
+func (w *world) until(what string, holds func() bool) {
+	for limit := time.After(w.patience); ; {
+		w.mu.Lock()
+		change := w.change
+		w.mu.Unlock()
+		w.checkProvider()
+		if holds() {
+			return
+		}
+		select {
+		case <-change:
+		case <-limit:
+			w.failf("waited in vain until %s", what)
+		}
+	}
+}
+
+// pause lets a fault last.
+func (w *world) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-w.ctx.Done():
+	}
+}
+
+// setup is how a program uses its client.
+type setup struct {
+	find, idempotent, worker bool
+	alone                    bool   // in a process of its own
+	token                    string // the default is appToken
+}
+
+// app is one client in a program.
+type app struct {
+	world *world
+	*program
+	name string
+}
+
+func (w *world) open(s setup) *app {
+	a := &app{world: w, program: w.shared, name: fmt.Sprintf("%s/%d", w.kind, len(w.apps))}
+	if s.alone {
+		var err error
+		a.program, err = start(w.ctx, w.language)
+		w.check(err)
+		w.programs = append(w.programs, a.program)
+	}
+	w.apps = append(w.apps, a)
+	a.register(command{Kinds: []string{w.kind}, Token: s.token, Find: s.find, Idempotent: s.idempotent})
+	if s.worker {
+		a.do(command{Do: "worker"})
+	}
+	return a
+}
+
+// register opens the client, or opens it again.
+func (a *app) register(c command) {
+	w := a.world
+	a.mu.Lock()
+	for _, kind := range c.Kinds {
+		a.providers[kind] = w.provider
+	}
+	a.mu.Unlock()
+	c.Do = "open"
+	c.Server = w.proxy.URL
+	c.Token = cmp.Or(c.Token, appToken)
+	if m := a.do(c); m.Error != "" {
+		w.failf("the client didn't open: %s", m.Text)
+	}
+}
+
+func (w *world) user() string { return "alice of " + w.kind }
+
+// id is the ID of an order's refund. It has characters that a path must escape.
+func (w *world) id(order string) string { return w.kind + "/../é?" + order }
+
+// call is a command whose result hasn't been read yet.
+type call struct {
+	app    *app
+	number int
+	done   <-chan message
+}
+
+// begin sends a command. Its ID is the order, and the default is "17".
+func (a *app) begin(c command) call {
+	w := a.world
+	order := cmp.Or(c.ID, "17")
+	c.Client = a.name
+	c.ID = w.id(order)
+	c.Kind = cmp.Or(c.Kind, w.kind)
+	c.User = cmp.Or(c.User, w.user())
+	c.Tenant = cmp.Or(c.Tenant, w.tenant)
+	if c.Details == nil {
+		c.Details = details{"order": order, "amount": amount}
+	}
+	number, done := a.send(c)
+	return call{app: a, number: number, done: done}
+}
+
+func (c call) result() message {
+	w := c.app.world
+	select {
+	case m := <-c.done:
+		if m.Error != "" {
+			w.checkSecrets(m.Text)
+		}
+		return m
+	case <-c.app.ended:
+		w.failf("the program has ended:\n%s", &c.app.log)
+	case <-time.After(w.patience):
+		w.failf("waited in vain until the call returns")
+	}
+	return message{}
+}
+
+// do runs a command. As a user does, it repeats the command after Unavailable, which a busy machine can cause.
+func (a *app) do(c command) message {
+	for limit := time.Now().Add(a.world.patience); ; {
+		if m := a.begin(c).result(); m.Error != "Unavailable" || time.Now().After(limit) {
+			return m
+		}
+	}
+}
+
+// ask asks, and waits for an action that runs in the background.
+func (a *app) ask() message { return a.do(command{Do: "ask", Wait: 100}) }
+
+// want fails unless a result has one of these statuses or errors.
+func (w *world) want(m message, allowed ...string) message {
+	w.checkProvider()
+	if got := cmp.Or(m.Error, m.Status, "nothing"); !slices.Contains(allowed, got) {
+		w.failf("the caller got %s, and must get %s: %s", got, strings.Join(allowed, " or "), m.Text)
+	}
+	return m
+}
+
+// people returns the server as approvers and operators use it, without the proxy.
+func (w *world) people() *remote.Server {
+	s, err := remote.New(w.server.url(), peopleToken, w.http, nil)
+	w.check(err)
+	return s
+}
+
+// answer answers the request for an order as a lead.
+func (w *world) answer(by, order string, yes bool) (err error) {
+	lead := api.By(pawl.Caller{Principal: by, Tenant: w.tenant, Scopes: []string{"lead"}})
+	for limit := time.Now().Add(w.patience); time.Now().Before(limit); {
+		review, failed := w.people().Review(w.ctx, w.id(order), lead.Caller)
+		if err = failed; err == nil {
+			_, err = w.people().Answer(w.ctx, api.Answer{Seen: cmp.Or(review.Seen, review.OperationID), Approve: &yes, Why: "checked", From: lead})
+		}
+		if class := driver.ClassOf(err); class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
+			break
+		}
+	}
+	return err
+}
+
+// approved returns a client whose request for the order 17 is approved, and hasn't started. Its worker starts after that.
+func (w *world) approved(s setup) *app {
+	worker := s.worker
+	s.worker = false
+	a := w.open(s)
+	w.want(a.do(command{Do: "ask"}), "waiting")
+	w.check(w.answer("bob", "17", true))
+	if worker {
+		a.do(command{Do: "worker"})
+	}
+	return a
+}
+
+// operation returns the newest operation of this world's kind. It is empty if there is none.
+func (w *world) operation() admin.Operation {
+	list, err := w.people().Operations(w.ctx, admin.Filter{Kinds: []string{w.kind}})
+	w.check(err)
+	if len(list.Operations) == 0 {
+		return admin.Operation{}
+	}
+	return list.Operations[0].Read()
+}
+
+// ends waits until no process works on the operation any more, and checks its status and the provider's books.
+func (w *world) ends(status string, actions int) admin.Operation {
+	var op admin.Operation
+	if w.endsWithin > 0 {
+		w.patience = w.endsWithin
+	}
+	read := int64(-1)
+	w.until("the operation ends", func() bool {
+		if writes := w.proxy.writes.Load(); writes > read {
+			read = writes
+			op = w.operation()
+		}
+		return !slices.Contains([]string{"", "admitted", "unknown"}, op.Status)
+	})
+	w.checkProvider()
+	made := w.provider.actions()
+	switch {
+	case op.Status == status && made == actions:
+	case op.Status == "needs_reconciliation" && len(w.provider.callsOf("perform")) == 0:
+		w.failf("false doubt: a person must decide, and no call has left: %s", op.Reason)
+	case op.Status == "needs_reconciliation" && status != op.Status:
+		w.failf("a lost outcome: a person must decide: %s", op.Reason)
+	default:
+		w.failf("a wrong outcome: the operation is %s after %d actions, and must be %s after %d: %s", op.Status, made, status, actions, op.Reason)
+	}
+	return op
+}
+
+// succeeds checks that the action happened once, and that the asker learns it.
+func (w *world) succeeds(a *app) {
+	w.ends("succeeded", 1)
+	value, _ := w.want(a.ask(), "done").Value.(details)
+	if value["id"] != refundID {
+		w.failf("the caller got the result %v", value)
+	}
+}
