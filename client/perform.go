@@ -48,6 +48,11 @@ func (anyFunction[I]) Kind() string { return "any" }
 type execution struct {
 	admitted chan pawl.Operation // has room for the one operation that this request started
 	answer   chan answer         // has room for the one answer
+	told     func()              // lets recovery go on after a reclaimed task; see unheard
+}
+
+func newExecution() *execution {
+	return &execution{admitted: make(chan pawl.Operation, 1), answer: make(chan answer, 1), told: func() {}}
 }
 
 type answer struct {
@@ -73,7 +78,7 @@ func (c *Client) executeHere(ctx context.Context, r pawl.Request, h *core.Handle
 	if ctx.Err() != nil { // as in a gate, a caller that has left starts nothing
 		return pawl.Operation{}, notConfirmed(ctx.Err())
 	}
-	x := &execution{admitted: make(chan pawl.Operation, 1), answer: make(chan answer, 1)}
+	x := newExecution()
 	if !c.begin(func() { c.admit(context.WithoutCancel(ctx), r, h, x) }) {
 		return pawl.Operation{}, driver.Errorf(driver.ErrNotConfirmed, "the client is closed; nothing ran")
 	}
@@ -141,7 +146,8 @@ func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *
 	admitted, err := c.server.AdmitTask(ctx, attempt)
 	if rules.MayHaveAdmitted(err) {
 		x.respond(pawl.Operation{}, notConfirmed(err))
-		admitted, err = c.reclaim(attempt, err)
+		admitted, err = c.reclaim(attempt, err, x)
+		defer x.told()
 	}
 	t, err := taskOf(admitted, err)
 	switch class := driver.ClassOf(err); {
@@ -170,7 +176,7 @@ func (c *Client) perform(ctx context.Context, t Task, h *core.Handler, holds boo
 	if registered, ok := c.handlers[t.Operation.Kind]; h == nil && ok {
 		h = &registered
 	}
-	result, err := c.run(ctx, t, h, holds, func() { x.respond(t.Operation, api.StatusError(t.Operation)) })
+	result, err := c.run(ctx, t, h, holds, x)
 	op := result.Operation.Read()
 	x.respond(op, api.StatusError(op))
 	return err == nil && result.Uncalled != nil && result.Outcome.Status == api.NotSent
@@ -197,14 +203,18 @@ func (c *Client) retake(r api.Request) (Task, error) {
 const mostUnconfirmed = 1024
 
 // reclaim looks for the task of an attempt whose response was lost, until the client closes.
-func (c *Client) reclaim(attempt api.TaskRequest, lost error) (api.Task, error) {
+func (c *Client) reclaim(attempt api.TaskRequest, lost error, x *execution) (api.Task, error) {
 	defer c.unconfirmed.Add(-1)
 	if c.unconfirmed.Add(1) > mostUnconfirmed {
 		return api.Task{}, lost
 	}
 	told := c.unheard.begin(time.Second) // the attempt has been repeated for seconds already
 	defer told()
-	return worker.Reclaim(c.open, searching{Admitter: c.server, missing: told}, attempt, lost)
+	t, err := worker.Reclaim(c.open, searching{Admitter: c.server, missing: told}, attempt, lost)
+	if err == nil { // its lease can have ended already, so recovery must go on waiting without a gap
+		x.told = c.unheard.beginNow()
+	}
+	return t, err
 }
 
 // searching calls missing when the server says that it has no such operation.
@@ -222,10 +232,14 @@ func (s searching) ReclaimTask(ctx context.Context, attempt api.TaskRequest) (ap
 }
 
 // run brings a task to its end, with a handler that can be nil. What only this process knows, such as a success or a call
-// that wasn't sent, is reported again until the server confirms it, or the client closes [G3]. delayed is called before
-// each repetition. The events have the errors too.
-func (c *Client) run(ctx context.Context, t Task, h *core.Handler, holds bool, delayed func()) (worker.Result, error) {
-	told := c.unheard.begin(t.FinishWithin / 2)
+// that wasn't sent, is reported again until the server confirms it, or the client closes [G3]. The caller of x
+// gets a response before the first repetition. The events have the errors too.
+func (c *Client) run(ctx context.Context, t Task, h *core.Handler, holds bool, x *execution) (worker.Result, error) {
+	own := c.unheard.begin(t.FinishWithin / 2)
+	told := func() {
+		own()
+		x.told()
+	}
 	defer told()
 	pauses := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
 	owner := worker.Owner{
@@ -233,7 +247,7 @@ func (c *Client) run(ctx context.Context, t Task, h *core.Handler, holds bool, d
 		Task:    t.body,
 		Holds:   holds,
 		Repeat: func(out api.Outcome, err error) bool {
-			delayed()
+			x.respond(t.Operation, api.StatusError(t.Operation))
 			if driver.ClassOf(err) != driver.ErrUnavailable { // this can last, and recovery must go on
 				told()
 			}

@@ -174,34 +174,45 @@ func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
 
 // TestRecoveryWaitsForItsOwnProcess: after an outage beyond the lease, "not sent" arrives before the client's own recovery [G3].
 func TestRecoveryWaitsForItsOwnProcess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		server := w.api(t, service.Credential{Rights: service.AllRights()})
-		begun := time.Now()
-		network := transport(func(r *http.Request) (*http.Response, error) {
-			call, outage := path.Base(r.URL.Path), 2*time.Minute
-			if call == "report" { // recovery would get through first
-				outage += 10 * time.Second
-			}
-			elapsed := time.Since(begun)
-			if elapsed > 0 && elapsed < outage {
-				return nil, errors.New("no route")
-			}
-			response := httptest.NewRecorder()
-			server.ServeHTTP(response, r)
-			if elapsed == 0 && call == "confirm" {
-				return nil, errors.New("connection reset")
-			}
-			return response.Result(), nil
+	for lost, handler := range map[string]func(*world) pawl.Handler{
+		"tasks":   func(w *world) pawl.Handler { return pawl.Handle(w) }, // with Find, the admission has the permission
+		"confirm": func(w *world) pawl.Handler { return pawl.Handle(performs{w}) },
+	} {
+		t.Run(lost, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				network := outageAfter(lost, w.api(t, service.Credential{Rights: service.AllRights()}))
+				c := open(t, "http://pawl.example.com", token, &client.Options{HTTP: &http.Client{Transport: network}}, handler(w))
+				r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+				_, _ = c.Execute(t.Context(), r)
+				time.Sleep(4 * time.Minute)
+				if op, err := c.Status(t.Context(), r); err != nil || w.called(op.ID) != 1 {
+					t.Errorf("got %s (%s) after %d calls", op.Status, op.Reason, w.called(op.ID))
+				}
+			})
 		})
-		c := open(t, "http://pawl.example.com", token, &client.Options{HTTP: &http.Client{Transport: network}}, pawl.Handle(performs{w}))
-		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
-		_, _ = c.Execute(t.Context(), r)
-		time.Sleep(4 * time.Minute)
-		if op, err := c.Status(t.Context(), r); err != nil || w.called(op.ID) != 1 {
-			t.Errorf("got %s (%s) after %d calls", op.Status, op.Reason, w.called(op.ID))
+	}
+}
+
+// outageAfter loses the response to the first call with a name, and then reaches no server for two minutes.
+func outageAfter(lost string, server http.Handler) transport {
+	begun := time.Now()
+	return func(r *http.Request) (*http.Response, error) {
+		call, outage := path.Base(r.URL.Path), 2*time.Minute
+		if call == "report" { // recovery would get through first
+			outage += 10 * time.Second
 		}
-	})
+		elapsed := time.Since(begun)
+		if elapsed > 0 && elapsed < outage {
+			return nil, errors.New("no route")
+		}
+		response := httptest.NewRecorder()
+		server.ServeHTTP(response, r)
+		if elapsed == 0 && call == lost {
+			return nil, errors.New("connection reset")
+		}
+		return response.Result(), nil
+	}
 }
 
 // TestLostAdmissionUnderOverload: a credential whose new work is refused still gets the task that has its permission [G2, G3].

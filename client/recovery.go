@@ -67,6 +67,12 @@ func (u *unheard) begin(after time.Duration) (told func()) {
 	})
 }
 
+// beginNow is begin without a delay.
+func (u *unheard) beginNow() (told func()) {
+	u.count.Add(1)
+	return sync.OnceFunc(func() { u.count.Add(-1) })
+}
+
 func (u *unheard) any() bool { return u.count.Load() > 0 }
 
 // rescuer returns what takes over stalled operations, and works on each in the background. Each kind has its own slots [G4].
@@ -107,7 +113,7 @@ func (c *Client) rescuer(ctx context.Context, running *sync.WaitGroup) core.Star
 // rescue finds out the outcome of an operation that was taken over, or performs it if no call can have left.
 func (c *Client) rescue(ctx context.Context, t Task, h core.Handler) {
 	c.tell(ctx, core.EventTakeover, t, 0, nil)
-	_, _ = c.run(ctx, t, &h, false, func() {})
+	_, _ = c.run(ctx, t, &h, false, newExecution()) // no caller waits for it
 }
 
 // watching looks up the operations that wait for a person, until the client closes. Each kind has its own pace.
