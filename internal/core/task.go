@@ -70,10 +70,9 @@ func (x *execution) task(ctx context.Context, r Request, start bool) (t Task, fr
 	if !x.repeatable {
 		x.fence = x.g.fence(rand.Uint64())
 	}
-	_, err = x.tell(ctx, func() (driver.Operation, error) {
-		t, fresh, err = x.admitTask(ctx, r, start)
-		return t.Operation, err
-	})
+	begun := wait.Start()
+	t, fresh, err = x.admitTask(ctx, r, start)
+	err = x.tell(ctx, begun, &t.Operation, err)
 	return t, fresh, err
 }
 

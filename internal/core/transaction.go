@@ -41,17 +41,17 @@ func ExecuteTx[T any](ctx context.Context, g *Gate, r Request, check func(Call) 
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "the store %T has no transactions of the type %v; use the type that its package documents", g.store, reflect.TypeFor[T]())
 	}
 	x := &execution{g: g}
-	return x.tell(ctx, func() (driver.Operation, error) {
-		op, err := x.prepare(ctx, r, func(t rules.Target) (*handler, error) {
-			h := *g.taskHandler(t.Intent.Kind)
-			h.Check = check
-			return &h, nil
-		})
-		if err == nil && x.handler != nil {
-			op, err = executeTx(ctx, x, store, write)
-		}
-		return op, err
+	start := wait.Start()
+	op, err := x.prepare(ctx, r, func(t rules.Target) (*handler, error) {
+		h := *g.taskHandler(t.Intent.Kind)
+		h.Check = check
+		return &h, nil
 	})
+	if err == nil && x.handler != nil {
+		op, err = executeTx(ctx, x, store, write)
+	}
+	err = x.tell(ctx, start, &op, err)
+	return op, err
 }
 
 func executeTx[T any](ctx context.Context, x *execution, store driver.TxStore[T], write Write[T]) (op driver.Operation, err error) {
