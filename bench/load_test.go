@@ -83,7 +83,7 @@ func (l *load) request() bool {
 	return err == nil
 }
 
-// saturate returns how many operations a second finish if callers work without a pause. The first fifth is a warm-up.
+// saturate returns how many operations a second finish if callers work without a pause.
 func (l *load) saturate(length time.Duration) float64 {
 	var ended atomic.Bool
 	for range saturatingCallers {
@@ -95,11 +95,9 @@ func (l *load) saturate(length time.Duration) float64 {
 	}
 	defer l.running.Wait()
 	defer ended.Store(true)
-	time.Sleep(length / 5)
-	before := l.finished.Load()
 	begun := time.Now()
-	time.Sleep(length - length/5)
-	return float64(l.finished.Load()-before) / time.Since(begun).Seconds()
+	time.Sleep(length)
+	return float64(l.finished.Load()) / time.Since(begun).Seconds()
 }
 
 // offer starts requests at a rate, and doesn't wait for their answers. If the generator gets no CPU, it leaves requests

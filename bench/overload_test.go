@@ -27,26 +27,24 @@ const (
 
 // schedule says how long each phase lasts.
 type schedule struct {
-	capacity, normal, overload time.Duration
-	recovery                   time.Duration // at most
+	run      time.Duration // both the normal one and the overload
+	latency  time.Duration // of the measurement before the overload
+	recovery time.Duration // at most
 }
 
 // target is a store to overload.
 type target struct {
 	name string
 	open func(testing.TB) (driver.Store, error)
-	// inProcess says that the rows count as the process's memory. So the normal run lasts as long as the overload, and
-	// has a store of its own.
-	inProcess bool
 }
 
 func targets() []target {
 	return []target{
-		{name: "Memory", inProcess: true, open: func(testing.TB) (driver.Store, error) { return memstore.New(nil) }},
+		{name: "Memory", open: func(testing.TB) (driver.Store, error) { return memstore.New(nil) }},
 		{name: "SQLite", open: func(tb testing.TB) (driver.Store, error) { return openSQLite(tb, false) }},
 		{name: "PostgreSQL", open: func(tb testing.TB) (driver.Store, error) { return openPostgres(tb, false) }},
 		{name: "MongoDB", open: func(tb testing.TB) (driver.Store, error) { return openMongoDB(tb, false) }},
-		{name: "Memory, limited", inProcess: true, open: func(testing.TB) (driver.Store, error) { return openSlowMemory() }},
+		{name: "Memory, limited", open: func(testing.TB) (driver.Store, error) { return openSlowMemory() }},
 		{name: "SQLite, limited", open: func(tb testing.TB) (driver.Store, error) { return openSQLite(tb, true) }},
 		{name: "PostgreSQL, limited", open: func(tb testing.TB) (driver.Store, error) { return openPostgres(tb, true) }},
 		{name: "MongoDB, limited", open: func(tb testing.TB) (driver.Store, error) { return openMongoDB(tb, true) }},
@@ -105,7 +103,7 @@ func (t target) load(tb testing.TB) (*load, func()) {
 
 // overloaded is what one target did.
 type overloaded struct {
-	capacity, capacityAfter  float64 // operations a second; a store that has grown can be slower
+	capacity                 float64 // operations a second
 	offered, finished        float64 // a second, during the overload
 	refused, failed          float64 // shares of the offered requests
 	normalMemory, peakMemory float64 // bytes
@@ -113,28 +111,25 @@ type overloaded struct {
 	uncalled                 int
 }
 
+// overload compares two runs of the same length. Each has a new store, because a store that has grown is slower, and the
+// memory store's rows count as the process's memory.
 func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
 	l, done := t.load(tb)
-	defer func() { done() }()
-	if t.inProcess {
-		s.capacity = s.overload
-	}
 	o.normalMemory = peakMemory(func() {
-		o.capacity = l.saturate(s.capacity)
+		o.capacity = l.saturate(s.run)
 	})
+	done()
 	if o.capacity == 0 {
 		tb.Fatal("no operation finished")
 	}
-	if t.inProcess {
-		done()
-		l, done = t.load(tb)
-	}
-	normal := l.usualLatency(normalShare*o.capacity, s.normal)
+	l, done = t.load(tb)
+	defer done()
+	normal := l.usualLatency(normalShare*o.capacity, s.latency)
 
 	o.peakMemory = peakMemory(func() {
 		before := l.counts()
 		begun := time.Now()
-		l.offer(overloadFactor*o.capacity, s.overload, nil)
+		l.offer(overloadFactor*o.capacity, s.run, nil)
 		seconds := time.Since(begun).Seconds()
 		after := l.counts()
 		offered := float64(after.offered - before.offered)
@@ -145,10 +140,6 @@ func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
 	})
 	o.recovered = l.untilNormal(normalShare*o.capacity, normal, s.recovery)
 	l.running.Wait()
-	o.capacityAfter = o.capacity
-	if !t.inProcess {
-		o.capacityAfter = l.saturate(s.capacity)
-	}
 	check(tb, l.gate.Close())
 	o.uncalled = unfinished(tb, l.store)
 	return o
@@ -183,8 +174,8 @@ func (o overloaded) row(name string, s schedule) string {
 	if o.recovered >= s.recovery {
 		recovered = fmt.Sprintf("**more than %.0f s**", s.recovery.Seconds())
 	}
-	return fmt.Sprintf("| %s | %.0f/s, %.0f/s | %s | %.0f/s, **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
-		name, o.capacity, o.capacityAfter, offered, o.finished, 2*o.finished/(o.capacity+o.capacityAfter),
+	return fmt.Sprintf("| %s | %.0f/s | %s | %.0f/s, **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
+		name, o.capacity, offered, o.finished, o.finished/o.capacity,
 		o.peakMemory/o.normalMemory, o.normalMemory/1e6, recovered, 100*o.refused, 100*o.failed, o.uncalled)
 }
 
@@ -195,7 +186,7 @@ const targetVariable = "PAWL_OVERLOAD_TARGET"
 // BenchmarkOverload offers each store more than it can carry. A part can run alone, such as Overload/MongoDB, and
 // then only prints its rows.
 func BenchmarkOverload(b *testing.B) {
-	s := schedule{capacity: 5 * time.Second, normal: 2 * time.Second, overload: 30 * time.Second, recovery: 20 * time.Second}
+	s := schedule{run: 30 * time.Second, latency: 2 * time.Second, recovery: 20 * time.Second}
 	for _, t := range targets() {
 		if t.name == os.Getenv(targetVariable) {
 			fmt.Printf("\n%s\n", t.overload(b, s).row(t.name, s))
@@ -203,7 +194,7 @@ func BenchmarkOverload(b *testing.B) {
 		}
 	}
 	head := []string{
-		"| | capacity before, after | offered | finished | memory | normal again after | refused | other errors | uncalled |",
+		"| | capacity | offered | finished | memory | normal again after | refused | other errors | uncalled |",
 		"|---|--:|--:|--:|--:|--:|--:|--:|--:|",
 	}
 	progress("%s", head[0])
@@ -234,7 +225,7 @@ func (t target) inOwnProcess(b *testing.B) string {
 
 // TestEachOverload runs each target for a moment. It checks no times.
 func TestEachOverload(t *testing.T) {
-	s := schedule{capacity: 2 * time.Second, normal: time.Second / 10, overload: time.Second, recovery: 0}
+	s := schedule{run: time.Second, latency: time.Second / 10, recovery: 0}
 	for _, target := range targets() {
 		t.Run(target.name, func(t *testing.T) { t.Log(target.overload(t, s).row(target.name, s)) })
 	}
