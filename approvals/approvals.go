@@ -55,7 +55,7 @@ func New(ctx context.Context, gate *pawl.Gate, rules ...Rule) (*Desk, error) {
 }
 
 // Release lets actions of a kind run without an approval again. Delete the kind's rules first, or the next [New] undoes it. For a
-// kind that needs no approval, it changes nothing.
+// kind that needs no approval, it changes nothing. The admin log records a release; name who releases with admin.WithActor.
 func Release(ctx context.Context, store driver.Store, kind string) error {
 	a, err := desk.Approver(store)
 	if err != nil {
@@ -64,6 +64,7 @@ func Release(ctx context.Context, store driver.Store, kind string) error {
 	if err := rules.CheckKind(kind); err != nil {
 		return err
 	}
+	rules.WarnWithoutAdminLog(ctx, store, rules.AdminRelease)
 	return a.Release(ctx, kind)
 }
 

@@ -21,10 +21,14 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 
 // Release implements driver.Approver.
 func (s *Store) Release(ctx context.Context, kind string) error {
-	if _, err := s.lock(ctx, driver.ErrUnavailable); err != nil {
+	now, err := s.lock(ctx, driver.ErrUnavailable)
+	if err != nil {
 		return err
 	}
 	defer s.mu.Unlock()
+	if slices.Contains(s.guarded, kind) {
+		s.record(rules.ReleaseEntry(ctx, kind), now)
+	}
 	s.guarded = slices.DeleteFunc(s.guarded, func(k string) bool { return k == kind })
 	return nil
 }

@@ -24,6 +24,7 @@ const (
 	codeNoCommand      = 59
 	codeUnknownConcern = 79
 	codeUnsatisfiable  = 100
+	codeWriteConflict  = 112
 	codeValidation     = 121
 	codeAborted        = 251
 	codeDocumentDB     = 303 // in MongoDB itself, it is an outage

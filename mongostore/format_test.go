@@ -3,6 +3,7 @@ package mongostore
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -15,4 +16,9 @@ func TestFormatOfClaims(t *testing.T) {
 	if got != want {
 		t.Errorf("got %+q, want %+q", got, want)
 	}
+}
+
+func TestFormatOfAdminEntryID(t *testing.T) {
+	got := adminEntryID(driver.Position{At: time.UnixMicro(255), ID: driver.OperationID{1}})
+	equal(t, "the ID", got, "admin 00000000000000ff 01000000000000000000000000000000")
 }

@@ -8,30 +8,45 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Erase implements driver.Store.
 func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
 	return s.do(ctx, func(ctx context.Context) error {
-		_, err := s.edit(ctx, id, false, func(r *row, _ *view) (bool, error) {
-			o := r.Operation
-			switch {
-			case o == nil:
-				return false, notFound(id)
-			case !o.Status.Settled():
-				return false, driver.Errorf(driver.ErrRefused, "operation %s is %s; erase it when it has a final outcome", id, o.Status)
-			case o.Erased != nil:
-				return false, nil
+		for {
+			if done, err := s.erase(ctx, id, hashes); done || err != nil {
+				return err
 			}
-			o.Use, o.Intent.Details, o.Caller, o.Result, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{}, o.Result[:0], "", hashes
-			r.Grant, r.Request = nil, nil
-			for i := range r.Entries {
-				r.Entries[i].Reason = ""
-			}
-			return true, nil
-		})
-		return err
+		}
 	})
+}
+
+// erase makes one attempt. It returns false if the row has changed since it was read.
+func (s *Store) erase(ctx context.Context, id driver.OperationID, hashes []byte) (done bool, _ error) {
+	r, err := s.read(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	v, err := s.viewFor(ctx, r)
+	o := r.Operation
+	switch {
+	case err != nil:
+		return false, err
+	case o == nil:
+		return false, notFound(id)
+	case !o.Status.Settled():
+		return false, driver.Errorf(driver.ErrRefused, "operation %s is %s; erase it when it has a final outcome", id, o.Status)
+	case o.Erased != nil:
+		return true, nil
+	}
+	entry := rules.ErasureEntry(ctx, s.identity, *o)
+	o.Use, o.Intent.Details, o.Caller, o.Result, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{}, o.Result[:0], "", hashes
+	r.Grant, r.Request = nil, nil
+	for i := range r.Entries {
+		r.Entries[i].Reason = ""
+	}
+	return s.writeRecorded(ctx, v, entry, func(ctx context.Context) (bool, error) { return s.swap(ctx, r, v) })
 }
 
 // Purge implements driver.Store.
@@ -53,6 +68,9 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			case err != nil:
 				return done, err
 			case len(rows) == 0 && limit > 0 && done.Held == "":
+				if err := s.purgeAdminLog(ctx, v); err != nil {
+					return done, err
+				}
 				return done, s.unlock(ctx, doc("until", doc("$lt", v.now)))
 			case len(rows) == 0:
 				return done, nil

@@ -65,6 +65,11 @@ func (s *Store) join(m settings) (problems []string) {
 
 // set changes the settings atomically, and returns them. change reports whether to write them.
 func (s *Store) set(ctx context.Context, change func(m *settings, now time.Time) bool) (settings, error) {
+	return s.setRecorded(ctx, nil, change)
+}
+
+// setRecorded is set with an entry for the admin log, which can be nil.
+func (s *Store) setRecorded(ctx context.Context, e *driver.AdminEntry, change func(m *settings, now time.Time) bool) (settings, error) {
 	defer s.latest.Store(nil)
 	for {
 		v, err := s.freshView(ctx)
@@ -75,7 +80,16 @@ func (s *Store) set(ctx context.Context, change func(m *settings, now time.Time)
 		if m.Seal = v.seal(); !change(&m, v.now) {
 			return m, nil
 		}
-		if ok, err := s.write(ctx, doc("update", 0, "filter", doc("_id", settingsID, "version", v.Seal.Version), "updateMods", m)); ok || err != nil {
+		write := func(ctx context.Context) (bool, error) {
+			return s.write(ctx, doc("update", 0, "filter", doc("_id", settingsID, "version", v.Seal.Version), "updateMods", m))
+		}
+		var ok bool
+		if e == nil {
+			ok, err = write(ctx)
+		} else {
+			ok, err = s.writeRecorded(ctx, v, *e, write)
+		}
+		if ok || err != nil {
 			return m, err
 		}
 	}
@@ -88,7 +102,8 @@ func (s *Store) adopt(ctx context.Context) error {
 		return nil
 	}
 	shutOut := false
-	written, err := s.set(ctx, func(m *settings, now time.Time) bool {
+	entry := rules.TimingsEntry(ctx, adoption.From, adoption.To)
+	written, err := s.setRecorded(ctx, &entry, func(m *settings, now time.Time) bool {
 		// An earlier grant may have been revoked, and its row deleted, in the belief that it had expired [P1].
 		if old := m.Timings["MaxGrantLifetime"]; s.identity.Timings.MaxGrantLifetime > old {
 			m.RaisedAt, m.LifetimeBefore = now, min(old, cmp.Or(m.LifetimeBefore, old))
@@ -163,9 +178,10 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 // Release implements driver.Approver.
 func (s *Store) Release(ctx context.Context, kind string) error {
 	return s.do(ctx, func(ctx context.Context) error {
-		_, err := s.set(ctx, func(m *settings, _ time.Time) bool {
+		_, err := s.setRecorded(ctx, new(rules.ReleaseEntry(ctx, kind)), func(m *settings, _ time.Time) bool {
+			guarded := slices.Contains(m.Guarded, kind)
 			m.Guarded = slices.DeleteFunc(slices.Clone(m.Guarded), func(k string) bool { return k == kind })
-			return true
+			return guarded
 		})
 		if err != nil {
 			return err
@@ -183,7 +199,8 @@ func (s *Store) Guarded(ctx context.Context) ([]string, error) {
 // until open transactions have ended. After an error, call it again.
 func (s *Store) RaiseEpoch(ctx context.Context) (driver.Epoch, error) {
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (driver.Epoch, error) {
-		m, err := s.set(ctx, func(m *settings, now time.Time) bool { // [A12]
+		entry := driver.NewAdminEntry(ctx, rules.AdminInvalidate)
+		m, err := s.setRecorded(ctx, &entry, func(m *settings, now time.Time) bool { // [A12]
 			m.Epoch = driver.Epoch{Number: m.Epoch.Number + 1, Since: now.Add(s.identity.Timings.IssueSkew)}
 			return true
 		})

@@ -26,6 +26,7 @@ func TestReplicaSet(t *testing.T) {
 	t.Parallel()
 	servers := mongotest.Lab{TB: t}.Set("set", 1).Members
 	t.Run("indexes", func(t *testing.T) { usesIndexes(t, mongotest.URI(servers...)) })
+	t.Run("no change without its entry", func(t *testing.T) { noChangeWithoutEntry(t, mongotest.URI(servers...)) })
 	suite(t, servers)
 }
 
@@ -63,6 +64,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 	for name, test := range map[string]func(*testing.T, string){
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
 		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
+		"recorded timings":  recordedTimings,
 		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime, "nothing written": nothingWritten,
 		"busy transactions": busyTransactions, "an old reading": oldReading, "a late commit": lateCommit,
 		"required counting": requiredCounting, "the largest count": largestCount, "claims by rule": claimsByRule,

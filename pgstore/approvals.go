@@ -35,11 +35,18 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 }
 
 // Release implements driver.Approver.
-func (s *Store) Release(ctx context.Context, kind string) (err error) {
-	if s.hasRequests() {
-		_, err = list(ctx, s, func(c columns) string { return c.text() }, "release", kind)
+func (s *Store) Release(ctx context.Context, kind string) error {
+	if !s.hasRequests() {
+		return nil
 	}
-	return err
+	v, err := s.present(ctx)
+	if err != nil {
+		return err
+	}
+	release := step{sql: s.sql["release"], args: []any{kind}, row: func(pgx.Rows) error { return nil }}
+	return s.change(ctx, ordinary, release, func() []step {
+		return append(s.record(ctx, v, rules.ReleaseEntry(ctx, kind)), step{sql: "SELECT"}) // without a statement, change rolls back
+	})
 }
 
 // Guarded implements driver.Approver.

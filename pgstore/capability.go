@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // capability is a part of the store with tables of its own. The rest works without them, unless its rule is on. See
@@ -32,7 +33,11 @@ var approvalsSchema string
 //go:embed capabilities/counts.sql
 var countsSchema string
 
+//go:embed capabilities/admin_log.sql
+var adminLogSchema string
+
 const (
+	adminLog      = rules.AdminLogName
 	notices       = "notices"
 	approvals     = "approvals"
 	approvalsRule = 2
@@ -50,6 +55,8 @@ func capabilities() []capability {
 		purge: "DELETE FROM pawl.requests WHERE id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
 		name: counts, tables: []string{"places"}, schema: countsSchema, rule: countsRule,
+	}, {
+		name: adminLog, tables: []string{"admin_log"}, schema: adminLogSchema,
 	}}
 }
 
@@ -89,9 +96,14 @@ func (v server) lacks(name string) error {
 	return nil
 }
 
-// need returns an error if a capability is off. It asks the server each time, so that a repair needs no restart.
+// present asks the server which capabilities are off now, so that a repair needs no restart.
+func (s *Store) present(ctx context.Context) (server, error) {
+	return call(ctx, s, driver.ErrUnavailable, s.examine)
+}
+
+// need returns an error if a capability is off.
 func (s *Store) need(ctx context.Context, name string) error {
-	v, err := call(ctx, s, driver.ErrUnavailable, s.examine)
+	v, err := s.present(ctx)
 	if err != nil {
 		return err
 	}

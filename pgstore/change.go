@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // locked is an operation that the present transaction has locked, and the time after that.
@@ -174,15 +175,20 @@ func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
 
 // Erase implements driver.Store.
 func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
+	v, err := s.present(ctx)
+	if err != nil {
+		return err
+	}
 	lock, found := s.lock("lock", [16]byte(id))
-	err := s.changes.changeInTurn(ctx, id, lock, func() (steps []step) {
+	err = s.changes.changeInTurn(ctx, id, lock, func() (steps []step) {
 		if o := (*found)[0].operation; !o.Status.Settled() || o.Erased != nil { // hashes of emptied fields would recognize nothing
 			return nil
 		}
 		if s.hasRequests() { // first, because it waits for an answer that can add a grant
 			steps = []step{{sql: s.sql["delete_request"], args: []any{[16]byte(id)}}}
 		}
-		return append(steps, step{sql: s.sql["erase"], args: []any{[16]byte(id), hashes}})
+		steps = append(steps, step{sql: s.sql["erase"], args: []any{[16]byte(id), hashes}})
+		return append(steps, s.record(ctx, v, rules.ErasureEntry(ctx, s.identity, (*found)[0].operation))...)
 	})
 	switch {
 	case err != nil:

@@ -133,3 +133,35 @@ func history(x exchange) error {
 	}
 	return x.answer(x.session.History(x.Context(), x.PathValue("id")))
 }
+
+// logFilterOf reads the query of the admin log, which can also have the parameters in more.
+func logFilterOf(x exchange, more ...string) (f admin.LogFilter, err error) {
+	query, err := x.query(append(more, "kind", "tenant", "since", "until")...)
+	if err != nil {
+		return f, err
+	}
+	f = admin.LogFilter{Kinds: query["kind"], Tenants: query["tenant"], Cursor: query.Get("cursor")}
+	if f.Limit, err = limitOf(query); err != nil {
+		return f, err
+	}
+	f.Since, f.Until, err = api.ParsePeriod(query.Get("since"), query.Get("until"))
+	return f, err
+}
+
+func adminLog(x exchange) error {
+	f, err := logFilterOf(x, "cursor", "limit")
+	if err != nil {
+		return err
+	}
+	return x.answer(x.session.AdminLog(x.Context(), f))
+}
+
+func (a *API) exportAdminLog(x exchange) error {
+	f, err := logFilterOf(x)
+	if err != nil {
+		return err
+	}
+	return a.sendCSV(x, api.ExportOfAdminLog(f), func(w io.Writer) (int, error) {
+		return api.WriteAdminLogCSV(x.Context(), w, x.session.AdminLog, f)
+	})
+}

@@ -1,6 +1,8 @@
 package service_test
 
 import (
+	"cmp"
+	"context"
 	"encoding/csv"
 	"fmt"
 	"net/http"
@@ -9,6 +11,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 )
 
 // columns returns some columns of an export, with a line for each row.
@@ -120,4 +126,62 @@ func TestExportsAreLogged(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/v1/operations.csv", nil)
 	r.Header.Set("Authorization", "Bearer "+auditor)
 	s.api.ServeHTTP(outageAfterWrite{httptest.NewRecorder(), s}, r)
+}
+
+func (t testStore) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page[driver.AdminEntry], error) {
+	page, err := t.Store.(driver.AdminLogger).AdminLog(ctx, f)
+	return page, cmp.Or(t.failure(), err)
+}
+
+func TestAdminLog(t *testing.T) {
+	s := newServer(t)
+	ctx := admin.WithActor(t.Context(), "@nina")
+	for _, caller := range []string{asAlice, asBob} {
+		id := s.want(200, root, "POST /v1/operations", `{"under":{"key":"k"},`+intent("ok")+`,`+caller+`}`).str("id")
+		if err := admin.Erase(ctx, s.store, id); err != nil {
+			t.Fatal(err)
+		}
+		s.advance(time.Second)
+	}
+	if err := approvals.Release(ctx, s.store, "deploy"); err != nil {
+		t.Fatal(err)
+	}
+	s.advance(time.Second)
+	if err := admin.InvalidateGrants(ctx, s.store); err != nil {
+		t.Fatal(err)
+	}
+	times := s.columns(auditor, "GET /v1/admin-log.csv", "at")
+	for _, c := range []struct{ token, query, want string }{
+		{auditor, "", "invalidate-grants release erase erase"},
+		{auditor, "kind=deploy", "release"},
+		{auditor, "since=" + times[1], "invalidate-grants release"},
+		{auditor, "until=" + times[1], "erase erase"},
+		{auditor, "tenant=b", "erase"},
+		{auditor, "tenant=", ""},
+		{limited, "", "erase"},
+		{limited, "tenant=b", ""},
+		{foreign, "", ""},
+	} {
+		var paged []string
+		for cursor, more := "", true; more; more = cursor != "" {
+			page := s.want(200, c.token, "GET /v1/admin-log?limit=1&cursor="+cursor+"&"+c.query, "")
+			for _, e := range page.get("entries").([]any) {
+				paged = append(paged, fmt.Sprint(e.(object)["what"]))
+			}
+			cursor = page.str("next")
+		}
+		exported := s.columns(c.token, "GET /v1/admin-log.csv?"+c.query, "what")
+		if strings.Join(paged, " ") != c.want || !slices.Equal(exported, paged) {
+			t.Errorf("%.7s with %q: the pages have %q, and the export has %q; want %s", c.token, c.query, paged, exported, c.want)
+		}
+	}
+	if got := s.columns(limited, "GET /v1/admin-log.csv", "by", "at"); !slices.Equal(got, []string{"'@nina|" + times[3]}) {
+		t.Errorf("the tenant a has the entries %q", got)
+	}
+	for _, call := range []string{"GET /v1/admin-log", "GET /v1/admin-log.csv"} {
+		s.want(403, alice, call, "")
+		for _, query := range []string{"by=nina", "kind=A", "tenant=%00", "since=31.03.2026", "cursor=x", "limit=0"} {
+			s.want(400, auditor, call+"?"+query, "")
+		}
+	}
 }

@@ -42,6 +42,8 @@ func (s *server) requests() map[string]string {
 		"GET /v1/approvals":                           "",
 		"GET /v1/approvals/d":                         "",
 		"GET /v1/approvals.csv":                       "",
+		"GET /v1/admin-log":                           "",
+		"GET /v1/admin-log.csv":                       "",
 		"GET /v1/grants/unused":                       "",
 		"GET /v1/operations":                          "",
 	}

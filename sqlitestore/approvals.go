@@ -35,7 +35,16 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 
 // Release implements driver.Approver.
 func (s *Store) Release(ctx context.Context, kind string) error {
-	return s.run(ctx, driver.ErrUnavailable, func(t *txn) error { return t.changeGuarded("delete_guarded", kind) })
+	return s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
+		guarded, err := t.guardedKinds()
+		if err != nil || !slices.Contains(guarded, kind) {
+			return err
+		}
+		if err := t.record(rules.ReleaseEntry(ctx, kind), s.writer.log); err != nil {
+			return err
+		}
+		return t.changeGuarded("delete_guarded", kind)
+	})
 }
 
 func (t *txn) changeGuarded(name string, kinds any) (err error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // capability is a part of the store with tables of its own. The rest works without them, unless its rule is on. See
@@ -49,8 +50,15 @@ func counts() capability {
 	return capability{name: "counts", tables: []string{"pawl_places"}, schema: countsSchema, rule: countsRule}
 }
 
+//go:embed capabilities/admin_log.sql
+var adminLogSchema string
+
+func adminLog() capability {
+	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: adminLogSchema}
+}
+
 // capabilities returns all capabilities, the oldest first.
-func capabilities() []capability { return []capability{notices(), approvals(), counts()} }
+func capabilities() []capability { return []capability{notices(), approvals(), counts(), adminLog()} }
 
 func (h hooks) capabilities() []capability { return append(capabilities(), h.later...) }
 

@@ -67,6 +67,8 @@ type hooks struct {
 	commit func(commit func() error) error // is called instead of each commit
 	rest   time.Duration                   // replaces purgeRest
 	later  []capability                    // of a later version
+
+	migrating bool // not for tests: opening the store also adds missing tables
 }
 
 // now returns the host's time, in microseconds.

@@ -134,6 +134,15 @@ var wrongStores = []wrong{
 	{"counts: counts for another store ID", "case p.StoreID != storeID:", "case false:", "a refused call takes"},
 	{"counts: each start empties the counts", "if s.counts == nil {\n\t\ts.counts =", "{\n\t\ts.counts =", "places remain"},
 
+	{"admin log: no entry for an erasure", "s.record(rules.ErasureEntry(ctx, s.identity, *o), now)", "_ = now", "each change of an operator"},
+	{"admin log: no entry for an invalidation", "s.record(driver.NewAdminEntry(ctx, rules.AdminInvalidate), now)", "", "each change of an operator"},
+	{"admin log: the process's clock", "e.At = now", "e.At = time.Now()", "each change of an operator"},
+	{"admin log: an entry for an idle release", "if slices.Contains(s.guarded, kind) {\n\t\ts.record", "{\n\t\ts.record", "a call that changes nothing"},
+	{"admin log: keeps the tenant", "rules.ErasureEntry(ctx, s.identity, *o)", "driver.AdminEntry{TenantHash: o.Caller.Tenant}", "an entry keeps nothing"},
+	{"admin log: records, then erases", "o.Use, o.Intent.Details, o.Caller, o.Reason,", pause + "o.Use, o.Intent.Details, o.Caller, o.Reason,", "many erasures"},
+	{"admin log: lists all tenants", "&& selected(f.TenantHashes, e.TenantHash)", "", "the admin log is listed"},
+	{"admin log: ends with its operation", "retention := rules.AdminLogRetention(&s.identity.Timings)", "retention := min(s.identity.Timings.RetainOperations, rules.AdminLogRetention(&s.identity.Timings))", "the admin log outlasts"},
+
 	{"a closed store says that nothing was admitted", "Class: class, Reason: rules.ReasonClosed", "Class: driver.ErrRefused, Reason: rules.ReasonClosed", "a closed store"},
 }
 

@@ -99,6 +99,7 @@ type backend interface {
 	Find(ctx context.Context, tenant, grant string) (api.OperatorOperation, error)
 	History(ctx context.Context, id string) (api.History, error)
 	Resolve(ctx context.Context, id string, r api.Resolution) (api.OperatorOperation, error)
+	AdminLog(context.Context, admin.LogFilter) (api.AdminLog, error)
 	ReportExport(context.Context, api.Export) error
 
 	Ask(context.Context, api.Ask) (api.Waiting, error)

@@ -37,12 +37,15 @@ func (c *purgeCommand) Run(ctx context.Context) error {
 	})
 }
 
-type invalidateGrantsCommand struct{ storeFlags }
+type invalidateGrantsCommand struct {
+	storeFlags
+	actor
+}
 
 // Run invalidates the grants.
 func (c *invalidateGrantsCommand) Run(ctx context.Context) error {
 	return c.with(ctx, func(s driver.Store) error {
-		if err := admin.InvalidateGrants(ctx, s); err != nil {
+		if err := admin.InvalidateGrants(c.acting(ctx), s); err != nil {
 			return err
 		}
 		fmt.Println("All grants issued before now are rejected. To renew one, issue the same approval again.")
@@ -53,6 +56,7 @@ func (c *invalidateGrantsCommand) Run(ctx context.Context) error {
 type eraseCommand struct {
 	storeFlags
 	target
+	actor
 }
 
 // Run erases one operation.
@@ -68,7 +72,7 @@ func (c *eraseCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := admin.Erase(ctx, s, h.Operation.ID); err != nil {
+		if err := admin.Erase(c.acting(ctx), s, h.Operation.ID); err != nil {
 			return err
 		}
 		fmt.Printf("The personal data of operation %s is erased. The grant or key stays used.\n", h.Operation.ID)

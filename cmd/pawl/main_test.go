@@ -35,7 +35,7 @@ func TestScripts(t *testing.T) {
 func TestScripts_Postgres(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", server.Database(t)) },
-		"absent", "approvals", "audit", "grant", "migrate", "names", "people", "resolve", "revoke", "run", "task")
+		"absent", "adminlog", "approvals", "audit", "grant", "migrate", "names", "people", "resolve", "revoke", "run", "task")
 }
 
 // TestScripts_Server runs each script that has a command with --server again, on a server of its own. The bearer token is that

@@ -17,6 +17,7 @@ import (
 
 type migrateCommand struct {
 	storeFlags
+	actor
 	Print        bool                     `help:"Print the SQL that creates the tables, and change nothing."`
 	AdoptTimings map[string]time.Duration `placeholder:"FIELD=DURATION" help:"Change a duration that all instances agree on, such as PurgeMargin=1m. Stop all instances first."`
 	AdoptClock   bool                     `help:"SQLite only: accept the host's clock, although the store was written at a later time, and reject all grants issued before now."`
@@ -25,6 +26,7 @@ type migrateCommand struct {
 
 // Run creates the store if there is none, and adds missing tables. Otherwise, it changes only what its flags name.
 func (c *migrateCommand) Run(ctx context.Context) error {
+	ctx = c.acting(ctx)
 	a, err := c.address()
 	if err != nil {
 		return err

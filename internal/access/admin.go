@@ -68,3 +68,18 @@ func (s *Session) Resolve(ctx context.Context, operationID string, body api.Reso
 	})
 	return api.ViewForOperator(op), err
 }
+
+// AdminLog lists what operators changed. An entry is within a limit only if it has the tenant or kind that the limit names.
+// None has an issuer.
+func (s *Session) AdminLog(ctx context.Context, f admin.LogFilter) (api.AdminLog, error) {
+	l, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds})
+	if err != nil {
+		return api.AdminLog{}, err
+	}
+	f.Tenants, f.Kinds = l.Tenants, l.Kinds
+	if l.Issuers != nil {
+		f.Kinds = []string{}
+	}
+	entries, next, err := admin.Log(ctx, s.gates.store, f)
+	return api.AdminLog{Entries: append([]admin.LogEntry{}, entries...), Next: next}, err
+}

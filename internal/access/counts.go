@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -47,7 +48,7 @@ func (s *Session) Health(ctx context.Context) (h Health, err error) {
 	if h.Now, err = s.now(ctx, Audit); err != nil {
 		return h, err
 	}
-	facts, err := s.gates.store.Check(ctx)
+	facts, err := admin.Check(ctx, s.gates.store)
 	if err != nil {
 		return h, err
 	}

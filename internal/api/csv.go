@@ -135,6 +135,25 @@ func eventRows(r approvals.Review, events []admin.Event) (rows [][]string) {
 	return rows
 }
 
+// WriteAdminLogCSV is WriteCSV for the admin log.
+func WriteAdminLogCSV(ctx context.Context, w io.Writer, list func(context.Context, admin.LogFilter) (AdminLog, error), f admin.LogFilter) (int, error) {
+	t := newTable(w, "at", "what", "by", "operation_id", "kind", "change")
+	for {
+		page, err := list(ctx, f)
+		if err != nil {
+			return t.rows, err
+		}
+		var rows [][]string
+		for _, e := range page.Entries {
+			rows = append(rows, []string{Time(e.At), e.What, cell(e.By), e.OperationID, cell(e.Kind), cell(e.Change)})
+		}
+		if err := t.addPage(rows); err != nil || page.Next == "" {
+			return t.rows, err
+		}
+		f.Cursor = page.Next
+	}
+}
+
 var (
 	// notText matches what a spreadsheet could read as a formula, a number, a date, or a boolean.
 	notText = regexp.MustCompile(`^[^\pL{]|(?i)^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[-/., ]*\d[-/., \d]*)\s*$`)

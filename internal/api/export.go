@@ -86,3 +86,14 @@ func (e Export) Validate() error {
 	}
 	return nil
 }
+
+// AdminLog is one page of the admin log.
+type AdminLog struct {
+	Entries []admin.LogEntry `json:"entries"`
+	Next    string           `json:"next,omitempty"` // the cursor of the next page
+}
+
+// ExportOfAdminLog describes what WriteAdminLogCSV writes.
+func ExportOfAdminLog(f admin.LogFilter) Export {
+	return Export{Of: OfAdminLog, Since: Time(f.Since), Until: Time(f.Until), Kinds: f.Kinds, Tenants: f.Tenants, Narrowed: f.Cursor != ""}
+}

@@ -239,3 +239,18 @@ func (c *Server) ReportExport(ctx context.Context, e api.Export) error {
 	_, err := c.send(ctx, call{method: http.MethodPost, path: "/v1/exports", body: e, once: true}) // a repetition would log it twice
 	return err
 }
+
+// AdminLog lists what operators changed. An empty list selects all.
+func (c *Server) AdminLog(ctx context.Context, f admin.LogFilter) (api.AdminLog, error) {
+	query := url.Values{
+		"kind":   f.Kinds,
+		"tenant": f.Tenants,
+		"since":  optional(api.Time(f.Since)),
+		"until":  optional(api.Time(f.Until)),
+		"cursor": optional(f.Cursor),
+	}
+	if f.Limit != 0 {
+		query.Set("limit", strconv.Itoa(f.Limit))
+	}
+	return read[api.AdminLog](c.send(ctx, call{method: http.MethodGet, path: "/v1/admin-log?" + query.Encode()}))
+}

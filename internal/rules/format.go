@@ -18,6 +18,14 @@ const (
 	failedLater = "marked as a contradiction" // a failure after a success
 )
 
+// The types of entries in the admin log.
+const (
+	AdminErase      = "erase"
+	AdminRelease    = "release"
+	AdminInvalidate = "invalidate-grants"
+	AdminTimings    = "change-timings"
+)
+
 // largeResult returns the JSON that is stored in place of a result that is too large.
 func largeResult(result []byte) []byte {
 	return fmt.Appendf(nil, `{"size":%d,"sha256":"%x"}`, len(result), sha256.Sum256(result))

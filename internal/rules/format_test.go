@@ -77,3 +77,8 @@ func TestFormatOfVoid(t *testing.T) {
 	}
 	frozen(t, voidedRule(log, 0)+" "+voidedRule(log, 1)+" "+voidedRule(log, 4), "first second third")
 }
+
+func TestFormatOfAdminLog(t *testing.T) {
+	frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings, "erase release invalidate-grants change-timings")
+	frozen(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
+}

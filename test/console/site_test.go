@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
@@ -179,6 +180,19 @@ func (s *site) observe(name string, i api.Intent, out api.Outcome) {
 	must(s.as("billing").Observe(s.Context(), s.ids[name], api.Observation{Intent: i, Outcome: out}))
 }
 
+func (s *site) erase(who, name string) {
+	s.clock.Advance(time.Second)
+	if err := admin.Erase(admin.WithActor(s.Context(), who), s.store, s.ids[name]); err != nil {
+		panic(err)
+	}
+}
+
+func (s *site) release(who, kind string) {
+	if err := approvals.Release(admin.WithActor(s.Context(), who), s.store, kind); err != nil {
+		panic(err)
+	}
+}
+
 // withStories adds a day of operations and requests in each state.
 func (s *site) withStories() *site {
 	s.issue("expired", refund("14.00"))
@@ -225,6 +239,8 @@ func (s *site) withUnruly() *site {
 	s.issue("grant"+unruly, api.Intent{Kind: "other", Details: details})
 	s.run("key", "key"+unruly, api.Intent{Kind: "refund.create", Details: details}, api.Unknown)
 	s.observe("key"+unruly, refund(unruly+"0"), api.Outcome{Status: api.Succeeded})
+	s.erase("nina", "order-0")
+	s.erase(unruly, "order-1")
 	for _, name := range []string{"request", "grant", "key"} {
 		s.ids["unruly-"+name] = s.ids[name+unruly]
 	}

@@ -54,6 +54,7 @@ func TestBinaries(t *testing.T) {
 		t.Run("side by side", v.testSideBySide)
 		t.Run("counts", v.testCounts)
 		t.Run("observed caller", v.testObservedCaller)
+		t.Run("admin log", func(t *testing.T) { onEachStore(t, v.release, v.testAdminLog) })
 		if release == releasedtest.First {
 			return
 		}

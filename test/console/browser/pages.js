@@ -17,6 +17,7 @@ const pages = {
   "operations/{unruly-key}": "1U+202E00.05U+200B",
   "operations/{unruly-grant}/revoke": "1U+202E00.05U+200B",
   "approvals": "Unused approvals",
+  "admin-log": "1U+202E00.05U+200B",
   "health": "Outcomes of the last 24 h",
   "sign-in": "personal token",
   "nothing": "Not found",

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// acting returns a context that names the actor for the admin log. A container's user often has no name.
+func (a actor) acting(ctx context.Context) context.Context {
+	return admin.WithActor(ctx, cmp.Or(a.By, username(), fmt.Sprint("uid ", os.Getuid())))
+}
+
+type adminLogCommand struct {
+	backendFlags
+	output
+	listFlags
+	periodFlags
+	actor
+	CSV bool `help:"Print all pages for a spreadsheet."`
+}
+
+// Run prints one page, or all of them as CSV.
+func (c *adminLogCommand) Run(ctx context.Context) error {
+	since, until, err := c.period()
+	if err != nil {
+		return err
+	}
+	if c.CSV && c.JSON {
+		return driver.Errorf(driver.ErrInvalid, "use either --csv or --json")
+	}
+	f := admin.LogFilter{Kinds: c.Kind, Tenants: c.Tenant, Cursor: c.Cursor, Since: since, Until: until}
+	return c.open(ctx, func(b backend) error {
+		if c.CSV {
+			return c.export(ctx, b, api.ExportOfAdminLog(f), func(w io.Writer) (int, error) {
+				return api.WriteAdminLogCSV(ctx, w, b.AdminLog, f)
+			})
+		}
+		page, err := b.AdminLog(ctx, f)
+		if err != nil {
+			return err
+		}
+		rows := [][]string{{"AT", "WHAT", "BY", "KIND", "OPERATION OR CHANGE"}}
+		for _, e := range page.Entries {
+			rows = append(rows, []string{text(e.At), text(e.What), spelling.Reveal(e.By), text(e.Kind), text(e.OperationID + e.Change)})
+		}
+		return c.print(page, withNext(rows, page.Next))
+	})
+}
