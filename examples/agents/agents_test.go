@@ -2,30 +2,34 @@
 package agents
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 const (
-	paused  = "ticket-42.paused"
-	waits   = "The call waits for approval"
-	done    = "Done: "
-	unknown = "The outcome isn't known yet"
+	paused = "ticket-42.paused"
+	waits  = "waits for approval"
+	done   = "Done: "
+	doubt  = "outcome isn't known"
 )
 
-// agent starts or resumes the conversation in a folder, in a new process, and returns what the process printed.
-type agent func(t *testing.T, folder string, env []string) string
+// agent runs the conversation in a folder, in a new process, and returns what the process printed. With a user, it starts
+// a turn. Without one, it resumes.
+type agent func(t *testing.T, folder string, env []string, user ...string) string
 
 func program(args ...string) agent {
-	return func(t *testing.T, folder string, env []string) string {
-		out, err := command(t, folder, env, args...).CombinedOutput()
+	return func(t *testing.T, folder string, env []string, user ...string) string {
+		c := command(t, folder, env, args...)
+		c.Args = append(c.Args, user...)
+		out, err := c.CombinedOutput()
 		if err != nil {
 			return err.Error() + "\n" + string(out)
 		}
@@ -36,25 +40,29 @@ func program(args ...string) agent {
 func TestAgents(t *testing.T) {
 	t.Parallel()
 	python := func(name string) agent {
-		return program(installed(t, name)+"/bin/python", "-B", absolute(t, "python", name+"_main.py"), "ticket-42")
+		return program(installed(t, name)+"/bin/python", absolute(t, "python", name+"_main.py"), "ticket-42")
 	}
+	folder := typescript(t)
 	node := func(name string) agent {
-		return program(installed(t, "node")+"/bin/node", filepath.Join(typescript(t), name+"_main.ts"), "ticket-42")
+		return program(installed(t, "node")+"/bin/node", filepath.Join(folder, name+"_main.ts"), "ticket-42")
 	}
 	type stories map[string]func(*conversation)
-	// The examples of one language share the code that handles faults.
-	common := stories{"two resumes": twoResumes, "denied": denied}
-	faults := stories{"late permission": latePermission, "lost permission": lostPermission, "lost report": lostReport}
+	// Starting a framework takes seconds, so each story checks much. The tests of the packages have the faults of the network.
+	common := stories{"two turns": twoTurns, "one turn": oneTurn}
+	// The examples of one language share credit.py or credit.ts.
+	shared := stories{"billing fails": billingFails}
 	examples := []struct {
 		name    string
 		agent   agent
 		stories []stories
 	}{
-		{"LangGraph", python("langgraph"), []stories{common, {"billing fails": billingFails}}},
+		{"LangGraph", python("langgraph"), []stories{common, shared, {"one ID for two calls": oneIDForTwoCalls}}},
 		{"OpenAI Python", python("openai"), []stories{common}},
 		{"OpenAI TypeScript", node("openai"), []stories{common}},
-		{"Vercel", node("vercel"), []stories{common, faults, {"billing fails": billingFails}}},
-		{"Claude hook", claude(t), []stories{common, faults, {"tool fails": toolFails}}},
+		{"Vercel", node("vercel"), []stories{common, shared, {"only a flag": onlyAFlag}}},
+		{"Claude hook", claude(t), []stories{{
+			"runs once": runsOnce, "only a flag": onlyAFlag, "denied": denied, "lost responses": lostResponses, "tool fails": toolFails,
+		}}},
 	}
 	pawl := filepath.Join(t.TempDir(), "pawl")
 	succeed(t, exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", pawl, "../../cmd/pawl"))
@@ -64,92 +72,142 @@ func TestAgents(t *testing.T) {
 				t.Run(e.name+"/"+name, func(t *testing.T) {
 					t.Parallel()
 					s := serve(t, pawl)
-					c := &conversation{t: t, agent: e.agent, folder: t.TempDir(), server: s, pawl: s.within(time.Hour)}
-					c.expect(c.pawl, waits, 0)
-					story(c)
+					proxy := httputil.NewSingleHostReverseProxy(s.url)
+					story(&conversation{t: t, agent: e.agent, folder: t.TempDir(), server: s, pawl: proxy})
 				})
 			}
 		}
 	}
 }
 
-func twoResumes(c *conversation) {
-	c.expect(c.pawl, waits, 0) // a resume isn't a yes
-	c.answer("approve")
+// twoTurns has the same call in two turns: with the same ID and arguments, at the same position of a trimmed history.
+func twoTurns(c *conversation) {
+	// The model names Bob, and still Alice is the asker.
+	c.script([]toolCall{{ID: "create_credit:0", Args: map[string]string{"account": "A-1187", "amount": "250.00", "user": "bob"}}})
+	runsOnce(c)
 
+	c.expect(c.pawl, waits, 1, "alice")
+	c.answer("approve", 1)
+	c.expect(c.pawl, done, 2)
+	c.recorded("succeeded", 2)
+}
+
+// oneTurn has two calls at the same time, and then a third with the ID of the first. Pawl would refuse these IDs.
+func oneTurn(c *conversation) {
+	id, credit := strings.Repeat("é\n/", 200), map[string]string{"account": "A-1187", "amount": "250.00"}
+	tooLarge := map[string]string{"account": strings.Repeat("A", 20_000), "amount": "1.00"}
+	c.script(
+		[]toolCall{{ID: id + "0", Args: credit}, {ID: id + "1", Args: credit}},
+		[]toolCall{{ID: id + "0", Args: credit}, {ID: id + "1", Args: tooLarge}},
+	)
+	c.expect(c.pawl, waits, 0, "alice")
+	c.answer("approve", 2)
+	c.expect(c.pawl, waits, 2)
+	c.answer("deny", 1)
+	out := c.expect(c.pawl, `was denied by "bob": "I read the ticket"`, 2)
+	if strings.Count(out, done) != 2 || strings.Count(out, "Nothing happened") != 2 {
+		c.t.Errorf("the model must get two results and two refusals, but got:\n%s", out)
+	}
+}
+
+func oneIDForTwoCalls(c *conversation) {
+	call := toolCall{ID: "call_1", Args: map[string]string{"account": "A-1187", "amount": "250.00"}}
+	c.script([]toolCall{call, call})
+	c.expect(c.pawl, "several calls have the same ID", 0, "alice")
+	c.recorded("waiting", 0)
+}
+
+// runsOnce lets Alice order a credit, which she can't approve. After Bob's yes, no resume or replay doubles it.
+func runsOnce(c *conversation) {
+	c.expect(c.pawl, waits, 0, "alice")
 	state := read(c.t, c.folder, paused)
-	c.save(strings.ReplaceAll(state, "250.00", "950.00"))
-	if out := c.expect(c.pawl, "", 0); !strings.Contains(out, "another intent") && !strings.Contains(out, waits) {
-		c.t.Errorf("with another amount, the agent printed: %s", out)
+	out, err := c.server.as(c.t, "alice", "approve", c.recorded("waiting", 1)[0].OperationID).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), `"alice" asked for this`) {
+		c.t.Fatalf("Alice's own yes must be refused, but got %v:\n%s", err, out)
 	}
-	c.save(state)
+	c.answer("approve", 1)
 
-	if out := c.twice(c.pawl); len(c.credits()) != 1 || !strings.Contains(out, done) || strings.Count(out, done)+strings.Count(out, unknown) != 2 {
-		c.t.Fatalf("billing has the credits %q, and the two resumes printed:\n%s", c.credits(), out)
+	// Neither Bob's yes nor a resume counts for another amount.
+	write(c.t, strings.ReplaceAll(state, "250.00", "950.00"), c.folder, paused)
+	c.expect(c.pawl, waits, 0)
+	succeed(c.t, c.server.as(c.t, "bob", "deny", c.recorded("waiting", 1)[0].ID, "--why", "another amount"))
+	write(c.t, state, c.folder, paused)
+
+	both := c.twice(c.pawl)
+	if len(c.credits()) != 1 || !strings.Contains(both, done) || strings.Count(both, done)+strings.Count(both, "is running") != 2 {
+		c.t.Fatalf("billing has the credits %q, and the two resumes printed:\n%s", c.credits(), both)
 	}
-	r := c.recorded("succeeded")
+	r := c.recorded("succeeded", 1)[0]
 	if got := c.credits()[0]; !strings.HasPrefix("250.00 to A-1187, key "+r.OperationID, got) || !strings.Contains(r.Result, "cr_") {
 		c.t.Errorf("billing has the credit %q, and the operation %s has the result %q", got, r.OperationID, r.Result)
 	}
+	write(c.t, state, c.folder, paused)
 	c.expect(c.pawl, done+r.Result, 1)
+}
 
-	c.folder = c.t.TempDir()
-	c.save(state)
-	if out := c.twice(http.HandlerFunc(withoutPawl)); len(c.credits()) != 2 {
+// onlyAFlag shows that two resumes make two credits without Pawl, so runsOnce can fail.
+func onlyAFlag(c *conversation) {
+	c.expect(c.pawl, waits, 0, "alice")
+	if out := c.twice(withoutPawl()); len(c.credits()) != 2 {
 		c.t.Fatalf("without Pawl, billing must have two credits, but has %q:\n%s", c.credits(), out)
 	}
-	c.t.Log("two resumes at the same moment: 1 credit with Pawl, 2 without")
 }
 
 func denied(c *conversation) {
-	c.expect(http.HandlerFunc(outage), " 503", 0)
-	c.answer("deny")
+	c.expect(c.pawl, waits, 0, "alice")
+	c.answer("deny", 1)
 	c.expect(c.pawl, `was denied by "bob": "I read the ticket"`, 0)
 }
 
-func latePermission(c *conversation) {
-	c.answer("approve")
-	c.expect(c.server.within(0), unknown, 0)
+func lostResponses(c *conversation) {
+	c.expect(c.pawl, waits, 0, "alice")
+	c.answer("approve", 1)
+	c.expect(losing("/tasks", losing("/report", c.pawl)), done, 1)
+	c.recorded("succeeded", 1)
 }
 
-func lostPermission(c *conversation) {
-	c.answer("approve")
-	c.expect(losing("/tasks", c.pawl), unknown, 0)
-}
-
-func lostReport(c *conversation) {
-	c.answer("approve")
-	c.expect(losing("/report", c.pawl), done, 1)
-}
-
+// billingFails checks that the conversation stays paused, because a model would call the tool again.
 func billingFails(c *conversation) {
-	c.failOnce(unknown)
-	c.recorded("admitted")
+	if out := c.failOnce(doubt); !strings.Contains(out, "Paused for ") {
+		c.t.Errorf("the conversation went on:\n%s", out)
+	}
 }
 
 func toolFails(c *conversation) {
 	c.failOnce("billing didn't respond")
-	c.recorded("needs_reconciliation")
 }
 
-// conversation is an agent that has asked for a credit.
+// conversation is an agent, and the server that it asks.
 type conversation struct {
 	t      *testing.T
 	agent  agent
 	folder string
+	env    []string
 	server server
 	pawl   http.Handler
 }
 
-func (c *conversation) resume(pawl http.Handler) string {
-	s := httptest.NewServer(pawl)
-	defer s.Close()
-	return c.agent(c.t, c.folder, []string{"PAWL_SERVER=" + s.URL, "PAWL_TOKEN=" + token("agent")})
+type toolCall struct {
+	ID   string            `json:"id"`
+	Args map[string]string `json:"args"`
 }
 
-func (c *conversation) expect(pawl http.Handler, text string, credits int) string {
+// script sets the model's responses in each turn.
+func (c *conversation) script(responses ...[]toolCall) {
+	text, err := json.Marshal(responses)
+	check(c.t, err)
+	c.env = []string{"SCRIPT=" + string(text)}
+}
+
+func (c *conversation) run(pawl http.Handler, user ...string) string {
+	s := httptest.NewServer(pawl)
+	defer s.Close()
+	return c.agent(c.t, c.folder, append([]string{"PAWL_SERVER=" + s.URL, "PAWL_TOKEN=" + token("agent")}, c.env...), user...)
+}
+
+func (c *conversation) expect(pawl http.Handler, text string, credits int, user ...string) string {
 	c.t.Helper()
-	out := c.resume(pawl)
+	out := c.run(pawl, user...)
 	if !strings.Contains(out, text) || len(c.credits()) != credits {
 		c.t.Fatalf("want %d credits and the text %q, got %q and:\n%s", credits, text, c.credits(), out)
 	}
@@ -161,41 +219,42 @@ func (c *conversation) twice(pawl http.Handler) string {
 	var out [2]string
 	var both sync.WaitGroup
 	for i := range out {
-		both.Go(func() { out[i] = c.resume(pawl) })
+		both.Go(func() { out[i] = c.run(pawl) })
 	}
 	both.Wait()
 	return out[0] + out[1]
 }
 
 // failOnce lets billing fail. An error doesn't prove that nothing happened, so the next resume must not call again.
-func (c *conversation) failOnce(text string) {
-	c.answer("approve")
+func (c *conversation) failOnce(text string) string {
+	c.expect(c.pawl, waits, 0, "alice")
+	c.answer("approve", 1)
 	log := filepath.Join(c.folder, "credits.log")
 	check(c.t, os.Mkdir(log, 0o700))
 	c.expect(c.pawl, text, 0)
 	check(c.t, os.Remove(log))
-	c.expect(c.pawl, unknown, 0)
+	c.recorded("unknown", 1)
+	return c.expect(c.pawl, doubt, 0)
 }
 
-func (c *conversation) answer(verb string) {
+// answer lets Bob answer the requests that wait.
+func (c *conversation) answer(verb string, count int) {
 	c.t.Helper()
-	shown := string(c.server.bob(c.t, verb, c.recorded("waiting").ID, "--why", "I read the ticket"))
-	if !strings.Contains(shown, `{"account":"A-1187","amount":"250.00"}`) {
-		c.t.Errorf("Bob didn't see the arguments:\n%s", shown)
+	for _, r := range c.recorded("waiting", count) {
+		shown := string(succeed(c.t, c.server.as(c.t, "bob", verb, r.OperationID, "--why", "I read the ticket")))
+		if !strings.Contains(shown, `{"account":"A-1187","amount":"250.00"}`) || !strings.Contains(shown, "alice") {
+			c.t.Errorf("Bob didn't see the arguments and the asker:\n%s", shown)
+		}
 	}
 }
 
-func (c *conversation) recorded(status string) request {
+func (c *conversation) recorded(status string, count int) []request {
 	c.t.Helper()
-	r := c.server.oldest(c.t)
-	if r.Status != status {
-		c.t.Fatalf("the request's status is %s, want %s", r.Status, status)
+	requests := c.server.requests(c.t, status)
+	if len(requests) != count {
+		c.t.Fatalf("want %d requests with the status %s, got %v", count, status, requests)
 	}
-	return r
-}
-
-func (c *conversation) save(state string) {
-	check(c.t, os.WriteFile(filepath.Join(c.folder, paused), []byte(state), 0o600))
+	return requests
 }
 
 func (c *conversation) credits() []string {

@@ -22,17 +22,16 @@ func claude(t *testing.T) agent {
 	}
 	check(t, json.Unmarshal([]byte(read(t, "python/claude_settings.json")), &settings))
 	python, project := installed(t, "langgraph"), t.TempDir()
-	check(t, os.MkdirAll(project+"/.claude/hooks", 0o700))
-	for _, name := range []string{"claude_hook.py", "pawl.py"} {
-		check(t, os.WriteFile(project+"/.claude/hooks/"+name, []byte(read(t, "python", name)), 0o600))
-	}
-	return func(t *testing.T, folder string, env []string) string {
-		env = append([]string{"PATH=" + python + "/bin", "HOME=" + folder, "CLAUDE_PROJECT_DIR=" + project}, env...)
-		input, err := os.ReadFile(filepath.Join(folder, paused))
-		if err != nil {
-			input = []byte(`{"account": "A-1187", "amount": "250.00"}`)
-			check(t, os.WriteFile(filepath.Join(folder, paused), input, 0o600))
+	hooks := filepath.Join(project, ".claude", "hooks")
+	check(t, os.MkdirAll(hooks, 0o700))
+	check(t, os.Symlink(python, filepath.Join(hooks, ".venv")))
+	write(t, read(t, "python", "claude_hook.py"), hooks, "claude_hook.py")
+	return func(t *testing.T, folder string, env []string, user ...string) string {
+		env = append(env, "HOME="+folder, "CLAUDE_PROJECT_DIR="+project, "PAWL_TOKEN="+token("claude"))
+		if len(user) > 0 {
+			write(t, `{"account": "A-1187", "amount": "250.00"}`, folder, paused)
 		}
+		input := read(t, folder, paused)
 		use := "toolu_" + rand.Text()
 		hook := func(event, more string) (code int, stdout, stderr string) {
 			entry := settings.Hooks[event][0]

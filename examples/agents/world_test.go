@@ -2,21 +2,18 @@ package agents
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -40,6 +37,11 @@ func read(t *testing.T, path ...string) string {
 	return string(text)
 }
 
+func write(t *testing.T, text string, path ...string) {
+	t.Helper()
+	check(t, os.WriteFile(filepath.Join(path...), []byte(text), 0o600))
+}
+
 func absolute(t *testing.T, path ...string) string {
 	t.Helper()
 	whole, err := filepath.Abs(filepath.Join(path...))
@@ -60,16 +62,22 @@ func installed(t *testing.T, name string) string {
 	return folder
 }
 
-// typescript returns a copy of the folder typescript that has the installed packages.
+// typescript returns a copy of the folder typescript that has the installed packages, and pawl-client from this tree.
 func typescript(t *testing.T) string {
 	t.Helper()
-	folder := t.TempDir()
-	check(t, os.Symlink(filepath.Join(installed(t, "npm"), "node_modules"), filepath.Join(folder, "node_modules")))
+	modules, outer := filepath.Join(installed(t, "npm"), "node_modules"), t.TempDir()
+	// Node.js also looks in the folders above, so the shared node_modules stays as it is.
+	client, folder := filepath.Join(outer, "node_modules", "pawl-client"), filepath.Join(outer, "typescript")
+	succeed(t, command(t, "../../sdk/typescript", nil, installed(t, "node")+"/bin/node", modules+"/.bin/tsc",
+		"--outDir", client+"/dist", "--typeRoots", modules+"/@types"))
+	write(t, read(t, "../../sdk/typescript/package.json"), client, "package.json")
+	check(t, os.Mkdir(folder, 0o700))
+	check(t, os.Symlink(modules, filepath.Join(folder, "node_modules")))
 	files, err := os.ReadDir("typescript")
 	check(t, err)
 	for _, f := range files {
 		if f.Type().IsRegular() {
-			check(t, os.WriteFile(filepath.Join(folder, f.Name()), []byte(read(t, "typescript", f.Name())), 0o600))
+			write(t, read(t, "typescript", f.Name()), folder, f.Name())
 		}
 	}
 	return folder
@@ -80,7 +88,7 @@ func command(t *testing.T, folder string, env []string, args ...string) *exec.Cm
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	c := exec.CommandContext(ctx, args[0], args[1:]...)
-	c.Dir, c.Env = folder, append([]string{"HOME=" + t.TempDir()}, env...)
+	c.Dir, c.Env = folder, append([]string{"HOME=" + t.TempDir(), "PYTHONPATH=" + absolute(t, "../../sdk/python"), "PYTHONDONTWRITEBYTECODE=1"}, env...)
 	return c
 }
 
@@ -104,8 +112,9 @@ type server struct {
 func serve(t *testing.T, pawl string) server {
 	t.Helper()
 	folder, env := t.TempDir(), []string{"PAWL_CONFIG=pawl.yaml"}
-	for name, text := range map[string]string{"pawl.yaml": read(t, "pawl.yaml"), "agent.token": token("agent"), "bob.token": token("bob")} {
-		check(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
+	write(t, read(t, "pawl.yaml"), folder, "pawl.yaml")
+	for _, name := range []string{"agent", "claude", "alice", "bob"} {
+		write(t, token(name), folder, name+".token")
 	}
 	succeed(t, command(t, folder, env, pawl, "migrate"))
 	c := command(t, folder, env, pawl, "serve", "--listen", "127.0.0.1:0")
@@ -126,12 +135,12 @@ func serve(t *testing.T, pawl string) server {
 	return server{pawl, address}
 }
 
-// bob runs the command pawl as the approver.
-func (s server) bob(t *testing.T, args ...string) []byte {
-	t.Helper()
-	c := command(t, ".", []string{"PAWL_SERVER=" + s.url.String(), "PAWL_TOKEN=" + token("bob")}, append([]string{s.pawl}, args...)...)
+// as returns the command pawl for a person who types yes.
+func (s server) as(t *testing.T, person string, args ...string) *exec.Cmd {
+	env := []string{"PAWL_SERVER=" + s.url.String(), "PAWL_TOKEN=" + token(person)}
+	c := command(t, ".", env, append([]string{s.pawl}, args...)...)
 	c.Stdin = strings.NewReader("yes\n")
-	return succeed(t, c)
+	return c
 }
 
 type request struct {
@@ -139,38 +148,45 @@ type request struct {
 	OperationID        string `json:"operation_id"`
 }
 
-// oldest returns the request that isn't waiting, or else the first that was asked.
-func (s server) oldest(t *testing.T) request {
+// requests returns the requests that have a status.
+func (s server) requests(t *testing.T, status string) []request {
 	t.Helper()
 	var list struct{ Approvals []request }
-	check(t, json.Unmarshal(s.bob(t, "approvals", "--json"), &list))
-	if len(list.Approvals) == 0 {
-		t.Fatal("the agent didn't ask for approval")
-	}
-	return list.Approvals[len(list.Approvals)-1]
+	check(t, json.Unmarshal(succeed(t, s.as(t, "bob", "approvals", "--json")), &list))
+	return slices.DeleteFunc(list.Approvals, func(r request) bool { return r.Status != status })
 }
 
-// within passes requests to the server, and changes how long a permission lasts. With the real second, a test
-// would depend on the machine's load.
-func (s server) within(d time.Duration) http.Handler {
-	proxy := httputil.NewSingleHostReverseProxy(s.url)
-	proxy.ModifyResponse = func(r *http.Response) error {
-		body, err := io.ReadAll(r.Body)
-		err = errors.Join(err, r.Body.Close())
-		body = regexp.MustCompile(`("call_within_ms": ?)\d+`).ReplaceAll(body, fmt.Appendf(nil, "${1}%d", d.Milliseconds()))
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		r.Header.Del("Content-Length")
-		return err
+// withoutPawl stands for an approval that is only a flag: after the yes, each process may call the tool once.
+func withoutPawl() http.HandlerFunc {
+	const succeeded = `{"id": "1", "status": "succeeded", "result": "cr_1"}`
+	const task = `{"operation": {"id": "1", "status": "admitted"}, "task": {"token": "1", "attempt": 1,
+		"caller": {"principal": "alice"}, "intent": {"details": %s}, "call_within_ms": 3600000, "finish_within_ms": 3600000}}`
+	var details atomic.Pointer[json.RawMessage]
+	var called sync.Map // by host, because each process has its own
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch r.URL.Path {
+		case "/v1/approvals":
+			var question struct {
+				Intent struct{ Details json.RawMessage }
+			}
+			_ = json.NewDecoder(r.Body).Decode(&question) // without details, the task is invalid
+			details.Store(&question.Intent.Details)
+			fmt.Fprint(w, `{"grant": "1"}`)
+		case "/v1/tasks":
+			if _, again := called.LoadOrStore(r.Host, true); again {
+				w.WriteHeader(http.StatusConflict)
+				fmt.Fprintf(w, `{"type": "refused", "operation": %s}`, succeeded)
+				return
+			}
+			w.WriteHeader(http.StatusCreated)
+			fmt.Fprintf(w, task, *details.Load())
+		case "/v1/tasks/1/confirm":
+			fmt.Fprintf(w, task, *details.Load())
+		default:
+			fmt.Fprint(w, succeeded)
+		}
 	}
-	return proxy
-}
-
-// withoutPawl stands for an approval that is only a flag: after the yes, each resume may call the tool.
-func withoutPawl(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == "/v1/tasks" {
-		w.WriteHeader(http.StatusCreated)
-	}
-	fmt.Fprint(w, `{"status": "succeeded", "operation": {"id": "1"}, "task": {"token": "1", "call_within_ms": 3600000}}`)
 }
 
 // together holds a resume at its last step before billing, until a second resume is there too. On a very busy machine,
@@ -199,8 +215,4 @@ func losing(suffix string, next http.Handler) http.HandlerFunc {
 		}
 		next.ServeHTTP(w, r)
 	}
-}
-
-func outage(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, `{"detail": "the store is unavailable"}`, http.StatusServiceUnavailable)
 }

@@ -1,42 +1,92 @@
-"""A hook for Claude Code that lets a tool call wait for a person, and run once. claude_settings.json installs it."""
+"""A hook for Claude Code that lets a tool call wait for a person, and run once. claude_settings.json installs it.
+
+Claude Code calls the tool itself, between two runs of the hook. So the first run leaves a process behind, the owner.
+Its action allows the call, and returns the outcome that the second run writes to a file.
+"""
 
 import hashlib
 import json
+import subprocess
 import sys
+import time
+from collections.abc import Callable
 from pathlib import Path
-from typing import NoReturn
+from typing import Any
 
-import pawl
+from pawl_client import Call, NotSent, Pawl, PawlError
+
+ALLOW = "allow"
+LONGEST_TOOL_CALL = 3600  # seconds
 
 
 def digest(*values: object) -> str:
     return hashlib.sha256(json.dumps(values, sort_keys=True).encode()).hexdigest()[:24]
 
 
-def block(reason: str) -> NoReturn:
-    print(reason, file=sys.stderr)
-    sys.exit(2)  # After any other exit code, Claude Code goes on with the call.
+def wait_until(condition: Callable[[], bool], seconds: float) -> None:
+    deadline = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"the other process of the hook didn't respond within {seconds} seconds")
+        time.sleep(0.05)
 
 
-def main(event: pawl.JSON) -> None:
-    saved = Path.home() / ".pawl-hook" / digest(event["session_id"], event["tool_use_id"])
-    saved.parent.mkdir(mode=0o700, exist_ok=True)
-    if event["hook_event_name"] == "PreToolUse":
-        # Each attempt of the model has a new tool_use_id, so the arguments name the request.
-        details = {"tool": event["tool_name"], "input": event["tool_input"]}
-        call = pawl.Call(digest(event["session_id"], details), "claude.tool", details)
-        if call.waits():
-            block(f"The call waits for approval as {call.id}. Later, call again with the same arguments.")
-        if isinstance(task := call.start(), str):
-            block(task)
-        saved.write_text(json.dumps(task))
+def own(id: str, details: dict[str, Any], outcome: Path) -> None:
+    """Prints ALLOW, or the reason why the tool must not run."""
+    pawl, allowed = Pawl(), False
+
+    @pawl.action("claude.tool")
+    def tool_call(call: Call, tool: str, input: object) -> object:
+        nonlocal allowed
+        allowed = True
+        outcome.unlink(missing_ok=True)  # An earlier attempt with the same tool_use_id can have left one.
+        try:
+            print(ALLOW)
+        except BrokenPipeError:
+            raise NotSent("the hook had ended") from None
+        wait_until(outcome.exists, LONGEST_TOOL_CALL)
+        event = json.loads(outcome.read_bytes())
+        if event["hook_event_name"] != "PostToolUse":
+            raise RuntimeError("the tool returned an error, but may have acted")
+        return event["tool_response"]
+
+    result = tool_call.ask(id, details, user=None)  # The token is the person's own.
+    if allowed:
+        pawl.close()  # waits for the report
+        outcome.unlink(missing_ok=True)
+    elif result.status == "waiting":
+        print(f"The call waits for approval as {id}. Later, call again with the same arguments.")
+    else:
+        print("This call didn't run. The request for these arguments has this result:", *result.text.split())
+
+
+def main(event: dict[str, Any]) -> None:
+    # Each attempt of the model has a new tool_use_id, so the arguments name the request.
+    details = {"tool": event["tool_name"], "input": event["tool_input"]}
+    id = digest(event["session_id"], details)
+    outcome = Path.home() / ".pawl-hook" / digest(id, event["tool_use_id"])
+    outcome.parent.mkdir(mode=0o700, exist_ok=True)
+    if "--own" in sys.argv:
+        try:
+            own(id, details, outcome)
+        except PawlError as error:
+            print(f"This call didn't run: {error}")
+    elif event["hook_event_name"] == "PreToolUse":
+        # The owner must not inherit this process's output, because Claude Code waits for its end.
+        pipe, command = subprocess.PIPE, [sys.executable, "-u", __file__, "--own"]
+        owner = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, start_new_session=True)
+        assert owner.stdin and owner.stdout
+        with owner.stdin:
+            owner.stdin.write(json.dumps(event).encode())
+        if (verdict := owner.stdout.readline().decode(errors="replace").strip()) != ALLOW:
+            print(verdict or "This call didn't run, because the hook failed.", file=sys.stderr)
+            sys.exit(2)  # After any other exit code, Claude Code goes on with the call.
         print(json.dumps({"hookSpecificOutput": {"hookEventName": "PreToolUse", "permissionDecision": "allow"}}))
-        return
-    outcome = {"status": "needs_reconciliation", "reason": "the tool returned an error, but may have acted"}
-    if event["hook_event_name"] == "PostToolUse":
-        outcome = {"status": "succeeded", "result": json.dumps(event["tool_response"])[:4096]}
-    pawl.report(json.loads(saved.read_text()), outcome)
-    saved.unlink()
+    else:
+        draft = outcome.with_suffix(".draft")  # The owner must not read half a file.
+        draft.write_text(json.dumps(event))
+        draft.replace(outcome)
+        wait_until(lambda: not outcome.exists(), 55)
 
 
 if __name__ == "__main__":

@@ -1,19 +1,25 @@
 """A LangGraph tool that waits for a person, and runs once."""
 
 from langchain_core.tools import tool
+from langgraph.graph import MessagesState
 from langgraph.prebuilt import ToolRuntime
 from langgraph.types import interrupt
 
-import billing
-import pawl
+import credit
+
+
+class State(MessagesState):
+    user: str  # Pass it with each message, from your sign-in. No node may change it.
 
 
 @tool
 def create_credit(account: str, amount: str, runtime: ToolRuntime) -> str:
     """Credits an amount, such as 250.00, to an account."""
-    thread = runtime.config["configurable"]["thread_id"]
-    call = pawl.Call(f"{thread}.{runtime.tool_call_id}", "credit.create", {"account": account, "amount": amount})
-    if call.waits():
-        while True:  # On a resume, LangGraph runs the tool from its start, and earlier interrupts return.
-            interrupt(call.id)
-    return call.run(billing.create_credit)
+    thread = str(runtime.config["configurable"]["thread_id"])
+    turn = next(message for message in reversed(runtime.state["messages"]) if message.type == "ai")
+    if [call["id"] for call in turn.tool_calls].count(runtime.tool_call_id) > 1:  # The tool can't tell them apart.
+        return "Nothing happened: several calls have the same ID. Make one call at a time."
+    result = credit.ask(runtime.state["user"], thread, turn.id, runtime.tool_call_id, account, amount)
+    while not credit.is_final(result):  # On a resume, LangGraph runs the tool again, and earlier interrupts return.
+        interrupt({"operation_id": result.operation_id, "text": result.text, "link": result.link})
+    return result.text

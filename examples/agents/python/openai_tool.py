@@ -1,32 +1,67 @@
-"""A tool for the OpenAI Agents SDK that waits for a person, and runs once. The run's context names the thread."""
+"""A tool for the OpenAI Agents SDK that waits for a person, and runs once."""
 
 import asyncio
-import json
+from typing import TypedDict
 
-from agents import Agent, Runner, RunResult, RunState, function_tool
+from agents import Agent, AgentHooks, ModelResponse, RunContextWrapper, RunState, function_tool
 from agents.tool_context import ToolContext
+from pawl_client import Result
+from pydantic import BaseModel, ValidationError
 
-import billing
-import pawl
-
-Context = dict[str, str]
-
-
-def credit(thread: str, call_id: str | None, details: pawl.JSON) -> pawl.Call:
-    return pawl.Call(f"{thread}.{call_id}", "credit.create", details)
+import credit
 
 
-@function_tool(needs_approval=True)
-def create_credit(ctx: ToolContext[Context], account: str, amount: str) -> str:
+class Turn(TypedDict):
+    """The context of one run. Save it along with the run's state."""
+
+    user: str  # from your sign-in
+    thread: str
+    id: str  # of the user's message
+    call_ids: list[str]  # starts empty
+
+
+class Arguments(BaseModel):
+    account: str
+    amount: str
+
+
+async def ask(turn: Turn, call_id: str | None, account: str, amount: str) -> Result:
+    return await asyncio.to_thread(credit.ask, turn["user"], turn["thread"], turn["id"], call_id, account, amount)
+
+
+# An error ends the run, which you resume again. A model would take it for "nothing happened", and call again.
+@function_tool(needs_approval=True, failure_error_function=None)
+async def create_credit(ctx: ToolContext[Turn], account: str, amount: str) -> str:
     """Credits an amount, such as 250.00, to an account."""
-    call = credit(ctx.context["thread"], ctx.tool_call_id, {"account": account, "amount": amount})
-    return call.run(billing.create_credit)
+    return (await ask(ctx.context, ctx.tool_call_id, account, amount)).text
 
 
-async def resume(agent: Agent[Context], thread: str, state: RunState[Context]) -> RunResult:
+async def pending(turn: Turn, state: RunState[Turn]) -> list[Result]:
+    """Asks for each paused credit, and runs the approved ones. Returns those for which the run must still wait."""
+    results = []
     for item in state.get_interruptions():
-        if item.name == create_credit.name:
-            call = credit(thread, item.call_id, json.loads(item.arguments or "{}"))
-            if not await asyncio.to_thread(call.waits):
-                state.approve(item)  # After a no, the tool only returns the reason.
-    return await Runner.run(agent, state)
+        if item.name != create_credit.name:
+            continue
+        try:
+            arguments = Arguments.model_validate_json(item.arguments or "")
+        except ValidationError:
+            state.reject(item)
+            continue
+        result = await ask(turn, item.call_id, arguments.account, arguments.amount)
+        if credit.is_final(result):
+            state.approve(item)  # The tool only returns the recorded result, or the refusal.
+        else:
+            results.append(result)
+    return results
+
+
+class DistinctCallIDs(AgentHooks[Turn]):
+    """Renames a call whose ID the run has had. The SDK would take it for the earlier call, and for approved."""
+
+    async def on_llm_end(self, context: RunContextWrapper[Turn], agent: Agent[Turn], response: ModelResponse) -> None:
+        used = context.context["call_ids"]
+        for item in response.output:
+            if item.type == "function_call":
+                while not item.call_id or item.call_id in used:
+                    item.call_id += str(len(used))
+                used.append(item.call_id)

@@ -1,26 +1,66 @@
 // A tool for the OpenAI Agents SDK that waits for a person, and runs once.
 
-import { type Agent, type RunState, run, tool } from "@openai/agents";
-import { z } from "zod";
-import * as billing from "./billing.ts";
-import * as pawl from "./pawl.ts";
+import { type Agent, type AgentOutputItem, type Model, type ModelRequest, type RunState, tool } from "@openai/agents";
+import type { Result } from "pawl-client";
+import { ask, Credit, isFinal, type Turn } from "./credit.ts";
 
-const credit = <D>(id: string, details: D) => ({ id, intent: { kind: "credit.create", details } });
-
-export const createCredit = (thread: string) =>
+export const createCredit = (turn: Turn) =>
   tool({
     name: "create_credit",
     description: "Credits an amount, such as 250.00, to an account.",
-    parameters: z.object({ account: z.string(), amount: z.string() }),
+    parameters: Credit,
     needsApproval: true,
-    execute: (input, _, call) => pawl.run(credit(`${thread}.${call?.toolCall?.callId}`, input), billing.createCredit),
+    // An error ends the run, which you resume again. A model would take it for "nothing happened", and call again.
+    errorFunction: null,
+    execute: async (input, _, call) => (await ask(turn, call?.toolCall?.callId ?? "", input)).text,
   });
 
-export async function resume(agent: Agent, thread: string, state: RunState<unknown, Agent>) {
+/** Asks for each paused credit, and runs the approved ones. Returns those for which the run must still wait. */
+export async function pending(turn: Turn, state: RunState<unknown, Agent>): Promise<Result[]> {
+  const results = [];
   for (const item of state.getInterruptions()) {
     if (item.rawItem.type !== "function_call" || item.name !== "create_credit") continue;
-    const call = credit(`${thread}.${item.rawItem.callId}`, JSON.parse(item.rawItem.arguments));
-    if (!(await pawl.waits(call))) state.approve(item); // After a no, the tool only returns the reason.
+    const input = parse(item.rawItem.arguments);
+    if (!input) {
+      state.reject(item);
+      continue;
+    }
+    const result = await ask(turn, item.rawItem.callId, input);
+    if (!isFinal(result)) results.push(result);
+    else state.approve(item); // The tool only returns the recorded result, or the refusal.
   }
-  return run(agent, state);
+  return results;
+}
+
+function parse(json: string): Credit | undefined {
+  try {
+    return Credit.parse(JSON.parse(json));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Renames a call whose ID the model's input has. The SDK would skip it as the earlier call, or end the run. */
+export function withDistinctCallIds(model: Model): Model {
+  const rename = ({ input }: ModelRequest, output: AgentOutputItem[]) => {
+    const used = new Set([...input].map((item) => typeof item === "object" && "callId" in item && item.callId));
+    for (const item of output) {
+      if (item.type !== "function_call") continue;
+      while (!item.callId || used.has(item.callId)) item.callId += used.size;
+      used.add(item.callId);
+    }
+  };
+  return {
+    async getResponse(request) {
+      const response = await model.getResponse(request);
+      rename(request, response.output);
+      return response;
+    },
+    async *getStreamedResponse(request) {
+      for await (const event of model.getStreamedResponse(request)) {
+        if (event.type === "response_done") rename(request, event.response.output);
+        yield event;
+      }
+    },
+  };
 }

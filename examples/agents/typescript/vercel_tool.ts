@@ -1,24 +1,29 @@
 // A tool for the Vercel AI SDK that waits for a person, and runs once.
 
-import { type ToolApprovalResponse, tool } from "ai";
-import { z } from "zod";
-import * as billing from "./billing.ts";
-import * as pawl from "./pawl.ts";
+import { type ToolContent, tool } from "ai";
+import type { Result } from "pawl-client";
+import { ask, Credit, isFinal } from "./credit.ts";
 
 /** A part of the type tool-approval-request in a result's content. */
-export type Request = { approvalId: string; toolCall: { toolCallId: string; input: unknown } };
+export type Request = { approvalId: string; toolCall: { toolCallId: string; toolName: string; input: unknown } };
 
-const credit = <D>(id: string, details: D) => ({ id, intent: { kind: "credit.create", details } });
+/** It has no execute, because respond supplies the result. */
+export const createCredit = tool({
+  description: "Credits an amount, such as 250.00, to an account.",
+  inputSchema: Credit,
+});
 
-export const createCredit = (thread: string) =>
-  tool({
-    description: "Credits an amount, such as 250.00, to an account.",
-    inputSchema: z.object({ account: z.string(), amount: z.string() }),
-    execute: (input, { toolCallId }) => pawl.run(credit(`${thread}.${toolCallId}`, input), billing.createCredit),
-  });
-
-/** Returns the response to a request of this tool, or null while people must still answer. */
-export async function respond(thread: string, { approvalId, toolCall }: Request): Promise<ToolApprovalResponse | null> {
-  if (await pawl.waits(credit(`${thread}.${toolCall.toolCallId}`, toolCall.input))) return null;
-  return { type: "tool-approval-response", approvalId, approved: true }; // After a no, the tool only returns the reason.
+/** Asks for each paused credit, and runs the approved ones. If none is waiting, send content with the role tool. */
+export async function respond(user: string, thread: string, requests: Request[]) {
+  const content: ToolContent = [];
+  const waiting: Result[] = [];
+  for (const { approvalId, toolCall } of requests) {
+    const { toolCallId, toolName, input } = toolCall;
+    if (toolName !== "credit") continue;
+    const result = await ask({ user, thread, id: approvalId }, toolCallId, Credit.parse(input));
+    if (!isFinal(result)) waiting.push(result);
+    content.push({ type: "tool-approval-response", approvalId, approved: true });
+    content.push({ type: "tool-result", toolCallId, toolName, output: { type: "text", value: result.text } });
+  }
+  return { content, waiting };
 }

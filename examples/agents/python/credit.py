@@ -1,0 +1,32 @@
+"""The action that the tools ask for. It needs PAWL_SERVER and PAWL_TOKEN."""
+
+import hashlib
+import json
+
+from pawl_client import Call, Invalid, Pawl, Result
+
+import billing
+
+pawl = Pawl()
+
+
+@pawl.action("credit.create")
+def credit(call: Call, account: str, amount: str) -> str:
+    return billing.create_credit(call.key, account, amount)
+
+
+def ask(user: str, thread: str, turn: str, call_id: str | None, account: str, amount: str) -> Result:
+    """Asks for approval in the user's name, and creates the credit if it is approved and hasn't run yet."""
+    if not user or not turn:  # Without a user, the agent would be the asker.
+        raise ValueError("a tool call needs the person who ordered it, and the ID of its turn")
+    # A hash is a valid ID, whatever the model sends.
+    id = hashlib.sha256(json.dumps([thread, turn, call_id, account, amount]).encode()).hexdigest()[:32]
+    try:
+        return credit.ask(id, {"account": account, "amount": amount}, user=user, why=f"in the conversation {thread}")
+    except Invalid as error:  # The model can correct its arguments.
+        return Result("refused", f"Nothing happened: {error}")
+
+
+def is_final(result: Result) -> bool:
+    """The model must get only final results. After any other, it would call the tool again, as a new request."""
+    return result.status in ("done", "refused")
