@@ -1,7 +1,12 @@
 # Archives for each platform in the Makefile, with checksums and a software bill of materials. Try it with `make snapshot`.
+# A release also has the wheels and npm tarballs of `make packages`.
 version: 2
 project_name: pawl
 dist: bin
+
+before:
+  hooks:
+    - make packages TAG={{ if not .IsSnapshot }}{{ .Tag }}{{ end }} # it fails if the packages have another version
 
 builds:
   - main: ./cmd/pawl
@@ -21,4 +26,9 @@ sboms:
     cmd: go
     args: [run, github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0, bin, -json, -output, $document, $artifact]
 
-release: {draft: true}
+checksum:
+  extra_files: [{glob: dist/*.whl}, {glob: dist/*.tgz}]
+
+release:
+  draft: true
+  extra_files: [{glob: dist/*.whl}, {glob: dist/*.tgz}]

@@ -20,7 +20,7 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms snapshot demo examples race race-selection vulnerabilities full routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms packages snapshot demo examples race race-selection vulnerabilities full routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -42,7 +42,10 @@ $(PLATFORMS):
 	GOOS=$(@D) GOARCH=$(@F) go build ./...
 	GOOS=$(@D) GOARCH=$(@F) go vet ./...
 
-snapshot: ## build the files of a release in bin
+packages: ## build the wheels and npm tarballs of the clients and the command in dist; needs npm
+	go run ./sdk/pack -tag '$(TAG)' $(PLATFORMS) darwin/amd64
+
+snapshot: ## build the files of a release in bin and dist
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*' CGO_ENABLED=0 \
 		go run github.com/goreleaser/goreleaser/v2@v2.17.0 release --snapshot --clean
 

@@ -25,7 +25,8 @@ func variables(f *file, report report) {
 		}
 		for _, spec := range group.Specs {
 			v := spec.(*ast.ValueSpec)
-			if v.Names[0].Name != "_" && !embedded(group.Doc) && !embedded(v.Doc) && !constant(v) {
+			linked := f.dir() == "cmd/pawl" && v.Names[0].Name == "packedVersion" // the linker can't set a constant
+			if v.Names[0].Name != "_" && !linked && !embedded(group.Doc) && !embedded(v.Doc) && !constant(v) {
 				report(f.at(v), "variable %s is global", v.Names[0].Name)
 			}
 		}

@@ -92,6 +92,7 @@ func layers() map[string][]string {
 			"internal/secret", "cmd/pawl/internal/config"),
 		"cmd/pawl/internal/storeurl": with(records, "internal/secret", "sqlitestore", "pgstore", "mongostore", mongo, pgx),
 
+		"sdk/pack":         {},
 		"internal/bench":   {".", "driver", uuid},
 		"internal/testkit": {"internal/httpclient", mongo, pgx, uuid},
 		"test":             {"*"},

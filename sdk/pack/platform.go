@@ -1,0 +1,51 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+)
+
+const commandSummary = "The server and command line of Pawl, which runs an approved action only once."
+
+// platform is one target of the command, with its names in Go, npm, and Python.
+type platform struct {
+	os, arch       string
+	npmOS, npmArch string
+	wheelTags      []string
+}
+
+func platforms() []platform {
+	// The binary needs no C library, so one wheel is for both glibc and musl.
+	linux := func(arch string) []string {
+		return []string{"manylinux2014_" + arch, "manylinux_2_17_" + arch, "musllinux_1_1_" + arch}
+	}
+	// Go 1.26 needs macOS 12.
+	return []platform{
+		{os: "linux", arch: "amd64", npmOS: "linux", npmArch: "x64", wheelTags: linux("x86_64")},
+		{os: "linux", arch: "arm64", npmOS: "linux", npmArch: "arm64", wheelTags: linux("aarch64")},
+		{os: "linux", arch: "386", npmOS: "linux", npmArch: "ia32", wheelTags: linux("i686")},
+		{os: "darwin", arch: "arm64", npmOS: "darwin", npmArch: "arm64", wheelTags: []string{"macosx_12_0_arm64"}},
+		{os: "darwin", arch: "amd64", npmOS: "darwin", npmArch: "x64", wheelTags: []string{"macosx_12_0_x86_64"}},
+		{os: "windows", arch: "amd64", npmOS: "win32", npmArch: "x64", wheelTags: []string{"win_amd64"}},
+	}
+}
+
+// findPlatforms returns the platforms with names such as linux/amd64.
+func findPlatforms(names []string) (found []platform, _ error) {
+	all := platforms()
+	for _, name := range names {
+		i := slices.IndexFunc(all, func(p platform) bool { return p.os+"/"+p.arch == name })
+		if i < 0 {
+			return nil, fmt.Errorf("the platform %s has no names for Python and npm; add them to sdk/pack/platform.go", name)
+		}
+		found = append(found, all[i])
+	}
+	return found, nil
+}
+
+func (p platform) binary() string {
+	if p.os == "windows" {
+		return "pawl.exe"
+	}
+	return "pawl"
+}
