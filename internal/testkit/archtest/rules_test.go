@@ -18,6 +18,10 @@ type rule struct {
 const machine = `(^|[^\w./-])/(root|work|Users|home/\w+)/` +
 	`|(proxy|sum)\.golang|registry\.(npmjs|yarnpkg)|deb\.debian|files\.pythonhosted`
 
+// registryName matches a command that asks a registry for one of Pawl's names. The project owns none, so anybody could answer.
+const registryName = `\b(npx|pnpx|bunx|uvx|(pip[3x]?|uv|poetry|pdm|npm|pnpm|yarn|bun)( tool)? (install|i|add|exec|dlx|x|run))` +
+	"( +[^ `|;&#]+)*?[ =]['\"]?pawl([_-][\\w-]+)?($|[^\\w*./-]|\\.( |$))"
+
 func rules() []rule {
 	return []rule{
 		{"imports", "move the code, or change layers() in imports_test.go", each(imports)},
@@ -30,6 +34,7 @@ func rules() []rule {
 		{"public citation", "say in plain words what is guaranteed, and cite the guarantee inside the function", each(publicCitations)},
 		{"size", "split it by subject, or delete something", sizes},
 		{"machine", "use a relative path, or let the package manager choose its registry", lines(machine)},
+		{"registry", "install a file, such as ./pawl_*.whl, and call the installed path", lines(registryName)},
 		{"manual", "correct the link, or add the page to docs/README.md", manual},
 		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", guarantees},
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", cases},
@@ -99,6 +104,14 @@ func TestRulesFindMistakes(t *testing.T) {
 		{"manual", "docs/README.md", "[a](contract.md#gone)", "docs/contract.md#gone doesn't exist"},
 		{"manual", "docs/a.md", "", "docs/a.md: docs/README.md doesn't list it"},
 		{"machine", "Makefile", "cd /" + "root/pawl", `Makefile:1: " /root/"`},
+		{"registry", "a.md", "Run `npx pawl serve`.", "npx pawl"},
+		{"registry", "a.md", "npx --yes --package=pawl-cli-linux-x64@1 serve", "npx --yes"},
+		{"registry", "a.md", "python3 -m pip install -U fastapi pawl", "pip install -U"},
+		{"registry", "a.md", "Run pip install pawl_client.", "pip install"},
+		{"registry", "a.md", `uv add "pawl-client[cli]"`, "uv add"},
+		{"registry", "a.md", "npm i pawl-client", "npm i"},
+		{"registry", "a.md", "pip install ./pawl_*.whl pawl_client-0.1.0-py3-none-any.whl && pawl serve", ""},
+		{"registry", "a.md", "Run `npm install ./pawl-*.tgz`, and then pawl serve.", ""},
 		{"guarantees", "a.go", "// [A99]", "a.go: cites [A99], which isn't in docs/contract.md"},
 		{"guarantees", "a.go", "// [A2, A7]", "A7: no test cites it (No change.)"},
 		{"guarantees", "a_test.go", "// [A2]", "A2: no code or SQL cites it"},

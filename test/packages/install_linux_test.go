@@ -1,0 +1,141 @@
+package packages
+
+import (
+	"compress/gzip"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// registry has no packages, and records what pip or npm asks for.
+type registry struct {
+	*httptest.Server
+
+	mu       sync.Mutex
+	requests []string // each with its body
+}
+
+// newRegistry returns a registry that fails the test if a request has one of Pawl's names.
+func newRegistry(t *testing.T) *registry {
+	r := &registry{}
+	r.Server = httptest.NewServer(r)
+	t.Cleanup(func() {
+		r.Close()
+		if strings.Contains(r.heard(), "pawl") {
+			t.Errorf("a registry was asked for one of Pawl's names:\n%s", r.heard())
+		}
+	})
+	return r
+}
+
+func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	var body io.Reader = request.Body
+	if request.Header.Get("Content-Encoding") == "gzip" {
+		if unzipped, err := gzip.NewReader(body); err == nil {
+			body = unzipped
+		}
+	}
+	text, _ := io.ReadAll(body)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.requests = append(r.requests, request.URL.Path+" "+string(text))
+	http.NotFound(w, request)
+}
+
+func (r *registry) heard() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Join(r.requests, "\n")
+}
+
+// testInstallPage installs everything while both package managers have an empty registry.
+func (m machine) testInstallPage(t *testing.T) {
+	r := &reader{terminal: m.newTerminal(t, "*")}
+	repository := m.newTerminal(t, "none")
+	if err := os.CopyFS(filepath.Join(repository.folder, "sdk/python"), os.DirFS(filepath.Join(m.root, "sdk/python"))); err != nil {
+		t.Fatal(err)
+	}
+	repository.run("git init && git add . && git -c user.name=Test -c user.email=test@example.com commit --message=Publish")
+	empty := newRegistry(t)
+	r.env = append(r.env,
+		"PIP_INDEX_URL="+empty.URL, "npm_config_registry="+empty.URL, "npm_config_cache="+t.TempDir(),
+		"PIP_NO_BUILD_ISOLATION=false", // pip reads this as --no-build-isolation, and so takes setuptools from PYTHONPATH
+		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
+		"GIT_CONFIG_KEY_0=url.file://"+repository.folder+".insteadOf", "GIT_CONFIG_VALUE_0=https://github.com/pawl-go/pawl",
+	)
+	_, section, _ := strings.Cut(readPage(r.terminal, "operating/install.md"), "\n## Packages")
+	section, _, _ = strings.Cut(section, "\n## ")
+	r.follow(section)
+	r.run("npm ci --no-audit")
+
+	version := regexp.MustCompile(`(?m)^version = "(.*?)"`).FindStringSubmatch(repository.run("cat sdk/python/pyproject.toml"))[1]
+	for _, line := range []string{
+		".venv/bin/pawl --version",
+		"node_modules/.bin/pawl --version",
+		`.venv/bin/python -c 'import importlib.metadata as m, pawl_client; print("v" + m.version("pawl-client"))'`,
+		`node -p '"v" + require("./node_modules/pawl-client/package.json").version'`,
+	} {
+		if got := r.run(line); got != "v"+version+"\n" {
+			t.Errorf("%s prints %q, want v%s", line, got, version)
+		}
+	}
+	r.run(`node -e 'require("pawl-client").Pawl.name'`)
+	checkCommand(r.terminal, ".venv/bin/pawl")
+	checkCommand(r.terminal, "node_modules/.bin/pawl")
+
+	// Without this, a package manager that ignores the setting would pass.
+	r.start(".venv/bin/pip install asked-by-pip; npm install --no-audit asked-by-npm").wait()
+	if heard := empty.heard(); !strings.Contains(heard, "asked-by-pip") || !strings.Contains(heard, "asked-by-npm") {
+		t.Errorf("the registry has heard only this:\n%s", heard)
+	}
+}
+
+// checkCommand checks what pawl run and pawl mcp need from an installed command: its input and output, exit code, and signals.
+func checkCommand(u *terminal, pawl string) {
+	u.Helper()
+	server := u.start("exec " + pawl + " serve --dev --listen 127.0.0.1:0")
+	u.await(server, "In a browser")
+	u.stop(server, syscall.SIGTERM)
+	if got := u.run("echo through | " + pawl + " run --dev --kind echo --for alice --key " + pawl + " -- cat"); !strings.HasPrefix(got, "through\n") {
+		u.Errorf("%s run printed %q", pawl, got)
+	}
+	if out, code := u.start(pawl + " keys list missing.keys").wait(); code != 78 {
+		u.Errorf("%s has the exit code %d, want 78:\n%s", pawl, code, out)
+	}
+}
+
+// testWheels checks what pip doesn't: the hashes of RECORD, the license, and that Alpine accepts the command.
+func (m machine) testWheels(t *testing.T) {
+	u := m.newTerminal(t, "*.whl")
+	u.run(`for wheel in *.whl; do python3 -m wheel unpack "$wheel" || exit; done`)
+	license := u.run("cat " + filepath.Join(m.root, "LICENSE"))
+	if got := u.run("cat */*.dist-info/licenses/LICENSE"); got != license+license {
+		t.Errorf("the licenses are\n%s", got)
+	}
+	u.run(`python3 -c 'import glob, packaging.metadata as m; [m.Metadata.from_email(open(f).read()) for f in glob.glob("*/*/METADATA")]'`)
+	if got := u.run("cat */*.dist-info/METADATA"); strings.Contains(got, "Requires-Dist") {
+		t.Errorf("a wheel has a dependency:\n%s", got)
+	}
+	u.run(`python3 -m pip install --dry-run --target none --only-binary :all: --platform musllinux_1_1_"$HOSTTYPE" ./*.whl`)
+}
+
+// testTarballs checks that npm runs nothing, and fetches nothing, for a tarball.
+func (m machine) testTarballs(t *testing.T) {
+	u := m.newTerminal(t, "*.tgz")
+	u.run(`for tarball in *.tgz; do python3 -m tarfile --extract "$tarball" "${tarball%.tgz}" || exit; done`)
+	manifests := u.run("cat */package/package.json")
+	if found := regexp.MustCompile(`(?i)"(scripts|\w*dependencies)"`).FindString(manifests); found != "" {
+		t.Errorf("a tarball has %s:\n%s", found, manifests)
+	}
+	license := u.run("cat " + filepath.Join(m.root, "LICENSE"))
+	if got := u.run("cat */package/LICENSE"); got != license+license {
+		t.Errorf("the licenses are\n%s", got)
+	}
+}

@@ -1,0 +1,116 @@
+package packages
+
+import (
+	"cmp"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+)
+
+// machine is a user's computer.
+type machine struct {
+	root string // of the repository
+	sdk  string // what sdk/setup has installed
+	path string // the value of PATH
+	dist string // the packages for this platform
+}
+
+func TestPackages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the packages, and waits half a minute until the lease of a killed program ends")
+	}
+	m := newMachine(t)
+	// The first two wait for a lease to end, and the others use that time. With t.Parallel, two cores would run only two.
+	var running sync.WaitGroup
+	running.Go(func() { t.Run("python.md", m.testPythonPage) })
+	running.Go(func() { t.Run("typescript.md", m.testTypeScriptPage) })
+	running.Go(func() {
+		t.Run("wheels", m.testWheels)
+		t.Run("tarballs", m.testTarballs)
+		t.Run("install.md", m.testInstallPage)
+		t.Run("other-languages.md", m.testOtherLanguagesPage)
+	})
+	running.Wait()
+}
+
+func newMachine(t *testing.T) machine {
+	t.Helper()
+	m := machine{root: releasedtest.Root(t), path: t.TempDir(), dist: t.TempDir()}
+	m.sdk = filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(m.root, ".cache")), "sdk")
+	for _, part := range []string{"python", "node", "npm"} {
+		if _, err := os.Stat(filepath.Join(m.sdk, part, "installed")); err != nil {
+			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
+		}
+	}
+	// Go can be in /usr/bin, so the PATH has only links to the programs that the pages need.
+	for _, name := range []string{"bash", "sh", "cat", "curl", "git"} {
+		needtest.Programs(t, name)
+		program, _ := exec.LookPath(name)
+		if err := os.Symlink(program, filepath.Join(m.path, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	node := filepath.Join(m.sdk, "node/bin")
+	m.path += ":" + filepath.Join(m.sdk, "python/bin") + ":" + node
+
+	pack := exec.CommandContext(t.Context(), "go", "run", "-buildvcs=false", "./sdk/pack", "-out", m.dist, "linux/"+runtime.GOARCH)
+	pack.Dir = m.root
+	pack.Env = append(os.Environ(), "PATH="+node+":"+os.Getenv("PATH"))
+	if out, err := pack.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	versions := m.newTerminal(t, "none").run("python3 --version && node --version && ! command -v go")
+	if !strings.Contains(versions, "Python 3.10.") || !strings.Contains(versions, "v20.") {
+		t.Fatalf("the versions are\n%swant Python 3.10 and Node.js 20", versions)
+	}
+	return m
+}
+
+func (m machine) testPythonPage(t *testing.T) {
+	r := &reader{terminal: m.newTerminal(t, "*.whl"), click: postForm}
+	r.follow(readPage(r.terminal, "guides/python.md"))
+	r.checkFirstProgram()
+}
+
+func (m machine) testTypeScriptPage(t *testing.T) {
+	needtest.Programs(t, "chromium")
+	r := &reader{terminal: m.newTerminal(t, "*.tgz"), click: m.clickInChromium}
+	r.follow(readPage(r.terminal, "guides/typescript.md"))
+	r.checkFirstProgram()
+	// tsx doesn't check types.
+	r.run(filepath.Join(m.sdk, "npm/node_modules/.bin/tsc") + " --noEmit --strict --module nodenext --types node --skipLibCheck *.mts")
+}
+
+// testOtherLanguagesPage also shows that a generator reads openapi.yaml, and that a denial and a wrong token are typed errors.
+func (m machine) testOtherLanguagesPage(t *testing.T) {
+	r := &reader{terminal: m.newTerminal(t, "pawl_cli-*.whl"), click: postForm}
+	r.run("python3 -m pip install --target command ./*.whl")
+	r.env = append(r.env, "PATH="+m.path+":"+filepath.Join(r.folder, "command/bin"))
+	r.follow(readPage(r.terminal, "guides/other-languages.md"))
+}
+
+func (r *reader) checkFirstProgram() {
+	r.Helper()
+	if r.first.lines > 20 || r.first.commandsBefore > 3 {
+		r.Errorf("the first program has %d lines, after %d commands; want at most 20 and 3", r.first.lines, r.first.commandsBefore)
+	}
+}
+
+// clickInChromium clicks in a real browser, and leaves later clicks to postForm.
+func (m machine) clickInChromium(r *reader, button string) {
+	r.Helper()
+	chromium, _ := exec.LookPath("chromium")
+	browser := &terminal{T: r.T, folder: r.TempDir(), env: os.Environ()}
+	browser.env = append(browser.env, "PATH="+m.path+":"+os.Getenv("PATH"), "ROOT="+m.root)
+	browser.run(`cp "$ROOT"/test/console/browser/package{,-lock}.json "$ROOT"/test/packages/testdata/click.mjs .`)
+	browser.run("npm ci --prefer-offline --no-audit --no-fund --ignore-scripts")
+	browser.run("node click.mjs '" + strings.Join([]string{chromium, r.signIn, r.request, button}, "' '") + "'")
+	r.click = postForm
+}
