@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -25,7 +26,9 @@ func (p periodFlags) period() (since, until time.Time, err error) {
 
 // export prints CSV, and then has the backend log that, even after Ctrl-C.
 func (a actor) export(ctx context.Context, b backend, e api.Export, write func(io.Writer) (int, error)) error {
-	signal.Ignore(syscall.SIGPIPE) // otherwise, a reader that leaves early would end the process before its line
+	brokenPipe := make(chan os.Signal, 1) // otherwise, a reader that leaves early would end the process before its line
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
 	rows, err := write(os.Stdout)
 	e, began := e.Ended(rows, err)
 	if !began {
@@ -36,6 +39,10 @@ func (a actor) export(ctx context.Context, b backend, e api.Export, write func(i
 	defer cancel()
 	if failed := b.ReportExport(reporting, e); failed != nil {
 		warn(fmt.Sprintf("the log may have no line for this export of %d rows: %v", rows, failed))
+	}
+	if errors.Is(err, syscall.EPIPE) { // scripts expect the end by SIGPIPE, which the next write brings
+		signal.Stop(brokenPipe)
+		fmt.Println()
 	}
 	return err
 }
