@@ -3,8 +3,10 @@ package admin_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
@@ -94,4 +96,27 @@ func TestList_Filter(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestRetainKeys: a store with only the released methods says that it can't, and the number of kinds has a limit.
+func TestRetainKeys(t *testing.T) {
+	s, err := memstore.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	retain := func(s driver.Store, kind string, retention time.Duration, want driver.Class) {
+		t.Helper()
+		if err := admin.RetainKeys(t.Context(), s, kind, retention); driver.ClassOf(err) != want || want == "" && err != nil {
+			t.Errorf("%s for %v: got the error %v, want the class %q", kind, retention, err, want)
+		}
+	}
+	retain(struct{ driver.Store }{s}, "mail.send", time.Hour, driver.ErrMisconfigured)
+	retain(s, "mail.send", -time.Hour, driver.ErrInvalid)
+	for i := range 100 {
+		retain(s, fmt.Sprint("kind-", i), time.Hour, "")
+	}
+	retain(s, "mail.send", time.Hour, driver.ErrInvalid)
+	retain(s, "kind-0", 2*time.Hour, "")
+	retain(s, "kind-0", 0, "")
+	retain(s, "mail.send", time.Hour, "")
 }

@@ -267,6 +267,8 @@ type Page[T any] struct {
 //   - an operation, with its log and its grant, if it is settled, RetainOperations have passed since
 //     SettledAt, and now is after GrantExpiry + AdmissionLeeway + PurgeMargin;
 //   - a grant without an operation, if RetainOperations have passed since its expiry.
+//
+// A [Retainer] deletes some operations earlier.
 type PurgeReport struct {
 	Operations int
 	Grants     int           // those without an operation

@@ -6,6 +6,8 @@
 // A repeated request gets the first response, with the header "Idempotent-Replayed: true". A request without a key gets 400,
 // and another request with a used key gets 422. GET, HEAD, OPTIONS, and TRACE need no key, and always run the handler.
 //
+// To keep keys for less than the store's RetainOperations, call admin.RetainKeys with the kind "http.request".
+//
 // All responses and limits are in https://github.com/pawl-go/pawl/blob/main/docs/reference/middleware.md.
 package idempotency
 

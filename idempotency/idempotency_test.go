@@ -247,6 +247,24 @@ func TestErased(t *testing.T) {
 	o.want(t, "422 key reused", 1, method("PUT"))
 }
 
+// TestKeysForADay: with a retention for its kind, a key and its response are gone after a day [P6].
+func TestKeysForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memory(t)
+		must(t, admin.RetainKeys(t.Context(), store, "http.request", 24*time.Hour))
+		o := newRoute(New(gateOn(t, store), user, nil), created)
+		o.post()
+		for _, wantRuns := range []int32{1, 2} {
+			time.Sleep(13 * time.Hour)
+			_, err := admin.Purge(t.Context(), store)
+			must(t, err)
+			if w := o.post(); w.Code != http.StatusCreated || o.runs.Load() != wantRuns {
+				t.Errorf("got the status %d after %d runs, want %d runs", w.Code, o.runs.Load(), wantRuns)
+			}
+		}
+	})
+}
+
 // hooked is a store that can be slow or down. Its secret is zero.
 type hooked struct {
 	driver.Store

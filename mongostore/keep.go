@@ -67,7 +67,10 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			switch {
 			case err != nil:
 				return done, err
-			case len(rows) == 0 && limit > 0 && done.Held == "":
+			case len(rows) == 0 && done.Held == "":
+				if err := s.purgeKeys(ctx, v, limit, &done); err != nil || limit == 0 {
+					return done, err
+				}
 				if err := s.purgeAdminLog(ctx, v); err != nil {
 					return done, err
 				}

@@ -36,6 +36,9 @@ var countsSchema string
 //go:embed capabilities/admin_log.sql
 var adminLogSchema string
 
+//go:embed capabilities/retentions.sql
+var retentionsSchema string
+
 const (
 	adminLog      = rules.AdminLogName
 	notices       = "notices"
@@ -43,6 +46,7 @@ const (
 	approvalsRule = 2
 	counts        = "counts"
 	countsRule    = 3
+	retentions    = "retentions"
 )
 
 // capabilities returns all capabilities, the oldest first.
@@ -57,6 +61,8 @@ func capabilities() []capability {
 		name: counts, tables: []string{"places"}, schema: countsSchema, rule: countsRule,
 	}, {
 		name: adminLog, tables: []string{"admin_log"}, schema: adminLogSchema,
+	}, {
+		name: retentions, tables: []string{"retentions", "expiring"}, schema: retentionsSchema,
 	}}
 }
 
@@ -110,15 +116,15 @@ func (s *Store) need(ctx context.Context, name string) error {
 	return v.lacks(name)
 }
 
-// purgeOperations returns the statement that deletes operations, and their rows in the capabilities that are on.
-func (s *Store) purgeOperations(v server) string {
+// purging returns a statement that deletes operations, so that it also deletes their rows in the capabilities that are on.
+func (s *Store) purging(name string, v server) string {
 	more := ""
 	for _, c := range s.capabilities {
 		if c.purge != "" && v.off[c.name] == "" {
 			more += fmt.Sprintf(", of_%s AS (%s)", c.name, in(s.options.Schema, c.purge))
 		}
 	}
-	return strings.Replace(s.sql["purge_operations"], "/* capabilities */", more, 1)
+	return strings.Replace(s.sql[name], "/* capabilities */", more, 1)
 }
 
 // newest returns the highest version of a store whose rules this instance knows and can read, and why it can't use

@@ -57,8 +57,17 @@ func adminLog() capability {
 	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: adminLogSchema}
 }
 
+//go:embed capabilities/retentions.sql
+var retentionsSchema string
+
+func retentions() capability {
+	return capability{name: "retentions", tables: []string{"pawl_retentions"}, schema: retentionsSchema}
+}
+
 // capabilities returns all capabilities, the oldest first.
-func capabilities() []capability { return []capability{notices(), approvals(), counts(), adminLog()} }
+func capabilities() []capability {
+	return []capability{notices(), approvals(), counts(), adminLog(), retentions()}
+}
 
 func (h hooks) capabilities() []capability { return append(capabilities(), h.later...) }
 

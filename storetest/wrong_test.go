@@ -84,6 +84,9 @@ var wrongStores = []wrong{
 	{"purges at the end of the margin", "+ time.Microsecond", "", "C-C5"},
 	{"purges what is unsettled", "!o.Status.Settled():\n\t\treturn time.Time{}", "false:\n\t\treturn time.Time{}", "C-C10"},
 	{"purges a grant at its expiry", "r.grant.ExpiresAt.Add(t.RetainOperations)", "r.grant.ExpiresAt", "an unused grant"},
+	{"retention: an erased grant counts as a key", " && o.GrantExpiry.IsZero()", "", "a kind's retention is only"},
+	{"retention: forgets a suspected duplicate", " || o.Marks != 0 {\n\t\treturn time", " {\n\t\treturn time", "a kind's retention is only"},
+	{"retention: ignores the call window", "called.After(o.SettledAt.Add(retention))", "false", "a key is kept for its call"},
 	{"erases what is unsettled", "!o.Status.Settled():\n\t\treturn driver", "false:\n\t\treturn driver", "an unsettled operation can't"},
 	{"an open operation's age counts from its next recovery", "facts.OldestOpen, now.Sub(o.CreatedAt)", "facts.OldestOpen, now.Sub(o.RecoverAt)", "the age of the oldest open"},
 	{"erases twice", "case o.Erased != nil:", "case false:", "an erased operation"},
@@ -182,9 +185,9 @@ func overlay(t *testing.T, dir string) string {
 	if err != nil || len(sources) == 0 {
 		t.Fatal("package memstore isn't there:", err)
 	}
-	sources = append(sources, "../internal/rules/terms.go", "../internal/rules/count.go")
+	sources = append(sources, "../internal/rules/terms.go", "../internal/rules/count.go", "../internal/rules/forgetting.go")
 	ownRules := strings.NewReplacer("package rules", "package memstore", "rules.FailedTerm(", "FailedTerm(",
-		"rules.CheckPlace(", "CheckPlace(", "== EntryAsked", `== "asked"`,
+		"rules.CheckPlace(", "CheckPlace(", "rules.ForgetAt(", "ForgetAt(", "== EntryAsked", `== "asked"`,
 		"rules.SameRule(", "rules.MostPlaces > 0 && SameRule(") // the file must still use its import
 	here, err := filepath.Abs("wrong")
 	if err != nil {

@@ -45,7 +45,7 @@ type Timings struct {
 	IssueSkew        time.Duration // how far an issuer's clock may be ahead of the store's; the default is 5 s
 	PurgeMargin      time.Duration // how much longer a row is kept than its grant can be admitted; the default is 30 s
 	MaxGrantLifetime time.Duration // the longest time from issue to expiry; the default is 30 days
-	RetainOperations time.Duration // how long a settled operation is kept; the default is 90 days
+	RetainOperations time.Duration // how long a settled operation is kept; the default is 90 days; see also admin.RetainKeys
 }
 
 // Kind are the timings of one kind of operation. Its handler returns them.

@@ -115,7 +115,7 @@ func (c *checkCommand) try(ctx context.Context, f *driver.Facts) (unable, err er
 			return err
 		}
 		countNames(ctx, s, f)
-		return nil
+		return access.DescribeRetentions(ctx, s, f)
 	}), nil
 }
 

@@ -60,6 +60,7 @@ func TestBinaries(t *testing.T) {
 		}
 		t.Run("output of approvals", func(t *testing.T) { compare(t, v.released, v.current, approvalOutput) })
 		t.Run("responses of approvals", func(t *testing.T) { compare(t, v.released, v.current, approvalResponses) })
+		t.Run("retentions", v.testRetentions)
 		t.Run("provider files", v.testProviderFiles)
 		t.Run("stores", v.testStores)
 		t.Run("proxies", v.testProxies)

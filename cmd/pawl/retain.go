@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+)
+
+type retainKeysCommand struct {
+	storeFlags
+	actor
+	Kind      string        `arg:"" help:"The kind of action. That of the Idempotency-Key middleware is http.request."`
+	Retention time.Duration `arg:"" help:"How long its operations under keys are kept after their outcome, such as 24h. 0 stands for RetainOperations."`
+}
+
+// Run sets the retention. Instances can keep running.
+func (c *retainKeysCommand) Run(ctx context.Context) error {
+	return c.with(ctx, func(s driver.Store) error {
+		if err := admin.RetainKeys(c.acting(ctx), s, c.Kind, c.Retention); err != nil {
+			return err
+		}
+		if c.Retention == 0 {
+			fmt.Printf("Keys of the kind %s are kept for RetainOperations, like other operations.\n", c.Kind)
+			return nil
+		}
+		fmt.Printf("Keys of the kind %s are kept for %v after their outcome. Then the same key runs a new action.\n", c.Kind, c.Retention)
+		return nil
+	})
+}

@@ -1,0 +1,29 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// DescribeRetentions adds to the facts the retention of the store, and that of each kind with its own.
+func DescribeRetentions(ctx context.Context, s driver.Store, f *driver.Facts) error {
+	longest := s.Identity().Timings.RetainOperations
+	f.Settings = append(f.Settings, fmt.Sprintf("operations are kept for %v", longest))
+	retainer, ok := s.(driver.Retainer)
+	if !ok {
+		return nil
+	}
+	byKind, err := retainer.KeyRetentions(ctx)
+	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+		f.Settings = append(f.Settings, fmt.Sprintf("keys of the kind %s are kept for %v", kind, min(byKind[kind], longest)))
+		if byKind[kind] > longest {
+			f.Warnings = append(f.Warnings, fmt.Sprintf("the kind %s should keep its keys for %v, but RetainOperations is shorter; "+
+				"raise that, or run pawl retain-keys %[1]s 0", kind, byKind[kind]))
+		}
+	}
+	return err
+}

@@ -1,0 +1,159 @@
+package mongostore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+var _ driver.Retainer = (*Store)(nil)
+
+// The retentions have their own document, because released instances replace the settings without fields that they don't know.
+const retentionsID = "retentions"
+
+// retentions is the document with the kinds whose operations under keys are deleted before RetainOperations.
+type retentions struct {
+	ID    string `bson:"_id"`
+	Seal  seal   `bson:",inline"`
+	Kinds []retention
+}
+
+type retention struct {
+	Kind    string
+	Length  time.Duration
+	SweptTo time.Time // the purge is done with the operations that were settled until then
+}
+
+func (s *Store) readRetentions(ctx context.Context) (retentions, error) {
+	found, err := aggregate[retentions](ctx, s, linearizable, doc("$match", doc("_id", retentionsID)))
+	if len(found) == 0 {
+		return retentions{ID: retentionsID}, err
+	}
+	return found[0], err
+}
+
+// swapRetentions writes the document, unless it has changed since it was read.
+func (s *Store) swapRetentions(ctx context.Context, v view, all retentions) (bool, error) {
+	version := all.Seal.Version
+	all.Seal = v.seal()
+	if version == 0 {
+		return s.write(ctx, doc("insert", 0, "document", all))
+	}
+	return s.write(ctx, doc("update", 0, "filter", doc("_id", retentionsID, "version", version), "updateMods", all))
+}
+
+// RetainKeys implements driver.Retainer.
+func (s *Store) RetainKeys(ctx context.Context, kind string, length time.Duration) error {
+	return s.do(ctx, func(ctx context.Context) error {
+		for {
+			all, err := s.readRetentions(ctx)
+			if err != nil {
+				return err
+			}
+			i := slices.IndexFunc(all.Kinds, func(r retention) bool { return r.Kind == kind })
+			if i < 0 {
+				i, all.Kinds = len(all.Kinds), append(all.Kinds, retention{Kind: kind, SweptTo: time.Unix(0, 0)})
+			}
+			before := all.Kinds[i].Length
+			v, err := s.view(ctx)
+			if err != nil || before == length {
+				return err
+			}
+			all.Kinds[i].Length = length
+			all.Kinds = slices.DeleteFunc(all.Kinds, func(r retention) bool { return r.Length == 0 })
+			write := func(ctx context.Context) (bool, error) { return s.swapRetentions(ctx, v, all) }
+			if ok, err := s.writeRecorded(ctx, v, rules.RetentionEntry(ctx, kind, before, length), write); ok || err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// KeyRetentions implements driver.Retainer.
+func (s *Store) KeyRetentions(ctx context.Context) (map[string]time.Duration, error) {
+	return viewed(ctx, s, func(ctx context.Context, _ view) (map[string]time.Duration, error) {
+		all, err := s.readRetentions(ctx)
+		byKind := map[string]time.Duration{}
+		for _, r := range all.Kinds {
+			byKind[r.Kind] = r.Length
+		}
+		return byKind, err
+	})
+}
+
+// purgeKeys deletes operations that are past their kind's retention, until done has limit rows.
+func (s *Store) purgeKeys(ctx context.Context, v view, limit int, done *driver.PurgeReport) error {
+	all, err := s.readRetentions(ctx)
+	if err != nil || len(all.Kinds) == 0 {
+		return err
+	}
+	for i := range all.Kinds {
+		left := min(limit-done.Operations-done.Grants-done.Requests, largestGroup) // [P4]
+		if err := s.sweep(ctx, v, &all.Kinds[i], left, done); err != nil {
+			return err
+		}
+	}
+	if limit == 0 {
+		return nil
+	}
+	if v, err = s.view(ctx); err != nil { // the first one can be too old for a write by now
+		return err
+	}
+	_, err = s.swapRetentions(ctx, v, all) // if another instance came first, the next sweep begins at its places
+	return err
+}
+
+// sweepPage is about how many operations one sweep reads. Most can be of other kinds.
+const sweepPage = 5000
+
+// sweep deletes up to limit operations of one kind, and moves r.SweptTo. No index has the kind, so sweep reads all operations in
+// the order of their settlement. It waits at an operation whose call window is still open.
+func (s *Store) sweep(ctx context.Context, v view, r *retention, limit int, done *driver.PurgeReport) error {
+	settledUntil := func(end time.Time) bson.D {
+		return doc("phase", doc("$in", []phase{phaseSettled, phaseNoticed}), "since", doc("$gt", r.SweptTo, "$lte", end))
+	}
+	end := v.now.Add(-r.Length)
+	last, err := aggregate[struct{ Since time.Time }](ctx, s, local, doc("$match", settledUntil(end)), doc("$sort", doc("since", 1)),
+		doc("$skip", sweepPage), doc("$limit", 1), doc("$project", doc("_id", 0, "since", 1)))
+	if err != nil {
+		return err
+	}
+	if len(last) > 0 {
+		end = last[0].Since
+	}
+	keys := doc("operation.intent.kind", r.Kind, "operation.use.issuer", "", "operation.grantexpiry", nil, "operation.marks", 0,
+		"status", doc("$ne", driver.Revoked))
+	rows, err := s.search(ctx, append(settledUntil(end), keys...), doc("since", 1), limit+1)
+	if err != nil {
+		return err
+	}
+	var overdue []time.Duration // of the first rows, as long as they are due
+	for _, row := range rows {
+		at, ok := rules.ForgetAt(row.Operation, r.Length, max(s.identity.Timings.PurgeMargin, s.longestWrite())) // [P6]
+		if !ok || at.After(v.now) {
+			break
+		}
+		overdue = append(overdue, v.now.Sub(at))
+	}
+	next, before := min(limit, len(overdue)), done.Operations
+	if err := s.purge(ctx, rows[:next], done); err != nil {
+		return err
+	}
+	if done.Operations-before < next { // a row has changed since it was read
+		next = 0
+	}
+	if next == len(rows) {
+		r.SweptTo, done.More = end, done.More || len(last) > 0 && limit > 0
+		return nil
+	}
+	r.SweptTo = rows[next].Since.Add(-time.Microsecond)
+	if next < len(overdue) {
+		done.More, done.Overdue = true, max(done.Overdue, overdue[next])
+	}
+	return nil
+}

@@ -1,0 +1,1 @@
+DELETE FROM pawl.retentions WHERE kind = $1::text

@@ -1,0 +1,6 @@
+-- The kinds whose operations under keys are deleted before RetainOperations [P6].
+CREATE TABLE IF NOT EXISTS pawl_retentions (
+    kind      TEXT    NOT NULL PRIMARY KEY,
+    retention INTEGER NOT NULL, -- in microseconds
+    swept_to  INTEGER NOT NULL  -- the purge is done with the operations that were settled until then
+) STRICT, WITHOUT ROWID;

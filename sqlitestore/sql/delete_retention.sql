@@ -1,0 +1,1 @@
+DELETE FROM pawl_retentions WHERE kind = ?1

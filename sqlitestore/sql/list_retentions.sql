@@ -1,0 +1,1 @@
+SELECT kind, retention, swept_to FROM pawl_retentions
