@@ -94,3 +94,42 @@ func cases(files []*file, report report) {
 		}
 	}
 }
+
+// testTable is the heading of the last section of docs/testing.md.
+const testTable = "## Which test holds what"
+
+// namedTests wants each row of that section's table to name tests that exist, as `FOLDER TestName` or `FOLDER "a subtest"`.
+func namedTests(files []*file, report report) {
+	const page = "docs/testing.md"
+	var rows []string
+	tests := map[string][]string{} // the texts of the files, by folder
+	for _, f := range files {
+		if f.ast != nil && f.forTests() {
+			tests[f.dir()] = append(tests[f.dir()], f.text)
+		}
+		if _, section, ok := strings.Cut(f.text, testTable); ok && f.path == page {
+			rows = regexp.MustCompile(`(?m)^\|.*`).FindAllString(section, -1)
+		}
+	}
+	const header = 2
+	if len(rows) <= header {
+		report(page, "the section %q has no rows", testTable)
+		return
+	}
+	name := regexp.MustCompile("`(\\S+) (Test\\w*|\"[^\"]+\")`")
+	for _, row := range rows[header:] {
+		named := name.FindAllStringSubmatch(row, -1)
+		if named == nil {
+			report(page, "the row %.60q names no test", row)
+		}
+		for _, m := range named {
+			folder, declaration := m[1], m[2]
+			if strings.HasPrefix(declaration, "Test") {
+				declaration = "\nfunc " + declaration + "("
+			}
+			if !slices.ContainsFunc(tests[folder], func(text string) bool { return strings.Contains(text, declaration) }) {
+				report(page, "%s has no %s", folder, m[2])
+			}
+		}
+	}
+}

@@ -38,6 +38,7 @@ func rules() []rule {
 		{"manual", "correct the link, or add the page to docs/README.md", manual},
 		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", guarantees},
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", cases},
+		{"named tests", "name the test that now holds this row, and read it to be sure", namedTests},
 	}
 }
 
@@ -117,6 +118,9 @@ func TestRulesFindMistakes(t *testing.T) {
 		{"guarantees", "a_test.go", "// [A2]", "A2: no code or SQL cites it"},
 		{"cases", "a_test.go", "func TestCase_CA99_CB1_Race() {}", "a_test.go: names C-A99, which isn't in"},
 		{"cases", "a_test.go", "// C-A1 is elsewhere.", "C-A1: no test names it"},
+		{"named tests", "docs/testing.md", "", "has no rows"},
+		{"named tests", "docs/testing.md", testTable + "\n|\n|\n| a | `driver TestGone` |", "driver has no TestGone"},
+		{"named tests", "docs/testing.md", testTable + "\n|\n|\n| a | b |", "names no test"},
 	} {
 		text := c.text
 		if strings.HasSuffix(c.path, ".go") {
