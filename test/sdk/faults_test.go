@@ -94,7 +94,7 @@ func slowNetwork() []situation {
 			w.proxy.mend()
 			w.succeeds(a)
 		}},
-		// The worker of the Go client can slip in between the reclaim and the report.
+		// The Go client repeats its worker's request for ten seconds, which is as long as this short lease.
 		{name: "a worker waits until its own process was heard", kind: kind{short: true}, except: []string{golang}, play: func(w *world) { // [G3]
 			a := w.approved(setup{find: true})
 			w.cutAfterAdmission()

@@ -47,7 +47,7 @@ func mistakes() []mistake {
 			row:     "a late permission is confirmed",
 			verdict: "a permission that had run out",
 			patches: []patch{
-				{pythonSync, "_http.py", "content), watch)", "content), Stopwatch())"},
+				{pythonSync, "_http.py", "message), watch)", "message), Stopwatch())"},
 				{typescript, "http.js", "body: body, watch }", "body, watch: new clock_js_1.Stopwatch() }"},
 			},
 		},

@@ -67,6 +67,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.connections[r.RemoteAddr] = true
 	fault := p.fault
 	p.mu.Unlock()
+	p.world.changed()
 	if x.outcome == "not_sent" {
 		p.world.provider.forbid("after the report not_sent")
 	}

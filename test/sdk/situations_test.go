@@ -7,7 +7,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // situation is one row of the table. Besides what it checks itself, each row fails after a second action, a call
@@ -55,6 +57,24 @@ func requests() []situation {
 			w.check(w.answer("bob", "17", true))
 			w.want(waiting.result(), "done")
 			w.succeeds(a)
+		}},
+		{name: "closing ends a wait", play: func(w *world) {
+			a := w.open(setup{})
+			var gaveUp atomic.Bool
+			w.proxy.first(1, "read", func(x *exchange) *response {
+				select {
+				case <-x.request.Context().Done():
+				case <-time.After(30 * time.Second): // the client's own limit is longer
+					w.provider.violate("the client closed, and went on waiting")
+				}
+				gaveUp.Store(true)
+				return nil
+			})
+			waiting := a.begin(command{Do: "ask", Wait: 100})
+			w.until("the caller waits", func() bool { return w.proxy.count("read") > 0 })
+			a.do(command{Do: "close"})
+			w.want(waiting.result(), "waiting")
+			w.until("the request has ended", gaveUp.Load)
 		}},
 		{name: "a wait doesn't renew an expired request", kind: kind{rule: "role: lead, answer_within: 2s"}, play: func(w *world) {
 			w.want(w.open(setup{}).ask(), "refused")

@@ -6,6 +6,7 @@ it: an ordinary function in the thread that waits for it, and an async function 
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import queue
 from collections.abc import Awaitable, Callable
@@ -104,10 +105,12 @@ class Caller:
 
     def _run_async(self, run: Run) -> Ending | None:
         tasks: list[asyncio.Task[None]] = []
+        # In Django, the variables of a thread that waits would send the function's queries to that very thread.
+        context = None if self.loop else contextvars.Context()
         try:
             loop = self.session.loop(self.loop)
             # A task of its own isn't canceled along with the caller's.
-            loop.call_soon_threadsafe(lambda: tasks.append(loop.create_task(run.call_async())))
+            loop.call_soon_threadsafe(lambda: tasks.append(loop.create_task(run.call_async())), context=context)
         except RuntimeError:  # the loop has just closed, or Python is exiting
             return None
         while True:

@@ -8,6 +8,7 @@ import ssl
 import threading
 import weakref
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, cast
 
 from . import _recovery
@@ -46,8 +47,7 @@ class Pawl:
         self._on_error = on_error
         self._handlers: dict[str, Handler] = {}
         self._sessions: dict[int, Session] = {}  # by process, because a fork has no threads and must share no socket
-        self._timeouts: list[float] = [DEFAULT_TIMEOUT]
-        weakref.finalize(self, _close, self._sessions, self._timeouts)  # it also runs when Python exits
+        weakref.finalize(self, _abandon, self._sessions)
 
     def action(
         self, kind: str, *, find: Function | None = None, timeout: float = DEFAULT_TIMEOUT, idempotent: bool = False
@@ -68,7 +68,6 @@ class Pawl:
             handler = Handler(kind, perform, find, timeout, idempotent)
             if self._handlers.setdefault(kind, handler) is not handler:
                 raise Misconfigured(f"two actions have the kind {kind}; register one")
-            self._timeouts.append(timeout)
             return Action(self, handler)
 
         return register
@@ -121,14 +120,14 @@ class Pawl:
         """
         if _running_loop():
             raise Misconfigured("close would block the event loop that running calls need; use close_async")
-        _close(self._sessions, self._timeouts)
+        self._close()
 
     async def close_async(self) -> None:
         """Is close for async programs."""
         caller = AsyncCaller(self._session())
 
         def close() -> None:
-            _close(self._sessions, self._timeouts)
+            self._close()
             caller.respond(Ending())
 
         # The session can't wait for a thread of its own, and the loop's executor can be full.
@@ -145,7 +144,14 @@ class Pawl:
 
     def _session(self) -> Session:
         pid = os.getpid()
-        return self._sessions.get(pid) or self._sessions.setdefault(pid, Session(self._address, self._on_error))
+        if session := self._sessions.get(pid):
+            return session
+        session = Session(self._address, self._on_error, partial(_patience, self._handlers))
+        return self._sessions.setdefault(pid, session)
+
+    def _close(self) -> None:
+        if session := self._sessions.pop(os.getpid(), None):
+            session.close()
 
     def _sync_caller(self, method: str, needs_loop: bool = False) -> SyncCaller:
         if needs_loop and _running_loop():
@@ -288,7 +294,12 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
-def _close(sessions: dict[int, Session], timeouts: list[float]) -> None:
-    session = sessions.pop(os.getpid(), None)
-    if session:
-        session.close(LEASE_WITHOUT_CALL + 2 * max(timeouts))
+def _patience(handlers: dict[str, Handler]) -> float:
+    """Returns the longest lease of a recovered task, which has room for a lookup and a call."""
+    return LEASE_WITHOUT_CALL + 2 * max([DEFAULT_TIMEOUT, *(handler.timeout for handler in handlers.values())])
+
+
+def _abandon(sessions: dict[int, Session]) -> None:
+    """Frees the threads of a client that was dropped. It must not wait, because it can run in any thread."""
+    if session := sessions.get(os.getpid()):
+        session.close_if_idle()

@@ -71,7 +71,9 @@ class Handler:
         for function in functions:
             if not callable(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
                 raise Misconfigured(f"{kind} needs ordinary or async functions, without yield")
-        self.has_async = any(is_async(function) for function in functions)
+        self.perform_is_async = _is_async(perform)
+        self.find_is_async = find is not None and _is_async(find)
+        self.has_async = self.perform_is_async or self.find_is_async
         # A decorator can supply arguments, so only the outermost function counts.
         self._signatures = [inspect.signature(function, follow_wrapped=False) for function in functions]
         self._fitting: frozenset[str] | None = None
@@ -92,5 +94,5 @@ class Handler:
         self._fitting = frozenset(details)
 
 
-def is_async(function: Function) -> bool:
+def _is_async(function: Function) -> bool:
     return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)

@@ -1,11 +1,8 @@
 """Sends requests to the server, over connections that are reused."""
 
-import http.client
 import json
 import random
 import re
-import select
-import socket
 import ssl
 import threading
 import time
@@ -14,13 +11,12 @@ from dataclasses import dataclass
 from urllib.parse import urljoin, urlsplit
 
 from ._clock import Backoff, Stopwatch
+from ._connection import Connection, Message
 from ._errors import Invalid, Misconfigured, Problem
 from ._json import JSON
 
 PATIENCE = 10  # how many seconds a request is repeated
 LONGEST_RESPONSE = 15
-LARGEST_RESPONSE = 64 << 20
-LONGEST_IDLE = 30  # a firewall can forget an idle connection without telling either end
 MOST_IDLE = 64
 
 PROBLEM_TYPES = (
@@ -43,27 +39,33 @@ class Address:
         wrong = Misconfigured("the server's URL must be like https://pawl.example.com; set PAWL_SERVER, or pass server")
         try:
             parts = urlsplit(url)
-            self._port = parts.port
+            port = parts.port
         except ValueError:
             raise wrong from None
-        if parts.scheme not in ("http", "https") or not parts.hostname or not re.fullmatch(r"[^@?#\s]+", url):
-            raise wrong
-        if not re.fullmatch(r"[!-~]*", parts.path):
+        if parts.scheme not in ("http", "https") or not parts.hostname or not re.fullmatch(r"((?![@?#])[!-~])+", url):
             raise wrong
         if not re.fullmatch(r"[!-~]+", token):
             raise Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token")
         if tls and parts.scheme == "http":
             raise Misconfigured("tls is set, so the server's URL must start with https://")
         self.url = url.rstrip("/")
-        self.prefix = parts.path.rstrip("/")
-        self.headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        self._prefix = parts.path.rstrip("/")
+        self._headers = f"Host: {parts.netloc}\r\nAuthorization: Bearer {token}\r\nUser-Agent: pawl-client\r\n"
         self._host = parts.hostname
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        self._port = port or (443 if self._tls else 80)
 
-    def connection(self) -> http.client.HTTPConnection:
-        if self._tls:
-            return http.client.HTTPSConnection(self._host, self._port or 443, context=self._tls)
-        return http.client.HTTPConnection(self._host, self._port or 80)
+    def connect(self) -> Connection:
+        return Connection(self._host, self._port, self._tls, LONGEST_RESPONSE)
+
+    def request(self, path: str, data: bytes | None, headers: dict[str, str]) -> bytes:
+        """The path and the headers must be percent-encoded."""
+        head = f"{'GET' if data is None else 'POST'} {self._prefix}{path} HTTP/1.1\r\n{self._headers}"
+        for name, value in headers.items():
+            head += f"{name}: {value}\r\n"
+        if data is not None:
+            head += f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n"
+        return f"{head}\r\n".encode() + (data or b"")
 
     def link(self, body: JSON) -> str | None:
         """Returns the link in a response. It is relative if the server doesn't know its own address."""
@@ -83,7 +85,8 @@ class Server:
     def __init__(self, address: Address, closing: threading.Event) -> None:
         self.address = address
         self._closing = closing
-        self._idle: deque[tuple[http.client.HTTPConnection, Stopwatch]] = deque()
+        self._idle: deque[Connection] = deque()
+        self._polling: set[Connection] = set()
 
     def send(
         self,
@@ -112,7 +115,7 @@ class Server:
             try:
                 if unanswered and after_loss and (found := self._find(after_loss, data, headers or {})):
                     return found
-                return self._send_once(path, data, headers or {}, LONGEST_RESPONSE + wait)
+                return self._send_once(path, data, headers or {}, wait)
             except Problem as problem:
                 unanswered = unanswered or problem.temporary and not problem.wrote_nothing
                 problem.unanswered = unanswered
@@ -128,87 +131,77 @@ class Server:
     def _find(self, path: str, data: bytes | None, headers: dict[str, str]) -> Response | None:
         """An overloaded server would refuse a repeated request as new work, but not this one."""
         try:
-            return self._send_once(path, data, headers, LONGEST_RESPONSE)
+            return self._send_once(path, data, headers)
         except Problem as problem:
             if problem.type not in ("not-found", "misconfigured"):  # an older server lacks the path
                 raise
             return None
 
-    def _send_once(self, path: str, data: bytes | None, headers: dict[str, str], timeout: float) -> Response:
-        address = self.address
+    def _send_once(self, path: str, data: bytes | None, headers: dict[str, str], wait: float = 0) -> Response:
+        url = self.address.url
         watch = Stopwatch()
         connection = self._connect()
         try:
-            if connection.sock.gettimeout() != timeout:
-                connection.sock.settimeout(timeout)
-            method = "GET" if data is None else "POST"
-            connection.request(method, address.prefix + path, data, {**address.headers, **headers})
-            with connection.getresponse() as response:
-                content = response.read(LARGEST_RESPONSE)
-                if response.length or not response.isclosed() and not response.will_close:
-                    raise http.client.IncompleteRead(b"")
-        except (OSError, http.client.HTTPException) as error:
-            connection.close()
-            raise Problem("unavailable", f"no response from {address.url}: {type(error).__name__}") from None
-        if response.will_close or self._closing.is_set() or len(self._idle) >= MOST_IDLE:
-            connection.close()
-        else:
-            self._idle.append((connection, Stopwatch()))
-        return Response(response.status, _read(address.url, response, content), watch)
-
-    def _connect(self) -> http.client.HTTPConnection:
-        while idle := self._take_idle():
-            connection, since = idle
-            if since.elapsed() < LONGEST_IDLE and not _is_readable(connection.sock):  # else the server has closed it
-                return connection
-            connection.close()
-        connection = self.address.connection()
-        connection.timeout = LONGEST_RESPONSE
-        try:
-            connection.connect()
+            if wait:
+                self._polling.add(connection)
+                if self._closing.is_set():
+                    connection.interrupt()
+            message = connection.exchange(self.address.request(path, data, headers), LONGEST_RESPONSE + wait)
         except OSError as error:
             connection.close()
+            raise Problem("unavailable", f"no response from {url}: {error}") from None
+        finally:
+            self._polling.discard(connection)
+        if connection.stays_open and not self._closing.is_set() and len(self._idle) < MOST_IDLE:
+            self._idle.append(connection)
+        else:
+            connection.close()
+        return Response(message.status, _read(url, message), watch)
+
+    def _connect(self) -> Connection:
+        while connection := self._take_idle():
+            if connection.is_usable():
+                return connection
+            connection.close()
+        try:
+            return self.address.connect()
+        except (OSError, UnicodeError) as error:  # the latter is about the host's name
             text = f"no response from {self.address.url}: {error}; check that the server is running"
             raise Problem("unavailable", text, "unreachable") from None
-        return connection
 
-    def _take_idle(self) -> tuple[http.client.HTTPConnection, Stopwatch] | None:
+    def _take_idle(self) -> Connection | None:
         try:
             return self._idle.pop()
         except IndexError:
             return None
 
+    def end_polls(self) -> None:
+        for connection in self._polling.copy():
+            connection.interrupt()
+
     def close(self) -> None:
-        while idle := self._take_idle():
-            idle[0].close()
+        while connection := self._take_idle():
+            connection.close()
 
 
-def _is_readable(connection: socket.socket) -> bool:
-    if not hasattr(select, "poll"):  # Windows; elsewhere, select fails in a process with many open files
-        return bool(select.select([connection], [], [], 0)[0])
-    poll = select.poll()
-    poll.register(connection, select.POLLIN)
-    return bool(poll.poll(0))
-
-
-def _read(url: str, response: http.client.HTTPResponse, content: bytes) -> JSON:
+def _read(url: str, message: Message) -> JSON:
     try:
-        body = json.loads(content)
+        body = json.loads(message.body.decode())
     except ValueError:
         body = None
-    if response.status // 100 == 2 and response.headers.get_content_type() == "application/json":
+    if message.status < 300 and message.headers.get("content-type", "").startswith("application/json"):
         if isinstance(body, dict):
             return body
         raise Problem("unavailable", f"the response from {url} was cut off")
-    problem = _problem(url, response, body if isinstance(body, dict) else {})
-    retry_after = response.getheader("Retry-After", "")
+    problem = _problem(url, message, body if isinstance(body, dict) else {})
+    retry_after = message.headers.get("retry-after", "")
     if re.fullmatch(r"[0-9]{1,9}", retry_after):
         problem.retry_after = int(retry_after)
     raise problem
 
 
-def _problem(url: str, response: http.client.HTTPResponse, body: JSON) -> Problem:
-    status = response.status
+def _problem(url: str, message: Message, body: JSON) -> Problem:
+    status = message.status
     type = str(body.get("type", "")).rpartition("/")[2]
     if type in PROBLEM_TYPES:
         return Problem(type, body.get("detail", type), body.get("reason", ""), body.get("operation"))
@@ -225,7 +218,7 @@ def _problem(url: str, response: http.client.HTTPResponse, body: JSON) -> Proble
         # A proxy can have passed the request on before its own 429.
         return Problem("unavailable", text, "overloaded" if type == "too-many-requests" else "")
     if status == 500:
-        request = response.getheader("X-Request-Id", "")
+        request = message.headers.get("x-request-id", "")
         return Problem("internal", f"the server {url} has an internal error; its log says more about {request}")
     text = f"{url} doesn't respond as a Pawl server, and its status is {status}; check the URL"
     return Problem("misconfigured", text)

@@ -96,6 +96,14 @@ def plain(value: object) -> object:
     raise TypeError(f"{type(value).__name__} can't be written as JSON")
 
 
+def _refuse_constant(name: str) -> NoReturn:
+    raise ValueError("JSON has no such number")
+
+
+_ENCODER = json.JSONEncoder(default=plain, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+_DECODER = json.JSONDecoder(parse_constant=_refuse_constant)
+
+
 def encode_result(value: object) -> str:
     """Returns a value as the server records it. A string stays as it is, unless it would be read back as JSON."""
     if value is None:
@@ -103,7 +111,7 @@ def encode_result(value: object) -> str:
     if isinstance(value, str) and value.isprintable() and decode_result(value) is value:
         text: str = value
     else:
-        text = json.dumps(value, default=plain, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+        text = _ENCODER.encode(value)
         text = _REFUSED.sub(lambda match: json.dumps(match[0])[1:-1], text)
     data = text.encode()
     if len(data) > LARGEST_RESULT:
@@ -111,16 +119,12 @@ def encode_result(value: object) -> str:
     return text
 
 
-def _refuse_constant(name: str) -> NoReturn:
-    raise ValueError("JSON has no such number")
-
-
 def decode_result(text: str) -> Any:
     """Returns the value of a recorded result."""
     if not text:
         return None
     try:
-        return json.loads(text, parse_constant=_refuse_constant)
+        return _DECODER.decode(text)
     except (ValueError, RecursionError):
         return text
 

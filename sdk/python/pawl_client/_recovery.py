@@ -10,7 +10,7 @@ from ._clock import Backoff, Stopwatch
 from ._errors import Problem
 from ._handler import Handler
 from ._owner import Owner
-from ._session import log
+from ._session import describe, log
 from ._task import Task, look_up, observe
 
 SLOTS = 16  # how many operations of one kind are recovered at the same time
@@ -45,6 +45,9 @@ class Recovery:
                 pause = max(pause, min(problem.retry_after, 60))
                 if not problem.temporary:  # after an outage, approved actions must not wait long
                     pause = pauses.next()
+            except Exception as error:  # such as a process that can't start another thread
+                log.error("pawl: an internal error in the worker: %s", describe(error))
+                pause = pauses.next()
             if not failing and self._lookups_are_due():
                 self._session.spawn(self._look_up_waiting)
             if not self._session.sleep(pause):

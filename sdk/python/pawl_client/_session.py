@@ -1,11 +1,15 @@
 """The threads and connections of one client in one process, until it closes."""
 
 import asyncio
+import atexit
+import contextlib
 import contextvars
 import logging
+import os
 import queue
 import threading
 import traceback
+import weakref
 from collections.abc import Callable
 
 from ._clock import Stopwatch
@@ -25,7 +29,8 @@ class Session:
     The number of threads has no limit. With one, requests that wait for people could keep outcomes from being reported.
     """
 
-    def __init__(self, address: Address, on_error: OnError | None) -> None:
+    def __init__(self, address: Address, on_error: OnError | None, patience: Callable[[], float]) -> None:
+        """patience returns how many seconds close waits."""
         self.closing = threading.Event()
         self.server = Server(address, self.closing)
         self.worker_loop: asyncio.AbstractEventLoop | None = None
@@ -37,6 +42,8 @@ class Session:
         self._idle = 0
         self._own_loop: asyncio.AbstractEventLoop | None = None
         self._unheard: dict[object, tuple[Stopwatch, float]] = {}
+        self._patience = patience
+        atexit.register(_close_at_exit, weakref.ref(self), os.getpid())
 
     def spawn(self, job: Callable[[], object]) -> None:
         """Runs a job in another thread, with the current context variables."""
@@ -83,7 +90,7 @@ class Session:
             if loop and loop.is_running():
                 return loop
         with self._changed:
-            if not self._own_loop:
+            if not self._own_loop or not self._own_loop.is_running():  # SystemExit in a function ends it
                 self._own_loop = _start_loop()
             return self._own_loop
 
@@ -115,9 +122,15 @@ class Session:
         except Exception as failure:
             log.error("pawl: on_error raised %s", describe(failure))
 
-    def close(self, patience: float) -> None:
+    def close_if_idle(self) -> None:
+        if not self._running:  # otherwise, its threads end when they have been idle for a while
+            self.close()
+
+    def close(self) -> None:
         """Ends all waits and searches, and waits for running calls and their reports."""
         self.closing.set()
+        self.server.end_polls()
+        patience = self._patience()
         with self._changed:
             if not self._changed.wait_for(lambda: not self._running, patience):
                 log.warning("pawl: %d calls still run after %d seconds; recovery ends them", self._running, patience)
@@ -128,6 +141,12 @@ class Session:
                 self._jobs.put(None)
             self._idle = 0
         self.server.close()
+
+
+def _close_at_exit(reference: weakref.ref[Session], pid: int) -> None:
+    session = reference()
+    if session and pid == os.getpid() and not session.closing.is_set():
+        session.close()
 
 
 def describe(error: BaseException) -> str:
@@ -142,8 +161,8 @@ def _start_loop() -> asyncio.AbstractEventLoop:
 
     def run() -> None:
         loop.call_soon(started.set)
-        loop.run_forever()
-        loop.close()
+        with contextlib.closing(loop):
+            loop.run_forever()
 
     threading.Thread(target=run, name="pawl-loop", daemon=True).start()
     started.wait()

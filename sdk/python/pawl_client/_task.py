@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ._caller import Caller, Run
 from ._clock import Stopwatch
 from ._errors import Invalid
-from ._handler import Call, Found, Handler, NotSent, Refused, is_async
+from ._handler import Call, Found, Handler, NotSent, Refused
 from ._json import JSON, bounded, copy_details, encode_result, plain
 from ._session import log
 
@@ -67,7 +67,7 @@ def perform(caller: Caller, handler: Handler, task: Task, starting: Callable[[],
         starting()
         return handler.perform(task.call(handler), **task.details)
 
-    ending = caller.run(Run(function, task.may_start, task.left), is_async(handler.perform))
+    ending = caller.run(Run(function, task.may_start, task.left), handler.perform_is_async)
     if ending is None:
         return None
     error = ending.error
@@ -101,7 +101,7 @@ def look_up(caller: Caller, handler: Handler, task: Task) -> Answer:
     assert find is not None
     details = copy.deepcopy(task.details)  # the approved details must stay as they are for the comparison
     run = Run(lambda: find(task.call(handler), **details), lambda: task.left() > 0, task.left)
-    ending = caller.run(run, is_async(find))
+    ending = caller.run(run, handler.find_is_async)
     if ending is None:
         return Answer(outcome("error", "no time was left for find"))
     if ending.error is not None:  # even Refused, which can be about the lookup itself

@@ -11,7 +11,6 @@ import type { Operation } from "./result.js";
 const patienceMs = 10_000; // how long a request is repeated
 const longestResponseMs = 15_000;
 const largestResponse = 64 << 20;
-const longestIdleMs = 30_000; // a firewall can forget an idle connection without telling either end
 
 const problemTypes = [
   "invalid",
@@ -45,8 +44,11 @@ type Sending = {
 /** Where the server is, and how this program identifies itself. */
 export class Address {
   readonly url: string;
-  readonly #parts: URL;
-  readonly #token: string;
+  readonly #isSecure: boolean;
+  readonly #host: string;
+  readonly #port: string;
+  readonly #prefix: string;
+  readonly #headers: string[];
   readonly #tls: SecureContextOptions | undefined;
 
   constructor(url: string, token: string, tls: SecureContextOptions | undefined) {
@@ -62,26 +64,31 @@ export class Address {
       throw new Misconfigured("tls is set, so the server's URL must start with https://");
     }
     this.url = url.replace(/\/+$/, "");
-    this.#parts = new URL(url);
-    this.#token = token;
+    const { protocol, host, hostname, port, pathname } = new URL(url);
+    this.#isSecure = protocol === "https:";
+    this.#host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
+    this.#port = port;
+    this.#prefix = pathname.replace(/\/+$/, "");
+    this.#headers = ["Host", host, "Authorization", `Bearer ${token}`, "User-Agent", "pawl-client"];
     this.#tls = tls;
   }
 
   agent(): http.Agent {
-    const options = { keepAlive: true, timeout: longestIdleMs };
-    return this.#parts.protocol === "https:" ? new https.Agent({ ...this.#tls, ...options }) : new http.Agent(options);
+    if (!this.#isSecure) return new http.Agent({ keepAlive: true });
+    return new https.Agent({ ...this.#tls, keepAlive: true });
   }
 
   /** The path is sent as it is. A URL would take an ID such as ".." for a folder. */
-  request(agent: http.Agent, method: string, path: string, headers?: Headers): http.ClientRequest {
-    const { protocol, hostname, port, pathname } = this.#parts;
-    return (protocol === "https:" ? https : http).request({
+  request(agent: http.Agent, path: string, data: string | undefined, more: Headers = {}): http.ClientRequest {
+    const headers = this.#headers.concat(...Object.entries(more)); // a list is faster than an object
+    if (data) headers.push("Content-Type", "application/json", "Content-Length", String(Buffer.byteLength(data)));
+    return (this.#isSecure ? https : http).request({
       agent,
-      method,
-      hostname: hostname.startsWith("[") ? hostname.slice(1, -1) : hostname,
-      port,
-      path: pathname.replace(/\/+$/, "") + path,
-      headers: { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json", ...headers },
+      method: data ? "POST" : "GET",
+      host: this.#host,
+      port: this.#port,
+      path: this.#prefix + path,
+      headers,
     });
   }
 }
@@ -135,7 +142,7 @@ export class Server {
   #sendOnce<Body>(path: string, data: string | undefined, how: Sending): Promise<Response<Body>> {
     return new Promise((resolve, reject) => {
       const watch = new Stopwatch();
-      const request = this.#address.request(this.#agent, data ? "POST" : "GET", path, how.headers);
+      const request = this.#address.request(this.#agent, path, data, how.headers);
       let connected = false;
       const end = () => {
         clearTimeout(timer);

@@ -71,7 +71,11 @@ function digits(number: number): string {
 
 /** Is JSON.stringify, and writes a bigint as a string. */
 export function stringify(value: unknown): string {
-  return JSON.stringify(value, (_, item) => (typeof item === "bigint" ? String(item) : item));
+  try {
+    return JSON.stringify(value); // it is several times faster without a replacer
+  } catch {
+    return JSON.stringify(value, (_, item) => (typeof item === "bigint" ? String(item) : item));
+  }
 }
 
 /** Returns a value as the server records it. A string stays as it is, unless it would be read back as JSON. */

@@ -1,8 +1,9 @@
 // Starts approved actions, and finishes the operations of processes that died.
 
 import { Backoff, Stopwatch } from "./clock.js";
-import { asProblem } from "./errors.js";
+import { asProblem, Problem } from "./errors.js";
 import type { Kind } from "./handler.js";
+import { typeName } from "./json.js";
 import { Owner } from "./owner.js";
 import type { Operation } from "./result.js";
 import { atMost, type Session } from "./session.js";
@@ -37,7 +38,7 @@ export class Recovery {
         pauses = new Backoff(recoverEveryMs, 60_000);
         failing = false;
       } catch (error) {
-        const problem = asProblem(error);
+        const problem = error instanceof Problem ? error : new Problem("internal", typeName(error));
         if (!failing || !problem.temporary) {
           this.#session.warn(`the worker can't get tasks of the kind ${this.#kind.name}: ${problem.message}`);
         }

@@ -9,6 +9,7 @@ import json
 import multiprocessing
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -17,12 +18,16 @@ import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from decimal import Decimal
 from typing import Any
 from unittest import mock
 
+from asgiref.sync import ThreadSensitiveContext, sync_to_async
+
 from pawl_client import Action, Call, Invalid, Misconfigured, Pawl, Result, Unavailable
 from pawl_client._clock import Stopwatch
+from pawl_client._connection import Connection
 from pawl_client._json import agrees
 
 KIND = "python.once"
@@ -77,6 +82,17 @@ class Tests(unittest.TestCase):
 
         self.assertEqual(once(action).value, once(action).value)
         asyncio.run(main())
+
+    def test_async_function_uses_django_from_an_ordinary_view(self) -> None:
+        @self.action
+        async def action(call: Call) -> str:
+            return await sync_to_async(lambda: "queried")()
+
+        async def request() -> Result:
+            async with ThreadSensitiveContext():  # as Django's ASGI handler calls a view
+                return await sync_to_async(once)(action)
+
+        self.assertEqual(asyncio.run(request()).value, "queried")
 
     def test_hidden_async_function_runs(self) -> None:
         action = self.action(lambda call: asyncio.sleep(0, "ran"))
@@ -241,6 +257,36 @@ called.wait()
         self.assertEqual([once(action).value, once(action).value], ["ran", "ran"])
         with mock.patch("pawl_client._http.PATIENCE", 0), self.assertRaisesRegex(Unavailable, "certificate"):
             once(Pawl(url).action(KIND)(lambda call: "ran"))
+
+    def test_each_form_of_a_response_is_read(self) -> None:
+        ok = b"HTTP/1.1 200 OK\r\n"
+        chunked = ok + b"Transfer-Encoding: Chunked\r\n\r\n"
+        complete = {
+            ok + b"content-LENGTH:  2 \r\n\r\n{}": True,
+            b"HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\n" + ok + b"Content-Length: 2\r\n\r\n{}": True,
+            chunked + b"1;a=b\r\n{\r\n01\r\n}\r\n0\r\nTrailer: a\r\n\r\n": True,
+            ok + b"Connection: Close\r\nContent-Length: 2\r\n\r\n{}": False,
+            b"HTTP/1.0 200\nContent-Length: 2\n\n{}": False,
+        }
+        cut = [response[:end] for response in complete for end in range(len(response))]
+        invalid = [b"SSH-2.0\r\n", chunked + b"-1\r\n", chunked + b"1\r\n{}\r\n0\r\n\r\n", ok + b"a: b\r\n" * 300]
+        invalid += [ok + b"Content-Length: %s\r\n\r\n{}" % length for length in (b"-1", b"2, 2", b"9" * 10)]
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+
+            def read(response: bytes) -> tuple[bytes, bool]:
+                with (
+                    closing(Connection(*listener.getsockname(), None, PATIENCE)) as client,
+                    listener.accept()[0] as peer,
+                ):
+                    self.assertTrue(client.is_usable())
+                    peer.sendall(response)
+                    peer.shutdown(socket.SHUT_WR)
+                    return client.exchange(b"request", PATIENCE).body, client.stays_open
+
+            for response, stays_open in {**complete, ok + b"\r\n{}": False}.items():
+                self.assertEqual(read(response), (b"{}", stays_open), response)
+            for response in cut + invalid:
+                self.assertRaises(OSError, read, response)
 
     def test_suspended_time_counts(self) -> None:
         watch = Stopwatch()
