@@ -121,12 +121,13 @@ func (s tools) languages(t *testing.T, project string) []language {
 func TestLintersAndTypes(t *testing.T) {
 	t.Parallel()
 	s := installed(t)
-	programs := absolute(t, "programs")
-	s.run(t, "../../sdk/python", nil, s.ruff, "check", "--no-cache", "--config", "pyproject.toml", ".", programs)
-	s.run(t, "../../sdk/python", nil, s.ruff, "format", "--no-cache", "--config", "pyproject.toml", "--diff", ".", programs)
+	programs, benchmarks := absolute(t, "programs"), absolute(t, "../../bench/programs")
+	s.run(t, "../../sdk/python", nil, s.ruff, "check", "--no-cache", "--config", "pyproject.toml", ".", programs, benchmarks)
+	s.run(t, "../../sdk/python", nil, s.ruff, "format", "--no-cache", "--config", "pyproject.toml", "--diff", ".", programs, benchmarks)
 	s.run(t, "../../sdk/python", nil, s.python, "-m", "mypy", "--strict", "--cache-dir", filepath.Join(s.cache, "mypy"), "pawl_client")
 	source := s.typescript(t)
 	check(t, os.CopyFS(filepath.Join(source, "programs"), os.DirFS(programs)))
+	check(t, os.CopyFS(filepath.Join(source, "benchmarks"), os.DirFS(benchmarks)))
 	s.run(t, source, nil, "node_modules/.bin/biome", "ci", "--error-on-warnings")
 	s.run(t, source, nil, "node_modules/.bin/tsc", "--noEmit")
 }

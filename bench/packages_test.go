@@ -1,0 +1,128 @@
+package bench
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/bench"
+)
+
+const packagesToken = "bench-0123456789abcdef0123456789abcdef"
+
+// BenchmarkPackages compares the packages for Python and TypeScript with the same HTTP requests by hand.
+func BenchmarkPackages(b *testing.B) {
+	const pairs, length = 20, 300 * time.Millisecond
+	tools := absolute(b, cmp.Or(os.Getenv("PAWL_CACHE"), "../.cache"), "sdk")
+	python := filepath.Join(tools, "python/bin/python")
+	env := []string{
+		"PAWL_SERVER=" + serveSQLite(b),
+		"PAWL_TOKEN=" + packagesToken,
+		"PYTHONPATH=" + absolute(b, "../sdk/python"),
+		"PYTHONDONTWRITEBYTECODE=1",
+	}
+	lines := []string{"| | 1 caller | 16 callers |", "|---|---|---|"}
+	for _, language := range []struct {
+		name string
+		args []string
+	}{
+		{"Python", []string{python, "programs/once.py", "sync"}},
+		{"Python, async", []string{python, "programs/once.py", "async"}},
+		{"TypeScript", []string{filepath.Join(tools, "node/bin/node"), "programs/once.mjs", compile(b, tools)}},
+	} {
+		rate := slicer(b, env, language.args)
+		line := "| " + language.name + " |"
+		for _, callers := range []int{1, 16} {
+			progress("%s with %d callers", language.name, callers)
+			results := map[string]*bench.Result{"hand": {}, "package": {}}
+			for way := range results {
+				rate(way, callers, 3*length) // a warm-up
+			}
+			for i := range 2 * pairs {
+				way := []string{"hand", "package", "package", "hand"}[i%4] // each goes first equally often
+				results[way].Rates = append(results[way].Rates, rate(way, callers, length))
+			}
+			ratio, low, high := against(*results["package"], *results["hand"])
+			line += fmt.Sprintf(" **%.2f** (%.2f–%.2f)<br>%.0f/s, by hand %.0f/s |", ratio, low, high,
+				bench.Quantile(results["package"].Rates, 0.5), bench.Quantile(results["hand"].Rates, 0.5))
+		}
+		lines = append(lines, line)
+	}
+	write(b, "packages", lines...)
+}
+
+func absolute(b *testing.B, path ...string) string {
+	whole, err := filepath.Abs(filepath.Join(path...))
+	check(b, err)
+	return whole
+}
+
+func succeed(b *testing.B, c *exec.Cmd) {
+	if out, err := c.CombinedOutput(); err != nil {
+		b.Fatalf("%v: %v\n%s", c.Args, err, out)
+	}
+}
+
+// compile compiles the TypeScript package, and returns the path of its main file.
+func compile(b *testing.B, tools string) string {
+	modules, dist := filepath.Join(tools, "npm/node_modules"), b.TempDir()
+	succeed(b, exec.Command(filepath.Join(tools, "node/bin/node"), filepath.Join(modules, ".bin/tsc"),
+		"--project", "../sdk/typescript", "--typeRoots", filepath.Join(modules, "@types"), "--outDir", dist))
+	return filepath.Join(dist, "index.js")
+}
+
+// serveSQLite starts pawl serve, and returns its URL.
+func serveSQLite(b *testing.B) string {
+	const config = `{store: "sqlite:pawl.db", listen: "127.0.0.1:0",
+  credentials: {app: {token_file: token, rights: [execute, on_behalf], requests_per_second: 100000}}}`
+	folder := onDisk(b)
+	binary, path := filepath.Join(folder, "pawl"), filepath.Join(folder, "pawl.yaml")
+	check(b, os.WriteFile(path, []byte(config), 0o600))
+	check(b, os.WriteFile(filepath.Join(folder, "token"), []byte(packagesToken), 0o600))
+	succeed(b, exec.Command("go", "build", "-C", "..", "-o", binary, "./cmd/pawl"))
+	succeed(b, exec.Command(binary, "migrate", "--config", path))
+	server := exec.CommandContext(b.Context(), binary, "serve", "--config", path)
+	log, err := server.StderrPipe()
+	check(b, err)
+	check(b, server.Start())
+	var ready struct{ URL string }
+	for lines := json.NewDecoder(log); ready.URL == ""; {
+		check(b, lines.Decode(&ready))
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = io.Copy(io.Discard, log)
+		_ = server.Wait() // the end of the benchmark's context kills it
+	}()
+	b.Cleanup(func() { <-ended })
+	return ready.URL
+}
+
+// slicer starts a program, and returns a function that measures one slice in it.
+func slicer(b *testing.B, env, args []string) func(way string, callers int, length time.Duration) float64 {
+	program := exec.CommandContext(b.Context(), args[0], args[1:]...)
+	program.Env = env
+	program.Stderr = os.Stderr
+	input, err := program.StdinPipe()
+	check(b, err)
+	output, err := program.StdoutPipe()
+	check(b, err)
+	check(b, program.Start())
+	b.Cleanup(func() { _ = program.Wait() }) // the end of the benchmark's context kills it
+	rates := bufio.NewReader(output)
+	return func(way string, callers int, length time.Duration) (rate float64) {
+		_, err := fmt.Fprintln(input, way, callers, length.Seconds())
+		check(b, err)
+		_, err = fmt.Fscanln(rates, &rate)
+		check(b, err)
+		return rate
+	}
+}
