@@ -30,7 +30,7 @@ const (
 )
 
 func situations() []situation {
-	return slices.Concat(slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), requests()) // the slowest first
+	return slices.Concat(slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), callers(), requests()) // the slowest first
 }
 
 func requests() []situation {
@@ -150,6 +150,11 @@ func requests() []situation {
 			w.want(w.open(setup{token: appToken + "x"}).ask(), "NotAllowed")
 			w.want(a.do(command{Do: "status"}), "waiting")
 		}},
+	}
+}
+
+func callers() []situation {
+	return []situation{
 		{name: "a race over two processes", play: func(w *world) {
 			apps := []*app{w.approved(setup{find: true}), w.open(setup{alone: true})}
 			called, release := w.provider.refundSlowly()
