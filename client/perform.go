@@ -217,7 +217,7 @@ func (c *Client) reclaim(attempt api.TaskRequest, lost error, x *execution) (api
 	return t, err
 }
 
-// searching calls missing when the server says that it has no such operation.
+// searching calls missing when the server says that it has no such operation, or has an error that can last.
 type searching struct {
 	worker.Admitter
 	missing func()
@@ -225,7 +225,7 @@ type searching struct {
 
 func (s searching) ReclaimTask(ctx context.Context, attempt api.TaskRequest) (api.Task, error) {
 	t, err := s.Admitter.ReclaimTask(ctx, attempt)
-	if errors.Is(err, driver.ErrNotFound) {
+	if errors.Is(err, driver.ErrNotFound) || api.IsUndecided(err) {
 		s.missing()
 	}
 	return t, err
@@ -252,7 +252,10 @@ func (c *Client) run(ctx context.Context, t Task, h *core.Handler, holds bool, x
 				told()
 			}
 			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation // else the lease's end says the same
-			return known && pauses.Sleep(c.open, nil)
+			if !known || c.open.Err() != nil {
+				return false
+			}
+			return pauses.Sleep(c.open, nil) || out.Status != "" // after Close, an outcome gets one more round
 		},
 		Tell: func(event string, elapsed time.Duration, err error) { c.tell(ctx, event, t, elapsed, err) },
 	}

@@ -256,6 +256,71 @@ func TestLostAdmissionUnderOverload(t *testing.T) {
 	}
 }
 
+// TestLostAdmissionAndAnotherError: an error that isn't about the operation doesn't end the search for its task [G3].
+func TestLostAdmissionAndAnotherError(t *testing.T) {
+	for _, status := range []int{http.StatusUnauthorized, http.StatusNotFound, http.StatusFound} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			server := w.api(t, service.Credential{Rights: service.AllRights()})
+			begun := time.Now()
+			network := transport(func(r *http.Request) (*http.Response, error) {
+				response, elapsed := httptest.NewRecorder(), time.Since(begun)
+				if elapsed > 0 && elapsed < 5*time.Second { // a proxy in a deployment
+					response.WriteHeader(status)
+					return response.Result(), nil
+				}
+				server.ServeHTTP(response, r)
+				if elapsed == 0 {
+					return nil, errors.New("connection reset")
+				}
+				return response.Result(), nil
+			})
+			options := &client.Options{Passive: true, HTTP: &http.Client{Transport: network}}
+			c := open(t, "http://pawl.example.com", token, options, pawl.Handle(w))
+			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+			if _, err := c.Execute(t.Context(), r); driver.ClassOf(err) != pawl.ErrNotConfirmed {
+				t.Errorf("after %d: got %v, although the action can still run", status, err)
+			}
+			time.Sleep(10 * time.Second)
+			if op, err := c.Status(t.Context(), r); err != nil || w.called(op.ID) != 1 {
+				t.Errorf("after %d: got %v after %d calls", status, err, w.called(op.ID))
+			}
+		})
+	}
+}
+
+// TestCloseReportsOnceMore: whenever Close comes, an outcome that only this process knows gets to a server that is back [E7].
+func TestCloseReportsOnceMore(t *testing.T) {
+	for outage := time.Second; outage < 30*time.Second; outage += 500 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			server := w.api(t, service.Credential{Rights: service.AllRights()})
+			begun := time.Now()
+			network := transport(func(r *http.Request) (*http.Response, error) {
+				if path.Base(r.URL.Path) == "report" && time.Since(begun) < outage {
+					return nil, errors.New("no route")
+				}
+				response := httptest.NewRecorder()
+				server.ServeHTTP(response, r)
+				return response.Result(), nil
+			})
+			options := &client.Options{Passive: true, HTTP: &http.Client{Transport: network}}
+			c := open(t, "http://pawl.example.com", token, options, pawl.Handle(w))
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+			defer cancel()
+			_, _ = c.Execute(ctx, pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}})
+			time.Sleep(outage - time.Since(begun))
+			if err := c.Close(); err != nil {
+				t.Fatal(err)
+			}
+			page, err := w.store.Operations(t.Context(), driver.Filter{})
+			if err != nil || page.Items[0].Status != driver.Succeeded {
+				t.Errorf("after an outage of %v: got %v, %v", outage, page.Items[0].Status, err)
+			}
+		})
+	}
+}
+
 // api returns a server without a network, for tests with a simulated clock.
 func (w *world) api(t *testing.T, c service.Credential) *service.API {
 	gate, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: quiet()})

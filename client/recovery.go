@@ -31,7 +31,7 @@ func (c *Client) Recover(ctx context.Context) error {
 			pass.Go(func() { c.lookUpWaiting(ctx, h) })
 		}
 	}
-	return c.rescues.Fill(ctx, c.kinds(), c.rescuer(ctx, &pass))
+	return c.rescues.Fill(ctx, c.kinds(), c.rescuer(ctx, c.server.RecoverTasks, &pass))
 }
 
 // recovering recovers until the client closes.
@@ -40,7 +40,8 @@ func (c *Client) recovering() {
 	defer running.Wait()
 	pauses := wait.Backoff{First: recoverEvery, Longest: longestFailure}
 	wait.Sleep(c.open, recoverEvery)
-	c.rescues.Keep(c.open, recoverEvery, c.kinds(), c.rescuer(c.open, &running), func(err error) {
+	rescuer := c.rescuer(c.open, c.server.RecoverTasksOnce, &running) // a repeated request would pass the owners that are unheard by then
+	c.rescues.Keep(c.open, recoverEvery, c.kinds(), rescuer, func(err error) {
 		if err == nil {
 			pauses.Reset()
 			return
@@ -76,12 +77,12 @@ func (u *unheard) beginNow() (told func()) {
 func (u *unheard) any() bool { return u.count.Load() > 0 }
 
 // rescuer returns what takes over stalled operations, and works on each in the background. Each kind has its own slots [G4].
-func (c *Client) rescuer(ctx context.Context, running *sync.WaitGroup) core.Starter {
+func (c *Client) rescuer(ctx context.Context, ask recovery, running *sync.WaitGroup) core.Starter {
 	return func(kinds []string, limit int) (int, error) {
 		if c.unheard.any() {
 			return 0, nil
 		}
-		tasks, err := c.RecoverTasks(ctx, kinds, limit)
+		tasks, err := recoverTasks(ctx, ask, kinds, limit)
 		for _, t := range tasks {
 			// A handler that ignores its context keeps its slot, and delays the pass, only as long as the lease.
 			freeSlot := c.rescues.Take(t.Operation.Kind)

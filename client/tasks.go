@@ -67,7 +67,14 @@ func (c *Client) report(ctx context.Context, operationID, token string, out api.
 // RecoverTasks takes over stalled operations of these kinds, whose program died or couldn't find out the outcome.
 // It needs the right on_behalf, because they are those of all callers.
 func (c *Client) RecoverTasks(ctx context.Context, kinds []string, limit int) ([]Task, error) {
-	taken, err := c.server.RecoverTasks(ctx, api.Recovery{Kinds: kinds, Limit: limit, From: api.By(pawl.Caller{Principal: "recovery"})})
+	return recoverTasks(ctx, c.server.RecoverTasks, kinds, limit)
+}
+
+// recovery is a call that takes over stalled operations.
+type recovery func(context.Context, api.Recovery) ([]api.Task, error)
+
+func recoverTasks(ctx context.Context, ask recovery, kinds []string, limit int) ([]Task, error) {
+	taken, err := ask(ctx, api.Recovery{Kinds: kinds, Limit: limit, From: api.By(pawl.Caller{Principal: "recovery"})})
 	var tasks []Task
 	for _, body := range taken {
 		t, wrong := taskOf(body, nil)

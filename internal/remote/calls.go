@@ -170,7 +170,16 @@ func (c *Server) ResumeTask(ctx context.Context, operationID string, from api.Fr
 
 // RecoverTasks takes over stalled operations.
 func (c *Server) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
-	r, err := c.send(ctx, call{method: http.MethodPost, path: "/v1/tasks/recover", body: body})
+	return c.recoverTasks(ctx, body, false)
+}
+
+// RecoverTasksOnce is RecoverTasks without repetitions, for a loop that decides before each request whether to send it.
+func (c *Server) RecoverTasksOnce(ctx context.Context, body api.Recovery) ([]api.Task, error) {
+	return c.recoverTasks(ctx, body, true)
+}
+
+func (c *Server) recoverTasks(ctx context.Context, body api.Recovery, once bool) ([]api.Task, error) {
+	r, err := c.send(ctx, call{method: http.MethodPost, path: "/v1/tasks/recover", body: body, once: once})
 	list, err := read[api.TaskList](r, err)
 	for i := range list.Tasks {
 		list.Tasks[i].Elapsed = r.elapsed

@@ -109,6 +109,9 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 	for {
 		if mayHaveWritten && q.afterLoss != "" {
 			r, err = c.findOrSend(ctx, q, body)
+			if api.IsUndecided(err) { // the earlier request can still have its task [G3]
+				return r, &driver.Error{Class: driver.ErrNotConfirmed, Text: "an earlier response was lost, and now " + err.Error(), Cause: err}
+			}
 		} else {
 			r, err = c.sendOnce(ctx, q, body)
 		}

@@ -53,7 +53,8 @@ func Reclaim(ctx context.Context, b Admitter, attempt api.TaskRequest, lost erro
 		switch class := driver.ClassOf(err); {
 		case t.Operation.ID != "":
 			return t, err
-		case class == driver.ErrNotFound && !last, class == driver.ErrUnavailable, class == driver.ErrNotConfirmed:
+		case (class == driver.ErrNotFound || api.IsUndecided(err)) && !last:
+		case class == driver.ErrUnavailable, class == driver.ErrNotConfirmed:
 		default:
 			return api.Task{}, lost
 		}

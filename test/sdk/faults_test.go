@@ -94,8 +94,7 @@ func slowNetwork() []situation {
 			w.proxy.mend()
 			w.succeeds(a)
 		}},
-		// The Go client repeats its worker's request for ten seconds, which is as long as this short lease.
-		{name: "a worker waits until its own process was heard", kind: kind{short: true}, except: []string{golang}, play: func(w *world) { // [G3]
+		{name: "a worker waits until its own process was heard", kind: kind{short: true}, play: func(w *world) { // [G3]
 			a := w.approved(setup{find: true})
 			w.cutAfterAdmission()
 			a.do(command{Do: "worker"})
