@@ -42,8 +42,8 @@ $(PLATFORMS):
 	GOOS=$(@D) GOARCH=$(@F) go build ./...
 	GOOS=$(@D) GOARCH=$(@F) go vet ./...
 
-packages: ## build the wheels and npm tarballs of the clients and the command in dist; needs npm
-	go run ./sdk/pack -tag '$(TAG)' $(PLATFORMS) darwin/amd64
+packages: ## build the wheels and npm tarballs of the clients and the command in dist; needs npm; for one platform, add FOR=linux/amd64
+	go run ./sdk/pack -tag '$(TAG)' $(or $(FOR),$(PLATFORMS) darwin/amd64)
 
 snapshot: ## build the files of a release in bin and dist
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*' CGO_ENABLED=0 \

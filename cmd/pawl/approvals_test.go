@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +11,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -157,4 +160,33 @@ func TestApprovals_Guide(t *testing.T) {
 	d.start()
 	run(`"waiting".* 202\n.* 200\n.*"status":"approved".* 200\n\{"grant":"ticket-42"\} 200\n.* 201\n.* 200\n.*"status":"succeeded".* 200\n$`, blocks[2:7]...)
 	run(`(?s)waiting for you.*deploying 1.4`, "mkfifo waits; "+blocks[7]+" 2>waits &", "exec 3<waits; read -u 3", blocks[8], "wait $!")
+}
+
+// TestPackagesConfiguration checks the configuration that the page of the packages recommends.
+func TestPackagesConfiguration(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/packages.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := t.TempDir()
+	files := map[string][]byte{"pawl.yaml": regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]}
+	for _, name := range []string{"shop", "bob", "carol"} {
+		files[name+".token"] = []byte(rand.Text() + rand.Text())
+	}
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(folder, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var out []byte
+	for _, name := range []string{"migrate", "check"} {
+		c := command(t, folder, name, "--config", filepath.Join(folder, "pawl.yaml"))
+		c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, "PAWL_") })
+		if out, err = c.Output(); err != nil {
+			t.Fatalf("%s: %v\n%s%s", name, err, out, c.Stderr)
+		}
+	}
+	if text := string(out); strings.Contains(text, "warning") || strings.Count(text, `"carol"`) != 2 {
+		t.Errorf("want no warning, and two rules that carol can answer:\n%s", text)
+	}
 }

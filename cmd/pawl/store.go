@@ -42,6 +42,9 @@ func (f storeFlags) address() (storeurl.Address, error) {
 	case f.Store == "" && f.Dev:
 		folder, err := dataFolder()
 		return storeurl.Address{Path: filepath.Join(folder, "dev.db")}, err
+	case name == "" && os.Getenv("PAWL_SERVER") != "":
+		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid,
+			"this command needs the store, and can't use PAWL_SERVER; name the store with --config, --store, or PAWL_STORE")
 	case name == "":
 		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid, "name the store with --store or PAWL_STORE, or add --dev for the development store")
 	}

@@ -167,7 +167,8 @@ func (d *Desk) result(q *driver.Request, k driver.Known) error {
 }
 
 func reused(name string) error {
-	return driver.Errorf(driver.ErrKeyReused, "the ID %q is in use for another intent or caller; if that request is wrong, withdraw it first, and then ask as %q", name, rules.NextID(name))
+	return driver.Errorf(driver.ErrKeyReused, "the ID %q is in use for another intent or caller, and its action may have run; "+
+		"if that request is wrong and hasn't run, withdraw it first, and then ask as %q", name, rules.NextID(name))
 }
 
 func expired(k driver.Known) error {

@@ -154,7 +154,8 @@ func (all ruleSet) of(i driver.Intent) (rule, error) {
 	if slices.Contains(all.kinds(), i.Kind) {
 		return rule{}, refused("no_rule", "this action isn't clearly within a limit of the kind %s, so it can't be approved; check its amount and currency, or add a rule without a limit%s", i.Kind, all.hint(i))
 	}
-	return rule{}, refused("no_rule", "there is no rule for the kind %s, so it can't be approved; add a rule to approvals.New or to the key approvals of the configuration", i.Kind)
+	return rule{}, refused("no_rule", "there is no rule for the kind %s, so it can't be approved; "+
+		"check its spelling, or add a rule under approvals in the configuration, with --ask, or to approvals.New", i.Kind)
 }
 
 // pastCount is like of, but for an action past the count per day: it skips the free rules that have a count.
