@@ -151,3 +151,47 @@ func TestFunctionThatHangs(t *testing.T) {
 		})
 	})
 }
+
+// TestSlowRivalGetsTheLock: a process with one long turn after the other lets in a rival that seldom gets a CPU [G1].
+func TestSlowRivalGetsTheLock(t *testing.T) {
+	const turn, asksEvery = time.Second, 290 * time.Millisecond
+	for name, write := range map[string]func(*testing.T, *Store, driver.Operation) error{
+		"groups": func(t *testing.T, s *Store, o driver.Operation) error {
+			return s.Change(t.Context(), o.ID, addTakeover)
+		},
+		"transactions": func(t *testing.T, s *Store, _ driver.Operation) error {
+			return s.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error { return nil })
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			path, commitTakes := newPath(t), time.Duration(0)
+			busy := openStore(t, path, nil, hooks{commit: func(commit func() error) error {
+				time.Sleep(commitTakes)
+				return commit()
+			}})
+			o := owned(t, busy, "owned")
+			rival, err := busy.writer.files.connect(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer rival.Close()
+
+			commitTakes = turn
+			var callers sync.WaitGroup
+			defer callers.Wait()
+			for range 3 { // the first one writes, and each other one waits for the next turn
+				callers.Go(func() { wantReason(t, write(t, busy, o), "") })
+				synctest.Wait()
+			}
+			for begun := time.Now(); time.Since(begun)+asksEvery < 2*turn; {
+				time.Sleep(asksEvery)
+				if _, err := rival.exec(t.Context(), "BEGIN IMMEDIATE"); err == nil {
+					_, err = rival.exec(t.Context(), "ROLLBACK")
+					wantReason(t, err, "")
+					return
+				}
+			}
+			t.Errorf("beside %s, the rival never got the lock", name)
+		})
+	}
+}

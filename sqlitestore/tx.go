@@ -6,6 +6,7 @@ import (
 	sqldriver "database/sql/driver"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -140,6 +141,7 @@ func (s *Store) begin(ctx, waiting context.Context) (*transaction, error) {
 		t.endTurn()
 		return nil, errors.Join(err, c.Close())
 	}
+	w.got = time.Now()
 	t.unwatch = context.AfterFunc(t.ctx, t.endTurn) // the function may not return for a long time
 	return t, nil
 }

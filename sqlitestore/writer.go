@@ -55,8 +55,9 @@ type writer struct {
 	held *conn // isn't used; without an open file, another one could get its inode, and look the same [A2]
 
 	// turn is full while a group or a caller's transaction has the file's lock, or asks for it. A channel serves those that
-	// wait in order, so the two alternate. It also guards paused and freed.
+	// wait in order, so the two alternate. It also guards the three times.
 	turn   chan struct{}
+	got    time.Time // when the last turn got the lock; zero if it didn't
 	paused time.Time // when the lock was last free for a while
 	freed  time.Time // when the last turn ended
 }
@@ -144,7 +145,9 @@ func (w *writer) goesOn() bool {
 
 // waitsForLock notes that another process has the lock, and reports whether a job still waits for it.
 func (w *writer) waitsForLock() bool {
-	w.mu.Lock()
+	if !w.mu.TryLock() { // behind a crowd of callers, the writer would miss the moment in which the lock is free
+		return true
+	}
 	defer w.mu.Unlock()
 	w.locked = true
 	w.dropLate()
@@ -214,6 +217,9 @@ func (w *writer) close() {
 // has the lock. Until then, each job can wait as long as its own limit allows.
 func (w *writer) writeGroup() {
 	err := w.begin()
+	if err == nil {
+		w.got = time.Now()
+	}
 	group := w.take()
 	if err != nil {
 		err = unbegun{err}
@@ -312,14 +318,22 @@ func (w *writer) disconnect() {
 
 // pause begins a turn. If crowded is true, it leaves the lock free for a moment after each long stretch without a gap. Other
 // processes ask for it again and again, and would seldom meet the moment between two turns.
+//
+// After a long turn, the moment is longer. The host is then probably so busy that the others ask less often, and their
+// owners have few chances left before their leases end [G1].
 func (w *writer) pause(crowded bool) {
-	const gap, stretch = 2 * time.Millisecond, 50 * time.Millisecond
+	const shortestGap, longestGap, stretch = 2 * time.Millisecond, 500 * time.Millisecond, 50 * time.Millisecond
+	gap := shortestGap
+	if !w.got.IsZero() {
+		gap = min(max(gap, (w.freed.Sub(w.got)-stretch)/3), longestGap)
+	}
+	w.got = time.Time{}
 	now := time.Now()
-	switch {
-	case now.Sub(w.freed) >= gap:
+	switch free := now.Sub(w.freed); {
+	case free >= gap:
 		w.paused = now
 	case crowded && now.Sub(w.paused) >= stretch:
-		time.Sleep(gap)
+		time.Sleep(gap - free)
 		w.paused = time.Now()
 	}
 }
