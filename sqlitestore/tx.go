@@ -6,7 +6,6 @@ import (
 	sqldriver "database/sql/driver"
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -141,7 +140,7 @@ func (s *Store) begin(ctx, waiting context.Context) (*transaction, error) {
 		t.endTurn()
 		return nil, errors.Join(err, c.Close())
 	}
-	w.got = time.Now()
+	w.gotLock()
 	t.unwatch = context.AfterFunc(t.ctx, t.endTurn) // the function may not return for a long time
 	return t, nil
 }

@@ -198,6 +198,8 @@ func (w *writer) loop() {
 	}
 }
 
+func (w *writer) gotLock() { w.got = time.Now() }
+
 func (w *writer) endTurn() {
 	w.freed = time.Now()
 	<-w.turn
@@ -218,7 +220,7 @@ func (w *writer) close() {
 func (w *writer) writeGroup() {
 	err := w.begin()
 	if err == nil {
-		w.got = time.Now()
+		w.gotLock()
 	}
 	group := w.take()
 	if err != nil {
