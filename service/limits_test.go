@@ -78,7 +78,7 @@ func TestFaults(t *testing.T) {
 // TestRate: a credential may send only so many requests, and another one has its own.
 func TestRate(t *testing.T) {
 	s := newServer(t)
-	for _, call := range slices.Sorted(maps.Keys(s.requests())) {
+	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), "POST /v1/exports") { // that one needs no store
 		r := s.call(hurried, call, "")
 		for i := 0; i < 10 && r.status != 429; i++ { // one more each second is allowed
 			r = s.call(hurried, call, "")

@@ -101,3 +101,9 @@ func allowed(w http.ResponseWriter, name string, l *rate.Limiter) bool {
 	w.Header().Add("RateLimit-Policy", fmt.Sprintf("%q;q=%d;w=%d", name, l.Burst(), seconds(float64(l.Burst()))))
 	return ok
 }
+
+// allowNone says in the headers that no request is left for now. It is for a token that can't be checked, and so has no quota.
+func allowNone(w http.ResponseWriter) {
+	w.Header().Add("RateLimit", `"requests";r=0;t=1`)
+	w.Header().Add("RateLimit-Policy", `"requests";q=0;w=1`)
+}
