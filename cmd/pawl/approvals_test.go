@@ -186,7 +186,7 @@ func TestPackagesConfiguration(t *testing.T) {
 			t.Fatalf("%s: %v\n%s%s", name, err, out, c.Stderr)
 		}
 	}
-	if text := string(out); strings.Contains(text, "warning") || strings.Count(text, `"carol"`) != 2 {
+	if text := string(out); strings.Contains(text, "warning") || strings.Count(text, `"carol", with`) != 2 {
 		t.Errorf("want no warning, and two rules that carol can answer:\n%s", text)
 	}
 }
