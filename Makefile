@@ -75,9 +75,9 @@ else
 	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
 endif
 
-# Many tests wait for leases and servers, so three packages at a time keep two cores busy.
+# Many tests wait for leases and servers, so three packages at a time keep two cores busy. The slowest come first.
 full: ## all tests, and half a minute of generated requests
-	$(TEST) -p 3 ./...
+	$(TEST) -p 3 ./test/released ./test/console ./mongostore ./pgstore ./...
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations

@@ -44,6 +44,8 @@ type writer struct {
 	log   *slog.Logger
 	hooks hooks
 
+	longestGap time.Duration // see pause; an admission must be able to wait that long
+
 	mu      sync.Mutex // guards the next four
 	queue   []*job
 	joining []*job         // wait for others, and join their transaction
@@ -324,10 +326,10 @@ func (w *writer) disconnect() {
 // After a long turn, the moment is longer. The host is then probably so busy that the others ask less often, and their
 // owners have few chances left before their leases end [G1].
 func (w *writer) pause(crowded bool) {
-	const shortestGap, longestGap, stretch = 2 * time.Millisecond, 500 * time.Millisecond, 50 * time.Millisecond
+	const shortestGap, stretch = 2 * time.Millisecond, 50 * time.Millisecond
 	gap := shortestGap
 	if !w.got.IsZero() {
-		gap = min(max(gap, (w.freed.Sub(w.got)-stretch)/3), longestGap)
+		gap = max(gap, min((w.freed.Sub(w.got)-stretch)/3, w.longestGap))
 	}
 	w.got = time.Time{}
 	now := time.Now()

@@ -116,13 +116,17 @@ func erasureKeepsNothing(w *world) {
 }
 
 func erasureRace(w *world) {
-	ctx, o := w.as("nina"), w.settled("k")
-	race(8, func(i int) {
-		if err := []driver.Store{w.a, w.b}[i%2].Erase(ctx, o.ID, []byte("hashes")); err != nil {
-			w.Errorf("Erase: %v", err)
-		}
-	})
-	w.equal("the number of entries", len(w.adminLog(driver.AdminFilter{})), 1)
+	const rounds = 30 // in one round, the first erasure can end before the others begin
+	ctx := w.as("nina")
+	for round := range rounds {
+		o := w.settled(fmt.Sprint(round))
+		race(4, func(i int) {
+			if err := []driver.Store{w.a, w.b}[i%2].Erase(ctx, o.ID, []byte("hashes")); err != nil {
+				w.Errorf("Erase: %v", err)
+			}
+		})
+	}
+	w.equal("the number of entries", len(w.adminLog(driver.AdminFilter{})), rounds)
 }
 
 func adminLogPages(w *world) {

@@ -2,6 +2,6 @@
 SELECT m.version, m.store_id, m.realm, m.secret, m.token_key, m.revision, m.replicated,
        m.admission_bound, m.replication_wait_bound, m.clock_step_bound, m.admission_leeway, m.issue_skew, m.purge_margin,
        m.max_grant_lifetime, m.retain_operations, m.raised_at, m.lifetime_before,
-       m.epoch, m.epoch_since, statement_timestamp()
+       m.epoch, greatest(m.epoch_since, 'epoch'), statement_timestamp()    -- Go has no time for -infinity
   FROM pawl.meta AS m
  WHERE m.one
