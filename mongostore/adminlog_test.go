@@ -21,8 +21,10 @@ func noChangeWithoutEntry(t *testing.T, uri string) {
 	must(t, run(ctx, s.db, doc("createIndexes", s.options.Collection, "indexes", bson.A{one}), nil))
 
 	for _, err := range []error{s.Erase(ctx, n.ID, []byte("hashes")), s.Release(ctx, "other"), errorOf(s.RaiseEpoch(ctx))} {
-		wantError(t, err, driver.ErrMisconfigured, "nothing was changed")
+		wantError(t, err, driver.ErrMisconfigured, "a unique index") // the store's regular check can find it first
 	}
+	must(t, run(ctx, s.db, doc("dropIndexes", s.options.Collection, "index", "one"), nil))
+	s, _ = openWired(t, uri, Options{})
 	guarded, err := s.Guarded(ctx)
 	if k := find(t, s, n); err != nil || k.Operation.Erased != nil || k.Epoch.Number != 1 || len(guarded) != 1 {
 		t.Errorf("got %+v and the guarded kinds %q, error = %v", k, guarded, err)
