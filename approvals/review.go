@@ -15,7 +15,7 @@ type Review struct {
 	// After the action has started, this is the status of its operation, such as "succeeded".
 	Status  string          `json:"status"`
 	Kind    string          `json:"kind"`
-	Details json.RawMessage `json:"details"`
+	Details json.RawMessage `json:"details"` // of a tool call, with the fields in the order in which the tool gets them
 
 	For              string    `json:"for"` // the asker's principal
 	Tenant           string    `json:"tenant,omitempty"`
@@ -38,6 +38,14 @@ type Review struct {
 
 	// DisplayNames has what people call the listed ones among For, Approved, and the sources of Events.
 	DisplayNames map[string]string `json:"display_names,omitempty"`
+
+	// SettledAt is when the action succeeded or failed.
+	SettledAt time.Time `json:"settled_at,omitzero"`
+	// After is the ID of an earlier request for the same tool call. If the tool answered that one with an error, the
+	// deciding yes of a person with the right operate records it as failed. [Desk.Approve] leaves it open.
+	After string `json:"after,omitempty"`
+	// CanceledAt is when the agent's client canceled a tool call that waited. A yes still runs the call.
+	CanceledAt time.Time `json:"canceled_at,omitzero"`
 }
 
 // Filter selects requests. The zero value is the first page of all.

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -141,7 +141,7 @@ func (v *visit) Sentence(i driver.Intent) template.HTML {
 // subjectOf returns how a sentence begins, and the fields that follow. Many tools share a kind, so a tool call names its tool.
 func subjectOf(kind string, fields []field) (template.HTML, []field) {
 	n := len(fields) - 2
-	if !strings.HasPrefix(kind, api.ToolKinds) || n < 0 || fields[n].Name != "server" || fields[n+1].Name != "tool" {
+	if !strings.HasPrefix(kind, rules.ToolKinds) || n < 0 || fields[n].Name != "server" || fields[n+1].Name != "tool" {
 		return text(kind), fields
 	}
 	for i := range n {

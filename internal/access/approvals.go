@@ -134,7 +134,16 @@ func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	if err != nil {
 		return api.Waiting{}, err
 	}
-	id, err := d.Ask(ctx, by, desk.Request{ID: body.ID, Intent: intent, Why: body.Why, Wait: wait, Stop: body.Stop})
+	id, err := d.Ask(ctx, by, desk.Request{
+		ID:       body.ID,
+		Intent:   intent,
+		Why:      body.Why,
+		Wait:     wait,
+		Stop:     body.Stop,
+		Ordered:  rules.OrderedDetails(intent, body.Intent.Details),
+		After:    body.After,
+		Canceled: body.Canceled,
+	})
 	if driver.ClassOf(err) != driver.ErrPending {
 		return api.Waiting{}, err
 	}
@@ -161,13 +170,21 @@ func (s *Session) Reviews(ctx context.Context, f approvals.Filter, named *api.Ca
 	return reviewList(reviews, next), err
 }
 
-// Answer approves or denies a request.
+// Answer approves or denies a request. With the right Operate, the deciding yes to a tool call also resolves the call
+// that it follows.
 func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review, error) {
 	d, by, err := s.atDesk(Approve, body.Caller)
 	if err != nil || body.Approve == nil {
 		return approvals.Review{}, cmp.Or(err, invalid("the member approve must be true or false"))
 	}
-	return review(d.Answer(ctx, by, body.Seen, body.Why, *body.Approve))
+	r, err := review(d.Answer(ctx, by, body.Seen, body.Why, *body.Approve))
+	if err != nil || r.After == "" || r.Status != rules.RequestApproved || s.Need(Operate) != nil {
+		return r, err
+	}
+	if err := s.resolveEarlier(ctx, r, body.From); err != nil { // the yes counts all the same
+		s.gates.gate.Logger().WarnContext(ctx, "pawl: the earlier tool call stays open", "request", r.After, "error", err)
+	}
+	return r, nil
 }
 
 // TryYes is Answer for a trial. It reports whether the yes counts, and doesn't use the store.

@@ -31,7 +31,10 @@ func (s *Session) Earlier(ctx context.Context, requestID string) (e Earlier, err
 	if err != nil || r.Seen == "" {
 		return e, err
 	}
-	intent := driver.Intent{Kind: r.Kind, Details: string(r.Details)}
+	intent, err := rules.NewIntent(r.Kind, r.Details) // a tool call's details can have another order
+	if err != nil {
+		return e, err
+	}
 	search := *s // also in another tenant that the person answers for
 	search.credential.Limits = s.answering()
 	short := driver.Grant{Intent: intent}.Brief().Intent

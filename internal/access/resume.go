@@ -3,8 +3,10 @@ package access
 import (
 	"cmp"
 	"context"
-	"strings"
+	"fmt"
 
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
@@ -20,10 +22,14 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 	}
 	k, err := s.find(ctx, id)
 	switch o := k.Operation; {
-	case err != nil || o == nil || k.Request == nil || !o.Caller.SameIdentity(caller) || !strings.HasPrefix(o.Intent.Kind, api.ToolKinds): // [S1]
-		return r, cmp.Or(err, rules.NotFound())
+	case err != nil:
+		return r, err
+	case o == nil || k.Request == nil || !o.Caller.SameIdentity(caller) || !rules.IsToolKind(o.Intent.Kind): // [S1]
+		return r, rules.NotFound()
 	case o.Status.Settled():
 		r.SettledFor = max(0, k.Now.Sub(o.SettledAt).Milliseconds())
+	case rules.ToolAnswered(*o):
+		r.Answered = true
 	default:
 		watch := wait.Start()
 		if task, taken := s.gates.tasks.ResumeTask(ctx, k); taken {
@@ -31,4 +37,32 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 		}
 	}
 	return r, nil
+}
+
+// resolveEarlier records the tool call that an approved request follows as failed, if the tool answered it with an
+// error. Only the asker says which call that is, so it must have the same caller and intent [T2].
+func (s *Session) resolveEarlier(ctx context.Context, r approvals.Review, from api.From) error {
+	later, err := s.findGrant(ctx, r.Tenant, r.ID)
+	if err != nil || later.Request == nil {
+		return err
+	}
+	earlier, err := s.findGrant(ctx, r.Tenant, r.After)
+	if err != nil {
+		return err
+	}
+	o, q := earlier.Operation, later.Request
+	if o == nil || !rules.ToolAnswered(*o) || o.Intent != q.Intent || !o.Caller.SameIdentity(q.For) {
+		return nil
+	}
+	reason := fmt.Sprintf("a person approved the same call again, as %s, after %s", r.ID, o.Reason)
+	_, err = s.Resolve(ctx, o.ID.String(), api.Resolution{
+		Outcome:     api.Outcome{Status: api.Failed},
+		Reason:      rules.Outcome{Reason: reason}.Bounded().Reason,
+		MayStillRun: true, // the call has ended
+		From:        from,
+	})
+	if driver.ReasonOf(err) == rules.ReasonNotResolvable { // another person was faster
+		return nil
+	}
+	return err
 }

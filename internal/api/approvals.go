@@ -17,6 +17,10 @@ type Ask struct {
 	Wait   string `json:"wait,omitempty"` // such as "45s"
 	From          // who asks, and may then use the grant
 
+	// These are only for tool calls. A released server refuses them, and so never approves such a request by a free rule.
+	After    string `json:"after,omitempty"`    // the ID of an earlier request; only people can approve this one
+	Canceled bool   `json:"canceled,omitempty"` // the client has canceled its call; this asks nothing
+
 	Stop <-chan struct{} `json:"-"` // in a server: ends the wait early
 }
 

@@ -20,6 +20,11 @@ type Request struct {
 	Why    string
 	Wait   time.Duration
 	Stop   <-chan struct{} // ends the wait early; can be nil
+
+	// These are only for tool calls. See driver.Request.
+	Ordered  string
+	After    string
+	Canceled bool // the call changes nothing but the request's CanceledAt
 }
 
 // longestLog ends a request that is asked again and again.
@@ -29,12 +34,23 @@ const longestLog = 100
 func (d *Desk) Ask(ctx context.Context, by Person, r Request) (driver.OperationID, error) {
 	by, err := by.checked(r.Why)
 	use := driver.Use{Issuer: d.identity.Realm, Namespace: by.Tenant, Name: r.ID}
-	q := &driver.Request{ID: rules.OperationID(d.identity.Secret, use, by.Caller), Use: use, For: by.Caller, Intent: r.Intent, Why: r.Why}
+	q := &driver.Request{
+		ID:      rules.OperationID(d.identity.Secret, use, by.Caller),
+		Use:     use,
+		For:     by.Caller,
+		Intent:  r.Intent,
+		Why:     r.Why,
+		Ordered: r.Ordered,
+		After:   r.After,
+	}
 	if err != nil {
 		return q.ID, err
 	}
-	if err := d.checkRequest(q); err != nil {
+	if err := cmp.Or(d.checkRequest(q), checkToolCall(r)); err != nil {
 		return q.ID, err
+	}
+	if r.Canceled {
+		return q.ID, d.noteCanceled(ctx, q)
 	}
 	k, err := d.write(ctx, q, by, uncounted)
 	if errors.Is(err, errUncounted) {
@@ -84,6 +100,9 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known, c count) (none 
 		status = rules.RequestStatus(k)
 	}
 	r, err := d.rules.of(q.Intent)
+	if q.After != "" || k.Request != nil && k.Request.After != "" {
+		r, err = d.rules.withPeople(q.Intent)
+	}
 	if err == nil {
 		err = d.gate.CanPerform(q.Intent) // so that no person approves in vain
 	}
@@ -92,8 +111,10 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known, c count) (none 
 		return none, nil
 	case status == rules.RequestExpired && (len(rules.RequestLog(k)) >= longestLog || !before.ApprovedAt.IsZero() && before.Epoch == k.Epoch.Number):
 		return d.revoking(record(d.identity, k), k, "Pawl"), nil // an admission can still be under way
-	case err != nil || status == rules.RequestWaiting: // [Q7] even if the rule here is free
+	case err != nil:
 		return none, err
+	case status == rules.RequestWaiting: // [Q7] even if the rule here is free
+		return d.canceledAt(k, time.Time{}), nil
 	case before != nil:
 		r = d.rules.renewing(before, r)
 	}
@@ -109,6 +130,7 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known, c count) (none 
 	}
 	next := s.Request
 	next.For, next.AskedAt, next.Epoch, next.AnswerBy = q.For, k.Now, k.Epoch.Number, k.Now.Add(r.AnswerWithin)
+	next.CanceledAt = time.Time{}
 	if !r.Free {
 		s.Grant, next.ApprovedAt, s.MaxWaiting = nil, time.Time{}, r.MaxWaiting
 		return s, nil
@@ -159,7 +181,7 @@ func (d *Desk) result(q *driver.Request, k driver.Known) error {
 		return expired(k)
 	}
 	hint := d.rules.hint(q.Intent)
-	if r, err := d.rules.of(q.Intent); err == nil && r.PerDay > 0 {
+	if r, err := d.rules.of(q.Intent); err == nil && r.PerDay > 0 && k.Request.After == "" {
 		hint = fmt.Sprintf("; only %d such actions a day need no approval", r.PerDay)
 	}
 	return driver.Errorf(driver.ErrPending, "%q waits for approval until %s, and nothing has run; ask again with the same ID%s",

@@ -3,6 +3,7 @@
 package desk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -123,17 +124,24 @@ func (d *Desk) find(ctx context.Context, id driver.OperationID) (driver.Known, e
 	return d.gate.Store().Find(ctx, id)
 }
 
+// change writes a decision.
+func (d *Desk) change(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
+	defer cancel()
+	return d.store.Consider(ctx, id, decide)
+}
+
 // consider writes a decision, and tells the gate's log and OnEvent what it changed.
 func (d *Desk) consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
-	writing, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
-	defer cancel()
 	var step driver.Step
-	k, err := d.store.Consider(writing, id, func(k driver.Known) (_ driver.Step, err error) {
+	var logged int // before the step
+	k, err := d.change(ctx, id, func(k driver.Known) (_ driver.Step, err error) {
+		logged = len(cmp.Or(k.Request, &driver.Request{}).Log)
 		step, err = decide(k)
 		return step, err
 	})
 	switch {
-	case err != nil || step.Request == nil:
+	case err != nil || step.Request == nil || len(step.Request.Log) == logged:
 		return k, err
 	case k.Request == nil || len(k.Request.Log) != len(step.Request.Log): // [Q10]
 		return k, refused("too_many_requests", "%d requests of this caller are waiting under this rule, which is its limit; "+

@@ -27,6 +27,9 @@ type Review struct {
 	Result, Reason                     string
 	Events                             []admin.Event
 	DisplayNames                       map[string]string
+	SettledAt                          time.Time
+	After                              string
+	CanceledAt                         time.Time
 }
 
 // Filter is an approvals.Filter.
@@ -192,9 +195,21 @@ func (d *Desk) selecting(by Person, limits rules.Limits, cursor string) (f drive
 func (d *Desk) review(by Person, k driver.Known) Review {
 	q := k.Request
 	v := Review{
-		ID: q.Use.Name, OperationID: q.ID.String(), Status: rules.RequestStatus(k), Kind: q.Intent.Kind, Details: []byte(q.Intent.Details),
-		For: q.For.Principal, Tenant: q.For.Tenant, IdentityProvider: q.For.IdentityProvider, Why: q.Why,
-		AskedAt: q.AskedAt, AnswerBy: q.AnswerBy, YourAnswer: d.answerOf(by, k), DisplayNames: d.displayNames(q),
+		ID:               q.Use.Name,
+		OperationID:      q.ID.String(),
+		Status:           rules.RequestStatus(k),
+		Kind:             q.Intent.Kind,
+		Details:          []byte(cmp.Or(q.Ordered, q.Intent.Details)),
+		For:              q.For.Principal,
+		Tenant:           q.For.Tenant,
+		IdentityProvider: q.For.IdentityProvider,
+		Why:              q.Why,
+		AskedAt:          q.AskedAt,
+		AnswerBy:         q.AnswerBy,
+		YourAnswer:       d.answerOf(by, k),
+		DisplayNames:     d.displayNames(q),
+		After:            q.After,
+		CanceledAt:       q.CanceledAt,
 	}
 	v.Rule, v.People = d.applying(k)
 	for _, yes := range d.counting(q, v.Rule) {
@@ -208,6 +223,9 @@ func (d *Desk) review(by Person, k driver.Known) Review {
 		v.Reason = v.Events[len(v.Events)-1].Reason
 	case o != nil && rules.SameAction(d.identity, k, q):
 		v.Result, v.Reason = strings.ToValidUTF8(string(o.Result), "\ufffd"), o.Reason
+		if o.Status != driver.Revoked {
+			v.SettledAt = o.SettledAt
+		}
 	}
 	switch r, err := d.mayAnswer(by, k); {
 	case v.Status != rules.RequestWaiting:

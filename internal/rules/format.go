@@ -39,3 +39,10 @@ func VoidOf(person, why string) string {
 	}
 	return text
 }
+
+// The beginnings of the reason of a tool call that has ended with an answer. One instance writes them, and another reads them.
+const (
+	ToolError       = "the tool answered with an error: "
+	ToolServerError = "the MCP server answered with an error: "
+	ToolQuestion    = "the tool answered with a question, and the client didn't answer that in time"
+)

@@ -1,0 +1,59 @@
+package desk
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file has what only the requests of tool calls need.
+
+// checkToolCall refuses the fields for tool calls in a request of another kind.
+func checkToolCall(r Request) error {
+	if (r.After != "" || r.Canceled) && !rules.IsToolKind(r.Intent.Kind) {
+		return driver.Errorf(driver.ErrInvalid,
+			"after and canceled are only for tool calls, whose kinds begin with %q; leave them out", rules.ToolKinds)
+	}
+	return rules.CheckOptionalID("the ID of the earlier request", r.After)
+}
+
+// withPeople returns the rule for a request that no free rule may approve [T2].
+func (all ruleSet) withPeople(i driver.Intent) (rule, error) {
+	r, err := slices.DeleteFunc(slices.Clone(all), func(r rule) bool { return r.Free }).of(i)
+	if err != nil {
+		return r, refused("no_rule", "only a person can approve this call once more, and no rule of the kind %s lets "+
+			"a person approve it; nothing was asked; add a rule that isn't free", i.Kind)
+	}
+	return r, nil
+}
+
+// noteCanceled records that the client of a waiting request has canceled its call. It never creates or renews a request.
+func (d *Desk) noteCanceled(ctx context.Context, q *driver.Request) error {
+	k, err := d.change(ctx, q.ID, func(k driver.Known) (none driver.Step, _ error) {
+		if k.Request == nil {
+			return none, notFound()
+		}
+		if !rules.SameAction(d.identity, k, q) || rules.RequestStatus(k) != rules.RequestWaiting {
+			return none, nil
+		}
+		return d.canceledAt(k, k.Now), nil
+	})
+	if err != nil {
+		return err
+	}
+	return d.result(q, k)
+}
+
+// canceledAt returns the step that sets a request's CanceledAt. It adds nothing to the log, because a client that
+// times out each minute would fill it, and each entry sends a notice.
+func (d *Desk) canceledAt(k driver.Known, at time.Time) driver.Step {
+	if k.Request.CanceledAt.IsZero() == at.IsZero() {
+		return driver.Step{}
+	}
+	q := *k.Request
+	q.CanceledAt = at
+	return driver.Step{StoreID: d.identity.StoreID, Request: &q, Grant: k.Grant}
+}
