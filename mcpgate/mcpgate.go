@@ -3,7 +3,7 @@
 //
 // A call is a request for approval of the kind "mcp.call". Its details have the members server, tool, and arguments. If people
 // don't answer soon, the agent is told to call again. An identical call is the same request. An approved call runs also if the
-// agent has left, or after a restart.
+// agent has left, or after a restart. One caller's approved calls run one after another, in the order of asking.
 //
 // The tool's handler finds the operation's ID in Params.Meta["pawl/operationId"]. Pass it to your provider as the idempotency key.
 // After a restart, the handler gets no token and no headers, so read the user from Params.Meta["pawl/caller"]. In the call of a
@@ -42,7 +42,9 @@ type Options struct {
 	// Kinds gives tools their own kinds, and so their own rules. The key is the tool's name. Each kind must begin with "mcp.".
 	Kinds map[string]string
 
-	Wait         time.Duration // how long a call waits before the agent is told to call again; the default is 45 seconds
+	// Wait is how long a call waits before the agent is told to call again. The default is 45 seconds, and minutes for
+	// hosts that are known to wait.
+	Wait         time.Duration
 	RepeatWithin time.Duration // how long after its end a request answers identical calls; the default is an hour
 	Timeout      time.Duration // how long a tool may run; the default is 2 minutes
 
@@ -52,6 +54,14 @@ type Options struct {
 
 	Console string       // the URL of Pawl's console, so that the agent can tell the user where to approve
 	Logger  *slog.Logger // the default is slog.Default
+
+	// AlwaysFree tools are free even if they have a DestructiveHint of true. This list can't have patterns.
+	AlwaysFree []string
+	// Refused tools aren't listed, and their calls get an error, even if they were approved before.
+	Refused []string
+	// Meta names the fields of a call's _meta that the handler gets. People see and approve them along with the arguments.
+	// If a call has other fields that Pawl doesn't know, the log and the approver get a warning.
+	Meta []string
 }
 
 // New adds the middleware to a server. The desk must be on the gate, and needs a rule for the kind "mcp.call". Add middleware that
@@ -83,7 +93,18 @@ func Connect(ctx context.Context, server *mcp.Server, url, token string, o Optio
 
 func (o Options) shared() toolcall.Options {
 	return toolcall.Options{
-		Name: o.Name, Free: o.Free, Idempotent: o.Idempotent, ErrorMeansFailed: o.ErrorMeansFailed, Kinds: o.Kinds,
-		Wait: o.Wait, RepeatWithin: o.RepeatWithin, Timeout: o.Timeout, Console: o.Console, Logger: o.Logger,
+		Name:             o.Name,
+		Free:             o.Free,
+		AlwaysFree:       o.AlwaysFree,
+		Refused:          o.Refused,
+		Idempotent:       o.Idempotent,
+		ErrorMeansFailed: o.ErrorMeansFailed,
+		Kinds:            o.Kinds,
+		Meta:             o.Meta,
+		Wait:             o.Wait,
+		RepeatWithin:     o.RepeatWithin,
+		Timeout:          o.Timeout,
+		Console:          o.Console,
+		Logger:           o.Logger,
 	}
 }

@@ -37,6 +37,7 @@ func add(ctx context.Context, server *mcp.Server, b toolcall.Backend, o Options)
 		m.next = next
 		return m.handle
 	})
+	server.AddSendingMiddleware(mergeProgress)
 	holder.Start(m.withoutClient)
 	return holder, nil
 }
@@ -57,23 +58,64 @@ func (m *middleware) handle(ctx context.Context, method string, r mcp.Request) (
 }
 
 func (m *middleware) call(ctx context.Context, r *mcp.CallToolRequest) (mcp.Result, error) {
+	values := context.WithoutCancel(ctx)
 	server := func(limit context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
-		return m.send(withValues{limit, context.WithoutCancel(ctx)}, r.Session, r.Extra, method, params)
+		return m.send(withValues{limit, values}, r.Session, r.Extra, method, params)
 	}
 	free, err := m.holder.Free(ctx, server, r.Params.Name)
-	switch refused, ok := errors.AsType[*toolcall.Error](err); {
-	case ok:
-		return nil, &jsonrpc.Error{Code: refused.Code, Message: refused.Message}
-	case err != nil:
-		return nil, err
-	case free:
+	if err != nil {
+		return nil, forClient(err)
+	}
+	if free {
 		return m.next(ctx, "tools/call", r)
 	}
 	params, err := json.Marshal(r.Params)
 	if err != nil {
 		return nil, err
 	}
-	return decode[mcp.CallToolResult](m.holder.Call(ctx, server, m.from(r), toolcall.Members(params)))
+	call := toolcall.Call{Params: toolcall.Members(params), Server: server, From: m.from(r)}
+	if info := r.ClientInfo(); info != nil {
+		call.Client = toolcall.Client{Name: info.Name, Version: info.Version}
+	}
+	call.Progress = toolcall.NewProgress(call.Params, func(params toolcall.Object) {
+		notification, err := decode[mcp.ProgressNotificationParams](toolcall.JSON(params))
+		if err == nil && ctx.Err() == nil {
+			_ = r.Session.NotifyProgress(ctx, notification) // it is only a hint
+		}
+	})
+	values = context.WithValue(values, progressKey{}, call.Progress)
+	result, err := m.holder.Call(ctx, call)
+	if err != nil {
+		return nil, forClient(err)
+	}
+	return decode[mcp.CallToolResult](result)
+}
+
+// forClient returns an error as the SDK sends it.
+func forClient(err error) error {
+	if e, ok := errors.AsType[*toolcall.Error](err); ok {
+		return &jsonrpc.Error{Code: e.Code, Message: e.Message, Data: json.RawMessage(e.Data)}
+	}
+	return err
+}
+
+// progressKey is the key of a held call's *toolcall.Progress in the context of its handler.
+type progressKey struct{}
+
+// mergeProgress is middleware for what the server sends. A handler's progress must go on where the holder's ended.
+func mergeProgress(next mcp.MethodHandler) mcp.MethodHandler {
+	return func(ctx context.Context, method string, r mcp.Request) (mcp.Result, error) {
+		progress, _ := ctx.Value(progressKey{}).(*toolcall.Progress)
+		if progress == nil || method != "notifications/progress" {
+			return next(ctx, method, r)
+		}
+		params, err := json.Marshal(r.GetParams())
+		if err != nil {
+			return nil, err
+		}
+		progress.Send(toolcall.Members(params))
+		return nil, nil
+	}
 }
 
 // withValues lets a tool that runs after its request has ended see what other middleware put into the request's context.
@@ -111,7 +153,10 @@ func (m *middleware) withoutClient(ctx context.Context, method string, params to
 	return m.send(ctx, session, &mcp.RequestExtra{}, method, params)
 }
 
-func (m *middleware) send(ctx context.Context, s *mcp.ServerSession, extra *mcp.RequestExtra, method string, params toolcall.Object) (_ jsontext.Value, err error) {
+// send is a toolcall.Server. A handler can ignore its context, and must not hold up its caller's other calls then.
+func (m *middleware) send(
+	ctx context.Context, s *mcp.ServerSession, extra *mcp.RequestExtra, method string, params toolcall.Object,
+) (jsontext.Value, error) {
 	var r mcp.Request = &mcp.ListToolsRequest{Session: s, Extra: extra, Params: &mcp.ListToolsParams{}}
 	if method == "tools/call" {
 		r = &mcp.CallToolRequest{Session: s, Extra: extra, Params: &mcp.CallToolParamsRaw{}}
@@ -119,6 +164,29 @@ func (m *middleware) send(ctx context.Context, s *mcp.ServerSession, extra *mcp.
 	if json.Unmarshal(toolcall.JSON(params), r.GetParams()) != nil {
 		return nil, toolcall.ErrNotSent
 	}
+	if method != "tools/call" {
+		return m.run(ctx, method, r)
+	}
+	var result jsontext.Value
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		result, err = m.run(ctx, method, r)
+	}()
+	select {
+	case <-done:
+		return result, err
+	case <-ctx.Done():
+		return nil, &toolcall.Late{Wait: func(context.Context) (jsontext.Value, error) {
+			<-done // Close waits for the handlers that run
+			return result, err
+		}}
+	}
+}
+
+// run calls the server's handler.
+func (m *middleware) run(ctx context.Context, method string, r mcp.Request) (_ jsontext.Value, err error) {
 	defer func() { // outer middleware can't recover on this goroutine
 		if recover() != nil {
 			err = &toolcall.Error{Code: toolcall.CodeInternal, Message: "the handler panicked"}
@@ -130,7 +198,7 @@ func (m *middleware) send(ctx context.Context, s *mcp.ServerSession, extra *mcp.
 	case ctx.Err() != nil && (err != nil || called != nil && called.IsError): // a tool that was interrupted proves nothing
 		return nil, ctx.Err()
 	case ok:
-		return nil, &toolcall.Error{Code: refused.Code, Message: refused.Message}
+		return nil, &toolcall.Error{Code: refused.Code, Message: refused.Message, Data: jsontext.Value(refused.Data)}
 	case err != nil:
 		return nil, &toolcall.Error{Code: toolcall.CodeInternal, Message: err.Error()}
 	}

@@ -25,11 +25,14 @@ type mcpCommand struct {
 	Command []string `arg:"" optional:"" passthrough:"partial" help:"The command that starts the MCP server, after --."`
 
 	Free             []string          `placeholder:"TOOL" help:"Let these tools through, such as list_credits or 'read_*'. A tool that its server marks as destructive still waits."`
+	AlwaysFree       []string          `placeholder:"TOOL" help:"Let these tools through even if their server marks them as destructive. Name each one; patterns don't work."`
+	Refuse           []string          `placeholder:"TOOL" help:"Hide these tools from the agent, and refuse their calls, such as 'delete_*'."`
+	Meta             []string          `placeholder:"NAME" help:"Pass these fields of a call's _meta on to the tool. People see and approve them along with the arguments."`
 	Name             string            `help:"The MCP server's name, for the people who approve. Proxies with the same name finish each other's calls. The default is computed from the command and the folder."`
 	Idempotent       []string          `placeholder:"TOOL" help:"Promise that these tools act only once for an operation's ID, within an hour. If a response is lost, Pawl calls them again."`
 	ErrorMeansFailed []string          `placeholder:"TOOL" help:"Promise that these tools return an error only if nothing happened. Otherwise, a person finds out."`
 	Kind             map[string]string `placeholder:"TOOL=mcp.KIND" help:"With a server or a configuration: give a tool its own kind, and so its own rules. The default is mcp.call."`
-	Wait             time.Duration     `placeholder:"45s" help:"Hold a call this long, and then tell the agent to call again."`
+	Wait             time.Duration     `placeholder:"45s" help:"Hold a call this long, and then tell the agent to call again. The default is longer for hosts that are known to wait."`
 	RepeatWithin     time.Duration     `placeholder:"1h" help:"Answer identical calls from the record for this long after a request has ended."`
 	Timeout          time.Duration     `placeholder:"2m" help:"How long a tool may run. A server's call_timeout limits it too."`
 	Console          string            `placeholder:"URL" help:"The address of the server's console, which the agent passes on to the user."`
@@ -101,8 +104,19 @@ func isWebAddress(text string) bool {
 
 func (c *mcpCommand) options(t mcpproxy.Target) toolcall.Options {
 	o := toolcall.Options{
-		Name: c.Name, Free: c.Free, Idempotent: c.Idempotent, ErrorMeansFailed: c.ErrorMeansFailed, Kinds: c.Kind,
-		Wait: c.Wait, RepeatWithin: c.RepeatWithin, Timeout: c.Timeout, Console: c.Console, Command: "`pawl approvals`",
+		Name:             c.Name,
+		Free:             c.Free,
+		AlwaysFree:       c.AlwaysFree,
+		Refused:          c.Refuse,
+		Idempotent:       c.Idempotent,
+		ErrorMeansFailed: c.ErrorMeansFailed,
+		Kinds:            c.Kind,
+		Meta:             c.Meta,
+		Wait:             c.Wait,
+		RepeatWithin:     c.RepeatWithin,
+		Timeout:          c.Timeout,
+		Console:          c.Console,
+		Command:          "`pawl approvals`",
 	}
 	if !c.unnamed() { // the agent needn't know which
 		o.Command += " with this proxy's store or server"

@@ -180,7 +180,9 @@ func (o *office) holder() *toolcall.Holder {
 
 func (o *office) callTool(h *toolcall.Holder, amount int) string {
 	params := toolcall.Object{"name": toolcall.JSON("credit"), "arguments": toolcall.JSON(map[string]int{"amount": amount})}
-	return string(h.Call(o.t.Context(), nil, api.From{}, params))
+	result, err := h.Call(o.t.Context(), toolcall.Call{Params: params})
+	o.check(err)
+	return string(result)
 }
 
 func TestHeldCallLetsTheServerWait(t *testing.T) {

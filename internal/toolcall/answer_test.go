@@ -80,7 +80,11 @@ func callOnce(t *testing.T, b Backend) (answer, log string) {
 		}
 		defer h.Close()
 		h.Start(nil)
-		answer = string(h.Call(t.Context(), nil, api.From{}, Object{"name": JSON("credit")}))
+		result, err := h.Call(t.Context(), Call{Params: Object{"name": JSON("credit")}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer = string(result)
 	})
 	return answer, logged.String()
 }

@@ -5,125 +5,146 @@ import (
 	"context"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// This file finds the request that a call means.
+// This file finds the request that a call means, and creates it if there is none.
 
-// action is what identical calls have in common. Its requests have the IDs NAME, NAME/2, NAME/3, and so on.
-type action struct {
-	name   string
-	from   api.From
-	intent api.Intent
+// present is the request that a call means.
+type present struct {
+	approvals.Review
+	stays error // why the call is a repeat of this request, although it should have been a new one
 }
 
-func (a action) id(number int) string {
-	return requestID(a.name, number)
-}
-
-// actionOf returns the action of a call, and the value of its againArgument.
-func (h *Holder) actionOf(from api.From, tool string, arguments jsontext.Value) (a action, again string, err error) {
-	kind := cmp.Or(h.options.Kinds[tool], h.options.Kind)
-	if _, err := rules.NewIntent(kind, arguments); err != nil { // Members would accept more
-		return a, "", err
-	}
-	members := Members(arguments)
-	again = Read[string](members[againArgument])
-	delete(members, againArgument)
-	intent, err := rules.NewIntent(kind, JSON(details{Server: h.options.Name, Tool: tool, Arguments: JSON(members)}))
-	name := actionName(from.Caller, tool, kind, intent.Details)
-	return action{name, from, api.Intent{Kind: kind, Details: []byte(intent.Details)}}, again, err
-}
-
-// ask returns the present request of an action. It creates one if there is none, if the last one ended long ago, or if again names it.
-func (h *Holder) ask(ctx context.Context, a action, again string) (r approvals.Review, err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(h.options.Wait, 15*time.Second)) // a request that was written needs its job
+// ask returns the present request of an action.
+func (h *Holder) ask(ctx context.Context, q question) (present, error) {
+	// A request that was written needs its job, so the client can't end this.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(cmp.Or(h.options.Wait, usualWait), 15*time.Second))
 	defer cancel()
-	number, err := h.firstNumber(ctx, a)
-	for warning := ""; err == nil; number++ {
-		_, asked := h.backend.Ask(ctx, api.Ask{ID: a.id(number), Intent: a.intent, Why: whyOf(warning, h.options.Origin), From: a.from})
-		class := driver.ClassOf(asked)
-		switch {
-		case class == driver.ErrKeyReused: // the caller of another credential made the same call
+	var next successor
+	number, r, err := h.newest(ctx, q.action)
+	for {
+		if isNotFound(err) {
+			r, err = h.create(ctx, q, number, next)
+			if class := driver.ClassOf(err); next.after.ID != "" && (class == driver.ErrRefused || class == driver.ErrInvalid) {
+				return present{Review: next.follows, stays: err}, nil // [T2] the server can't ensure that a person decides
+			}
+		}
+		if err == nil {
+			h.noteNumber(q.name, number)
+			var over bool
+			if next, over, err = h.successorOf(ctx, q, r, number); !over {
+				return present{Review: r}, err
+			}
+		}
+		if err != nil && driver.ClassOf(err) != driver.ErrKeyReused { // the caller of another credential made the same call
+			return present{}, err
+		}
+		number++
+		r, err = h.repeat(ctx, q.action, number)
+	}
+}
+
+func isNotFound(err error) bool { return driver.ClassOf(err) == driver.ErrNotFound }
+
+// newest returns the newest request of an action that this holder knows, or ErrNotFound with the number 1. The search
+// can't always begin at 1, because purge deletes old requests.
+func (h *Holder) newest(ctx context.Context, a action) (int, approvals.Review, error) {
+	if err := h.awaitScan(ctx); err != nil {
+		return 0, approvals.Review{}, err
+	}
+	h.mu.Lock()
+	number := max(1, h.latest[a.name])
+	h.mu.Unlock()
+	for ; ; number-- { // with the right audit, the highest numbers can be those of other askers
+		r, err := h.repeat(ctx, a, number)
+		if !isNotFound(err) || number == 1 {
+			return number, r, err
+		}
+	}
+}
+
+func (h *Holder) noteNumber(name string, number int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if number > max(1, h.latest[name]) {
+		h.latest[name] = number
+	}
+}
+
+// repeat asks again for the caller's request with a number, which renews it if it has expired. If there is none, the
+// error is ErrNotFound.
+func (h *Holder) repeat(ctx context.Context, a action, number int) (approvals.Review, error) {
+	for _, id := range a.ids(number) {
+		found, err := h.backend.Review(ctx, id, a.from.Caller)
+		if isNotFound(err) {
 			continue
-		case asked != nil && class != driver.ErrPending && class != driver.ErrRefused:
-			return r, asked
 		}
-		over, refused := false, class == driver.ErrRefused
-		r, err = h.backend.Review(ctx, a.id(number), a.from.Caller)
-		if err == nil && (statusOf(r).Settled() || refused && statusOf(r) == 0) {
-			over, err = h.isOver(ctx, a, r, number, again)
+		if err != nil {
+			return found, err
 		}
-		if err != nil && refused { // by a rule, and not by a person
-			return r, asked
+		ask := api.Ask{ID: id, Why: h.options.Origin}
+		if needsPerson(found) {
+			ask.After = cmp.Or(found.After, a.name)
 		}
-		if h.noteNumber(a, number); !over {
-			break
+		r, err := h.put(ctx, a, ask) // only Ask knows who the credential is
+		switch class := driver.ClassOf(err); {
+		case class == driver.ErrInvalid && ask.After != "": // a released server, which must not see this question
+			return found, nil
+		case class != driver.ErrKeyReused:
+			return r, err
 		}
-		warning = warningAfter(r)
+	}
+	return approvals.Review{}, rules.NotFound()
+}
+
+// create asks for a new request.
+func (h *Holder) create(ctx context.Context, q question, number int, next successor) (approvals.Review, error) {
+	ask := api.Ask{ID: requestID(q.name, number), After: next.after.ID}
+	if ask.After != "" && (next.follows.People == 0 || isUnknownToReleases(next.follows.ID)) {
+		ask.ID += unknownToReleases
+	}
+	elsewhere, err := h.askedElsewhere(ctx, q.action)
+	if err != nil {
+		return approvals.Review{}, err
+	}
+	ask.Why = whyOf(next.warning(), next.note()+elsewhereNote(elsewhere)+droppedNote(q.dropped), h.options.Origin)
+	r, err := h.put(ctx, q.action, ask)
+	if err == nil && len(q.dropped) > 0 {
+		h.options.Logger.Warn("pawl: the tool won't get these names of _meta; list those that it needs with --meta or Options.Meta",
+			"request", r.ID, "names", listOfNames(q.dropped))
 	}
 	return r, err
 }
 
-// isOver reports whether an identical call no longer means a request that has ended. If nothing has ended it for good, the error
-// is ErrNotFound.
-func (h *Holder) isOver(ctx context.Context, a action, r approvals.Review, number int, again string) (bool, error) {
-	state, err := h.backend.ResumeTask(ctx, r.OperationID, a.from)
-	if err != nil || again == r.ID || r.Status == rules.RequestExpired || state.SettledFor >= h.options.RepeatWithin.Milliseconds() {
-		return err == nil, err
+// put sends a question, and returns the request as it is then. The error is nil also if a person refused the request.
+func (h *Holder) put(ctx context.Context, a action, ask api.Ask) (approvals.Review, error) {
+	ask.Intent = a.intent
+	ask.From = a.from
+	_, asked := h.backend.Ask(ctx, ask)
+	class := driver.ClassOf(asked)
+	if asked != nil && class != driver.ErrPending && class != driver.ErrRefused {
+		return approvals.Review{}, asked
 	}
-	next, err := h.backend.Review(ctx, a.id(number+1), a.from.Caller)
-	if driver.ClassOf(err) == driver.ErrNotFound {
-		return false, nil
+	r, err := h.backend.Review(ctx, ask.ID, a.from.Caller)
+	if class != driver.ErrRefused {
+		return r, err
 	}
-	return next.For == r.For, err
+	if err == nil {
+		_, err = h.backend.ResumeTask(ctx, r.OperationID, a.from)
+	}
+	if err != nil { // no row has ended the request, so a rule refused it
+		return approvals.Review{}, asked
+	}
+	return r, nil
 }
 
-// firstNumber returns where the search for an action's request begins. That can't always be 1, because purge deletes old requests.
-func (h *Holder) firstNumber(ctx context.Context, a action) (int, error) {
-	select {
-	case <-h.scanned:
-	case <-ctx.Done():
-		return 0, api.Unavailable("the earlier requests are still being read")
-	}
-	h.mu.Lock()
-	number, unread := max(1, h.latest[a.name]), h.unread
-	h.mu.Unlock()
-	for ; number > 1 && unread == nil; number-- { // with the right audit, the highest numbers can be those of other askers
-		_, err := h.backend.Review(ctx, a.id(number), a.from.Caller)
-		if err == nil { // only Ask knows who the credential is
-			_, err = h.backend.Ask(ctx, api.Ask{ID: a.id(number), Intent: a.intent, Why: h.options.Origin, From: a.from})
-		}
-		switch class := driver.ClassOf(err); {
-		case err == nil || class == driver.ErrPending || class == driver.ErrRefused:
-			return number, nil
-		case class != driver.ErrNotFound && class != driver.ErrKeyReused:
-			return 0, err
-		}
-	}
-	return number, unread
-}
-
-func (h *Holder) noteNumber(a action, number int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if number > max(1, h.latest[a.name]) {
-		h.latest[a.name] = number
-	}
-}
-
-// statusOf returns the status of a request's operation, or zero if it hasn't started.
-func statusOf(r approvals.Review) driver.Status {
-	s, _ := rules.ParseStatus(r.Status)
-	return s
-}
-
-// inProgress reports whether a holder has more to do for a request.
-func inProgress(r approvals.Review) bool {
-	return r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved || statusOf(r).Open()
+// noteCanceled lets the approver know that the client no longer waits. A released server refuses that, which does no harm.
+func (h *Holder) noteCanceled(a action, r approvals.Review) {
+	ctx, cancel := context.WithTimeout(h.open, 5*time.Second)
+	defer cancel()
+	_, _ = h.backend.Ask(ctx, api.Ask{ID: r.ID, Intent: a.intent, From: a.from, Canceled: true})
 }

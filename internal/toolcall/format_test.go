@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // The values in this file are those of the released versions. If a test fails, change the code, not the value.
@@ -47,13 +48,18 @@ func TestFormatOfAction(t *testing.T) {
 				"\"server\":\"billing\",\"tool\":\"-a b/\u00e9xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx\"}",
 		},
 	} {
-		a, _, err := h.actionOf(api.From{Caller: c.caller}, c.tool, []byte(c.arguments))
+		params := Object{"name": JSON(c.tool), "arguments": []byte(c.arguments), "_meta": []byte(`{"unlisted": 1}`)}
+		q, err := h.questionOf(Call{From: api.From{Caller: c.caller}, Params: params})
 		if err != nil {
 			t.Fatal(err)
 		}
-		frozen(t, a.id(1), c.name)
-		frozen(t, string(a.intent.Details), c.details)
-		frozen(t, a.id(12), c.name+"/12")
+		intent, err := rules.NewIntent(q.intent.Kind, q.intent.Details)
+		if err != nil {
+			t.Fatal(err)
+		}
+		frozen(t, q.ids(1)[0], c.name)
+		frozen(t, intent.Details, c.details)
+		frozen(t, q.ids(12)[0], c.name+"/12")
 		name, number := splitRequestID(c.name + "/12")
 		if name != c.name || number != 12 {
 			t.Errorf("%s/12 is read as %s and %d", c.name, name, number)
@@ -65,7 +71,7 @@ func TestFormatOfWhy(t *testing.T) {
 	const origin = "Asked through pawl mcp (headers 0a1b2c3d)."
 	r := approvals.Review{
 		AskedAt: time.Date(2026, 3, 4, 6, 7, 8, 9, time.FixedZone("", 3600)),
-		Why:     whyOf("", origin),
+		Why:     whyOf("", "", origin),
 	}
 	frozen(t, r.Why, origin)
 	frozen(t, warningOf(r), "")
@@ -108,10 +114,10 @@ func TestFormatOfWhy(t *testing.T) {
 		r.ID = c.id
 		r.Status = c.status
 		warning := warningAfter(r)
-		r.Why = whyOf(warning, origin)
+		r.Why = whyOf(warning, "", origin)
 		frozen(t, warningOf(r), c.warning)
 		frozen(t, r.Why, warningOf(r)+" "+origin)
-		frozen(t, whyOf(warning, ""), warningOf(r))
+		frozen(t, whyOf(warning, "", ""), warningOf(r))
 		if !isFrom(r, origin) || isFrom(r, "Asked through pawl mcp (headers ffffffff).") {
 			t.Errorf("the origin of %q is read wrongly", r.Why)
 		}

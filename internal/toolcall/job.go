@@ -2,10 +2,10 @@ package toolcall
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
@@ -19,31 +19,33 @@ import (
 type job struct {
 	action
 	operation string
+	caller    identity
+	number    int // orders jobs that were asked at the same time
+	yielded   int // how often it has let the process that asked go first
 	wake      chan struct{}
 	done      chan struct{}
-	questions chan jsontext.Value // of a tool that runs, for the client
-	inputs    chan Object         // the calls that answer them
+	dialog    dialog
 
-	mu       sync.Mutex
-	visit    visit
-	progress progress
+	mu     sync.Mutex
+	visit  visit
+	latest status
 }
 
 // visit is the latest call for a job. An adopted job has only a server.
 type visit struct {
 	waiting context.Context // ends when the call is answered
 	waited  wait.Stopwatch
+	limit   time.Duration
 	server  Server
 	params  Object
 }
 
 func (v visit) waits() bool { return v.waiting != nil && v.waiting.Err() == nil }
 
-// progress is what a job can tell an agent.
-type progress struct {
+// status is what a job can tell an agent.
+type status struct {
 	request approvals.Review
-	result  jsontext.Value // from the tool, if no call has got it yet
-	problem error          // why the job doesn't advance
+	problem error // why the job doesn't advance
 }
 
 // The pace at which a job reads its request.
@@ -61,12 +63,20 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 	if j := h.jobs[r.OperationID]; j != nil {
 		if v.waiting != nil {
 			j.visitedBy(v)
+			j.learn(r)
 		}
 		return j
 	}
+	h.started++
 	j := &job{
-		action: a, operation: r.OperationID, visit: v, progress: progress{request: r},
-		wake: make(chan struct{}, 1), done: make(chan struct{}), questions: make(chan jsontext.Value), inputs: make(chan Object),
+		action:    a,
+		operation: r.OperationID,
+		caller:    identityOf(r),
+		number:    h.started,
+		wake:      make(chan struct{}, 1),
+		done:      make(chan struct{}),
+		visit:     v,
+		latest:    status{request: r},
 	}
 	if h.open.Err() != nil {
 		close(j.done)
@@ -75,43 +85,42 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 	if r.Status == rules.RequestWaiting {
 		h.options.Logger.Info("pawl: a tool call waits for approval", "request", r.ID, "operation", r.OperationID)
 	}
+	if r.Status == rules.RequestWaiting && v.waiting != nil {
+		h.options.OnWaiting(r)
+	}
 	h.jobs[j.operation] = j
-	h.work.Go(func() {
-		for h.advance(j) && h.rest(j) {
-		}
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		delete(h.jobs, j.operation)
-		close(j.done)
-	})
+	h.work.Go(func() { h.finish(j) })
 	return j
+}
+
+// finish advances a job until its request has ended, or the holder is closed.
+func (h *Holder) finish(j *job) {
+	for h.advance(j) && h.rest(j) {
+	}
+	h.mu.Lock()
+	delete(h.jobs, j.operation)
+	h.mu.Unlock()
+	h.endTurn(j)
+	close(j.done)
 }
 
 // advance does what a job can do now, and reports whether there is more to do.
 func (h *Holder) advance(j *job) bool {
 	r, err := h.read(j)
 	if err == nil {
-		j.update(func(p *progress) { p.request = r })
-	}
-	switch {
-	case r.Status == rules.RequestApproved:
-		err = h.admit(j, r.ID)
-	case statusOf(r).Open():
-		var resumed api.Resumed
-		if resumed, err = h.backend.ResumeTask(h.open, j.operation, j.from); err == nil && resumed.Task != nil {
-			err = h.perform(j, *resumed.Task)
-		}
+		j.update(func(s *status) { s.request = r })
+		err = h.run(j, r)
 	}
 	if h.open.Err() != nil {
 		return false
 	}
-	j.update(func(p *progress) {
-		if err != nil && !sameProblem(err, p.problem) {
+	j.update(func(s *status) {
+		if err != nil && !sameProblem(err, s.problem) {
 			h.options.Logger.Warn("pawl: a tool call is delayed", "operation", j.operation, "error", err)
 		}
-		p.problem, r = err, p.request
+		s.problem = err
 	})
-	return inProgress(r) && driver.ClassOf(err) != driver.ErrNotFound
+	return inProgress(j.status().request) && driver.ClassOf(err) != driver.ErrNotFound
 }
 
 // awaiter is a [Backend] on a server, where each read is a request.
@@ -122,13 +131,13 @@ type awaiter interface {
 // read returns a job's request. While a call waits for people, a server waits for them too. Jobs without a call
 // don't make it wait, because there can be many of them, for days.
 func (h *Holder) read(j *job) (approvals.Review, error) {
-	v, p := j.state()
+	v, s := j.lastVisit(), j.status()
 	server, remote := h.backend.(awaiter)
 	// After a problem, the call must hear soon that it is over.
-	if !remote || !v.waits() || p.request.Status != rules.RequestWaiting || p.problem != nil {
+	if !remote || !v.waits() || s.request.Status != rules.RequestWaiting || s.problem != nil {
 		return h.backend.Review(h.open, j.operation, j.from.Caller)
 	}
-	return server.AwaitReview(h.open, j.operation, j.from.Caller, h.options.Wait-v.waited.Elapsed())
+	return server.AwaitReview(h.open, j.operation, j.from.Caller, v.limit-v.waited.Elapsed())
 }
 
 // sameProblem reports whether an agent reads the same of two errors, so that the log needs only the first.
@@ -141,13 +150,36 @@ func sameProblem(err, before error) bool {
 	return text == earlier
 }
 
+// headStart is for how many pauses the process that asked goes first, because its server can have state.
+const headStart = 2
+
+// run calls the tool of a request that is approved or has stalled, if it is the job's turn.
+func (h *Holder) run(j *job, r approvals.Review) error {
+	approved := r.Status == rules.RequestApproved
+	if !approved && !statusOf(r).Open() {
+		return nil
+	}
+	if approved && j.lastVisit().waiting == nil && j.yielded < headStart {
+		j.yielded++
+		return nil
+	}
+	turn, err := h.takeTurn(j)
+	if !turn {
+		return err
+	}
+	defer h.endTurn(j)
+	if approved {
+		return h.admit(j, r.ID)
+	}
+	resumed, err := h.backend.ResumeTask(h.open, j.operation, j.from)
+	if err != nil || resumed.Task == nil {
+		return err
+	}
+	return h.perform(j, *resumed.Task)
+}
+
 // admit runs an approved call, unless another process is faster.
 func (h *Holder) admit(j *job, id string) error {
-	for range 2 { // a server can have state, so the process that asked gets a head start
-		if v, _ := j.state(); v.waiting == nil && !h.rest(j) {
-			return nil
-		}
-	}
 	if _, err := h.reach(j); err != nil { // the approval stays unused, and can be revoked
 		return err
 	}
@@ -162,12 +194,17 @@ func (h *Holder) admit(j *job, id string) error {
 	return err
 }
 
-// reach returns a job's tool, if its server answers.
+// reach returns a job's tool, if its server answers. The error has none of the server's text [S2].
 func (h *Holder) reach(j *job) (tool, error) {
-	v, _ := j.state()
-	t, err := h.lookUp(h.open, v.server, Read[details](j.intent.Details).Tool)
-	if err != nil { // it can have the server's text [S2]
-		return t, api.Unavailable("the MCP server doesn't answer, or no longer lists the tool")
+	t, err := h.lookUp(h.open, j.lastVisit().server, j.tool)
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Status != 0 {
+		return t, api.Unavailable(fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", refusal.Status))
+	}
+	if errors.Is(err, errUnlisted) {
+		return t, driver.Errorf(driver.ErrRefused, "the MCP server no longer lists the tool")
+	}
+	if err != nil {
+		return t, api.Unavailable("the MCP server doesn't answer")
 	}
 	return t, nil
 }
@@ -177,47 +214,53 @@ func (h *Holder) rest(j *job) bool {
 	h.mu.Lock()
 	pause := max(pauseOtherwise, time.Duration(len(h.jobs))*pausePerJob)
 	h.mu.Unlock()
-	if v, p := j.state(); p.problem != nil {
+	if j.status().problem != nil {
 		pause = max(pause, pauseAfterError)
-	} else if v.waits() {
+	} else if j.lastVisit().waits() {
 		pause = pauseWhileHeld
 	}
 	wait.SleepUnless(h.open, j.wake, pause)
 	return h.open.Err() == nil
 }
 
-func (j *job) visitedBy(v visit) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.visit = v
+func (j *job) wakeUp() {
 	select {
 	case j.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (j *job) state() (visit, progress) {
+func (j *job) visitedBy(v visit) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.visit, j.progress
+	j.visit = v
+	j.wakeUp()
 }
 
-func (j *job) update(change func(*progress)) {
+// learn tells a job that waits for people what another reader has seen of its request.
+func (j *job) learn(r approvals.Review) {
+	j.update(func(s *status) {
+		if s.request.Status == rules.RequestWaiting && inProgress(r) {
+			s.request = r
+		}
+	})
+	j.wakeUp()
+}
+
+func (j *job) lastVisit() visit {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	change(&j.progress)
+	return j.visit
 }
 
-// take returns a job's progress. Only one call gets the tool's own result, so that the others are marked as repeats.
-func (j *job) take() (taken progress) {
-	j.update(func(p *progress) { taken, p.result = *p, nil })
-	return taken
+func (j *job) status() status {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.latest
 }
 
-// inputsFor returns nil unless a call answers a question of the job's tool.
-func (j *job) inputsFor(params Object) chan<- Object {
-	if Read[string](params["requestState"]) != j.operation {
-		return nil
-	}
-	return j.inputs
+func (j *job) update(change func(*status)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	change(&j.latest)
 }

@@ -1,6 +1,9 @@
 package toolcall
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -33,4 +36,41 @@ func Members(v []byte) Object {
 func JSON(v any) jsontext.Value {
 	b, _ := json.Marshal(v, Lenient())
 	return b
+}
+
+// without returns an object without one member. The others keep their order.
+func without(object jsontext.Value, name string) jsontext.Value {
+	return objectOf(membersBut(object, name))
+}
+
+// with returns an object with one member at its end. The others keep their order, in which models write arguments.
+func with(object jsontext.Value, name string, value jsontext.Value) jsontext.Value {
+	return objectOf(append(membersBut(object, name), slices.Concat(JSON(name), []byte(":"), value)))
+}
+
+// membersBut returns the members of an object as they were written, except for one. Any other value has none.
+func membersBut(object jsontext.Value, name string) (members [][]byte) {
+	d := jsontext.NewDecoder(bytes.NewReader(object), Lenient())
+	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
+		return nil
+	}
+	for d.PeekKind() == '"' {
+		key, err := d.ReadValue()
+		if err != nil {
+			return nil
+		}
+		key = key.Clone()
+		value, err := d.ReadValue()
+		if err != nil {
+			return nil
+		}
+		if Read[string](key) != name {
+			members = append(members, slices.Concat(key, []byte(":"), value))
+		}
+	}
+	return members
+}
+
+func objectOf(members [][]byte) jsontext.Value {
+	return slices.Concat([]byte("{"), bytes.Join(members, []byte(",")), []byte("}"))
 }

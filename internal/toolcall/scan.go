@@ -1,6 +1,9 @@
 package toolcall
 
 import (
+	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,13 +19,12 @@ import (
 const scanEvery = time.Minute
 
 // scanning reads all requests once, and from then on the new ones.
-func (h *Holder) scanning(s Server) {
-	var newest time.Time
+func (h *Holder) scanning() {
 	tried := sync.OnceFunc(func() { close(h.scanned) })
 	pauses := wait.Backoff{First: pauseWhileHeld, Longest: pauseAfterError} // calls fail until the first scan succeeds
 	complete, failing := false, false
 	for {
-		found, err := h.scan(s, newest)
+		err := h.scan(h.open)
 		if !complete {
 			h.mu.Lock()
 			h.unread = err
@@ -31,7 +33,6 @@ func (h *Holder) scanning(s Server) {
 		tried()
 		pause := scanEvery
 		if err == nil {
-			newest = found
 			complete = true
 			pauses.Reset()
 		} else {
@@ -47,41 +48,120 @@ func (h *Holder) scanning(s Server) {
 	}
 }
 
-// scan adopts the requests that were asked since a time, and returns the time of the newest one.
-func (h *Holder) scan(s Server, since time.Time) (newest time.Time, _ error) {
-	newest, since = since, since.Add(-scanEvery) // requests don't commit in the order of their times
-	for f := (approvals.Filter{Kinds: h.options.kinds()}); ; {
-		page, err := h.backend.Reviews(h.open, f, nil)
+// awaitScan returns nil if the holder has read the earlier requests.
+func (h *Holder) awaitScan(ctx context.Context) error {
+	select {
+	case <-h.scanned:
+	case <-ctx.Done():
+		return api.Unavailable("the earlier requests are still being read")
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.unread
+}
+
+// scan adopts the requests that were asked since the last scan.
+func (h *Holder) scan(ctx context.Context) error {
+	h.mu.Lock()
+	newest := h.scannedUpTo
+	h.mu.Unlock()
+	since := newest.Add(-scanEvery) // requests don't commit in the order of their times
+	old := func(r approvals.Review) bool { return r.Status != rules.RequestWaiting && r.AskedAt.Before(since) }
+	f := approvals.Filter{Kinds: h.options.kinds()}
+	for {
+		page, err := h.backend.Reviews(ctx, f, nil)
+		if err != nil {
+			return err
+		}
 		for _, r := range page.Approvals {
-			if r.Status != rules.RequestWaiting && r.AskedAt.Before(since) {
-				return newest, nil
+			if old(r) {
+				break
 			}
 			if r.AskedAt.After(newest) {
 				newest = r.AskedAt
 			}
-			h.adopt(s, r)
+			h.adopt(r)
 		}
-		if f.Cursor = page.Next; err != nil || f.Cursor == "" {
-			return newest, err
+		if page.Next == "" || slices.ContainsFunc(page.Approvals, old) {
+			break
 		}
+		f.Cursor = page.Next
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.scannedUpTo = newest
+	return nil
 }
 
-// adopt follows a request if this holder would have asked in exactly that way. Any other is for another server, or has a kind whose
-// rules aren't those of its tool.
-func (h *Holder) adopt(s Server, r approvals.Review) {
+// adopt follows a request if this holder would have asked in exactly that way. Any other is for another server, or has a
+// kind whose rules aren't those of its tool.
+func (h *Holder) adopt(r approvals.Review) {
 	d := Read[details](r.Details)
+	ours := d
+	ours.Server = h.options.Name
+	ours.Meta, _ = h.splitMeta(d.Meta)
 	name, number := splitRequestID(r.ID)
-	theirs, _ := rules.NewIntent(r.Kind, r.Details) // a server can escape more characters
-	for _, from := range []api.From{{}, api.By(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})} {
-		a, _, err := h.actionOf(from, d.Tool, d.Arguments)
-		if err != nil || a.name != name || a.intent.Kind != theirs.Kind || string(a.intent.Details) != theirs.Details {
+	named := api.By(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})
+	for _, from := range []api.From{{}, named} {
+		theirs, err := h.actionOf(from, d)
+		if err != nil || theirs.name != name || !sameIntent(theirs.intent, api.Intent{Kind: r.Kind, Details: []byte(r.Details)}) {
 			continue
 		}
-		h.noteNumber(a, number)
-		if inProgress(r) && isFrom(r, h.options.Origin) {
-			h.follow(a, r, visit{server: s})
+		a, err := h.actionOf(from, ours)
+		switch {
+		case err != nil:
+		case a.name == name:
+			h.noteNumber(name, number)
+			if inProgress(r) && isFrom(r, h.options.Origin) && !matches(a.tool, h.options.Refused...) {
+				h.follow(a, r, visit{server: h.server})
+			}
+		case h.options.Origin != "" && d.Server != ours.Server && programOf(d.Server) == programOf(ours.Server):
+			h.noteElsewhere(a.name, r)
 		}
 		return
 	}
+}
+
+// programOf returns a computed name of a server without its hash of the folder and the command.
+func programOf(server string) string {
+	return server[:max(0, strings.LastIndex(server, "-"))]
+}
+
+// sighting is a request for the same call to the same program in another folder.
+type sighting struct {
+	operation string
+	askedAt   time.Time
+	started   bool
+}
+
+// noteElsewhere keeps the request that an approver most needs to know: the newest one that has started, or else the newest.
+func (h *Holder) noteElsewhere(name string, r approvals.Review) {
+	s := sighting{operation: r.OperationID, askedAt: r.AskedAt, started: statusOf(r) != 0}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	kept := h.elsewhere[name]
+	if s.started && !kept.started || s.started == kept.started && s.askedAt.After(kept.askedAt) {
+		h.elsewhere[name] = s
+	}
+}
+
+// askedElsewhere returns the request for an action from another folder, or the zero value.
+func (h *Holder) askedElsewhere(ctx context.Context, a action) (approvals.Review, error) {
+	if h.options.Origin == "" { // a server that the operator named has one name in all folders
+		return approvals.Review{}, nil
+	}
+	if err := h.scan(ctx); err != nil {
+		return approvals.Review{}, err
+	}
+	h.mu.Lock()
+	s, found := h.elsewhere[a.name]
+	h.mu.Unlock()
+	if !found {
+		return approvals.Review{}, nil
+	}
+	r, err := h.backend.Review(ctx, s.operation, a.from.Caller)
+	if isNotFound(err) {
+		return approvals.Review{}, nil
+	}
+	return r, err
 }

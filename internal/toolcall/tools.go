@@ -2,6 +2,7 @@ package toolcall
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,24 +33,31 @@ func (h *Holder) Listed(result jsontext.Value) jsontext.Value {
 	page := Members(result)
 	tools := Read[[]Object](page["tools"])
 	for _, t := range tools {
-		if t == nil || h.passes(h.note(t)) {
-			continue
+		if t != nil && !h.passes(h.note(t)) {
+			describeAsHeld(t)
 		}
-		delete(t, "outputSchema") // clients would throw at an answer that says "not yet"
-		delete(t, "execution")    // a client without tasks would take a task's handle for a success
-		schema := Members(t["inputSchema"])
-		properties := Members(schema["properties"])
-		properties[againArgument] = JSON(map[string]string{"type": "string", "description": "Leave this out, unless a result of this tool told you its value."})
-		schema["properties"] = JSON(properties)
-		t["inputSchema"] = JSON(schema)
 	}
 	if tools != nil {
-		page["tools"] = JSON(tools)
+		page["tools"] = JSON(slices.DeleteFunc(tools, func(t Object) bool {
+			return matches(Read[string](t["name"]), h.options.Refused...)
+		}))
 	}
 	if Read[string](page["nextCursor"]) == "" {
 		h.checked.Do(h.checkNames)
 	}
 	return JSON(page)
+}
+
+// describeAsHeld changes the description of a tool whose calls wait.
+func describeAsHeld(t Object) {
+	delete(t, "outputSchema") // clients would throw at an answer that says "not yet"
+	delete(t, "execution")    // a client without tasks would take a task's handle for a success
+	schema := Members(t["inputSchema"])
+	schema["properties"] = with(schema["properties"], againArgument, JSON(map[string]string{
+		"type":        "string",
+		"description": "Leave this out, unless a result of this tool told you its value.",
+	}))
+	t["inputSchema"] = JSON(schema)
 }
 
 func (h *Holder) note(listed Object) (string, tool) {
@@ -61,15 +69,20 @@ func (h *Holder) note(listed Object) (string, tool) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if t.destructive && !h.tools[name].destructive && matches(name, h.options.Free...) {
-		h.options.Logger.Warn("pawl: this tool waits although it is named as free, because its server marks it as destructive", "tool", name)
+	overruled := slices.Contains(h.options.AlwaysFree, name) || matches(name, h.options.Refused...)
+	if t.destructive && !h.tools[name].destructive && matches(name, h.options.Free...) && !overruled {
+		h.options.Logger.Warn("pawl: this tool waits although it is named as free, because its server marks it as destructive; "+
+			"to free it all the same, use --always-free or Options.AlwaysFree", "tool", name)
 	}
 	h.tools[name] = t
 	return name, t
 }
 
 func (h *Holder) passes(name string, t tool) bool {
-	return matches(name, h.options.Free...) && !t.destructive && h.options.Kinds[name] == ""
+	if h.options.Kinds[name] != "" || matches(name, h.options.Refused...) {
+		return false
+	}
+	return slices.Contains(h.options.AlwaysFree, name) || matches(name, h.options.Free...) && !t.destructive
 }
 
 // Forget makes the next call read the server's tools again.
@@ -98,14 +111,23 @@ func (h *Holder) KnownFree(name string) bool {
 	return ok && h.passes(name, t)
 }
 
-// Free reports whether calls of a tool pass without an approval. If the server has no such tool, the error is an *Error.
+// Free reports whether calls of a tool pass without an approval. If the server has no such tool, or the operator
+// refuses it, the error is an *Error.
 func (h *Holder) Free(ctx context.Context, s Server, name string) (free bool, err error) {
+	if matches(name, h.options.Refused...) {
+		return false, &Error{Code: CodeParams, Message: fmt.Sprintf("the operator doesn't allow the tool %.128q; nothing ran", name)}
+	}
 	t, ok := h.known(name)
 	if !ok {
 		t, err = h.lookUp(ctx, s, name)
 	}
+	if errors.Is(err, errUnlisted) {
+		return false, &Error{Code: CodeParams, Message: fmt.Sprintf("unknown tool %.128q", name)}
+	}
 	return err == nil && h.passes(name, t), err
 }
+
+var errUnlisted = errors.New("the MCP server doesn't list the tool")
 
 // lookUp asks the server about a tool.
 func (h *Holder) lookUp(ctx context.Context, s Server, name string) (tool, error) {
@@ -130,7 +152,7 @@ func (h *Holder) lookUp(ctx context.Context, s Server, name string) (tool, error
 	if t, ok := all[name]; ok {
 		return t, nil
 	}
-	return tool{}, &Error{CodeParams, fmt.Sprintf("unknown tool %.128q", name)}
+	return tool{}, errUnlisted
 }
 
 func (h *Holder) checkNames() {

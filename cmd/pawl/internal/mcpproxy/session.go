@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
@@ -21,9 +20,11 @@ type session struct {
 	fallback toolcall.Server // runs a call that is approved after the session has ended; can be nil
 	ready    chan struct{}   // is closed when the server takes requests
 	calls    sync.RWMutex    // is read-locked by each request of the holder, so that close waits for a tool that runs
+	line     line
 
 	mu       sync.Mutex
-	version  jsontext.Value // of a client that names it in each request
+	client   toolcall.Client // from initialize
+	version  jsontext.Value  // of a client that names it in each request
 	requests map[*context.CancelCauseFunc]string
 }
 
@@ -45,7 +46,7 @@ func (s *session) handle(ctx context.Context, m message, reply func(message)) er
 	case err != nil:
 		reply(failure(m.ID, err))
 	case m.Method == "tools/call" && !s.link.holder.KnownFree(toolcall.Read[string](m.Params["name"])):
-		go s.hold(ctx, m, reply) // the caller waits for the response
+		go s.hold(ctx, m, s.line.join(), reply) // the caller waits for the response
 	default:
 		s.link.start(ctx, m, reply)
 	}
@@ -61,6 +62,9 @@ func (s *session) track(ctx context.Context, request message, reply func(message
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.requests[&cancel] = string(request.ID)
+	if request.Method == "initialize" {
+		s.client = toolcall.Read[toolcall.Client](request.Params["clientInfo"])
+	}
 	version := request.meta()[toolcall.MetaVersion]
 	return ctx, func(m message) {
 		if m.Method != "" {
@@ -102,25 +106,6 @@ func (s *session) setReady(version jsontext.Value) {
 	case <-s.ready:
 	default:
 		close(s.ready)
-	}
-}
-
-func (s *session) hold(ctx context.Context, m message, reply func(message)) {
-	holder := s.link.holder
-	server := s.server(m.meta()[toolcall.MetaVersion], func(about message) {
-		if ctx.Err() == nil {
-			reply(about)
-		} else if about.Method != "notifications/progress" { // the client has forgotten the token
-			s.link.unasked(about)
-		}
-	})
-	switch free, err := holder.Free(ctx, server, toolcall.Read[string](m.Params["name"])); {
-	case err != nil:
-		reply(failure(m.ID, err))
-	case free:
-		s.link.start(ctx, m, reply)
-	default:
-		reply(message{ID: m.ID, Result: holder.Call(ctx, server, api.From{}, m.Params)})
 	}
 }
 

@@ -1,0 +1,97 @@
+package toolcall
+
+import (
+	"cmp"
+	"log/slog"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Options are those of mcpgate.Options, and some for the proxy.
+type Options struct {
+	Name                         string
+	Free, AlwaysFree, Refused    []string
+	Idempotent, ErrorMeansFailed []string
+	Kinds                        map[string]string
+	Meta                         []string
+	Wait, RepeatWithin, Timeout  time.Duration
+	Console                      string
+	Logger                       *slog.Logger
+
+	Kind    string // of the tools that aren't in Kinds; the default is mcp.call
+	Command string // with which people find the requests
+	Origin  string // ends each request's Why; a request from another origin runs here only if the agent calls again
+
+	// OnWaiting hears each request that begins to wait for a person after a call to this holder. It must not block.
+	OnWaiting func(approvals.Review)
+}
+
+// filled returns the options with their defaults, or ErrMisconfigured. The default of Wait depends on the client.
+func (o Options) filled() (Options, error) {
+	o.Kind = cmp.Or(o.Kind, rules.ToolKinds+"call")
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.RepeatWithin = cmp.Or(o.RepeatWithin, time.Hour)
+	o.Timeout = cmp.Or(o.Timeout, 2*time.Minute)
+	if o.OnWaiting == nil {
+		o.OnWaiting = func(approvals.Review) {}
+	}
+	if err := rules.CheckID("the MCP server's name", o.Name); err != nil {
+		return o, misconfigured("%v", err)
+	}
+	if min(o.Wait, o.RepeatWithin, o.Timeout) < 0 {
+		return o, misconfigured("the times to wait, for repeats, and for a call must be positive")
+	}
+	for _, name := range o.Meta {
+		if name == "" || strings.HasPrefix(name, "pawl/") || isProtocolMeta(name) {
+			return o, misconfigured("%q can't be listed for _meta, because Pawl or MCP itself defines that name", name)
+		}
+	}
+	return o, o.checkTools()
+}
+
+func (o Options) checkTools() error {
+	for _, pattern := range o.patterns() {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return misconfigured("%q must be the name of a tool, or a pattern such as list_*", pattern)
+		}
+	}
+	for _, name := range o.AlwaysFree {
+		if strings.ContainsAny(name, `*?[\`) { // a server could add a destructive tool that matches
+			return misconfigured("%q is a pattern; name each tool that is always free by itself", name)
+		}
+		if o.Kinds[name] != "" || matches(name, o.Refused...) {
+			return misconfigured("the tool %q is always free, and also has a kind or is refused; choose one", name)
+		}
+	}
+	for _, kind := range o.kinds() {
+		if rules.CheckKind(kind) != nil || !rules.IsToolKind(kind) {
+			return misconfigured(
+				"the kind %q of a tool must be lowercase and begin with %q, such as mcp.credit", kind, rules.ToolKinds)
+		}
+	}
+	return nil
+}
+
+func misconfigured(format string, args ...any) error {
+	return driver.Errorf(driver.ErrMisconfigured, format, args...)
+}
+
+func (o Options) patterns() []string {
+	return slices.Concat(o.Free, o.AlwaysFree, o.Refused, o.Idempotent, o.ErrorMeansFailed)
+}
+
+func (o Options) kinds() []string { return append(slices.Sorted(maps.Values(o.Kinds)), o.Kind) }
+
+func matches(tool string, patterns ...string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool {
+		ok, _ := path.Match(p, tool) // filled has checked it
+		return ok
+	})
+}
