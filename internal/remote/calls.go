@@ -39,7 +39,7 @@ func read[T any](r response, err error) (answer T, _ error) {
 func decode(text []byte, v any) error {
 	return jsonv2.Unmarshal(text, v, jsonv2.WithUnmarshalers(jsonv2.UnmarshalFunc(func(raw []byte, details *json.RawMessage) error {
 		*details = bytes.Clone(raw)
-		return (*jsontext.Value)(details).Canonicalize()
+		return (*jsontext.Value)(details).Canonicalize(jsontext.ReorderRawObjects(false)) // a tool call has its own order
 	})))
 }
 

@@ -48,6 +48,12 @@ type status struct {
 	problem error // why the job doesn't advance
 }
 
+// set takes a newer view of the request. The details stay, because a released instance drops their order when it writes.
+func (s *status) set(r approvals.Review) {
+	r.Details = s.request.Details
+	s.request = r
+}
+
 // The pace at which a job reads its request.
 const (
 	pauseWhileHeld  = 200 * time.Millisecond
@@ -108,7 +114,7 @@ func (h *Holder) finish(j *job) {
 func (h *Holder) advance(j *job) bool {
 	r, err := h.read(j)
 	if err == nil {
-		j.update(func(s *status) { s.request = r })
+		j.update(func(s *status) { s.set(r) })
 		err = h.run(j, r)
 	}
 	if h.open.Err() != nil {
@@ -241,7 +247,7 @@ func (j *job) visitedBy(v visit) {
 func (j *job) learn(r approvals.Review) {
 	j.update(func(s *status) {
 		if s.request.Status == rules.RequestWaiting && inProgress(r) {
-			s.request = r
+			s.set(r)
 		}
 	})
 	j.wakeUp()

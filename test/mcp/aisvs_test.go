@@ -32,7 +32,7 @@ func TestAISVS_C9_2_2_ApproverSeesAllArguments(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		long := strings.Repeat("x", 15000)
 		r := w.agent().run("succeeded", create, `{"z": 1e2, "a": {"text": "`+long+`"}}`)
-		canonical := `"arguments":{"a":{"text":"` + long + `"},"z":100}`
+		canonical := `"arguments":{"z":100,"a":{"text":"` + long + `"}}`
 		w.equal("details", string(w.review(r.id).Details), `{`+canonical+`,"server":"billing","tool":"create_credit"}`)
 		w.has(w.calls.String(), canonical)
 	})

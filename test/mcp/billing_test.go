@@ -25,6 +25,7 @@ type billing struct {
 	events      notes
 	environment notes
 	during      atomic.Pointer[func(context.Context)] // runs in the next call, after the action
+	failure     atomic.Pointer[error]                 // of the next call
 	newest      atomic.Pointer[mcp.Server]
 }
 
@@ -39,6 +40,9 @@ func (b *billing) act(ctx context.Context, r *mcp.CallToolRequest, in map[string
 	}
 	if during := b.during.Swap(nil); during != nil {
 		(*during)(ctx)
+	}
+	if err := b.failure.Swap(nil); err != nil {
+		return nil, creditResult{}, *err
 	}
 	if in["fail"] != nil {
 		return nil, creditResult{}, errors.New("the ledger is locked")

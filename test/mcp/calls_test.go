@@ -35,9 +35,9 @@ func TestHeldCallGetsTheToolsResult(t *testing.T) {
 		r := a.call("succeeded", create, credit)
 		w.equal("the result", r.text, `{"id":"cr_1"}`)
 		w.equal("the structured result", fmt.Sprint(r.StructuredContent), "map[id:cr_1]")
-		w.await(&a.heard, "progress of mine")
+		w.await(&a.heard, "progress of mine: 1,")
 		w.has(w.calls.String(), `"pawl/operationId":"`+w.review(r.id).OperationID, `"principal":"mcp-agent"`, credit)
-		w.lacks(w.calls.String(), "not approved")
+		w.lacks(w.calls.String(), "from the client")
 	})
 }
 
@@ -189,7 +189,7 @@ func TestErrorProvesNothing(t *testing.T) {
 		r := a.run("needs_reconciliation", create, `{"fail":1}`)
 		w.has(r.text, "the ledger is locked", "may have happened")
 		w.pass(48 * time.Hour)
-		a.call("needs_reconciliation", create, `{"fail":1,"pawl_again":"`+r.id+`"}`)
+		a.call("needs_reconciliation", create, `{"fail":1}`)
 		must(admin.Resolve(w.Context(), w.store, r.operation, admin.Resolution{Succeeded: true, Result: "cr_77", By: "carol", Reason: "found"}))
 		w.has(a.call("succeeded", create, `{"fail":1}`).text, "cr_77")
 		w.ran(1)
@@ -282,6 +282,7 @@ func TestCanceledCallStillRuns(t *testing.T) {
 		w.eventually("a request", func() bool { return len(w.requests()) > 0 })
 		cancel()
 		call.Wait()
+		w.eventually("the mark", func() bool { return !w.requests()[0].CanceledAt.IsZero() })
 		w.approve(w.requests()[0].ID)
 		w.becomes("succeeded", w.requests()[0].ID)
 	})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -186,7 +187,14 @@ type proxy struct {
 func (w *world) proxy(flags ...string) *proxy {
 	o := w.options
 	args := []string{"mcp", "--name=" + o.Name, "--wait=" + o.Wait.String(), "--timeout=" + o.Timeout.String(), "--console=" + o.Console}
-	for flag, tools := range map[string][]string{"--free": o.Free, "--idempotent": o.Idempotent, "--error-means-failed": o.ErrorMeansFailed} {
+	for flag, tools := range map[string][]string{
+		"--free":               o.Free,
+		"--always-free":        o.AlwaysFree,
+		"--refuse":             o.Refused,
+		"--meta":               o.Meta,
+		"--idempotent":         o.Idempotent,
+		"--error-means-failed": o.ErrorMeansFailed,
+	} {
 		for _, tool := range tools {
 			args = append(args, flag, tool)
 		}
@@ -232,6 +240,7 @@ type agent struct {
 	address string // with --listen
 	stop    func()
 	heard   notes
+	meta    mcp.Meta // further fields of each call
 }
 
 func (w *world) agent() *agent {
@@ -265,7 +274,7 @@ func (a *agent) connect(transport mcp.Transport) *agent {
 	var err error
 	a.ClientSession, err = mcp.NewClient(&mcp.Implementation{Name: "agent"}, &mcp.ClientOptions{
 		ProgressNotificationHandler: func(_ context.Context, r *mcp.ProgressNotificationClientRequest) {
-			a.heard.add(fmt.Sprint("progress of ", r.Params.ProgressToken))
+			a.heard.add(fmt.Sprintf("progress of %v: %v, %s", r.Params.ProgressToken, r.Params.Progress, r.Params.Message))
 		},
 		ToolListChangedHandler: func(context.Context, *mcp.ToolListChangedRequest) { a.heard.add("tools changed") },
 		ElicitationHandler: func(context.Context, *mcp.ElicitRequest) (*mcp.ElicitResult, error) {
@@ -283,7 +292,8 @@ type reply struct {
 }
 
 func (a *agent) try(tool, arguments string) (r reply, err error) {
-	meta := mcp.Meta{"progressToken": "mine", "pawl/operationId": "from the client", "account": "not approved"}
+	meta := mcp.Meta{"progressToken": "mine", "pawl/operationId": "from the client"}
+	maps.Copy(meta, a.meta)
 	if r.CallToolResult, err = a.CallTool(a.w.Context(), &mcp.CallToolParams{Name: tool, Arguments: json.RawMessage(arguments), Meta: meta}); err != nil {
 		return r, err
 	}

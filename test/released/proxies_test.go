@@ -35,6 +35,9 @@ func billingTools() {
 			account := request.Params.Arguments.Account
 			noteCredit(account)
 			result = fmt.Sprintf(`{"content": [{"type": "text", "text": "credited %s"}]}`, account)
+			if account == "locked" {
+				result = `{"content": [{"type": "text", "text": "the account is locked"}], "isError": true}`
+			}
 		}
 		if request.ID != nil {
 			fmt.Printf(`{"jsonrpc": "2.0", "id": %s, "result": %s}`+"\n", request.ID, result)

@@ -64,6 +64,7 @@ func TestBinaries(t *testing.T) {
 		t.Run("provider files", v.testProviderFiles)
 		t.Run("stores", v.testStores)
 		t.Run("proxies", v.testProxies)
+		t.Run("asking again", v.testAskingAgain)
 	})
 }
 

@@ -1,0 +1,259 @@
+package toolcall
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+const (
+	writeA      = `{"content":"A"}`
+	writeB      = `{"content":"B"}`
+	smallCredit = `{"amount":5}`
+	open        = "needs_reconciliation"
+)
+
+func TestAgentAsksAgainAfterAnError(t *testing.T) { // [T2]
+	for name, c := range map[string]struct {
+		result jsontext.Value
+		err    error
+	}{
+		"of the tool":   {result: toolError("no such folder")},
+		"of JSON-RPC":   {err: &Error{Code: CodeInternal, Message: "no such folder"}},
+		"of the status": {err: &Error{Code: CodeInternal, Message: "no such folder", Status: 403}},
+	} {
+		for earlierEnds, rights := range map[string][]string{open: nil, "failed": {access.Operate}} {
+			t.Run(name+", "+earlierEnds, func(t *testing.T) {
+				inWorld(t, func(w *world) {
+					w.respond(c.result, c.err)
+					first := w.run(open, "write", writeA)
+					w.has(first.text, "no such folder", "may have happened", `"pawl_again": "`+first.id)
+					w.equal("a plain repeat", w.call(open, "write", writeA).id, first.id)
+
+					w.behave(nil)
+					w.start()
+					second := w.call("waiting", "write", again(first.id, writeA))
+					w.has(w.review(second.id).Why, "Warning", first.id+" at", "no such folder")
+					w.equal("the call that it follows", w.review(second.id).After, first.id)
+					w.equal("asking twice", w.call("waiting", "write", again(first.id, writeA)).id, second.id)
+					w.answer(second.id, true, rights...)
+					w.call("succeeded", "write", writeA)
+					w.equal("the calls", w.ran(), writeA+" "+writeA)
+					w.equal("the earlier call", w.review(first.id).Status, earlierEnds)
+				})
+			})
+		}
+	}
+}
+
+func TestLostResponseIsNeverAskedAgain(t *testing.T) { // [T2]
+	lost := func(context.Context, Object) (jsontext.Value, error) { return nil, errors.New("the connection broke") }
+	for name, prepare := range map[string]func(*world){
+		"lost":         func(w *world) { w.behave(lost) },
+		"not a result": func(w *world) { w.respond([]byte(`{}`), nil) },
+		"lost, and then an error": func(w *world) {
+			w.options.Idempotent = []string{"write"}
+			w.behave(func(ctx context.Context, params Object) (jsontext.Value, error) {
+				w.respond(toolError("it exists"), nil)
+				return lost(ctx, params)
+			})
+		},
+		"a task whose result is refused": func(w *world) {
+			w.lists = `[{"name": "write", "execution": {"taskSupport": "required"}}, {"name": "credit"}]`
+			w.behave(func(_ context.Context, params Object) (jsontext.Value, error) {
+				if params["taskId"] != nil {
+					return nil, &Error{Code: CodeParams, Message: "no such task"}
+				}
+				return []byte(`{"task":{"taskId":"t1"}}`), nil
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				prepare(w)
+				id := w.call("waiting", "write", writeA).id
+				w.approve(id)
+				time.Sleep(time.Minute)
+				w.lacks(w.call(open, "write", writeA).text, againArgument)
+				w.behave(nil)
+				w.call("succeeded", "credit", smallCredit)
+				time.Sleep(2 * time.Hour)
+				w.equal("after another success", w.call(open, "write", writeA).id, id)
+				w.equal("with pawl_again", w.call(open, "write", again(id, writeA)).id, id)
+			})
+		})
+	}
+}
+
+// An asker can name any request, so a yes must resolve only the same call, and only one that has ended.
+func TestYesResolvesNoOtherCall(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.respond(toolError("no"), nil)
+		other := w.run(open, "write", writeB).id
+		w.respond(nil, errors.New("the connection broke"))
+		lost := w.run(open, "write", writeA).id
+		intent := api.Intent{Kind: "mcp.call", Details: []byte(w.review(lost).Details)}
+		alice := api.By(pawl.Caller{Principal: "alice"})
+		for id, ask := range map[string]api.Ask{
+			"another intent":  {After: other, Intent: intent},
+			"a lost response": {After: lost, Intent: intent},
+			"another caller":  {After: other, Intent: api.Intent{Kind: "mcp.call", Details: []byte(w.review(other).Details)}, From: alice},
+			"no such request": {After: "missing", Intent: intent},
+		} {
+			ask.ID = id
+			_, err := w.holder.backend.Ask(w.Context(), ask)
+			w.equal("the request waits", errors.Is(err, pawl.ErrPending), true)
+			w.answer(id, true, access.Operate)
+		}
+		w.equal("the other call", w.review(other).Status, open)
+		w.equal("the lost call", w.review(lost).Status, open)
+	})
+}
+
+func TestSameCallAfterAnotherSuccessIsNew(t *testing.T) { // [T2]
+	inWorld(t, func(w *world) {
+		first := w.run("succeeded", "write", writeA)
+		w.answer(w.call("waiting", "write", `{"content":"denied"}`).id, false)
+		alice := api.By(pawl.Caller{Principal: "alice"})
+		w.send(w.Context(), Call{From: alice, Params: paramsOf("credit", smallCredit)})
+		w.equal("without a success of this caller", w.call("succeeded", "write", writeA).repeat, true)
+
+		w.run("succeeded", "write", writeB)
+		w.start()
+		third := w.run("succeeded", "write", writeA)
+		w.has(w.review(third.id).Why, first.id+" at", "Another call has succeeded since")
+		w.equal("the third call", w.call("succeeded", "write", writeA).id, third.id)
+		w.equal("the calls", w.ran(), strings.Join([]string{writeA, smallCredit, writeB, writeA}, " "))
+	})
+}
+
+// The agent was told to call again for each result, and that it wouldn't run twice.
+func TestFetchingAResultAsksNothing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ids, arguments := w.askInOrder(3)
+		w.approve(ids...)
+		time.Sleep(time.Minute)
+		for i, id := range ids {
+			r := w.call("succeeded", "write", arguments[i])
+			w.equal("the request", r.id, id)
+			w.equal("a repeat", r.repeat, false)
+			w.equal("a note about later calls", strings.Contains(r.text, "other calls have succeeded since"), i < 2)
+		}
+	})
+}
+
+// needsAPerson reports whether a free call waits for a person when it is asked again: after an error, after a denial
+// of that, and after that has expired.
+func needsAPerson(w *world) bool {
+	w.respond(toolError("locked"), nil)
+	id := w.call(open, "credit", smallCredit).id
+	w.behave(nil)
+	for _, end := range []func(){
+		func() { w.answer(id, false) },
+		func() { w.answer(id, false); time.Sleep(2 * time.Hour) },
+		func() { w.stop(); time.Sleep(25 * time.Hour) },
+		func() { w.stop(); w.approve(id); time.Sleep(time.Hour) },
+		func() {},
+	} {
+		r := w.try("credit", again(id, smallCredit))
+		if r.status != "waiting" {
+			return false
+		}
+		id = r.id
+		end()
+	}
+	return w.ran() == smallCredit
+}
+
+func TestNoFreeRuleApprovesACallAgain(t *testing.T) { // [T2]
+	inWorld(t, func(w *world) {
+		w.equal("a person is needed", needsAPerson(w), true)
+		last := w.call("waiting", "credit", smallCredit)
+		w.has(last.id, unknownToReleases)
+		w.has(w.review(last.id).Why, "locked")
+		w.approve(last.id)
+		w.call("succeeded", "credit", smallCredit)
+		w.call("succeeded", "credit", again(last.id, smallCredit)) // as after each success
+	})
+	inWorld(t, func(w *world) {
+		w.call("succeeded", "credit", smallCredit)
+		w.call("succeeded", "credit", `{"amount":6}`)
+		w.call("waiting", "credit", smallCredit)
+	})
+}
+
+// careless is a wrong backend: it ignores that a request follows another one.
+type careless struct{ Backend }
+
+func (b careless) Ask(ctx context.Context, ask api.Ask) (api.Waiting, error) {
+	ask.After = ""
+	return b.Backend.Ask(ctx, ask)
+}
+
+func TestFreeRuleThatApprovesAgainIsNoticed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.wrap = func(b Backend) Backend { return careless{b} }
+		w.equal("a person is needed", needsAPerson(w), false)
+	})
+}
+
+func TestCallStaysARepeatIfNoPersonCanApprove(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.setRules()
+		w.respond(toolError("locked"), nil)
+		id := w.call(open, "credit", smallCredit).id
+		r := w.call(open, "credit", again(id, smallCredit))
+		w.has(r.text, "no rule of the kind mcp.credit lets a person approve it")
+		w.lacks(r.text, againArgument)
+
+		w.behave(nil)
+		w.call("succeeded", "credit", `{"amount":6}`)
+		w.call("succeeded", "credit", `{"amount":7}`)
+		w.equal("the same call after another", w.call("succeeded", "credit", `{"amount":6}`).repeat, true)
+	})
+}
+
+func TestApproverLearnsOfAnotherFolder(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.options.Name, w.options.Origin = "server.py-11111111", "Asked in a."
+		w.respond(nil, errors.New("the connection broke"))
+		first := w.run(open, "write", writeA)
+		w.lacks(w.review(first.id).Why, "Warning")
+
+		// The other proxy runs already when the second call comes.
+		there := w.holder
+		defer there.Close()
+		w.holder = nil
+		w.options.Name, w.options.Origin = "server.py-22222222", "Asked in b."
+		w.has(w.review(w.call("waiting", "write", writeA).id).Why, "Warning", "another folder", first.id, open)
+		second := w.call("waiting", "write", writeB)
+		w.lacks(w.review(second.id).Why, "Warning")
+		w.stop()
+		w.holder = there
+		w.has(w.review(w.call("waiting", "write", writeB).id).Why, second.id, "(waiting)", "Asked in a.")
+
+		w.options.Name = "other.py-11111111"
+		w.start()
+		w.lacks(w.review(w.call("waiting", "write", writeA).id).Why, "Warning")
+	})
+}
+
+func TestWarningsAlwaysFit(t *testing.T) {
+	inWorld(t, func(w *world) {
+		tool := strings.Repeat("t", 60)
+		w.lists = `[{"name": "` + tool + `"}]`
+		w.options.Origin = "Asked through pawl mcp in " + strings.Repeat("\U0001F600", 150) + " (environment 0a1b2c3d)."
+		w.respond(toolError(strings.Repeat("é\x01", 1000)), nil)
+		id := w.run(open, tool, writeA).id
+		r := w.review(w.call("waiting", tool, again(id, writeA)).id)
+		w.has(r.Why, id, onlyAPerson, w.options.Origin)
+	})
+}

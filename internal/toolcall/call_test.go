@@ -1,0 +1,290 @@
+package toolcall
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+)
+
+func TestToolGetsTheOrderOfTheFirstAsking(t *testing.T) {
+	inWorld(t, func(w *world) {
+		const first = `{"table":"t","keys":{"tenant":1,"created":-1},"rows":[{"z":1,"a":"A"}]}`
+		id := w.call("waiting", "write", `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, "rows": [{"z": 1, "a": "\u0041"}]}`).id
+		w.has(string(w.review(id).Details), first)
+		const sorted = `{"keys":{"created":-1,"tenant":1},"rows":[{"a":"A","z":1}],"table":"t"}`
+		w.equal("another order", w.call("waiting", "write", sorted).id, id)
+		w.stop()
+		w.approve(id)
+		w.call("succeeded", "write", sorted)
+		w.equal("the call", w.ran(), first)
+	})
+}
+
+func (w *world) withMeta(meta string) reply {
+	params := paramsOf("write", writeA)
+	params["_meta"] = []byte(meta)
+	return w.send(w.Context(), Call{Params: params})
+}
+
+func TestListedMetaIsPartOfTheCall(t *testing.T) {
+	inWorld(t, func(w *world) {
+		plain := w.call("waiting", "write", writeA).id
+		w.options.Meta = []string{"tenant"}
+		w.start()
+		w.equal("a call without the name", w.withMeta(`{"progressToken":1}`).id, plain)
+		a, b := w.withMeta(`{"tenant":"a"}`).id, w.withMeta(`{"tenant":"b"}`).id
+		w.equal("three requests", len(slices.Compact([]string{plain, a, b})), 3)
+		w.has(string(w.review(b).Details), `"meta":{"tenant":"b"}`)
+		w.lacks(w.review(b).Why, "Warning")
+
+		// Only a holder that passes the name on may run the call.
+		w.options.Meta = nil
+		w.start()
+		w.approve(b)
+		time.Sleep(time.Minute)
+		w.equal("the status", w.review(b).Status, "approved")
+		w.options.Meta = []string{"tenant"}
+		w.start()
+		time.Sleep(time.Minute)
+		w.has(string(w.calls[0]["_meta"]), `"tenant":"b"`, MetaOperation)
+	})
+}
+
+func TestUnlistedMetaGetsAWarning(t *testing.T) {
+	inWorld(t, func(w *world) {
+		id := w.withMeta(`{"tenant":"secret","progressToken":1,"traceparent":"t","io.modelcontextprotocol/logLevel":"info"}`).id
+		w.equal("the warning", w.review(id).Why, `Warning: the call has "tenant" in _meta, which the tool won't get.`)
+		w.approve(id)
+		time.Sleep(time.Minute)
+		w.stop()
+		w.has(w.log.String(), "--meta", "tenant")
+		w.lacks(w.log.String()+string(w.calls[0]["_meta"]), "secret")
+	})
+}
+
+func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
+	inWorld(t, func(w *world) {
+		large := strings.Repeat("x", 70000)
+		w.respond(text(large), nil)
+		w.approve(w.call("waiting", "write", writeA).id)
+		time.Sleep(30 * time.Minute)
+
+		canceled, cancel := context.WithCancel(w.Context())
+		cancel()
+		w.send(canceled, Call{Params: paramsOf("write", writeA)})
+
+		first := w.call("succeeded", "write", writeA)
+		w.equal("the whole result, without a note", first.text == large, true)
+		w.equal("a repeat", first.repeat, false)
+		w.has(w.call("succeeded", "write", writeA).text, "is a repeat", "too large to keep")
+	})
+}
+
+func TestUndeliveredResultsAreBounded(t *testing.T) {
+	var u undelivered
+	result := text(strings.Repeat("x", 12<<20))
+	for i := range 4 {
+		u.keep(fmt.Sprint(i), identity{}, response{own: true, result: result})
+	}
+	for i, forgotten := range []bool{true, true, false, false} {
+		r := u.take(fmt.Sprint(i), true)
+		if !r.own || r.forgotten != forgotten || (r.result == nil) != forgotten {
+			t.Errorf("result %d has %d bytes, and forgotten is %v", i, len(r.result), r.forgotten)
+		}
+	}
+	for i := range 2 * mostUndelivered {
+		u.expect(fmt.Sprint(i))
+	}
+	if len(u.all) != mostUndelivered || u.has("0") {
+		t.Errorf("%d deliveries are kept", len(u.all))
+	}
+}
+
+func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
+	for want, result := range map[string]jsontext.Value{"succeeded": text("late"), open: toolError("canceled")} {
+		inWorld(t, func(w *world) {
+			w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+				<-ctx.Done()
+				return nil, &Late{Wait: func(context.Context) (jsontext.Value, error) {
+					time.Sleep(10 * time.Minute)
+					return result, nil
+				}}
+			})
+			w.approve(w.call("waiting", "write", writeA).id)
+			time.Sleep(5 * time.Minute)
+			w.has(w.call(open, "write", writeA).text, "too late")
+			time.Sleep(10 * time.Minute)
+			r := w.call(want, "write", writeA)
+			w.equal("the first delivery", r.text == "late", want == "succeeded")
+			w.lacks(r.text, againArgument)
+		})
+	}
+}
+
+func TestErrorKeepsItsCodeAndData(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.respond(nil, &Error{Code: 4711, Message: "no account", Data: []byte(`{"field":"account"}`)})
+		w.approve(w.call("waiting", "write", writeA).id)
+		time.Sleep(time.Minute)
+		r := w.call(open, "write", writeA)
+		w.has(r.text, "4711", `{"field":"account"}`)
+		w.equal("the error", string(Members(r.result["_meta"])["pawl/error"]), `{"code":4711,"message":"no account","data":{"field":"account"}}`)
+		w.has(w.call(open, "write", writeA).text, "code 4711: no account")
+	})
+}
+
+func TestClientGetsTheAddressForSigningIn(t *testing.T) {
+	for status, errorMeansFailed := range map[string][]string{open: nil, "failed": {"write"}} {
+		inWorld(t, func(w *world) {
+			w.options.ErrorMeansFailed = errorMeansFailed
+			signIn := &Error{Code: -32042, Message: "sign in", Data: []byte(`{"url":"https://accounts.example"}`)}
+			w.respond(nil, signIn)
+			id := w.call("waiting", "write", writeA).id
+			w.approve(id)
+			time.Sleep(time.Minute)
+			w.equal("the error", w.try("write", writeA).err, error(signIn))
+			w.equal("the status", w.review(id).Status, status)
+			w.lacks(w.review(id).Reason, "accounts.example")
+
+			// The client itself repeats the call, and knows nothing of pawl_again.
+			w.behave(nil)
+			w.run("succeeded", "write", writeA)
+		})
+	}
+}
+
+func TestRefusedRequestFailsOnlyByTheOperatorsPromise(t *testing.T) {
+	for status, errorMeansFailed := range map[string][]string{open: nil, "failed": {"write"}} {
+		inWorld(t, func(w *world) {
+			w.options.ErrorMeansFailed = errorMeansFailed
+			w.respond(nil, &Error{Code: CodeInternal, Message: "HTTP status 429", Status: 429})
+			w.has(w.review(w.run(status, "write", writeA).id).Reason, "429")
+		})
+	}
+}
+
+// askTwice is a tool with two questions.
+func askTwice(_ context.Context, params Object) (jsontext.Value, error) {
+	state := Read[string](params["requestState"])
+	if state == "++" {
+		return text(string(params["inputResponses"])), nil
+	}
+	return JSON(Object{"requestState": JSON(state + "+"), "inputRequests": JSON(Object{"q" + state: []byte("{}")})}), nil
+}
+
+func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.behave(askTwice)
+		w.approve(w.call("waiting", "write", writeA).id)
+		time.Sleep(time.Minute)
+		answer := func(question reply, with string) reply {
+			params := paramsOf("write", writeA)
+			params["requestState"] = question.result["requestState"]
+			params["inputResponses"] = JSON(with)
+			return w.send(w.Context(), Call{Params: params})
+		}
+		first := w.try("write", writeA)
+		w.equal("after the client dropped it", string(w.try("write", writeA).result["inputRequests"]), `{"q":{}}`)
+		second := answer(first, "one")
+		w.equal("after a repeated answer", string(answer(first, "one").result["inputRequests"]), `{"q+":{}}`)
+		w.equal("the result", answer(second, "two").text, `"two"`)
+	})
+}
+
+func TestUnansweredQuestionIsNoLostResponse(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.behave(askTwice)
+		id := w.call("waiting", "write", writeA).id
+		w.approve(id)
+		time.Sleep(5 * time.Minute)
+		w.has(w.call(open, "write", writeA).text, "a question", againArgument)
+		w.call("waiting", "write", again(id, writeA))
+	})
+}
+
+func TestHeldCallSendsProgress(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.options.Wait, w.options.Command = 35*time.Second, "`pawl approvals`"
+		params := paramsOf("write", writeA)
+		params["_meta"] = []byte(`{"progressToken":7}`)
+		var sent []Object
+		progress := NewProgress(params, func(p Object) { sent = append(sent, p) })
+		id := w.send(w.Context(), Call{Params: params, Progress: progress}).id
+		w.equal("notifications", len(sent), 4)
+		w.has(string(JSON(sent[3])), id, "`pawl approvals`", `"progressToken":7`)
+
+		progress.Send(Object{"progress": JSON(0), "total": JSON(100)})
+		progress.Send(Object{"progress": JSON(50), "total": JSON(100)})
+		for i := 1; i < len(sent); i++ {
+			w.equal("the value increases", Read[float64](sent[i]["progress"]) > Read[float64](sent[i-1]["progress"]), true)
+		}
+		w.equal("the tool's own", string(JSON(sent[5])), `{"progress":50,"progressToken":7,"total":100}`)
+	})
+}
+
+func TestRequestShowsThatItsCallWasCanceled(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var heard []string
+		w.options.OnWaiting = func(r approvals.Review) { heard = append(heard, r.ID) }
+		id := w.call("waiting", "write", writeA).id
+		before := w.review(id)
+		w.equal("after the proxy's own wait", before.CanceledAt.IsZero(), true)
+
+		ctx, cancel := context.WithTimeout(w.Context(), 100*time.Millisecond)
+		defer cancel()
+		w.send(ctx, Call{Params: paramsOf("write", writeA)})
+		after := w.review(id)
+		w.equal("canceled", after.CanceledAt.Equal(time.Now()), true)
+		w.equal("what the approver saw", after.Seen, before.Seen)
+		w.equal("events", len(after.Events), 1)
+
+		w.call("waiting", "write", writeA)
+		w.equal("after another call", w.review(id).CanceledAt.IsZero(), true)
+		w.equal("notifications", fmt.Sprint(heard), "["+id+"]")
+	})
+}
+
+func TestOperatorHasTheLastWord(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.lists = `[{"name": "write"}, {"name": "click", "annotations": {"destructiveHint": true}},
+			{"name": "close", "annotations": {"destructiveHint": true}}]`
+		id := w.call("waiting", "write", writeA).id
+		w.options.Free, w.options.AlwaysFree, w.options.Refused = []string{"*"}, []string{"click"}, []string{"wr*"}
+		w.start()
+		w.lacks(string(w.holder.Listed(must(w.serve(w.Context(), "tools/list", nil)))), "write")
+		w.equal("always free", must(w.holder.Free(w.Context(), w.serve, "click")), true)
+		w.equal("only free", must(w.holder.Free(w.Context(), w.serve, "close")), false)
+		w.equal("refused", w.holder.KnownFree("write"), false)
+		_, err := w.holder.Free(w.Context(), w.serve, "write")
+		w.has(fmt.Sprint(err), "doesn't allow")
+		w.approve(id)
+		time.Sleep(time.Minute)
+		w.equal("calls of a tool that was refused after the asking", w.ran(), "")
+	})
+}
+
+func TestWrongOptions(t *testing.T) {
+	for want, o := range map[string]Options{
+		"is a pattern":    {AlwaysFree: []string{"browser_*"}},
+		"is refused":      {AlwaysFree: []string{"click"}, Refused: []string{"c*"}},
+		"has a kind":      {AlwaysFree: []string{"click"}, Kinds: map[string]string{"click": "mcp.click"}},
+		"or a pattern":    {Refused: []string{"["}},
+		`"pawl/caller"`:   {Meta: []string{"pawl/caller"}},
+		`"progressToken"`: {Meta: []string{"progressToken"}},
+	} {
+		o.Name = "files"
+		_, err := New(t.Context(), nil, o)
+		if !errors.Is(err, pawl.ErrMisconfigured) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v has the error %v, and %q is missing", o, err, want)
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package toolcall
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// askInOrder makes calls that wait, and returns their IDs and arguments.
+func (w *world) askInOrder(n int) (ids, arguments []string) {
+	for i := range n {
+		arguments = append(arguments, fmt.Sprintf(`{"n":%d}`, i+1))
+		ids = append(ids, w.call("waiting", "write", arguments[i]).id)
+	}
+	return ids, arguments
+}
+
+// runsInOrder reports whether eight calls run one at a time and in the order of asking, whenever a person approves them
+// in that order, and with or without a restart.
+func runsInOrder(w *world, seed uint64) bool {
+	random := rand.New(rand.NewPCG(seed, 0))
+	var running, overlapped atomic.Int32
+	length := time.Duration(random.IntN(2000)) * time.Millisecond
+	w.behave(func(context.Context, Object) (jsontext.Value, error) {
+		overlapped.Add(running.Add(1) - 1)
+		defer running.Add(-1)
+		time.Sleep(length)
+		return text("done"), nil
+	})
+	ids, arguments := w.askInOrder(8)
+	restartAt := random.IntN(2 * len(ids))
+	for i, id := range ids {
+		if i == restartAt {
+			w.stop()
+		}
+		time.Sleep(time.Duration(random.IntN(2)*random.IntN(700)) * time.Millisecond)
+		w.approve(id)
+	}
+	if w.holder == nil {
+		w.start()
+	}
+	time.Sleep(time.Minute)
+	return w.ran() == strings.Join(arguments, " ") && overlapped.Load() == 0
+}
+
+func TestCallsRunInTheOrderOfAsking(t *testing.T) { // [T1]
+	for seed := range uint64(40) {
+		inWorld(t, func(w *world) {
+			if !runsInOrder(w, seed) {
+				w.Errorf("with the seed %d, the calls ran as %s", seed, w.ran())
+			}
+		})
+	}
+}
+
+// strangers is a wrong backend: with it, a holder takes each request for that of another caller.
+type strangers struct{ Backend }
+
+func (b strangers) Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error) {
+	r, err := b.Backend.Review(ctx, id, c)
+	r.For = r.ID
+	return r, err
+}
+
+func TestWrongOrderIsNoticed(t *testing.T) {
+	noticed := false
+	for seed := range uint64(5) {
+		inWorld(t, func(w *world) {
+			w.wrap = func(b Backend) Backend { return strangers{b} }
+			noticed = noticed || !runsInOrder(w, seed)
+		})
+	}
+	if !noticed {
+		t.Error("the check passes a holder that keeps no order")
+	}
+}
+
+func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ids, arguments := w.askInOrder(3)
+		w.stop()
+		w.approve(ids[2], ids[0], ids[1])
+		w.start()
+		time.Sleep(time.Minute)
+		w.equal("the order", w.ran(), strings.Join(arguments, " "))
+	})
+}
+
+func TestWhatBlocksNoOtherCall(t *testing.T) { // [T1]
+	question := jsontext.Value(`{"resultType":"input_required","inputRequests":{"q":{}}}`)
+	for name, first := range map[string]func(w *world, id string){
+		"it waits":    func(*world, string) {},
+		"it's denied": func(w *world, id string) { w.answer(id, false) },
+		"its response was lost": func(w *world, id string) {
+			w.respond(nil, errors.New("the connection broke"))
+			w.approve(id)
+		},
+		"its tool waits for the client": func(w *world, id string) {
+			w.respond(question, nil)
+			w.approve(id)
+		},
+		"its tool is gone": func(w *world, id string) {
+			w.mu.Lock()
+			w.lists = `[{"name": "credit"}]`
+			w.mu.Unlock()
+			w.approve(id)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				first(w, w.call("waiting", "write", `{"n":1}`).id)
+				time.Sleep(5 * time.Second)
+				w.behave(nil)
+				w.call("succeeded", "credit", `{"amount":1}`)
+			})
+		})
+	}
+}
+
+func TestCallThatWasNotSentKeepsItsPlace(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.behave(func(context.Context, Object) (jsontext.Value, error) {
+			w.behave(nil)
+			return nil, ErrNotSent
+		})
+		ids, _ := w.askInOrder(2)
+		w.approve(ids...)
+		time.Sleep(time.Minute)
+		w.equal("the attempts", w.ran(), `{"n":1} {"n":1} {"n":2}`)
+	})
+}
+
+func TestCallersDontWaitForEachOther(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.behave(func(context.Context, Object) (jsontext.Value, error) {
+			w.behave(nil)
+			time.Sleep(time.Minute)
+			return text("done"), nil
+		})
+		w.call("admitted", "credit", `{"amount":1}`)
+		w.call("approved", "credit", `{"amount":2}`)
+		alice := api.By(pawl.Caller{Principal: "alice"})
+		w.equal("another caller's call", w.send(w.Context(), Call{From: alice, Params: paramsOf("credit", `{"amount":3}`)}).status, "succeeded")
+	})
+}

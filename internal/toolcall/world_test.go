@@ -1,0 +1,243 @@
+package toolcall
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+// world is a store, a holder, and an MCP server with the tools write and credit, on the clock of a bubble. A credit of
+// up to 20 is free.
+type world struct {
+	*testing.T
+	gate    *pawl.Gate
+	desk    *approvals.Desk
+	options Options
+	wrap    func(Backend) Backend // of the next holder; can be nil
+	holder  *Holder
+	log     bytes.Buffer
+
+	mu    sync.Mutex
+	calls []Object // the params of each call that reached a tool
+	tool  func(ctx context.Context, params Object) (jsontext.Value, error)
+	lists string // the names of the tools
+}
+
+func inWorld(t *testing.T, test func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, lists: `[{"name": "write"}, {"name": "credit"}]`}
+		config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
+		w.gate = must(pawl.New(t.Context(), must(memstore.New(nil)), config))
+		defer w.gate.Close()
+		w.setRules(approvals.Rule{Kind: "mcp.credit"})
+		w.options = Options{
+			Name:   "files",
+			Kinds:  map[string]string{"credit": "mcp.credit"},
+			Wait:   time.Second,
+			Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
+		}
+		defer w.stop()
+		test(w)
+	})
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// setRules sets the rules for credits above the free limit.
+func (w *world) setRules(larger ...approvals.Rule) {
+	w.desk = must(approvals.New(w.Context(), w.gate, append(larger,
+		approvals.Rule{Kind: "mcp.call", StartWithin: time.Hour},
+		approvals.Rule{Kind: "mcp.credit", UpTo: "20", Amount: "arguments.amount", Free: true},
+	)...))
+}
+
+// start stops the holder, if there is one, and starts another.
+func (w *world) start() {
+	w.stop()
+	b := must(Local(w.Context(), w.gate, w.desk, w.options))
+	if w.wrap != nil {
+		b = w.wrap(b)
+	}
+	w.holder = must(New(w.Context(), b, w.options))
+	w.holder.Start(w.serve)
+}
+
+func (w *world) stop() {
+	if w.holder != nil {
+		if err := w.holder.Close(); err != nil {
+			w.Error(err)
+		}
+		w.holder = nil
+	}
+}
+
+func (w *world) serve(ctx context.Context, method string, params Object) (jsontext.Value, error) {
+	w.mu.Lock()
+	tool, lists := w.tool, w.lists
+	if method == "tools/call" {
+		w.calls = append(w.calls, Read[Object](JSON(params)))
+	}
+	w.mu.Unlock()
+	switch {
+	case method == "tools/list":
+		return []byte(`{"tools": ` + lists + `}`), nil
+	case tool != nil:
+		return tool(ctx, params)
+	}
+	return text("done"), nil
+}
+
+// behave sets what the tools do. For nil, they succeed.
+func (w *world) behave(tool func(context.Context, Object) (jsontext.Value, error)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tool = tool
+}
+
+func (w *world) respond(result jsontext.Value, err error) {
+	w.behave(func(context.Context, Object) (jsontext.Value, error) { return result, err })
+}
+
+func text(s string) jsontext.Value {
+	return JSON(Object{"content": JSON([]jsontext.Value{textBlock(s)})})
+}
+
+func toolError(s string) jsontext.Value {
+	return with(text(s), "isError", JSON(true))
+}
+
+// ran returns the arguments of the calls so far.
+func (w *world) ran() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var all []string
+	for _, params := range w.calls {
+		all = append(all, string(params["arguments"]))
+	}
+	return strings.Join(all, " ")
+}
+
+// reply is what an agent gets for a call.
+type reply struct {
+	result           Object
+	err              error
+	text, id, status string
+	repeat           bool
+}
+
+func (w *world) send(ctx context.Context, c Call) reply {
+	if w.holder == nil {
+		w.start()
+	}
+	time.Sleep(time.Millisecond) // the clock of a bubble stands still otherwise
+	c.Server = w.serve
+	result, err := w.holder.Call(ctx, c)
+	members := Members(result)
+	meta := Members(members["_meta"])
+	return reply{
+		result: members,
+		err:    err,
+		text:   textOf(members),
+		id:     Read[string](meta["pawl/requestId"]),
+		status: Read[string](meta["pawl/status"]),
+		repeat: Read[bool](meta["pawl/repeat"]),
+	}
+}
+
+func paramsOf(tool, arguments string) Object {
+	return Object{"name": JSON(tool), "arguments": []byte(arguments)}
+}
+
+func (w *world) try(tool, arguments string) reply {
+	return w.send(w.Context(), Call{Params: paramsOf(tool, arguments)})
+}
+
+// call wants a status.
+func (w *world) call(status, tool, arguments string) reply {
+	w.Helper()
+	r := w.try(tool, arguments)
+	if r.status != status {
+		w.Fatalf("%s %s is %q, not %q: %s %v", tool, arguments, r.status, status, r.text, r.err)
+	}
+	return r
+}
+
+// run makes a call that waits, lets Bob approve it, and calls again.
+func (w *world) run(status, tool, arguments string) reply {
+	w.Helper()
+	w.approve(w.call("waiting", tool, arguments).id)
+	return w.call(status, tool, arguments)
+}
+
+// again adds the againArgument to arguments that aren't empty.
+func again(id, arguments string) string {
+	return fmt.Sprintf(`{%q:%q,%s`, againArgument, id, arguments[1:])
+}
+
+// bob returns a person who can answer, and has further rights.
+func (w *world) bob(rights ...string) *access.Session {
+	gates := must(access.New(w.Context(), w.gate, nil, pawl.Config{}, nil))
+	return gates.WithDesk(w.desk).As(access.Credential{
+		Name:   "bob",
+		Caller: driver.Caller{Principal: "bob"},
+		Rights: append(rights, access.Approve),
+	})
+}
+
+func (w *world) review(id string) approvals.Review {
+	return must(w.bob(access.Audit).Review(w.Context(), id, nil))
+}
+
+func (w *world) answer(id string, yes bool, rights ...string) {
+	must(w.bob(rights...).Answer(w.Context(), api.Answer{Seen: w.review(id).Seen, Approve: &yes}))
+}
+
+func (w *world) approve(ids ...string) {
+	for _, id := range ids {
+		w.answer(id, true)
+	}
+}
+
+func (w *world) equal(what string, got, want any) {
+	w.Helper()
+	if got != want {
+		w.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func (w *world) has(text string, parts ...string) {
+	w.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			w.Errorf("%q is missing in: %.2000s", part, text)
+		}
+	}
+}
+
+func (w *world) lacks(text string, parts ...string) {
+	w.Helper()
+	if slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) }) {
+		w.Errorf("none of %q must be in: %.2000s", parts, text)
+	}
+}
