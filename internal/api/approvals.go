@@ -19,7 +19,7 @@ type Ask struct {
 
 	// These are only for tool calls. A released server refuses them, and so never approves such a request by a free rule.
 	After    string `json:"after,omitempty"`    // the ID of an earlier request; only people can approve this one
-	Canceled bool   `json:"canceled,omitempty"` // the client has canceled its call; this asks nothing
+	Canceled bool   `json:"canceled,omitzero"` // the client has canceled its call; this asks nothing
 
 	Stop <-chan struct{} `json:"-"` // in a server: ends the wait early
 }

@@ -50,8 +50,8 @@ func (h *Holder) ask(ctx context.Context, q question) (present, error) {
 
 func isNotFound(err error) bool { return driver.ClassOf(err) == driver.ErrNotFound }
 
-// newest returns the newest request of an action that this holder knows, or ErrNotFound with the number 1. The search
-// can't always begin at 1, because purge deletes old requests.
+// newest returns the newest request of an action that has several. Otherwise, it returns ErrNotFound with the number 1.
+// The search can't always begin at 1, because purge deletes old requests.
 func (h *Holder) newest(ctx context.Context, a action) (int, approvals.Review, error) {
 	if err := h.awaitScan(ctx); err != nil {
 		return 0, approvals.Review{}, err
@@ -59,12 +59,13 @@ func (h *Holder) newest(ctx context.Context, a action) (int, approvals.Review, e
 	h.mu.Lock()
 	number := max(1, h.latest[a.name])
 	h.mu.Unlock()
-	for ; ; number-- { // with the right audit, the highest numbers can be those of other askers
+	for ; number > 1; number-- { // with the right audit, the highest numbers can be those of other askers
 		r, err := h.repeat(ctx, a, number)
-		if !isNotFound(err) || number == 1 {
+		if !isNotFound(err) {
 			return number, r, err
 		}
 	}
+	return 1, approvals.Review{}, rules.NotFound()
 }
 
 func (h *Holder) noteNumber(name string, number int) {
@@ -101,7 +102,7 @@ func (h *Holder) repeat(ctx context.Context, a action, number int) (approvals.Re
 	return approvals.Review{}, rules.NotFound()
 }
 
-// create asks for a new request.
+// create asks for a new request. If that exists by now, it is repeated.
 func (h *Holder) create(ctx context.Context, q question, number int, next successor) (approvals.Review, error) {
 	ask := api.Ask{ID: requestID(q.name, number), After: next.after.ID}
 	if ask.After != "" && (next.follows.People == 0 || isUnknownToReleases(next.follows.ID)) {

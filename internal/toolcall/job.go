@@ -66,7 +66,11 @@ const (
 func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if j := h.jobs[r.OperationID]; j != nil {
+	j := h.jobs[r.OperationID]
+	if r.Status == rules.RequestWaiting && v.waiting != nil && (j == nil || j.lastVisit().waiting == nil) {
+		h.options.OnWaiting(r)
+	}
+	if j != nil {
 		if v.waiting != nil {
 			j.visitedBy(v)
 			j.learn(r)
@@ -74,7 +78,7 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 		return j
 	}
 	h.started++
-	j := &job{
+	j = &job{
 		action:    a,
 		operation: r.OperationID,
 		caller:    identityOf(r),
@@ -90,9 +94,6 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 	}
 	if r.Status == rules.RequestWaiting {
 		h.options.Logger.Info("pawl: a tool call waits for approval", "request", r.ID, "operation", r.OperationID)
-	}
-	if r.Status == rules.RequestWaiting && v.waiting != nil {
-		h.options.OnWaiting(r)
 	}
 	h.jobs[j.operation] = j
 	h.work.Go(func() { h.finish(j) })

@@ -29,7 +29,7 @@ type Options struct {
 	Command string // with which people find the requests
 	Origin  string // ends each request's Why; a request from another origin runs here only if the agent calls again
 
-	// OnWaiting hears each request that begins to wait for a person after a call to this holder. It must not block.
+	// OnWaiting hears each request that waits for a person, at its first call to this holder. It must not block.
 	OnWaiting func(approvals.Review)
 }
 
