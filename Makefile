@@ -1,14 +1,17 @@
 # `make` lists the targets.
 
-# Tools are pinned in tools/go.mod and tools/api/go.mod. Go builds and caches them.
+# Tools are pinned in tools/go.mod and tools/api/go.mod. Go builds and caches them. The tests leave vet to make check.
 TOOL := go tool -modfile=tools/go.mod
-TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 12m
+TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 12m -vet=off
 
 # The supported platforms. README.md names the same.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
 
 # The race detector runs all tests of these packages. It makes SQLite tens of times slower, so the others get a selection.
-RACE = $(shell go list ./... | grep -vE '/cmd/pawl$$|/(approvals|sqlitestore|pgstore|mongostore|examples|test|testkit)(/|$$)')
+# internal/rules has no goroutines, and the test of storetest runs its wrong stores in a program of their own.
+NO_RACE := /cmd/pawl$$|/(approvals|sqlitestore|pgstore|mongostore|examples|test|testkit|rules|storetest)(/|$$)
+RACE = $(shell go list ./... | grep -vE '$(NO_RACE)')
+HAS_RACE = $(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL))
 RACE_QUEUES := Group|Queue_|OneCommit|LockedRow|CallerLeaves|BusyProcess|RequestsDontWait|HandlesComeAndGo
 RACE_PROXY := HeldCall|Simultaneous|ToolAsksTheUser|CanceledCall|TestListen|TestURL|ServerDies|KeepsUsersApart
 RACE_TOO_SLOW := TestReleasedServer|TestHistories|TestBrokenLayers|TestWrongDesks
@@ -20,12 +23,12 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms packages snapshot demo examples race race-selection vulnerabilities full routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms packages snapshot demo examples race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-test: setup check platforms demo race race-selection full routers libraries ## everything that must pass before a change lands; names the tests that this machine must skip
+test: setup check platforms demo race race-selection rest generated routers libraries ## everything that must pass before a change lands; names the tests that this machine must skip
 
 setup: ## get the servers and tools that the tests need and this machine lacks
 	test/setup
@@ -37,9 +40,8 @@ check: ## format, vet, staticcheck, the rules of internal/testkit/archtest, and 
 	go test ./internal/testkit/archtest
 	go tool -modfile=tools/api/go.mod oasdiff validate --fail-on INFO --allow-external-refs=false service/openapi.yaml
 
-platforms: $(PLATFORMS) ## compile the code and its tests for each supported platform
+platforms: $(PLATFORMS) ## compile and vet the code and its tests for each supported platform
 $(PLATFORMS):
-	GOOS=$(@D) GOARCH=$(@F) go build ./...
 	GOOS=$(@D) GOARCH=$(@F) go vet ./...
 
 packages: ## build the wheels and npm tarballs of the clients and the command in dist; needs npm; for one platform, add FOR=linux/amd64
@@ -60,14 +62,14 @@ examples: ## install the agent frameworks, and run their examples with scripted 
 	go test -count=1 -v ./examples/agents
 
 race: ## the tests of packages whose goroutines share memory, with the race detector
-ifeq ($(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL)),)
+ifeq ($(HAS_RACE),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
-	$(TEST) -race $(RACE)
+	$(TEST) -p 3 -race $(RACE)
 endif
 
 race-selection: ## some tests of the stores' queues, approvals, test/gate, and the MCP proxy, with the race detector
-ifeq ($(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL)),)
+ifeq ($(HAS_RACE),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
 	$(TEST) -race -run '$(RACE_QUEUES)' ./sqlitestore ./pgstore ./mongostore
@@ -75,9 +77,21 @@ else
 	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
 endif
 
-# Many tests wait for leases and servers, so three packages at a time keep two cores busy. The slowest come first.
-full: ## all tests, and half a minute of generated requests
-	$(TEST) -p 3 ./test/released ./test/console ./mongostore ./pgstore ./...
+# Many tests wait for leases and servers, so four packages at a time keep two cores busy. The slowest come first.
+SLOWEST := ./test/released ./cmd/pawl ./mongostore ./test/console ./pgstore ./test/packages ./examples/agents \
+	./test/torture ./test/stores ./test/mcp ./test/sdk ./test/install
+
+rest: ## the tests of the packages that make race leaves out
+	$(TEST) -p 4 $(SLOWEST) $(if $(HAS_RACE),$(shell go list ./... | grep -E '$(NO_RACE)'),./...)
+
+full: ## the tests of all packages, without the race detector
+	$(TEST) -p 4 $(SLOWEST) ./...
+
+generated: ## generated requests to the HTTP API, from 120 random seeds
+	go test -count=3 -vet=off ./service -run FuzzGenerated
+
+long: setup ## the long form of the checks that make test runs only as a sample
+	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations
