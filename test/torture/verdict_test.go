@@ -23,6 +23,7 @@ const (
 	falseFailure    = "it failed, but the provider didn't decline it"
 	lost            = "the store lost what it had confirmed"
 	unfinished      = "it didn't end, and no person is told why"
+	unaudited       = "no look at it got an answer in time, so the store stayed away, or the machine is too busy for this test"
 	falseAlarm      = "it is marked as a duplicate"
 	wrongAnswer     = "a caller got an error that no fault explains"
 	notLinearizable = "its history isn't linearizable"
@@ -45,7 +46,8 @@ func (o *order) verdict() (found []string) {
 	ranUnseen := purged && o.books.calls > 0                                  // On a busy machine, the audit can come after the purge.
 	find(unstarted, o.needsApproval() && last.State == granted && !ranUnseen) // [Q9]
 	find(twice, len(o.books.credits) > 1)
-	find(unfinished, !purged && (last.State == unanswered || last.State == open) || last.State == waiting && last.Text == "")
+	find(unaudited, !purged && last.State == unanswered)
+	find(unfinished, !purged && last.State == open || last.State == waiting && last.Text == "")
 	for _, e := range history {
 		find(lost, e.to < last.from && !e.survivesAs(last.State))
 	}
@@ -205,7 +207,7 @@ func TestVerdict(t *testing.T) {
 		ran + "look:succeeded later execute:absent":            nil,
 		"issue: revoke: look:absent look:granted look:revoked": nil,
 		ran + "look:open":                                           {unfinished},
-		ran + "look:":                                               {unfinished},
+		ran + "look:":                                               {unaudited},
 		ran + "look:succeeded:marked":                               {falseAlarm},
 		ran + "execute:unexpected look:succeeded":                   {wrongAnswer},
 		ran + "look:succeeded look:absent":                          {lost, notLinearizable},
