@@ -19,6 +19,7 @@ func TestBrowser(t *testing.T) {
 		t.Skip("the browser's tests aren't short, and send signals")
 	}
 	needtest.Programs(t, "chromium", "node", "npm")
+	browser := chromium()
 	folder := t.TempDir()
 	if err := os.CopyFS(folder, os.DirFS("browser")); err != nil {
 		t.Fatal(err)
@@ -34,7 +35,7 @@ func TestBrowser(t *testing.T) {
 	run := func(nginx, name string, args ...string) ([]byte, error) {
 		c := exec.CommandContext(t.Context(), name, args...)
 		c.Dir = folder
-		c.Env = append(os.Environ(), "SITES="+sites.URL, "CHROMIUM="+must(exec.LookPath("chromium")), "REPOSITORY="+must(filepath.Abs("../..")))
+		c.Env = append(os.Environ(), "SITES="+sites.URL, "CHROMIUM="+browser, "REPOSITORY="+must(filepath.Abs("../..")))
 		c.Env = append(c.Env, "NGINX="+nginx)
 		must(c.StdinPipe()) // a script ends when this process does
 		return c.CombinedOutput()
@@ -58,4 +59,13 @@ func TestBrowser(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must(exec.LookPath("nginx")), "actions", "signin")
 	})
+}
+
+// chromium returns the path of the browser. The headless shell is Chromium without its toolbars, and needs half the CPU time.
+func chromium() string {
+	shell, err := exec.LookPath("chromium-headless-shell")
+	if err != nil || needtest.Long() {
+		return must(exec.LookPath("chromium"))
+	}
+	return shell
 }

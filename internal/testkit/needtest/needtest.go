@@ -11,6 +11,9 @@ import (
 // All returns whether every test must run.
 func All() bool { return os.Getenv("PAWL_REQUIRE_ALL") == "1" }
 
+// Long returns whether tests must run in their long form, as in make long. Otherwise, some tests run only a sample.
+func Long() bool { return os.Getenv("PAWL_LONG") == "1" }
+
 // Missing ends the test. The message says what is missing, and how to get it.
 func Missing(tb testing.TB, format string, args ...any) {
 	tb.Helper()

@@ -26,8 +26,12 @@ function keyboard(page) {
   };
 }
 
+// sample returns all conditions. They don't concern a proxy, so behind nginx, only make long has more than the first.
+const sample = conditions => process.env.NGINX && process.env.PAWL_LONG !== "1" ? conditions.slice(0, 1) : conditions;
+
 // Each two of the three conditions meet in all combinations.
-for (const [javaScriptEnabled, viewport, colorScheme] of [[true, phone, "dark"], [true, desktop, "light"], [false, phone, "light"], [false, desktop, "dark"]]) {
+const conditions = [[true, phone, "dark"], [true, desktop, "light"], [false, phone, "light"], [false, desktop, "dark"]];
+for (const [javaScriptEnabled, viewport, colorScheme] of sample(conditions)) {
   test(`by keyboard, JavaScript ${javaScriptEnabled}, ${viewport.width}, ${colorScheme}`, async t => {
     const { page, go, answers, operation, ids } = await open(t, { javaScriptEnabled, viewport, colorScheme });
     const { type, use } = keyboard(page);
@@ -71,7 +75,7 @@ for (const [javaScriptEnabled, viewport, colorScheme] of [[true, phone, "dark"],
   });
 }
 
-for (const javaScriptEnabled of [true, false]) {
+for (const javaScriptEnabled of sample([true, false])) {
   test(`a double click, the back button, and stale tabs, JavaScript ${javaScriptEnabled}`, async t => {
     const { page, go, url, origin, answers } = await open(t, { javaScriptEnabled });
     const approve = tab => tab.getByRole("button", { name: "Approve" });
