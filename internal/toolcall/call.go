@@ -28,7 +28,7 @@ type Call struct {
 // Call returns the result of a call: the tool's, or one that says why there is none yet. If ctx ends, the request stays
 // open, because clients also cancel a call when they are tired of waiting.
 //
-// The error is an *Error of the server that the client itself must act on, such as one with a page for signing in.
+// The error is an *Error that the client itself must act on, such as the server's with a page for signing in.
 func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	v := visit{
 		waited: wait.Start(),
@@ -57,6 +57,9 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	}
 	s := status{request: r.Review}
 	if j != nil {
+		if err := j.dialog.hear(c.Params); err != nil {
+			return nil, err
+		}
 		if question := h.hold(waiting, j, c); question != nil {
 			return question, nil
 		}
@@ -67,7 +70,6 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 
 // hold waits until a job is done or waiting ends. It returns earlier if the tool has a question.
 func (h *Holder) hold(waiting context.Context, j *job, c Call) (question jsontext.Value) {
-	j.dialog.hear(c.Params)
 	ticker := time.NewTicker(progressEvery)
 	defer ticker.Stop()
 	if r := j.status().request; r.Status == rules.RequestWaiting {

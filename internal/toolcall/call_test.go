@@ -194,6 +194,8 @@ func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 		}
 		first := w.try("write", writeA)
 		w.equal("after the client dropped it", string(w.try("write", writeA).result["inputRequests"]), `{"q":{}}`)
+		changed := reply{result: Object{"requestState": JSON(Read[string](first.result["requestState"]) + "0")}}
+		w.has(fmt.Sprint(answer(changed, "one").err), "send it unchanged")
 		second := answer(first, "one")
 		w.equal("after a repeated answer", string(answer(first, "one").result["inputRequests"]), `{"q+":{}}`)
 		w.equal("the result", answer(second, "two").text, `"two"`)
@@ -287,4 +289,17 @@ func TestWrongOptions(t *testing.T) {
 			t.Errorf("%+v has the error %v, and %q is missing", o, err, want)
 		}
 	}
+}
+
+func TestCloseDoesntWaitForAnAnswer(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.behave(askTwice)
+		id := w.call("waiting", "write", writeA).id
+		w.approve(id)
+		w.try("write", writeA)
+		before := time.Now()
+		w.stop()
+		w.equal("the wait", time.Since(before), time.Duration(0))
+		w.has(w.review(id).Reason, "a question")
+	})
 }

@@ -3,6 +3,7 @@ package toolcall
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -12,8 +13,7 @@ import (
 // client can drop it. The zero value has no question.
 type dialog struct {
 	mu       sync.Mutex
-	asked    int
-	state    string         // names the open question in the call that answers it
+	states   []string       // name the questions so far in the calls that answer them
 	question jsontext.Value // nil unless one is open
 	answer   chan Object    // for the open question
 	next     chan struct{}  // is closed at the next question
@@ -24,9 +24,9 @@ type dialog struct {
 func (d *dialog) ask(ctx context.Context, operation string, question Object) (Object, error) {
 	answer := make(chan Object, 1)
 	d.mu.Lock()
-	d.asked++
-	d.state = fmt.Sprintf("%s/%d", operation, d.asked)
-	question["requestState"] = JSON(d.state)
+	state := fmt.Sprintf("%s/%d", operation, len(d.states)+1)
+	d.states = append(d.states, state)
+	question["requestState"] = JSON(state)
 	d.question = JSON(question)
 	d.answer = answer
 	if d.next != nil {
@@ -46,14 +46,21 @@ func (d *dialog) ask(ctx context.Context, operation string, question Object) (Ob
 	}
 }
 
-// hear passes a call on if it answers the open question.
-func (d *dialog) hear(params Object) {
+// hear passes a call on if it answers the open question. A call without a state, or with that of an earlier question,
+// only repeats. The error is an *Error for any other state, which MCP demands.
+func (d *dialog) hear(params Object) error {
+	state := Read[string](params["requestState"])
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.question != nil && Read[string](params["requestState"]) == d.state {
+	switch {
+	case d.question == nil || state == "":
+	case state == d.states[len(d.states)-1]:
 		d.question = nil
 		d.answer <- params
+	case !slices.Contains(d.states, state):
+		return &Error{Code: CodeParams, Message: "pawl: the requestState isn't that of the tool's question; send it unchanged"}
 	}
+	return nil
 }
 
 // open returns the open question. If there is none, it returns a channel that is closed when one comes.

@@ -202,6 +202,9 @@ func asksForInput(result Object) bool {
 // relay gives a tool's question to the client, and adds the answer to params. Other calls can run in the meantime.
 func (h *Holder) relay(ctx context.Context, j *job, question, params Object) error {
 	params["requestState"] = question["requestState"]
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(h.open, cancel)() // no answer can come after Close
 	h.endTurn(j)
 	answer, err := j.dialog.ask(ctx, j.operation, question)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 )
 
 // Server sends one request to an MCP server, and returns its result. If ctx ends first, it tells the server to stop.
+// All requests for one call of a tool have the same ctx, which ends when that call is over.
 //
 // The error is an *Error if the server answered with one, and can be a *Late if ctx ended during a tool's call.
 type Server func(ctx context.Context, method string, params Object) (jsontext.Value, error)

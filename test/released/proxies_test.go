@@ -178,15 +178,16 @@ type toolCalls struct {
 
 // leaveToolCalls leaves finished and waiting calls, and stops the proxy. People answer on s.
 func leaveToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left toolCalls) {
-	left.finished = p.hold(t, prefix+"finished", "")
-	s.answer(t, "bob", left.finished, true)
-	p.finish(t, prefix+"finished")
-
 	left.ranOnce = p.hold(t, prefix+"again", "")
 	s.answer(t, "bob", left.ranOnce, true)
 	p.finish(t, prefix+"again")
 	left.denied = p.hold(t, prefix+"again", left.ranOnce)
 	s.answer(t, "bob", left.denied, false)
+
+	// After a later success, the same call would be a new request [T2].
+	left.finished = p.hold(t, prefix+"finished", "")
+	s.answer(t, "bob", left.finished, true)
+	p.finish(t, prefix+"finished")
 
 	left.waiting = p.hold(t, prefix+"waiting", "")
 	check(t, p.stop())
@@ -205,6 +206,7 @@ func finishToolCalls(t *testing.T, p *proxy, s *server, prefix string, left tool
 	await(t, "the proxy has run the call that another one left", func() bool {
 		return s.review(t, "bob", left.waiting).Status == "succeeded"
 	})
+	p.finish(t, prefix+"waiting") // the first delivery
 	p.checkRepeat(t, prefix+"waiting", left.waiting)
 
 	// Only the warning of the denied request says that the call has run before.
