@@ -93,7 +93,7 @@ generated: ## generated requests to the HTTP API, from 120 random seeds
 long: setup ## the long form of the checks that make test runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
-	PAWL_LONG=1 $(TEST) -timeout 30m ./test/console
+	PAWL_LONG=1 $(TEST) -timeout 30m ./test/console ./mongostore
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations
 	go test -C test/routers -count=1 -vet=all -tags nomsgpack .
@@ -112,7 +112,7 @@ torture-sql: setup ## only SQLite, PostgreSQL, and its cluster
 	go test -count=1 -v -timeout 0 -run Torture -skip Torture/MongoDB ./test/torture
 
 torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stores on shards
-	go test -count=1 -timeout 0 -parallel 6 -run Torture ./mongostore
+	PAWL_LONG=1 go test -count=1 -timeout 0 -parallel 6 -run Torture ./mongostore
 	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
 bench: setup ## compare Pawl with other ways, and write docs/performance.md; with BENCH=Growth, measure large stores

@@ -3,6 +3,7 @@
 package needtest
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"testing"
@@ -30,5 +31,17 @@ func Programs(tb testing.TB, names ...string) {
 		if _, err := exec.LookPath(name); err != nil {
 			Missing(tb, "%s isn't in PATH; see CONTRIBUTING.md", name)
 		}
+	}
+}
+
+// SampleHistories lets the suite for stores check 25 random histories in place of 100, unless [Long] is true. Call it in
+// TestMain, before the tests run. The flag -rapid.checks still chooses another number.
+func SampleHistories() {
+	if Long() {
+		return
+	}
+	err := flag.Set("rapid.checks", "25")
+	if err != nil {
+		panic(err)
 	}
 }
