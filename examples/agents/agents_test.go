@@ -43,8 +43,9 @@ func TestAgents(t *testing.T) {
 		return program(installed(t, name)+"/bin/python", absolute(t, "python", name+"_main.py"), "ticket-42")
 	}
 	folder := typescript(t)
+	compiled := "NODE_COMPILE_CACHE=" + t.TempDir() // so that only the first process compiles a framework
 	node := func(name string) agent {
-		return program(installed(t, "node")+"/bin/node", filepath.Join(folder, name+"_main.ts"), "ticket-42")
+		return program("/usr/bin/env", compiled, installed(t, "node")+"/bin/node", filepath.Join(folder, name+"_main.ts"), "ticket-42")
 	}
 	type stories map[string]func(*conversation)
 	// Starting a framework takes seconds, so each story checks much. The tests of the packages have the faults of the network.
@@ -65,7 +66,7 @@ func TestAgents(t *testing.T) {
 		}}},
 	}
 	pawl := filepath.Join(t.TempDir(), "pawl")
-	succeed(t, exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", pawl, "../../cmd/pawl"))
+	succeed(t, exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", pawl, "../../cmd/pawl"))
 	for _, e := range examples {
 		for _, group := range e.stories {
 			for name, story := range group {
