@@ -123,9 +123,13 @@ func (h *Holder) isOutdated(ctx context.Context, a action, r approvals.Review) (
 
 // succeededSince reads the requests that were asked after r, and the rest of that page.
 func (h *Holder) succeededSince(ctx context.Context, a action, r approvals.Review, since time.Time) (bool, error) {
+	delivered := h.undelivered.wasTaken(r.OperationID)
 	later := func(other approvals.Review) bool {
-		return rules.IsToolKind(other.Kind) && identityOf(other) == identityOf(r) &&
-			statusOf(other) == driver.Succeeded && other.SettledAt.After(since)
+		if !rules.IsToolKind(other.Kind) || identityOf(other) != identityOf(r) || statusOf(other) != driver.Succeeded {
+			return false
+		}
+		// After a restart, the agent can still be collecting the results of calls that waited together.
+		return other.AskedAt.After(since) || delivered && other.SettledAt.After(since)
 	}
 	earlier := func(other approvals.Review) bool {
 		return other.Status != rules.RequestWaiting && other.AskedAt.Before(r.AskedAt)

@@ -257,3 +257,20 @@ func TestWarningsAlwaysFit(t *testing.T) {
 		w.has(r.Why, id, onlyAPerson, w.options.Origin)
 	})
 }
+
+func TestFetchingResultsAfterARestartAsksNothing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ids, arguments := w.askInOrder(3)
+		w.behave(func(context.Context, Object) (jsontext.Value, error) {
+			time.Sleep(time.Second)
+			return text("done"), nil
+		})
+		w.approve(ids...)
+		time.Sleep(time.Minute)
+		w.start()
+		for i, id := range ids {
+			w.equal("the request", w.call("succeeded", "write", arguments[i]).id, id)
+		}
+		w.equal("after its delivery", w.call("waiting", "write", arguments[0]).id, ids[0]+"/2")
+	})
+}

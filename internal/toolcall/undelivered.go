@@ -37,8 +37,9 @@ const (
 // undelivered has the requests whose outcome no call has got yet. The store keeps only 64 KiB of a result, and of an
 // error only its text. The zero value is empty.
 type undelivered struct {
-	mu  sync.Mutex
-	all []delivery // the oldest first
+	mu    sync.Mutex
+	all   []delivery // the oldest first
+	taken []string   // the operations whose outcome a call has got lately, the oldest first
 }
 
 type delivery struct {
@@ -76,10 +77,20 @@ func (u *undelivered) has(operation string) bool {
 	return u.index(operation) >= 0
 }
 
+// wasTaken reports whether this process knows that a call has got an operation's outcome.
+func (u *undelivered) wasTaken(operation string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return slices.Contains(u.taken, operation)
+}
+
 // take returns what is kept for an operation, to only one call. A late success stays until the store has it too.
 func (u *undelivered) take(operation string, recordedAsSuccess bool) response {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if !slices.Contains(u.taken, operation) {
+		u.taken = append(u.taken[max(0, len(u.taken)+1-mostUndelivered):], operation)
+	}
 	i := u.index(operation)
 	if i < 0 || !recordedAsSuccess && u.all[i].succeeded() {
 		return response{}
