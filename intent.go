@@ -16,7 +16,7 @@ import (
 type Intent interface{ Kind() string }
 
 // NewIntent returns an intent of any kind, for programs that get it as JSON. The details are a JSON
-// object of at most 16 KiB.
+// object of at most 16 KiB. Those of a tool call, whose kind begins with "mcp.", can have 128 KiB.
 func NewIntent(kind string, details []byte) (Intent, error) {
 	i, err := rules.NewIntent(kind, details)
 	if err != nil {

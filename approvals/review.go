@@ -53,5 +53,5 @@ type Filter struct {
 	Waiting bool     // only those that wait for an answer
 	Kinds   []string // nil is all
 	Cursor  string   // from the previous page
-	Limit   int      // at most 100; the default is 50
+	Limit   int      // at most 100; the default is 50; a page of large tool calls has fewer
 }

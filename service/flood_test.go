@@ -126,7 +126,8 @@ func TestTooLarge(t *testing.T) {
 		want int
 	}{
 		"headers":          {"GET /docs HTTP/1.1\r\nHost: x\r\nX-Long: " + strings.Repeat("x", 21<<10), 431},
-		"a body":           {head("POST /v1/operations", alice, 1<<30) + strings.Repeat(" ", 256<<10+1), 400},
+		"a body":           {head("POST /v1/withdrawals", alice, 1<<30) + strings.Repeat(" ", 256<<10+1), 400},
+		"an intent":        {head("POST /v1/operations", alice, 1<<30) + strings.Repeat(" ", 1<<20+1), 400},
 		"a body, no token": {head("POST /v1/operations", "none", 1<<30), 401},
 		"an outcome":       {head("POST /v1/tasks/x/report", alice, 1<<30) + strings.Repeat(" ", 1<<20+1), 400},
 	} {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -22,6 +23,7 @@ func approvalChecks() checks {
 		"requests are listed by their notices":            requestNotices,
 		"requests are erased and purged":                  requestRetention,
 		"requests and guards remain":                      requestsRemain,
+		"the largest tool call is kept whole":             largestToolCall,
 	}
 }
 
@@ -288,4 +290,36 @@ func requestsRemain(w *world) {
 	w.equal("the request", w.find(want.Request.ID).Request, want.Request)
 	w.notAdmitted("a key", w.keyed("k"))
 	w.admit(w.under("r"))
+}
+
+func largestToolCall(w *world) {
+	a := w.guard()
+	const text = `é<\\\"\n` // a store's own JSON can escape each of these
+	content := strings.Repeat(text, (rules.MaxToolDetails-len(`{"a":1,"z":""}`))/len(text))
+	intent := driver.Intent{Kind: "mcp.call", Details: `{"a":1,"z":"` + content + `"}`}
+	w.must(a.Guard(w.Context(), []string{intent.Kind}))
+	var want driver.Request
+	w.consider(0, "large", w.approve, func(s *driver.Step, k driver.Known) {
+		s.Grant.Intent = intent
+		s.Request.Intent = intent
+		s.Request.Ordered = `{"z":"` + content + `","a":1}`
+		s.Request.After = "earlier"
+		s.Request.CanceledAt = k.Now
+		want = *s.Request
+	})
+	n := w.under("large")
+	n.Intent = intent
+	w.admit(n)
+	page, err := w.b.(driver.Approver).Requests(w.Context(), driver.RequestFilter{})
+	w.must(err)
+	w.equal("the listed requests", requestNames(page.Items), []string{"large"})
+	for _, k := range append(page.Items, w.find(want.ID)) {
+		q := k.Request
+		w.equal("After and CanceledAt", []any{q.After, q.CanceledAt}, []any{want.After, want.CanceledAt})
+		if q.Intent != intent || q.Ordered != want.Ordered || k.Operation.Intent != intent {
+			w.Errorf("the store has changed the details, their order, or those of the operation")
+		}
+	}
+	w.consider(1, "large", func(s *driver.Step, _ driver.Known) { s.Request.CanceledAt = time.Time{} })
+	w.equal("CanceledAt is zero again", w.find(want.ID).Request.CanceledAt.IsZero(), true)
 }

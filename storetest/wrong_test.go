@@ -110,6 +110,7 @@ var wrongStores = []wrong{
 	{"approvals: new rules free the other kinds", "append(s.guarded, kinds...)", "kinds", "a guarded kind"},
 	{"approvals: writes beside an error", "err != nil || step.Request == nil", "step.Request == nil", "a step is written"},
 	{"approvals: keeps a deleted grant", "r.request, r.grant = cloneRequest(k.Request), nil", "r.request = cloneRequest(k.Request)", "a step is written"},
+	{"approvals: forgets a tool call's order", "c := *q\n", "c := *q\nc.Ordered = \"\"\n", "the largest tool call"},
 	{"approvals: a no leaves the grant usable", "if step.Revocation != nil", "if false", "a request's revocation"},
 	{"approvals: reads, then answers", "k = k.After(step)", pause + "k = k.After(step)", "each of many answers"},
 	{"approvals: any number can wait", "|| s.tooMany(step, now)", "", "only so many"},

@@ -111,13 +111,13 @@ func CountNames(ctx context.Context, s driver.Store) (all, unclean int, err erro
 	}
 	operations, grants := driver.Page[driver.Operation]{}, driver.Page[driver.Known]{}
 	for first := true; err == nil && (first || operations.Next != ""); first = false {
-		operations, err = s.Operations(ctx, driver.Filter{Issuers: []string{"", Realm(s)}, Cursor: operations.Next, Limit: 1000})
+		operations, err = s.Operations(ctx, driver.Filter{Issuers: []string{"", Realm(s)}, Cursor: operations.Next, Limit: 200})
 		for _, o := range operations.Items {
 			count(o.Use)
 		}
 	}
 	for first := true; err == nil && (first || grants.Next != ""); first = false {
-		grants, err = s.Grants(ctx, driver.GrantFilter{Cursor: grants.Next, Limit: 1000})
+		grants, err = s.Grants(ctx, driver.GrantFilter{Cursor: grants.Next, Limit: 200})
 		for _, k := range grants.Items {
 			if k.Operation == nil {
 				count(k.Grant.Use)

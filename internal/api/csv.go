@@ -4,12 +4,15 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/csv"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
@@ -56,7 +59,7 @@ func WriteCSV(ctx context.Context, w io.Writer, list func(context.Context, admin
 				o.ID, o.Status, cell(o.Kind), cell(o.Grant), cell(o.Key), cell(o.Issuer), cell(o.ApprovedBy), Time(o.ApprovedAt),
 				cell(o.Principal), cell(o.Tenant), cell(o.IdentityProvider), Time(o.CreatedAt), Time(o.SettledAt), cell(o.SettledBy),
 				cell(o.Result), cell(base64.StdEncoding.EncodeToString(o.ResultBase64)), cell(o.Reason),
-				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), cell(string(o.Details)),
+				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), detailsCell(o.Details),
 			})
 		}
 		if err := t.addPage(rows); err != nil || page.Next == "" {
@@ -125,11 +128,12 @@ func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (Re
 }
 
 func eventRows(r approvals.Review, events []admin.Event) (rows [][]string) {
+	details := detailsCell(r.Details)
 	for _, e := range events {
 		rows = append(rows, []string{
 			r.OperationID, cell(r.ID), r.Status, cell(r.Kind), cell(r.For), cell(r.Tenant), cell(r.IdentityProvider),
 			Time(e.At), e.What, cell(e.Source), cell(e.Credential), e.Outcome, strconv.FormatBool(e.Own), e.Effect,
-			cell(e.Reason), cell(e.Rule), cell(string(r.Details)), cell(e.IdentityProvider), cell(e.Subject),
+			cell(e.Reason), cell(e.Rule), details, cell(e.IdentityProvider), cell(e.Subject),
 		})
 	}
 	return rows
@@ -169,4 +173,18 @@ func cell(text string) string {
 		text = "'" + text
 	}
 	return innerFormula.ReplaceAllString(control.ReplaceAllString(text, "\ufffd"), "$1'$2")
+}
+
+// detailsCell cuts the details of a large tool call, because a cell of Excel holds only 32,767 characters.
+func detailsCell(details []byte) string {
+	if len(details) <= rules.MaxDetails {
+		return cell(string(details))
+	}
+	// A server escapes more characters than the store, and that must not decide what is cut.
+	plain := jsontext.Value(slices.Clone(details))
+	if err := plain.Canonicalize(jsontext.ReorderRawObjects(false)); err == nil && len(plain) <= rules.MaxDetails {
+		return cell(string(details))
+	}
+	start := strings.ToValidUTF8(string(plain[:min(len(plain), rules.MaxDetails)]), "")
+	return cell(fmt.Sprintf("%s… (cut from %d bytes)", start, len(plain)))
 }

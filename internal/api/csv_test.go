@@ -1,6 +1,9 @@
 package api
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestCell(t *testing.T) {
 	for text, want := range map[string]string{
@@ -12,5 +15,16 @@ func TestCell(t *testing.T) {
 		if got := cell(text); got != want {
 			t.Errorf("cell(%q) = %q, want %q", text, got, want)
 		}
+	}
+}
+
+func TestOnlyLargeToolCallsAreCut(t *testing.T) {
+	escaped := `{"a":"` + strings.Repeat(`\u003c`, 16<<10-8) + `"}` // 16 KiB in the store
+	if detailsCell([]byte(escaped)) != escaped {
+		t.Error("details of 16 KiB were cut")
+	}
+	got := detailsCell([]byte(`{"z":"x` + strings.Repeat("é", 60_000) + `","a":1}`))
+	if want := `{"z":"x` + strings.Repeat("é", 8188) + "… (cut from 120015 bytes)"; got != want {
+		t.Errorf("got %d bytes that end with %q", len(got), got[len(got)-40:])
 	}
 }

@@ -129,6 +129,9 @@ const (
 	usualPage   = 50
 	largestPage = 100
 	mostReads   = 20 // of the store's pages, if the person sees few of their requests
+
+	// mostDetails ends a page of large tool calls early. Clients read 64 MiB, and JSON can need six bytes for one.
+	mostDetails = 2 << 20
 )
 
 // others begins the cursor of a page after the last waiting request.
@@ -148,6 +151,7 @@ func (d *Desk) List(ctx context.Context, by Person, f Filter) (list []Review, ne
 		return nil, "", err
 	}
 	next = f.Cursor
+	details := 0
 	for range mostReads {
 		filter := d.selecting(by, limits, next)
 		page, err := d.store.Requests(ctx, filter)
@@ -157,7 +161,8 @@ func (d *Desk) List(ctx context.Context, by Person, f Filter) (list []Review, ne
 		prefix := strings.TrimSuffix(next, filter.Cursor)
 		for _, k := range page.Items {
 			if stage, _ := k.Stage(); (prefix == "" || stage != driver.StageWaiting) && d.sees(by, k) {
-				if len(list) == size {
+				details += len(k.Request.Intent.Details)
+				if len(list) == size || details > mostDetails {
 					return list, next, nil
 				}
 				list = append(list, d.review(by, k))

@@ -18,11 +18,16 @@ func NewIntent(kind string, details []byte) (driver.Intent, error) {
 	if err := CheckKind(kind); err != nil {
 		return driver.Intent{}, err
 	}
-	object, err := canonical.Object(details, MaxDetails)
+	limit := MaxDetails
+	if IsToolKind(kind) {
+		limit = MaxToolDetails
+	}
+	object, err := canonical.Object(details, limit)
 	if wrong, ok := errors.AsType[*canonical.Error](err); ok {
 		text := fmt.Sprintf("the details of %s can't be used: %s", kind, wrong.Explain(details))
 		if wrong.Reason == canonical.ReasonTooLarge {
-			text = fmt.Sprintf("the details of %s must be at most %d KiB of JSON; replace large content with its ID or hash", kind, MaxDetails>>10)
+			const tooLarge = "the details of %s must be at most %d KiB of JSON; replace large content with its ID or hash"
+			text = fmt.Sprintf(tooLarge, kind, limit>>10)
 		}
 		return driver.Intent{}, &driver.Error{Class: driver.ErrInvalid, Text: text, Cause: err}
 	}

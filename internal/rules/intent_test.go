@@ -2,6 +2,7 @@ package rules_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,9 +10,15 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-func TestErrorForLargeDetailsNamesTheLimit(t *testing.T) {
-	_, err := rules.NewIntent("k", []byte(`{"a":"`+strings.Repeat("x", rules.MaxDetails)+`"}`))
-	if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), "at most 16 KiB") {
-		t.Errorf("got %v, want ErrInvalid with the limit", err)
+func TestLimitOfDetails(t *testing.T) {
+	ofSize := func(n int) []byte { return []byte(`{"a":"` + strings.Repeat("x", n-len(`{"a":""}`)) + `"}`) }
+	for kind, kib := range map[string]int{"credit.create": 16, "mcp": 16, "mcp.call": 128} {
+		if _, err := rules.NewIntent(kind, ofSize(kib<<10)); err != nil {
+			t.Errorf("%s at its limit: %v", kind, err)
+		}
+		_, err := rules.NewIntent(kind, ofSize(kib<<10+1))
+		if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), fmt.Sprintf("at most %d KiB", kib)) {
+			t.Errorf("%s: got %v, want ErrInvalid with the limit", kind, err)
+		}
 	}
 }

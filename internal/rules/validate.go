@@ -20,6 +20,9 @@ const (
 	MaxID      = 255
 	MaxScopes  = 64
 	MaxDetails = 16 << 10
+
+	// MaxToolDetails is larger, because a tool call has its content in its arguments, and can't name it by an ID.
+	MaxToolDetails = 128 << 10
 )
 
 // CheckID reports whether an identifier is valid. what names it in the error.

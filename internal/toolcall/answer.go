@@ -33,8 +33,9 @@ const callAgain = "Call this tool again with the same arguments to get the resul
 // neither a store's text nor the address of the Pawl server.
 func explain(err error) (text string, hidden bool) {
 	if wrong, ok := errors.AsType[*canonical.Error](err); ok && wrong.Reason == canonical.ReasonTooLarge {
-		const tooLarge = "a call that waits can have at most %d KiB of arguments; split it into smaller calls"
-		return fmt.Sprintf(tooLarge, rules.MaxDetails>>10), false
+		const tooLarge = "a call that waits can have at most %d KiB of arguments, or %d KiB with an older Pawl server; " +
+			"split it into smaller calls"
+		return fmt.Sprintf(tooLarge, rules.MaxToolDetails>>10, rules.MaxDetails>>10), false
 	}
 	if driver.ReasonOf(err) == api.ReasonUnauthorized {
 		return "the Pawl server doesn't accept the bearer token; tell an operator", true

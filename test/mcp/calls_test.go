@@ -230,7 +230,7 @@ func TestLimits(t *testing.T) {
 		a := w.agent()
 		for arguments, want := range map[string]string{
 			credit: "within a limit", `[1]`: "object", `{"n":9007199254740993}`: "number",
-			`{"a":"` + strings.Repeat("x", 16<<10-10) + `"}`: "16 KiB", `{"a":"` + strings.Repeat("x", 17<<10) + `"}`: "16 KiB",
+			`{"a":"` + strings.Repeat("x", 128<<10-10) + `"}`: "128 KiB", `{"a":"` + strings.Repeat("x", 129<<10) + `"}`: "128 KiB",
 		} {
 			r := a.call("", create, arguments)
 			w.has(r.text, "started nothing", want)
@@ -240,6 +240,8 @@ func TestLimits(t *testing.T) {
 		w.has(a.call("succeeded", create, large).text, strings.Repeat("x", 70000))
 		w.has(a.call("succeeded", create, large).text, "too large to keep")
 		w.ran(1)
+		a.call("succeeded", create, `{"amount":"20.00","account":"`+strings.Repeat("<", 127<<10)+`"}`)
+		w.ran(2)
 	})
 }
 

@@ -25,6 +25,7 @@ func payout(amount string) string {
 type review struct {
 	Status, Seen, Why string
 	Approved          []string
+	OperationID       string `json:"operation_id"`
 }
 
 // expect sends a request that must get a status, and returns the response.

@@ -63,6 +63,9 @@ func makeOlder(t *testing.T, address string, store driver.Store, operationID str
 	if strings.HasPrefix(address, "mongodb") { // only there, a change writes all fields
 		check(t, store.Change(t.Context(), id, func(o driver.Operation, _ time.Time) (driver.Change, error) {
 			o.CreatedAt, o.CallBy, o.SettledAt = o.CreatedAt.Add(-by), o.CallBy.Add(-by), o.SettledAt.Add(-by)
+			if !o.GrantExpiry.IsZero() {
+				o.GrantExpiry = o.GrantExpiry.Add(-by)
+			}
 			return driver.Change{Write: true, Next: o}, nil
 		}))
 		return
@@ -75,7 +78,8 @@ func makeOlder(t *testing.T, address string, store driver.Store, operationID str
 	db, err := sql.Open(engine, address)
 	check(t, err)
 	defer db.Close()
-	const times = " SET created_at = created_at - $1%[1]s, call_by = call_by - $1%[1]s, settled_at = settled_at - $1%[1]s WHERE id = $2"
+	const times = " SET created_at = created_at - $1%[1]s, call_by = call_by - $1%[1]s, settled_at = settled_at - $1%[1]s, " +
+		"grant_expiry = grant_expiry - $1%[1]s WHERE id = $2"
 	_, err = db.ExecContext(t.Context(), "UPDATE "+table+fmt.Sprintf(times, map[string]string{"pgx": "::interval"}[engine]), args...)
 	check(t, err)
 }
