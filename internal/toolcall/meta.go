@@ -31,7 +31,7 @@ func (h *Holder) splitMeta(meta Object) (listed Object, dropped []string) {
 		switch {
 		case slices.Contains(h.options.Meta, name):
 			listed[name] = meta[name]
-		case !isProtocolMeta(name) && !isHostMeta(name) && !strings.HasPrefix(name, "pawl/"):
+		case !isProtocolMeta(name) && !isHostMeta(name, meta) && !strings.HasPrefix(name, "pawl/"):
 			dropped = append(dropped, name)
 		}
 	}
