@@ -71,7 +71,8 @@ type proxy struct {
 func startProxy(t *testing.T, binary, folder string, variables ...string) *proxy {
 	t.Helper()
 	c := command(t, folder, binary, "mcp", "--wait", "1ms", "--", "billing-tools")
-	c.Env = append(c.Env, variables...)
+	// Only a release has the variables of the developer's terminal in its origin.
+	c.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")}, variables...)
 	input, err := c.StdinPipe()
 	check(t, err)
 	responses, err := c.StdoutPipe()

@@ -18,7 +18,9 @@ import (
 var (
 	launcher = regexp.MustCompile(`^(npx|bunx|uvx|node|python[\d.]*)(\.\w+)?$`)
 	program  = regexp.MustCompile(`^\w[\w.@-]{0,60}$`)
-	ofShells = regexp.MustCompile(`^(_|SHLVL|PWD|OLDPWD)=`)
+
+	// Codex puts a new folder with links to itself into PATH at each start.
+	codexFolder = regexp.MustCompile(`[/\\]tmp[/\\]arg0(-\w+)?[/\\]codex-arg0\w+$`)
 )
 
 // Identify returns the name and the origin of a server that the operator didn't name. Arguments and variables can have secrets, so
@@ -47,11 +49,51 @@ func identifyCommand(command []string, folder string, variables []string) (name,
 			name = launched
 		}
 	}
-	variables = slices.DeleteFunc(slices.Clone(variables), ofShells.MatchString)
-	slices.Sort(variables)
 	shown := strings.ToValidUTF8(folder, "?")
-	origin = fmt.Sprintf("Asked through pawl mcp in %.150s (environment %s).", shown, digest(variables))
+	origin = fmt.Sprintf("Asked through pawl mcp in %.150s (environment %s).", shown, digest(lasting(variables)))
 	return name + "-" + digest(append([]string{folder}, command...)), origin
+}
+
+// lasting returns the variables that are part of an origin, sorted.
+func lasting(variables []string) []string {
+	var kept []string
+	for _, variable := range variables {
+		name, value, _ := strings.Cut(variable, "=")
+		if changesAtEachStart(name) {
+			continue
+		}
+		if strings.EqualFold(name, "PATH") { // Windows has Path
+			separator := string(os.PathListSeparator)
+			folders := slices.DeleteFunc(strings.Split(value, separator), codexFolder.MatchString)
+			variable = name + "=" + strings.Join(folders, separator)
+		}
+		kept = append(kept, variable)
+	}
+	slices.Sort(kept)
+	return kept
+}
+
+// changesAtEachStart reports whether a variable only names a shell, a process of a host, or a terminal window.
+//
+// Never add one that can select an account or a key, such as SSH_AUTH_SOCK or DBUS_SESSION_BUS_ADDRESS: a server with a
+// live key would then run what was asked with a test key. A new name changes the origin of each environment that has it.
+func changesAtEachStart(name string) bool {
+	switch name {
+	case "_", "SHLVL", "PWD", "OLDPWD":
+		return true
+	case "CLAUDE_CODE_SESSION_ID", "CLAUDE_CODE_LAUNCHED_BY_SESSION_IDS", "CLAUDE_CODE_CHILD_NOTES_DIR",
+		"CLAUDE_CODE_MESSAGING_SOCKET", "CLAUDE_CODE_MESSAGING_TOKEN": // the token is only for that socket
+		return true
+	case "OPENCODE_PID", "npm_config_user_agent": // opencode has the second only if its npm was faster than the server
+		return true
+	case "TMUX", "TMUX_PANE", "STY", "ZELLIJ_PANE_ID", "ZELLIJ_SESSION_NAME",
+		"TERM_SESSION_ID", "ITERM_SESSION_ID", "WT_SESSION", "WINDOWID", "SSH_TTY",
+		"GNOME_TERMINAL_SCREEN", "GNOME_TERMINAL_SERVICE",
+		"KONSOLE_DBUS_SERVICE", "KONSOLE_DBUS_SESSION", "KONSOLE_DBUS_WINDOW", "SHELL_SESSION_ID",
+		"KITTY_WINDOW_ID", "KITTY_PID", "WEZTERM_PANE", "ALACRITTY_WINDOW_ID":
+		return true
+	}
+	return false
 }
 
 // digest returns a short hash. It takes no struct, because the order of the fields would change the hash. fmt sorts

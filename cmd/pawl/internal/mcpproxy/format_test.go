@@ -2,6 +2,7 @@ package mcpproxy
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 )
@@ -40,4 +41,40 @@ func TestFormatOfCommand(t *testing.T) {
 
 	_, origin := identifyCommand([]string{"billing"}, "/\xff"+strings.Repeat("\u00e9", 200), nil)
 	frozen(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1), "Asked through pawl mcp in /?* (environment 4f53cda1).")
+}
+
+func originWith(variables ...string) string {
+	_, origin := identifyCommand([]string{"billing"}, "/srv/caf\u00e9", append(variables, "TOKEN=\u00e9", "ACCOUNT=1"))
+	return origin
+}
+
+func TestOriginSurvivesARestart(t *testing.T) {
+	const names = `CLAUDE_CODE_SESSION_ID CLAUDE_CODE_LAUNCHED_BY_SESSION_IDS CLAUDE_CODE_CHILD_NOTES_DIR
+		CLAUDE_CODE_MESSAGING_SOCKET CLAUDE_CODE_MESSAGING_TOKEN OPENCODE_PID npm_config_user_agent
+		TMUX TMUX_PANE STY ZELLIJ_PANE_ID ZELLIJ_SESSION_NAME TERM_SESSION_ID ITERM_SESSION_ID WT_SESSION WINDOWID SSH_TTY
+		GNOME_TERMINAL_SCREEN GNOME_TERMINAL_SERVICE KONSOLE_DBUS_SERVICE KONSOLE_DBUS_SESSION KONSOLE_DBUS_WINDOW
+		SHELL_SESSION_ID KITTY_WINDOW_ID KITTY_PID WEZTERM_PANE ALACRITTY_WINDOW_ID`
+	for name := range strings.FieldsSeq(names) {
+		frozen(t, originWith(name+"=1"), "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
+	}
+}
+
+func TestOriginHasAllThatCanSelectAnAccount(t *testing.T) {
+	const names = `CLAUDE_CODE_OAUTH_TOKEN CLAUDE_CODE_SESSION_ID_2 CLAUDE_PROJECT_DIR OPENCODE_CONFIG AWS_SESSION_TOKEN
+		SESSION_ID SSH_AUTH_SOCK DBUS_SESSION_BUS_ADDRESS VSCODE_GIT_IPC_HANDLE npm_config_userconfig HOME PATH tmux`
+	for name := range strings.FieldsSeq(names) {
+		if originWith(name+"=test") == originWith(name+"=live") {
+			t.Errorf("the origin ignores %s", name)
+		}
+	}
+}
+
+func TestOriginHasThePathWithoutTheFoldersOfCodex(t *testing.T) {
+	path := func(folders ...string) string { return "PATH=" + strings.Join(folders, string(os.PathListSeparator)) }
+	const codex = "/ann/.codex/tmp/arg0-linux/codex-arg0"
+	frozen(t, originWith(path(codex+"i9o7kL", "/opt", codex+"vNcViS", "/bin")), originWith(path("/opt", "/bin")))
+
+	for _, kept := range []string{path(codex+"i9o7kL/live", "/bin"), path("/codex-arg0live", "/bin"), path("", "/bin", ""), "PATH="} {
+		frozen(t, strings.Join(lasting([]string{kept}), " "), kept)
+	}
 }
