@@ -9,7 +9,9 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -57,6 +59,8 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		ctx, stop := untilSignal(ctx)
+		defer stop()
 		if c.Listen == "" {
 			return mcpproxy.Serve(ctx, holder, target, os.Stdin, os.Stdout)
 		}
@@ -64,7 +68,21 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 	})
 }
 
+// untilSignal returns a context that ends when a host or a terminal ends the proxy. Later signals do nothing, because
+// hosts and launchers send several, and a running tool's outcome must still be recorded.
+func untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	signal.Reset(signals...)
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signal.NotifyContext(ctx, signals...)
+}
+
 func (c *mcpCommand) target() (t mcpproxy.Target, err error) {
+	if !isWebAddress(c.URL) { // otherwise, it stays as typed, because the server's name is computed from it
+		c.URL = strings.TrimSpace(c.URL)
+	}
 	if len(c.Command) > 0 && c.Command[0] == "--" {
 		c.Command = c.Command[1:]
 	}

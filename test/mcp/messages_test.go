@@ -183,3 +183,53 @@ func TestListen(t *testing.T) {
 		post(404, open, request("ping", `{}`), "Mcp-Session-Id", second)
 	})
 }
+
+func TestListenFollowsTheHTTPRules(t *testing.T) {
+	each(t, []string{"listen to command"}, func(w *world) {
+		url := w.proxy("--listen", "127.0.0.1:0").line()
+		own := strings.TrimSuffix(url, "/mcp")
+		_, port, _ := net.SplitHostPort(strings.TrimPrefix(own, "http://"))
+		const (
+			meta = `"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28","io.modelcontextprotocol/clientCapabilities":{}}`
+			call = `{"name":"create_credit","arguments":{"account":"é"},` + meta + `}`
+			none = `{` + meta + `}`
+
+			name, account = "Mcp-Name", "Mcp-Param-Account"
+			encoded       = "=?base64?w6k=?="
+			mismatch      = "-32020"
+		)
+		for _, c := range []struct {
+			method, params string
+			headers        []string
+			status         int
+			body           string
+		}{
+			{"tools/call", call, []string{name, create}, 400, mismatch},
+			{"tools/call", call, []string{name, create, account, "e"}, 400, mismatch},
+			{"tools/call", call, []string{name, create, account, "é"}, 400, mismatch},
+			{"tools/call", call, []string{name, "list_credits", account, encoded}, 400, mismatch},
+			{"tools/call", call, []string{account, encoded}, 400, mismatch},
+			{"tools/call", `{"name":"create_credit",` + meta + `}`, []string{name, create, account, "a"}, 400, mismatch},
+			{"tools/call", `{"name":"missing",` + meta + `}`, []string{name, "missing"}, 400, "-32602"},
+			{"tools/list", none, []string{"Mcp-Method", "ping"}, 400, mismatch},
+			{"tools/list", none, []string{"Mcp-Protocol-Version", "2025-11-25"}, 400, mismatch},
+			{"tools/list", `{}`, nil, 400, "-32602"},
+			{"tools/list", strings.ReplaceAll(none, "2026", "2099"), []string{"Mcp-Protocol-Version", "2099-07-28"}, 400, "-32022"},
+			{"no/such", none, nil, 404, "-32601"},
+			{"initialize", none, nil, 404, "-32601"},
+			{"tools/list", none, []string{"Mcp-Session-Id", "unknown"}, 200, create},
+			{"tools/list", none, []string{"Origin", own}, 200, create},
+			{"tools/list", none, []string{"Origin", "null"}, 403, "web pages"},
+			{"tools/list", none, []string{"Origin", "http://127.0.0.1:1"}, 403, "web pages"},
+			{"tools/list", none, []string{"Origin", "http://127.0.0.1:1", "Host", "127.0.0.1:1"}, 403, "web pages"},
+			{"tools/list", none, []string{"Origin", "http://page.example:" + port, "Host", "page.example:" + port}, 403, "web pages"},
+			{"tools/call", call, []string{name, create, account, encoded}, 200, "not done yet"},
+		} {
+			headers := append([]string{"Mcp-Protocol-Version", "2026-07-28", "Mcp-Method", c.method}, c.headers...)
+			r := w.post(url, request(c.method, c.params), headers...)
+			w.equal(fmt.Sprint("the status of ", c), r.StatusCode, c.status)
+			w.has(bodyOf(r), c.body)
+		}
+		w.equal("requests", len(w.requests()), 1)
+	})
+}

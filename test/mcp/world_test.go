@@ -108,6 +108,7 @@ type world struct {
 	options mcpgate.Options                                     // of the next agent
 	env     []string
 	target  []string
+	prepare func(*exec.Cmd) // changes each proxy before it starts
 }
 
 func newWorld(t *testing.T, way string) *world {
@@ -180,6 +181,7 @@ type proxy struct {
 	*exec.Cmd
 	in   io.WriteCloser
 	out  *bufio.Reader
+	pipe io.ReadCloser // behind out
 	log  notes
 	wait func() error
 }
@@ -203,7 +205,11 @@ func (w *world) proxy(flags ...string) *proxy {
 		args = append(args, "--kind", tool+"="+kind)
 	}
 	p := &proxy{Cmd: w.pawl(slices.Concat(args, flags, w.target)...)}
-	p.in, p.out, p.Stderr, p.wait = must(p.StdinPipe()), bufio.NewReader(must(p.StdoutPipe())), &p.log, sync.OnceValue(p.Wait)
+	p.in, p.pipe = must(p.StdinPipe()), must(p.StdoutPipe())
+	p.out, p.Stderr, p.wait = bufio.NewReader(p.pipe), &p.log, sync.OnceValue(p.Wait)
+	if w.prepare != nil {
+		w.prepare(p.Cmd)
+	}
 	w.ok(p.Start())
 	watchdog := time.AfterFunc(2*time.Minute, p.kill)
 	w.Cleanup(func() {
@@ -225,6 +231,10 @@ func (w *world) proxy(flags ...string) *proxy {
 func (p *proxy) kill() {
 	_ = p.Process.Kill()
 	_ = p.wait()
+}
+
+func (p *proxy) transport() mcp.Transport {
+	return &mcp.IOTransport{Reader: io.NopCloser(p.out), Writer: p.in}
 }
 
 func (p *proxy) line() string {
@@ -265,7 +275,7 @@ func (w *world) agent() *agent {
 		transport = &mcp.StreamableClientTransport{Endpoint: a.address}
 	default:
 		a.proxy = w.proxy()
-		transport, a.stop = &mcp.IOTransport{Reader: io.NopCloser(a.proxy.out), Writer: a.proxy.in}, a.proxy.kill
+		transport, a.stop = a.proxy.transport(), a.proxy.kill
 	}
 	return a.connect(transport)
 }

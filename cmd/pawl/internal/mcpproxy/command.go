@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -19,9 +18,15 @@ import (
 
 // process is an MCP server on the standard input and output of a command.
 type process struct {
-	input     io.WriteCloser // a file, which keeps concurrent writes apart
-	terminate context.CancelFunc
-	work      sync.WaitGroup
+	link   *link
+	group  *group
+	input  io.WriteCloser // a file, which keeps concurrent writes apart
+	output io.ReadCloser
+	log    io.ReadCloser
+
+	closing context.Context
+	end     context.CancelFunc
+	work    sync.WaitGroup
 }
 
 // grace is how long a server gets to end by itself, and then again after SIGTERM.
@@ -32,35 +37,110 @@ func environment() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(strings.ToUpper(v), "PAWL_") })
 }
 
-func (l *link) startProcess(command []string) (err error) {
-	ctx, terminate := context.WithCancel(context.Background())
-	p, cmd := &process{terminate: terminate}, exec.CommandContext(ctx, command[0], command[1:]...)
-	output, written := io.Pipe()
-	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = environment(), written, os.Stderr, grace
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	if p.input, err = cmd.StdinPipe(); err == nil {
-		err = cmd.Start()
+func (l *link) startProcess(command []string) error {
+	p := &process{link: l}
+	if err := p.start(command); err != nil {
+		const advice = "check the command after --, or give its full path"
+		return driver.Errorf(driver.ErrMisconfigured, "cannot start the MCP server: %v; %s", err, advice)
 	}
-	if err != nil {
-		terminate()
-		return driver.Errorf(driver.ErrMisconfigured, "cannot start the MCP server: %v; check the command after --, or give its full path", err)
-	}
+	p.closing, p.end = context.WithCancel(context.Background())
 	l.transport = p
-	p.work.Go(func() {
-		_ = cmd.Wait() // ProcessState says how it ended
-		_ = written.Close()
-	})
-	p.work.Go(func() {
-		eachLine(output, func(line []byte) bool {
-			if len(bytes.TrimSpace(line)) > 0 {
-				m, err := parse(line, toolcall.Lenient())
-				l.receive(m, err, nil)
-			}
-			return true
-		})
-		l.end(driver.Errorf(driver.ErrUnavailable, "the MCP server has ended with %v", cmd.ProcessState))
-	})
+	p.work.Go(p.supervise)
 	return nil
+}
+
+func (p *process) start(command []string) (err error) {
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Env = environment()
+	if p.input, err = cmd.StdinPipe(); err != nil {
+		return err
+	}
+	if p.output, err = cmd.StdoutPipe(); err != nil {
+		return err
+	}
+	if p.log, err = cmd.StderrPipe(); err != nil {
+		return err
+	}
+	p.group, err = startGroup(cmd)
+	return err
+}
+
+// supervise runs until the command ends or the link is closed. It then stops all that the command started.
+//
+// It waits only briefly for the command's end and for its log. A process of another user can't be killed, and nothing
+// can interrupt a write to a standard error that isn't read.
+func (p *process) supervise() {
+	status := "an unknown status"
+	var how string
+	exited := background(func() { how = p.group.wait() })
+	read := background(p.readOutput)
+	logged := background(p.copyLog)
+	select {
+	case <-exited:
+	case <-p.closing.Done():
+	}
+	_ = p.input.Close()
+	awaitAll(grace, exited, read)
+	p.group.stop()
+	if awaitAll(grace, exited) {
+		status = how
+	}
+	awaitAll(grace, read) // a process that has left the group can keep the pipes open
+	awaitAll(linger, logged)
+	_ = p.output.Close()
+	_ = p.log.Close()
+	<-read
+	p.link.end(driver.Errorf(driver.ErrUnavailable, "the MCP server has ended with %s", status))
+}
+
+func (p *process) readOutput() {
+	eachLine(p.output, func(line []byte) bool {
+		if len(bytes.TrimSpace(line)) == 0 {
+			return true
+		}
+		m, err := parse(line, toolcall.Lenient())
+		if err == nil {
+			p.group.reclaimTerminal()
+		}
+		p.link.receive(m, err, nil)
+		return true
+	})
+}
+
+// copyLog passes the server's standard error on. If the server wrote to the proxy's own, it would die in the middle of
+// a tool after the host has closed that.
+func (p *process) copyLog() {
+	buffer := make([]byte, 32<<10)
+	for {
+		n, err := p.log.Read(buffer)
+		_, _ = os.Stderr.Write(buffer[:n])
+		if err != nil {
+			return
+		}
+	}
+}
+
+// background returns a channel that is closed when do has returned.
+func background(do func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		do()
+	}()
+	return done
+}
+
+// awaitAll reports whether all channels are closed within a time.
+func awaitAll(limit time.Duration, all ...<-chan struct{}) bool {
+	timeout := time.After(limit)
+	for _, done := range all {
+		select {
+		case <-done:
+		case <-timeout:
+			return false
+		}
+	}
+	return true
 }
 
 func (p *process) send(_ context.Context, m message) error {
@@ -74,8 +154,6 @@ func (p *process) send(_ context.Context, m message) error {
 }
 
 func (p *process) close() {
-	defer p.terminate()
-	defer time.AfterFunc(grace, p.terminate).Stop()
-	_ = p.input.Close()
+	p.end()
 	p.work.Wait()
 }

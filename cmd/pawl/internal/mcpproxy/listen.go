@@ -11,8 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/pawl-go/pawl/internal/toolcall"
@@ -28,14 +28,17 @@ func Listen(ctx context.Context, h *toolcall.Holder, t Target, l net.Listener, t
 	for _, token := range tokens {
 		f.tokens = append(f.tokens, sha256.Sum256([]byte("Bearer "+token)))
 	}
-	h.Start(f.withoutClient)
+	h.Start(oncePerCall(func(ctx context.Context) (toolcall.Server, error) {
+		return f.withoutClient(ctx, f.latestRoots())
+	}))
 	server := &http.Server{Handler: f, ReadHeaderTimeout: longestTransfer, IdleTimeout: 620 * time.Second}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	err := server.Serve(l)
 	if ctx.Err() != nil {
 		err = nil
 	}
-	err = cmp.Or(err, h.Close())
+	f.leave()
+	err = cmp.Or(err, closeHolder(h))
 	f.end(nil) // which ends the streams
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*grace)
 	defer cancel()
@@ -43,7 +46,7 @@ func Listen(ctx context.Context, h *toolcall.Holder, t Target, l net.Listener, t
 		_ = server.Close()
 	}
 	f.end(nil)
-	f.closing.Wait()
+	f.work.Wait()
 	return err
 }
 
@@ -54,12 +57,11 @@ type front struct {
 }
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	host := (&url.URL{Host: r.Host}).Hostname()
 	switch {
 	case f.tokens != nil && !slices.Contains(f.tokens, sha256.Sum256([]byte(r.Header.Get("Authorization")))):
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		respond(w, http.StatusUnauthorized, failure(nil, invalid("send the token of --token-file in the header Authorization, after Bearer")))
-	case r.Header.Get("Origin") != "" || f.tokens == nil && host != "localhost" && !net.ParseIP(host).IsLoopback():
+	case isFromWebPage(r) || f.tokens == nil && !isLocal(r.Host):
 		respond(w, http.StatusForbidden, failure(nil, invalid("web pages can't use this proxy, and other hosts need --token-file")))
 	case r.Method == http.MethodPost:
 		f.post(w, r)
@@ -69,6 +71,23 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", http.MethodPost)
 		respond(w, http.StatusMethodNotAllowed, failure(nil, invalid("this address is for MCP clients that use streamable HTTP")))
 	}
+}
+
+func isLocal(address string) bool {
+	host := (&url.URL{Host: address}).Hostname()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// isFromWebPage reports whether a request has an Origin other than the proxy's own local one, where no page is served.
+// A page on another port of this host is as foreign as any, even if its server forwards the request.
+func isFromWebPage(r *http.Request) bool {
+	origin := r.Header.Get("Origin")
+	if origin == "" {
+		return false
+	}
+	own, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	port := portOf(&url.URL{Scheme: "http", Host: r.Host})
+	return !ok || origin != "http://"+r.Host || !isLocal(r.Host) || port != strconv.Itoa(own.Port)
 }
 
 func (f *front) listenOrEnd(w http.ResponseWriter, r *http.Request) {
@@ -83,12 +102,10 @@ func (f *front) listenOrEnd(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	defer s.listener.attach(w)()
-	s.listener.write(message{})
-	select {
-	case <-r.Context().Done():
-	case <-s.link.open.Done():
-	}
+	out := &responder{w: w, request: r, listens: true}
+	defer s.streams.attach(s.link, out)()
+	out.write(message{})
+	out.await(s.link.open.Done())
 }
 
 func (f *front) post(w http.ResponseWriter, r *http.Request) {
@@ -96,7 +113,10 @@ func (f *front) post(w http.ResponseWriter, r *http.Request) {
 	id, create := r.Header.Get(sessionHeader), true
 	switch {
 	case err != nil:
-	case m.Method == "initialize" && m.isRequest():
+	case m.isRequest() && isStateless(r.Header, m):
+		id = sharedSession
+		err = checkStateless(r.Header, m)
+	case m.isRequest() && m.Method == "initialize":
 		id = rand.Text()
 		w.Header().Set(sessionHeader, id)
 	case id != "":
@@ -104,14 +124,15 @@ func (f *front) post(w http.ResponseWriter, r *http.Request) {
 	case !m.isRequest(): // without a session, it could be about another client's request
 		w.WriteHeader(http.StatusAccepted)
 		return
-	case m.meta()[toolcall.MetaVersion] == nil:
+	default:
 		err = invalid("send initialize first, and then its header %s with each message", sessionHeader)
 	}
 	if err != nil {
-		respond(w, http.StatusBadRequest, failure(m.ID, err))
+		refusal := failure(m.ID, err)
+		respond(w, statusOf(refusal), refusal)
 		return
 	}
-	switch s, release, err := f.use(cmp.Or(id, sharedSession), create); {
+	switch s, release, err := f.use(id, create); {
 	case errors.Is(err, errNoSession):
 		http.Error(w, err.Error(), http.StatusNotFound)
 	case err != nil:
@@ -134,69 +155,50 @@ func readMessage(w http.ResponseWriter, r *http.Request) (message, error) {
 }
 
 func (s *webSession) serve(w http.ResponseWriter, r *http.Request, m message) {
-	var out responder
-	defer out.attach(w)()
-	ctx, done := r.Context(), make(chan struct{})
-	if s.id != sharedSession { // in a session, only a notification cancels a request
+	ctx, stateless := r.Context(), s.id == sharedSession
+	if !stateless { // in a session, only a notification cancels a request
 		ctx = context.WithoutCancel(ctx)
 	}
-	err := s.handle(ctx, m, func(m message) {
-		if out.write(m); m.Method == "" {
+	if !m.isRequest() {
+		if err := s.handle(ctx, m, nil); err != nil {
+			respond(w, http.StatusBadGateway, failure(nil, err))
+			return
+		}
+		w.WriteHeader(http.StatusAccepted)
+		return
+	}
+	out := &responder{w: w, request: r, stateless: stateless}
+	defer s.streams.attach(s.link, out)()
+	if stateless && m.Method == "tools/call" {
+		if err := s.checkArguments(r, m); err != nil {
+			out.write(failure(m.ID, err))
+			return
+		}
+	}
+	done := make(chan struct{})
+	_ = s.handle(ctx, m, func(m message) { // the error of a request is its response
+		if !out.write(m) && m.isRequest() {
+			s.link.unasked(m)
+		}
+		if m.Method == "" {
 			close(done)
 		}
 	})
-	switch {
-	case err != nil:
-		respond(w, http.StatusBadGateway, failure(nil, err))
-	case !m.isRequest():
-		w.WriteHeader(http.StatusAccepted)
-	default:
-		select {
-		case <-done:
-		case <-r.Context().Done():
-		}
+	out.await(done)
+}
+
+// checkArguments compares the arguments of a call with the headers that the tool's schema demands.
+func (s *webSession) checkArguments(r *http.Request, m message) error {
+	holder, name := s.link.holder, toolcall.Read[string](m.Params["name"])
+	server := s.server(m.meta()[toolcall.MetaVersion], func(message) {})
+	if _, err := holder.Free(r.Context(), server, name); err != nil { // it reads the schema, if that is unknown
+		return err
 	}
+	return checkMirrors(r.Header, mirroredArguments(holder.Schema(name), m.Params["arguments"]))
 }
 
 func respond(w http.ResponseWriter, status int, m message) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(m.line())
-}
-
-// responder writes events to an HTTP response, as long as its handler runs.
-type responder struct {
-	mu sync.Mutex
-	w  http.ResponseWriter
-}
-
-func (r *responder) attach(w http.ResponseWriter) (detach func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.w = w
-	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if r.w == w {
-			r.w = nil
-		}
-	}
-}
-
-// write reports whether it sent a message. For the zero value, it sends only the headers.
-func (r *responder) write(m message) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.w == nil {
-		return false
-	}
-	control := http.NewResponseController(r.w)
-	_ = control.SetWriteDeadline(time.Now().Add(longestTransfer))
-	defer control.SetWriteDeadline(time.Time{})
-	r.w.Header().Set("Content-Type", eventStream)
-	r.w.Header().Set("Cache-Control", "no-store")
-	if m.Method != "" || m.ID != nil {
-		_, _ = r.w.Write(slices.Concat([]byte("event: message\ndata: "), m.line(), []byte("\n")))
-	}
-	return control.Flush() == nil
 }

@@ -28,7 +28,7 @@ type message struct {
 	Result  jsontext.Value  `json:"result,omitzero"`
 	Error   jsontext.Value  `json:"error,omitzero"`
 
-	lost error // of a response that the proxy wrote in place of the server's
+	lost error // is set if a response isn't the server's own word on the request
 }
 
 func (m message) isRequest() bool { return m.Method != "" && m.ID != nil }

@@ -1,0 +1,5 @@
+package mcpproxy
+
+import "golang.org/x/sys/unix"
+
+const getTerminalModes = unix.TCGETS

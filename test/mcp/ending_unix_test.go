@@ -1,0 +1,112 @@
+//go:build unix
+
+package mcp_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// behind puts a shell script before the target's command, which is "$@" there.
+func (w *world) behind(script string) {
+	w.target = slices.Concat([]string{"--", "sh", "-c", script, "launcher"}, w.target[1:])
+}
+
+// inOwnGroup starts each proxy as a shell does, in a process group of its own.
+func inOwnGroup(c *exec.Cmd) { c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+
+func (p *proxy) signalGroup(s syscall.Signal) { _ = syscall.Kill(-p.Process.Pid, s) }
+
+// pause makes the next call of a tool wait until resume.
+func (w *world) pause() (resume func()) {
+	resumed, resume := context.WithCancel(w.Context())
+	w.during.Store(new(func(context.Context) { <-resumed.Done() }))
+	return resume
+}
+
+func TestEachEndLetsARunningToolFinish(t *testing.T) { // [E1]
+	ways := []string{
+		"input closed", "output closed", "log closed", "SIGTERM", "SIGHUP", "SIGINT", "SIGINT, listen", "SIGHUP, listen",
+	}
+	each(t, ways, func(w *world) {
+		w.behind(`"$@" | while read -r line; do echo a line of the log >&2 || exit; printf '%s\n' "$line"; done`)
+		logReader, logWriter, err := os.Pipe()
+		w.ok(err)
+		defer logReader.Close()
+		defer logWriter.Close()
+		w.prepare = func(c *exec.Cmd) {
+			inOwnGroup(c)
+			if w.is("log") {
+				c.Stderr = logWriter
+			}
+		}
+		a := w.agent()
+		p, id := a.proxy, a.call("waiting", create, credit).id
+		resume := w.pause()
+		w.approve(id)
+		w.await(&w.calls, create)
+		switch {
+		case w.is("input"):
+			w.ok(p.in.Close())
+		case w.is("output"):
+			w.ok(p.pipe.Close())
+			fmt.Fprintln(p.in, "a line that gets an error")
+		case w.is("log"):
+			w.ok(logReader.Close())
+			p.signalGroup(syscall.SIGTERM)
+		case w.is("SIGTERM"):
+			p.signalGroup(syscall.SIGTERM)
+		case w.is("SIGHUP"):
+			p.signalGroup(syscall.SIGHUP)
+		default:
+			p.signalGroup(syscall.SIGINT)
+		}
+		if !w.is("log") {
+			w.await(&p.log, "when its running tools have finished")
+			p.signalGroup(syscall.SIGINT)
+			p.signalGroup(syscall.SIGTERM)
+		}
+		resume()
+		w.ok(p.wait())
+		w.equal("the status", w.review(id).Status, "succeeded")
+	})
+}
+
+func TestNothingOutlivesTheProxy(t *testing.T) {
+	each(t, []string{"input closed", "SIGTERM, listen", "SIGKILL", "launcher dies"}, func(w *world) {
+		// A process that ignores SIGTERM and the end of its input keeps this pipe open.
+		alive := filepath.Join(w.TempDir(), "alive")
+		w.ok(syscall.Mkfifo(alive, 0o600))
+		w.env = append(w.env, "ALIVE="+alive)
+		w.behind(`(trap '' TERM; echo $$; exec sleep 100) >"$ALIVE" & "$@"; wait`)
+		w.prepare = inOwnGroup
+		p := w.agent().proxy
+		pipe := must(os.Open(alive))
+		defer pipe.Close()
+		var launcher int
+		must(fmt.Fscanln(pipe, &launcher))
+		switch {
+		case w.is("input"):
+			w.ok(p.in.Close())
+		case w.is("SIGTERM"):
+			p.signalGroup(syscall.SIGTERM)
+		case w.is("SIGKILL"):
+			p.signalGroup(syscall.SIGKILL)
+		default:
+			w.ok(syscall.Kill(launcher, syscall.SIGKILL))
+		}
+		_ = p.wait()
+		stop := time.AfterFunc(time.Minute, func() { _ = pipe.Close() })
+		defer stop.Stop()
+		_, err := io.ReadAll(pipe)
+		w.equal("the end of the pipe", err, nil)
+	})
+}

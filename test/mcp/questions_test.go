@@ -1,0 +1,229 @@
+package mcp_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// useScript makes the target a command of MCP 2025-11-25. It answers initialize and tools/list, and gives each message
+// to hear.
+func (w *world) useScript(hear func(m rpc, send func(string))) {
+	w.useCommand(func(r io.Reader, c net.Conn) {
+		send := func(line string) { fmt.Fprintln(c, line) }
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			m := readRPC(lines.Text())
+			w.events.add(m.text)
+			switch m.Method {
+			case "initialize":
+				send(m.answer(result(welcome)))
+			case "tools/list":
+				send(m.answer(result(toolList)))
+			case "tools/call":
+				w.calls.add(m.text)
+			}
+			hear(m, send)
+		}
+	})
+}
+
+// question returns a request of a server, whose ID is its method.
+func question(method string) string {
+	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%q,"method":%q}`, method, method)
+}
+
+// useCuriousTool makes the target a server whose tool asks questions, one after another, and then succeeds.
+func (w *world) useCuriousTool(methods ...string) {
+	var call atomic.Pointer[rpc]
+	var asked atomic.Int32
+	w.useScript(func(m rpc, send func(string)) {
+		if m.Method == "tools/call" {
+			call.Store(&m)
+		} else if m.Method != "" {
+			return
+		}
+		if next := int(asked.Add(1)); next <= len(methods) {
+			send(question(methods[next-1]))
+		} else {
+			send(call.Load().answer(result(paid)))
+		}
+	})
+}
+
+// post sends a message to a proxy with --listen. The headers are pairs of a name and a value.
+func (w *world) post(url, body string, headers ...string) *http.Response {
+	r := must(http.NewRequestWithContext(w.Context(), http.MethodPost, url, strings.NewReader(body)))
+	r.Header.Set("Content-Type", "application/json")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	r.Host = r.Header.Get("Host")
+	got := must(http.DefaultClient.Do(r))
+	w.Cleanup(func() { _ = got.Body.Close() })
+	return got
+}
+
+func bodyOf(r *http.Response) string { return string(must(io.ReadAll(r.Body))) }
+
+// webClient is a client of MCP 2025-11-25 that opens no stream with GET.
+type webClient struct {
+	w            *world
+	url, session string
+}
+
+func (w *world) webClient(url string) webClient {
+	r := w.post(url, request("initialize", hello))
+	c := webClient{w: w, url: url, session: r.Header.Get("Mcp-Session-Id")}
+	w.has(bodyOf(r), "serverInfo")
+	c.post(initialized)
+	return c
+}
+
+func (c webClient) post(body string) *http.Response { return c.w.post(c.url, body, "Mcp-Session-Id", c.session) }
+
+func (c webClient) leave() {
+	r := must(http.NewRequest(http.MethodDelete, c.url, nil))
+	r.Header.Set("Mcp-Session-Id", c.session)
+	c.w.ok(must(http.DefaultClient.Do(r)).Body.Close())
+}
+
+func TestApprovedCallNeedsNoClient(t *testing.T) { // [Q9]
+	each(t, []string{"stdio to command", "stdio to command, old", "stdio to url, old"}, func(w *world) {
+		a := w.agent()
+		id := a.call("waiting", create, credit).id
+		a.stop()
+		w.approve(id)
+		p := w.proxy()
+		w.becomes("succeeded", id)
+
+		late := (&agent{w: w}).connect(p.transport())
+		late.call("succeeded", create, credit)
+		late.call("", "list_credits", `{}`)
+		w.ran(2)
+	})
+}
+
+func TestProxyAnswersForAClientThatLeft(t *testing.T) {
+	each(t, []string{"stdio", "listen"}, func(w *world) {
+		w.useCuriousTool("elicitation/create", "ping", "roots/list")
+		var leave func()
+		if w.is("listen") {
+			c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
+			w.has(bodyOf(c.post(callOf(create))), "waiting")
+			leave = c.leave
+		} else {
+			p := w.proxy()
+			p.greet()
+			w.has(p.send(callOf(create)), "waiting")
+			leave = func() {
+				w.has(p.line(), "elicitation/create")
+				w.ok(p.in.Close())
+			}
+		}
+		id := w.requests()[0].ID
+		w.approve(id)
+		w.await(&w.calls, create)
+		leave()
+		w.becomes("succeeded", id)
+		w.has(w.events.String(), `"id":"elicitation/create","error"`, `"id":"ping","result":{}`, `"id":"roots/list","error"`)
+	})
+}
+
+func TestQuestionWaitsForTheNextCall(t *testing.T) {
+	each(t, []string{"listen"}, func(w *world) {
+		w.useCuriousTool("ping", "elicitation/create")
+		c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
+		w.has(bodyOf(c.post(callOf(create))), "waiting")
+		id := w.requests()[0].ID
+		w.approve(id)
+		w.await(&w.events, `"id":"ping","result":{}`)
+		w.eventually("the question", func() bool { return strings.Contains(bodyOf(c.post(callOf(create))), "elicitation/create") })
+		w.lacks(bodyOf(c.post(callOf(create))), "elicitation/create")
+		c.post(`{"jsonrpc":"2.0","id":"elicitation/create","result":{"action":"accept"}}`)
+		w.becomes("succeeded", id)
+		w.has(w.events.String(), "accept")
+	})
+}
+
+const projectRoots = `{"jsonrpc":"2.0","id":"roots/list","result":{"roots":[{"uri":"file:///project"}]}}`
+
+// useFolders makes the target a server like the filesystem server: its tool fails until it has the client's roots.
+func (w *world) useFolders() {
+	var allowed atomic.Bool
+	w.useScript(func(m rpc, send func(string)) {
+		switch {
+		case m.Method == "initialize":
+			allowed.Store(false)
+		case m.Method == "notifications/initialized":
+			send(question("roots/list"))
+		case strings.Contains(m.text, "file:///project"):
+			allowed.Store(true)
+		case m.Method == "tools/call":
+			send(m.answer(result(fmt.Sprintf(`{"content":[],"isError":%t}`, !allowed.Load()))))
+		}
+	})
+}
+
+func TestApprovedCallWaitsForTheRoots(t *testing.T) {
+	each(t, []string{"after a restart", "after its session"}, func(w *world) {
+		w.useFolders()
+		if w.is("session") {
+			c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
+			w.eventually("roots/list", func() bool { return strings.Contains(bodyOf(c.post(callOf(create))), "roots/list") })
+			c.post(projectRoots)
+			c.leave()
+			w.approve(w.requests()[0].ID)
+			w.becomes("succeeded", w.requests()[0].ID)
+			return
+		}
+		first := w.proxy()
+		w.has(first.send(callOf(create)), "waiting")
+		first.kill()
+		id := w.requests()[0].ID
+		w.approve(id)
+		p := w.proxy()
+		p.greet()
+		w.has(p.line(), "roots/list")
+		w.becomes("admitted", id)
+		time.Sleep(300 * time.Millisecond) // a slow client
+		fmt.Fprintln(p.in, projectRoots)
+		w.becomes("succeeded", id)
+	})
+}
+
+// Each session of a server numbers its requests anew.
+func TestNewSessionGetsNoAnswerToAnOldQuestion(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		var answers notes
+		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
+			switch {
+			case m.Method == "ping" && r.Header.Get("Mcp-Session-Id") == "s1":
+				out.WriteHeader(http.StatusNotFound)
+			case m.Method == "ping" || m.Method == "prompts/get":
+				out.Header().Set("Content-Type", "text/event-stream")
+				fmt.Fprintf(out, "data: %s\n\ndata: %s\n\n", question("elicitation/create"), m.answer(result(`{}`)))
+			default:
+				if m.Method == "" {
+					answers.add(m.text)
+				}
+				return false
+			}
+			return true
+		})
+		p := w.proxy()
+		p.greet()
+		old := readRPC(p.send(request("prompts/get", `{}`)))
+		p.line()
+		current := readRPC(p.send(request("ping", `{}`)))
+		fmt.Fprintln(p.in, old.answer(result(`{"action":"accept"}`)))
+		fmt.Fprintln(p.in, current.answer(result(`{"action":"decline"}`)))
+		w.await(&answers, `"id":"elicitation/create","result":{"action":"decline"}`)
+		w.lacks(answers.String(), "accept")
+	})
+}

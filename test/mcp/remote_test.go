@@ -1,0 +1,334 @@
+package mcp_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+)
+
+// rpc is a message as a scripted server or client reads it.
+type rpc struct {
+	ID     json.RawMessage
+	Method string
+	text   string
+}
+
+func readRPC(text string) rpc {
+	m := rpc{text: text}
+	_ = json.Unmarshal([]byte(text), &m) // a GET has no message
+	return m
+}
+
+// answer returns a text in which $ID is the message's ID.
+func (m rpc) answer(text string) string { return strings.ReplaceAll(text, "$ID", string(m.ID)) }
+
+const (
+	hello       = `{"protocolVersion":"2025-11-25","capabilities":{"roots":{}},"clientInfo":{"name":"script","version":"1"}}`
+	welcome     = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"billing","version":"1"}}`
+	initialized = `{"jsonrpc":"2.0","method":"notifications/initialized"}`
+	toolList    = `{"tools":[{"name":"create_credit"},{"name":"slow","execution":{"taskSupport":"required"}}]}`
+	paid        = `{"content":[{"type":"text","text":"paid"}]}`
+)
+
+// callOf returns a call that a free rule approves after atOnce.
+func callOf(tool string) string {
+	return request("tools/call", `{"name":"`+tool+`","arguments":{"amount":"1.00"}}`)
+}
+
+// atOnce makes small calls run without a person, and holds them until they end.
+func (w *world) atOnce() {
+	w.options.Wait = time.Minute
+	w.options.Kinds = map[string]string{create: "mcp.credit", "slow": "mcp.credit"}
+}
+
+// lastRequest returns the agent's last request. Bob doesn't see those that a free rule approves.
+func (w *world) lastRequest() approvals.Review {
+	list, _, err := w.desk.List(w.Context(), pawl.Caller{Principal: "mcp-agent"}, approvals.Filter{})
+	return must(list, err)[0]
+}
+
+func (p *proxy) greet() string {
+	response := p.send(request("initialize", hello))
+	fmt.Fprintln(p.in, initialized)
+	return response
+}
+
+// remote makes the target a server with sessions, and returns its origin. first can answer a request in its place.
+func (w *world) remote(first func(http.ResponseWriter, *http.Request, rpc) bool) string {
+	var sessions atomic.Int32
+	origin := w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		m := readRPC(string(must(io.ReadAll(r.Body))))
+		w.events.add(fmt.Sprintf("%s in %q; ", m.Method, r.Header.Get("Mcp-Session-Id")))
+		if m.Method == "tools/call" {
+			w.calls.add(m.text)
+		}
+		out.Header().Set("Content-Type", "application/json")
+		switch {
+		case first(out, r, m):
+		case r.Method != http.MethodPost:
+			out.WriteHeader(http.StatusNotFound) // as servers without a route for GET do
+		case m.Method == "initialize":
+			out.Header().Set("Mcp-Session-Id", fmt.Sprint("s", sessions.Add(1)))
+			fmt.Fprint(out, m.answer(result(welcome)))
+		case m.Method == "tools/list":
+			fmt.Fprint(out, m.answer(result(toolList)))
+		case m.Method == "tools/call":
+			fmt.Fprint(out, m.answer(result(paid)))
+		default:
+			out.WriteHeader(http.StatusAccepted)
+		}
+	}))
+	w.target = []string{"--url", origin + "/mcp"}
+	return origin
+}
+
+func TestSessionExpiresWhileACallWaits(t *testing.T) {
+	each(t, []string{"stdio to url, old", "listen to url, old"}, func(w *world) {
+		var handler atomic.Pointer[mcp.StreamableHTTPHandler]
+		server := w.server(true)
+		deploy := func() {
+			handler.Store(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, nil))
+		}
+		deploy()
+		w.target = []string{"--url", w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			handler.Load().ServeHTTP(out, r)
+		}))}
+		a := w.agent()
+		id := a.call("waiting", create, credit).id
+		deploy()
+		w.approve(id)
+		a.until("succeeded", create, credit)
+		w.ran(1)
+
+		deploy()
+		var free sync.WaitGroup
+		for range 5 {
+			free.Go(func() { a.call("", "list_credits", `{}`) })
+		}
+		free.Wait()
+		w.ran(6)
+		sessions := 0
+		for s := range server.Sessions() {
+			sessions++
+			w.equal("the client of a session", s.InitializeParams().ClientInfo.Name, "agent")
+		}
+		w.equal("sessions", sessions, 3)
+		deploy()
+		a.run("succeeded", "close_account", `{}`) // its question needs the client's capabilities
+	})
+}
+
+// Only a 404 to the first POST of a call proves that no tool has started.
+func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
+	type end struct {
+		status string
+		posts  int
+	}
+	const person = "needs_reconciliation"
+	ends := map[string]end{
+		"first POST": {"succeeded", 2}, "each POST": {person, 2}, "resumed stream": {person, 1}, "result of a task": {person, 1},
+		"400 in place of 404": {person, 1}, "404 about the call": {"failed", 1}, "401 on the resumed stream": {person, 1},
+	}
+	each(t, slices.Collect(maps.Keys(ends)), func(w *world) {
+		w.atOnce()
+		w.options.ErrorMeansFailed = []string{"*"}
+		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
+			const invalid = `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"no"}}`
+			call, resumed := m.Method == "tools/call", r.Header.Get("Last-Event-ID") != ""
+			switch old := r.Header.Get("Mcp-Session-Id") == "s1"; {
+			case call && w.is("stream"):
+				out.Header().Set("Content-Type", "text/event-stream")
+				fmt.Fprint(out, "id: e1\nretry: 1\ndata:\n\n")
+			case call && w.is("task"):
+				fmt.Fprint(out, m.answer(result(`{"task":{"taskId":"t1"}}`)))
+			case call && w.is("400"):
+				http.Error(out, "Bad Request: No valid session ID provided", http.StatusBadRequest)
+			case call && w.is("about"):
+				http.Error(out, m.answer(invalid), http.StatusNotFound)
+			case resumed && w.is("401"):
+				out.WriteHeader(http.StatusUnauthorized)
+			case resumed, m.Method == "tasks/result", call && (old || w.is("each")):
+				http.Error(out, "session not found", http.StatusNotFound)
+			default:
+				return false
+			}
+			return true
+		})
+		p, tool := w.proxy(), create
+		if w.is("task") {
+			tool = "slow"
+		}
+		p.greet()
+		w.has(p.send(callOf(tool)), `"pawl/status":"`+ends[w.way].status)
+		w.ran(ends[w.way].posts)
+		w.lacks(w.events.String(), `tasks/result in "s2"`)
+		w.has(p.send(request("tools/list", `{}`)), create)
+		if w.is("400") || w.is("first") {
+			w.has(w.events.String(), `initialize in ""; notifications/initialized in "s2"`, `tools/list in "s2"`)
+		}
+	})
+}
+
+func TestRefusalHasItsHTTPStatus(t *testing.T) {
+	each(t, []string{"promised", "plain"}, func(w *world) {
+		w.atOnce()
+		refused := "needs_reconciliation"
+		if w.is("promised") {
+			w.options.ErrorMeansFailed, refused = []string{create}, "failed"
+		}
+		w.remote(func(out http.ResponseWriter, _ *http.Request, m rpc) bool {
+			var call struct {
+				Params struct{ Arguments struct{ Status int } }
+			}
+			if json.Unmarshal([]byte(m.text), &call) != nil || m.Method != "tools/call" {
+				return false
+			}
+			out.Header().Set("Retry-After", "7")
+			out.WriteHeader(call.Params.Arguments.Status)
+			fmt.Fprint(out, m.answer(`{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"the ledger says no"}}`))
+			return true
+		})
+		p := w.proxy()
+		p.greet()
+		call := func(status int) string {
+			return p.send(request("tools/call", fmt.Sprintf(`{"name":%q,"arguments":{"amount":"1.00","status":%d}}`, create, status)))
+		}
+		for _, status := range []int{401, 403, 429} {
+			answer := call(status)
+			r := w.lastRequest()
+			w.equal("the status", r.Status, refused)
+			w.has(r.Reason, fmt.Sprint("HTTP status ", status))
+			w.lacks(answer+r.Reason, "ledger", "was lost")
+		}
+		w.has(w.lastRequest().Reason, "7s")
+		w.has(call(503), "needs_reconciliation", "was lost")
+		w.ran(4)
+	})
+}
+
+func TestAddressesAsPeoplePasteThem(t *testing.T) {
+	problems := map[string]string{
+		"$/mcp/": "", "$/mcp": "", "$/moved": "", " $/mcp/ \n": "", "$/mcp/?team=a b#top": "", "$/mcp ": "", "user:password": "",
+		"$": "usually ends with /mcp", "$/page": "usually ends with /mcp", "$/sse": "HTTP+SSE",
+		"$/elsewhere?key=k2": "another origin", "$/circle": "more than 5 times",
+	}
+	each(t, slices.Collect(maps.Keys(problems)), func(w *world) {
+		w.atOnce()
+		other := w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { w.Error("a request left the origin") }))
+		origin := w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
+			w.equal("the header", r.Header.Get("X-Key"), "k1")
+			if _, password, _ := r.BasicAuth(); w.is("password") {
+				w.equal("the password", password, "p@ss")
+			}
+			switch r.URL.Path {
+			case "/mcp/":
+				return false
+			case "/mcp":
+				http.Redirect(out, r, "http://"+r.Host+"/mcp/", http.StatusTemporaryRedirect)
+			case "/moved":
+				http.Redirect(out, r, "/mcp", http.StatusMovedPermanently)
+			case "/circle":
+				http.Redirect(out, r, "/circle", http.StatusPermanentRedirect)
+			case "/elsewhere":
+				http.Redirect(out, r, other+"/mcp?key=k2", http.StatusTemporaryRedirect)
+			case "/page":
+				out.Header().Set("Content-Type", "text/html")
+			default:
+				out.WriteHeader(http.StatusMethodNotAllowed)
+			}
+			return true
+		})
+		typed := strings.ReplaceAll(w.way, "$", origin)
+		if w.is("password") {
+			typed = strings.Replace(origin, "//", "//ann:p%40ss@", 1) + "/mcp"
+		}
+		w.options.Name, w.target = "", []string{"--url", typed, "--header", "X-Key: k1"}
+		p := w.proxy()
+		greeting := p.greet()
+		if problem := problems[w.way]; problem != "" {
+			w.has(greeting, problem)
+			w.lacks(greeting+p.log.String(), "k1", "k2")
+			return
+		}
+		w.has(p.send(callOf(create)), "paid")
+		w.ran(1)
+		if w.is("\n") {
+			typed = strings.TrimSpace(typed)
+		}
+		w.has(string(w.lastRequest().Details), fmt.Sprintf(`"server":"127.0.0.1-%.4x"`, sha256.Sum256(fmt.Appendf(nil, "%+q", typed))))
+	})
+}
+
+func TestCallFollowsNoRedirect(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.atOnce()
+		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
+			if m.Method == "tools/call" {
+				http.Redirect(out, r, "/mcp/", http.StatusTemporaryRedirect)
+			}
+			return m.Method == "tools/call"
+		})
+		p := w.proxy()
+		p.greet()
+		w.has(p.send(callOf(create)), "needs_reconciliation")
+		w.ran(1)
+	})
+}
+
+// A server can ignore that it is told to stop. Its success then needs no person [M3].
+func TestResponseAfterTheTimeout(t *testing.T) {
+	each(t, []string{"command", "command, task", "url", "url, never"}, func(w *world) {
+		w.atOnce()
+		w.options.Timeout = time.Second
+		late, answer := context.WithCancel(w.Context())
+		defer answer()
+		tool, slow := create, "tools/call"
+		if w.is("task") {
+			tool, slow = "slow", "tasks/result"
+		}
+		if w.is("url") {
+			w.remote(func(_ http.ResponseWriter, _ *http.Request, m rpc) bool {
+				if m.Method == slow {
+					<-late.Done()
+				}
+				return false
+			})
+		} else {
+			w.useScript(func(m rpc, send func(string)) {
+				switch m.Method {
+				case slow:
+					context.AfterFunc(late, func() { send(m.answer(result(paid))) })
+				case "tools/call":
+					send(m.answer(result(`{"task":{"taskId":"t1"}}`)))
+				}
+			})
+		}
+		p := w.proxy()
+		p.greet()
+		w.has(p.send(callOf(tool)), "needs_reconciliation")
+		w.await(&w.events, "notifications/cancelled")
+		if !w.is("never") {
+			answer()
+			w.eventually("the success", func() bool { return w.lastRequest().Status == "succeeded" })
+			w.has(p.send(callOf(tool)), "paid", `"pawl/repeat":false`)
+		}
+		w.ok(p.in.Close())
+		w.ok(p.wait())
+		w.ran(1)
+	})
+}

@@ -1,0 +1,63 @@
+package mcp_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// atTerminal starts each proxy in the foreground of a terminal, and returns the side on which a person types.
+func (w *world) atTerminal() *os.File {
+	keyboard := must(os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0))
+	w.ok(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	name := fmt.Sprint("/dev/pts/", must(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)))
+	terminal := must(os.OpenFile(name, os.O_RDWR|syscall.O_NOCTTY, 0))
+	w.Cleanup(func() {
+		_ = terminal.Close()
+		_ = keyboard.Close()
+	})
+	w.prepare = func(c *exec.Cmd) {
+		c.ExtraFiles = []*os.File{terminal}
+		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 3}
+	}
+	return keyboard
+}
+
+const askForPassword = `stty -echo </dev/tty; read -r word </dev/tty; stty echo </dev/tty; test "$word" = sesame && "$@"`
+
+func TestLauncherAsksAtTheTerminal(t *testing.T) {
+	each(t, []string{"stdio to command", "listen to command"}, func(w *world) {
+		keyboard := w.atTerminal()
+		w.behind(askForPassword)
+		fmt.Fprintln(keyboard, "sesame")
+		a := w.agent()
+		id := a.call("waiting", create, credit).id
+		resume := w.pause()
+		w.approve(id)
+		w.await(&w.calls, create)
+		fmt.Fprint(keyboard, "\x03") // Ctrl-C
+		w.await(&a.proxy.log, "when its running tools have finished")
+		resume()
+		w.ok(a.proxy.wait())
+		w.equal("the status", w.review(id).Status, "succeeded")
+	})
+}
+
+func TestLauncherTakesNoTerminalFromAHost(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		keyboard := int(w.atTerminal().Fd())
+		modes := must(unix.IoctlGetTermios(keyboard, unix.TCGETS))
+		modes.Lflag &^= unix.ICANON
+		w.ok(unix.IoctlSetTermios(keyboard, unix.TCSETS, modes))
+		w.behind(askForPassword)
+		p := w.proxy()
+		w.await(&p.log, "waits for the terminal")
+		w.equal("the foreground", must(unix.IoctlGetInt(keyboard, unix.TIOCGPGRP)), p.Process.Pid)
+		w.ok(p.in.Close())
+		w.ok(p.wait())
+	})
+}
