@@ -13,7 +13,7 @@ NO_RACE := /cmd/pawl$$|/(approvals|sqlitestore|pgstore|mongostore|examples|test|
 RACE = $(shell go list ./... | grep -vE '$(NO_RACE)')
 HAS_RACE = $(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL))
 RACE_QUEUES := Group|Queue_|OneCommit|LockedRow|CallerLeaves|BusyProcess|RequestsDontWait|HandlesComeAndGo
-RACE_PROXY := HeldCall|Simultaneous|ToolAsksTheUser|CanceledCall|TestListen|TestURL|ServerDies|KeepsUsersApart
+RACE_PROXY := HeldCall|Simultaneous|ToolAsksTheUser|CanceledCall|TestListen|TestURL|SessionExpires|ServerDies|KeepsUsersApart
 RACE_TOO_SLOW := TestReleasedServer|TestHistories|TestBrokenLayers|TestWrongDesks
 
 # Where fetched test engines are kept.
@@ -23,7 +23,7 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms packages snapshot demo examples race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms packages snapshot demo examples conformance race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -60,6 +60,13 @@ demo: ## show a double credit, and how Pawl prevents it
 examples: ## install the agent frameworks, and run their examples with scripted models; needs micromamba
 	examples/agents/setup
 	go test -count=1 -v ./examples/agents
+
+conformance: export PAWL_MCP_PACKAGES = $(PAWL_CACHE)/mcp
+conformance: ## pawl mcp with MCP's conformance suite, the filesystem server, and an OAuth bridge; needs Node.js 22 and npm; CI doesn't run it
+	mkdir -p '$(PAWL_MCP_PACKAGES)'
+	cp test/mcp/npm/package*.json '$(PAWL_MCP_PACKAGES)'
+	cd '$(PAWL_MCP_PACKAGES)' && npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
+	go test -count=1 -v -timeout 20m -run 'TestConformance|TestReal' ./test/mcp
 
 race: ## the tests of packages whose goroutines share memory, with the race detector
 ifeq ($(HAS_RACE),)

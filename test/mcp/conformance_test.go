@@ -1,0 +1,174 @@
+package mcp_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// installed returns the folder with the packages of npm/package.json. Without them, it skips the test, also in CI.
+func installed(t *testing.T) string {
+	t.Helper()
+	folder := os.Getenv("PAWL_MCP_PACKAGES")
+	if folder == "" {
+		t.Skip("this test needs programs from npm; run make conformance")
+	}
+	return folder
+}
+
+// TestConformance runs the official suite against the Go SDK's server for it: directly, and through the proxy. The
+// checks that pass only directly must be exactly those that docs/testing.md lists.
+func TestConformance(t *testing.T) {
+	suite := filepath.Join(installed(t), "node_modules", ".bin", "conformance")
+	server := filepath.Join(t.TempDir(), "everything-server")
+	build := exec.Command("go", "build", "-o", server, "github.com/modelcontextprotocol/go-sdk/conformance/everything-server")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, revision := range []string{"2025-11-25", "2026-07-28"} {
+		t.Run(revision, func(t *testing.T) {
+			w := newWorld(t, "direct")
+			direct := w.conformance(suite, revision, w.everything(server, revision))
+			t.Logf("%d of %d checks pass directly", len(direct.passed()), len(direct))
+			if len(direct.passed()) < 50 {
+				t.Fatal("the suite hardly ran")
+			}
+			for _, way := range []string{"free, url", "free, command", "held, url", "held, command"} {
+				t.Run(way, func(t *testing.T) {
+					w := newWorld(t, way)
+					w.target = []string{"--", server}
+					if w.is("url") {
+						w.target = []string{"--url", w.everything(server, revision)}
+					}
+					w.compare(revision, direct, w.conformance(suite, revision, w.proxyForSuite()))
+				})
+			}
+		})
+	}
+}
+
+// everything starts the suite's server, and returns its URL.
+func (w *world) everything(program, revision string) string {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	address := l.Addr().String()
+	w.ok(l.Close())
+	server := exec.CommandContext(w.Context(), program, "-http", address, fmt.Sprint("-stateless=", revision >= "2026"))
+	w.ok(server.Start())
+	w.Cleanup(func() { _ = server.Wait() })
+	w.eventually("the server", func() bool {
+		c, err := net.Dial("tcp", address)
+		return err == nil && c.Close() == nil
+	})
+	return "http://" + address + "/mcp"
+}
+
+// proxyForSuite returns the URL of a proxy whose tools are all free, or all approved by Bob.
+func (w *world) proxyForSuite() string {
+	w.options.Wait = 0
+	w.options.Timeout = 10 * time.Second
+	w.options.Free = nil
+	if w.is("free") {
+		w.options.Free = []string{"*"}
+	}
+	var approving sync.WaitGroup
+	w.Cleanup(approving.Wait)
+	approving.Go(func() {
+		for wait.Sleep(w.Context(), 20*time.Millisecond) {
+			list, _, _ := w.desk.List(w.Context(), bob, approvals.Filter{})
+			for _, r := range list {
+				if r.Status == "waiting" {
+					_, _ = w.desk.Approve(w.Context(), bob, r.Seen, "") // the suite notices a call that waits
+				}
+			}
+		}
+	})
+	// The scenarios make identical calls, and each expects a run of its own.
+	return w.proxy("--listen", "127.0.0.1:0", "--repeat-within", "1ms").line()
+}
+
+// checks has the problem of each check by its name, or "" if it passed.
+type checks map[string]string
+
+func (c checks) passed() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c)), func(name string) bool { return c[name] != "" })
+}
+
+// conformance runs the scenarios of a revision.
+func (w *world) conformance(suite, revision, url string) checks {
+	ctx, cancel := context.WithTimeout(w.Context(), 10*time.Minute)
+	defer cancel()
+	folder := w.TempDir()
+	run := exec.CommandContext(ctx, suite, "server", "--url", url, "--requirements", revision, "--output-dir", folder)
+	out, err := run.CombinedOutput() // it also fails after a check that fails directly
+	files := must(filepath.Glob(filepath.Join(folder, "*", "checks.json")))
+	if len(files) == 0 {
+		w.Fatalf("%v: %s", err, out)
+	}
+	all := checks{}
+	for _, file := range files {
+		scenario := regexp.MustCompile(`^server-|-\d{4}-\d\d-\d\dT.*$`).ReplaceAllString(filepath.Base(filepath.Dir(file)), "")
+		var list []struct{ ID, Name, Status, ErrorMessage string }
+		w.ok(json.Unmarshal(must(os.ReadFile(file)), &list))
+		for _, c := range list {
+			name := scenario + ":" + c.ID
+			if c.Status == "INFO" || all[name] != "" { // several checks can have one ID
+				continue
+			}
+			all[name] = ""
+			if c.Status != "SUCCESS" {
+				all[name] = c.Status + " " + c.ErrorMessage
+			}
+		}
+	}
+	return all
+}
+
+func (w *world) compare(revision string, direct, proxied checks) {
+	listed := w.exceptions(revision)
+	same := 0
+	for _, name := range direct.passed() {
+		problem, ran := proxied[name]
+		switch {
+		case ran && problem == "":
+			same++
+		case listed[name]:
+			delete(listed, name)
+		default:
+			w.Errorf("%s passes only directly, and docs/testing.md doesn't list it: %s", name, problem)
+		}
+	}
+	for name := range listed {
+		w.Errorf("docs/testing.md lists %s, which is no longer an exception", name)
+	}
+	w.Logf("%d of these %d checks pass through the proxy", same, len(direct.passed()))
+}
+
+// exceptions returns the checks that docs/testing.md lists for a revision and the world's way.
+func (w *world) exceptions(revision string) map[string]bool {
+	page := string(must(os.ReadFile("../../docs/testing.md")))
+	rows := regexp.MustCompile(`(?m)^\| `+revision+` \| ([^|]+) \| ([^|]*:[^|]*) \| [^|]+ \|$`).FindAllStringSubmatch(page, -1)
+	listed := map[string]bool{}
+	for _, row := range rows {
+		if !w.is(row[1]) && row[1] != "all" {
+			continue
+		}
+		for name := range strings.SplitSeq(row[2], ", ") {
+			listed[strings.Trim(name, "`")] = true
+		}
+	}
+	return listed
+}
