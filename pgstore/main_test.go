@@ -4,7 +4,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-func TestMain(m *testing.M) { os.Exit(pgtest.Main(m)) }
+func TestMain(m *testing.M) {
+	needtest.SampleHistories() // each of the four versions gets other ones
+	os.Exit(pgtest.Main(m))
+}
