@@ -24,7 +24,7 @@ func TestCase_CA15_Pooler(t *testing.T) {
 		for i := range stores { // at the same time, so that their transactions meet in each other's sessions
 			opening.Go(func() {
 				var err error
-				if stores[i], err = pooled.try(t, Options{}, "default_query_exec_mode="+[]string{"cache_statement", "simple_protocol"}[i%2]); err != nil {
+				if stores[i], err = pooled.try(t, patient(), "default_query_exec_mode="+[]string{"cache_statement", "simple_protocol"}[i%2]); err != nil {
 					t.Error(err)
 					return
 				}

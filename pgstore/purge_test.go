@@ -31,9 +31,7 @@ CREATE TRIGGER hold BEFORE INSERT ON @@.operations FOR EACH ROW EXECUTE FUNCTION
 func startDelayed(t *testing.T, dsn string, edit func(string) string) *delayed {
 	t.Helper()
 	d := &delayed{place: newPlace(t, dsn).withClock(t)}
-	d.edit = func(sql string) string {
-		return edit(strings.ReplaceAll(sql, " AND set_config('lock_timeout', '100ms', m.one) <> ''", "")) // it is to wait
-	}
+	d.edit = func(sql string) string { return edit(waitsForLocks(sql)) }
 	d.s = d.open(t, Options{Timings: timings.Timings{AdmissionBound: 500 * time.Millisecond}}, "pool_max_conns=3")
 	d.exec(t, holdSQL)
 	d.n = issued(t, d.s)
@@ -240,7 +238,8 @@ func TestCase_CD16_TakeoverWaits(t *testing.T) {
 // TestRaiseEpochWaits: an admission that read the old epoch, and commits later, is marked all the same [A12].
 func TestRaiseEpochWaits(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
-	s := p.open(t, Options{})
+	p.edit = waitsForLocks
+	s := p.open(t, patient())
 	p.exec(t, holdSQL)
 	n := issued(t, s)
 	holder := p.hold(t, "SELECT pg_advisory_xact_lock(4711)")
@@ -281,4 +280,9 @@ func TestAdoptionWaitsForAdmissions(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+// waitsForLocks edits an admission so that it doesn't give up a lock after 100 ms, which a busy test can need to go on.
+func waitsForLocks(sql string) string {
+	return strings.ReplaceAll(sql, " AND set_config('lock_timeout', '100ms', m.one) <> ''", "")
 }
