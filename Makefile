@@ -23,7 +23,7 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms packages snapshot demo examples conformance race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -67,6 +67,11 @@ conformance: ## pawl mcp with MCP's conformance suite, the filesystem server, an
 	cp test/mcp/npm/package*.json '$(PAWL_MCP_PACKAGES)'
 	cd '$(PAWL_MCP_PACKAGES)' && npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
 	go test -count=1 -v -timeout 20m -run 'TestConformance|TestReal' ./test/mcp
+
+hosts: ## install four hosts of agents, and run pawl mcp in each with a scripted model; also a day of 225 calls; needs micromamba
+	examples/agents/setup
+	test/hosts/setup servers programs
+	PAWL_HOSTS=1 PAWL_REQUIRE_ALL=1 go test -count=1 -v -timeout 30m -parallel 16 ./test/hosts
 
 race: ## the tests of packages whose goroutines share memory, with the race detector
 ifeq ($(HAS_RACE),)

@@ -1,0 +1,345 @@
+//go:build linux
+
+package hosts
+
+import (
+	"bufio"
+	"crypto/rand"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+)
+
+// The guide's example works in each host, also if the person takes minutes, and across a restart.
+func TestGuideInHosts(t *testing.T) {
+	eachHost(t, func(u *user) {
+		u.followGuide()
+		u.approveAfter(2 * time.Minute)
+		u.approveWhileDown()
+
+		requests := u.requests()
+		if len(requests) != 2 {
+			u.Errorf("there are %d requests for two files", len(requests))
+		}
+		for _, r := range requests {
+			if r.Status != "succeeded" || strings.Contains(r.Why, "Warning") {
+				u.Errorf("%s is %s: %s", r.ID, r.Status, r.Why)
+			}
+		}
+	})
+}
+
+// If the person doesn't answer, the proxy ends the call before the host does.
+func TestHostsOutwaitTheProxy(t *testing.T) {
+	t.Parallel()
+	for name, configure := range map[string]func(*user){"stdio": (*user).followGuide, "HTTP": (*user).connectOverHTTP} {
+		t.Run(name, func(t *testing.T) {
+			eachHost(t, func(u *user) {
+				configure(u)
+				u.model.follow(writeOnce(filepath.Join(u.project, "a.txt")))
+				host := u.start()
+				asked := u.awaitRequest(host).AskedAt
+				u.awaitExit(host)
+				u.modelRead(2, "not done yet")
+				if held := time.Since(asked); held < 4*time.Minute {
+					u.Errorf("the call was held for only %v", held)
+				}
+			})
+		})
+	}
+}
+
+func eachHost(t *testing.T, test func(*user)) {
+	if !wholeRun() {
+		t.Skip("takes minutes; run make hosts")
+	}
+	t.Parallel()
+	for _, h := range allHosts() {
+		t.Run(h.name, func(t *testing.T) {
+			t.Parallel()
+			test(newUser(t, h))
+		})
+	}
+}
+
+// user has a laptop with one host.
+type user struct {
+	*laptop
+	host   host
+	model  *model
+	screen transcript
+}
+
+func newUser(t *testing.T, h host) *user {
+	u := &user{laptop: newLaptop(t), host: h, model: newModel(t)}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the end of the screen:\n%s", tail(u.screen.String()))
+		}
+	})
+	u.env = append(u.env, "XDG_DATA_HOME="+filepath.Join(u.home, "data")) // a host must pass it on, or the person sees no request
+	for _, variable := range h.env {
+		u.env = append(u.env, strings.ReplaceAll(variable, "<model>", u.model.url))
+	}
+	for name, text := range h.files {
+		u.appendTo(name, strings.ReplaceAll(text, "<model>", u.model.url))
+	}
+	u.ok(os.Symlink(h.path(u.laptop), filepath.Join(u.bin, h.command)))
+
+	// Nothing needs the network: npx finds the pinned server in the project.
+	u.env = append(u.env, "HTTP_PROXY="+u.model.url, "HTTPS_PROXY="+u.model.url, "NO_PROXY=127.0.0.1")
+	u.appendTo(".npmrc", "offline=true\nupdate-notifier=false\nregistry="+u.model.url+"\n")
+	u.ok(os.Symlink(filepath.Dir(u.servers), filepath.Join(u.project, "node_modules")))
+	return u
+}
+
+// appendTo adds text to a file in the home.
+func (u *user) appendTo(name, text string) {
+	path := filepath.Join(u.home, name)
+	u.ok(os.MkdirAll(filepath.Dir(path), 0o700))
+	before, _ := os.ReadFile(path) // it can be new
+	u.ok(os.WriteFile(path, append(before, text...), 0o600))
+}
+
+func (u *user) shell(script string) {
+	c := u.command("/bin/sh", "-ec", script)
+	c.Stdout = &u.screen
+	c.Stderr = &u.screen
+	u.ok(c.Run())
+}
+
+// instruction is a block of code in the guide, with the file that the sentence before it names.
+type instruction struct {
+	file, language, code string
+}
+
+var block = regexp.MustCompile("(?s)(?:`(~/[^`]+|\\.[^`]+)`:\\s+)?```(\\w+)\n(.*?)```")
+
+// instructionsFor returns the blocks of the guide's section for a host.
+func instructionsFor(h host) []instruction {
+	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/guides/agents.md"))), "\n### "+h.name+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	var all []instruction
+	for _, found := range block.FindAllStringSubmatch(section, -1) {
+		all = append(all, instruction{file: found[1], language: found[2], code: found[3]})
+	}
+	return all
+}
+
+// Even without the hosts, each host's section has the example's command, in blocks that followGuide understands.
+func TestGuideHasEachHost(t *testing.T) {
+	const example = "pawl mcp --free read_*,list_* -- npx -y @modelcontextprotocol/server-filesystem ."
+	plain := strings.NewReplacer("'", "", `", "`, " ", "\"\nargs = [\"", " ", "pawl -- mcp", "pawl mcp")
+	for _, h := range allHosts() {
+		code := ""
+		for _, i := range instructionsFor(h) {
+			if i.language != "sh" && i.file == "" {
+				t.Errorf("%s: the guide must name the file right before %s", h.name, i.code)
+			}
+			code += i.code
+		}
+		if !strings.Contains(plain.Replace(code), example) {
+			t.Errorf("%s: the guide lacks the example: %s", h.name, code)
+		}
+	}
+}
+
+func (u *user) followGuide() {
+	for _, i := range instructionsFor(u.host) {
+		if i.language == "sh" {
+			u.shell(i.code)
+		} else if inHome, ok := strings.CutPrefix(i.file, "~/"); ok {
+			u.appendTo(inHome, i.code)
+		} else {
+			u.appendTo(filepath.Join("project", i.file), i.code)
+		}
+	}
+}
+
+func (u *user) connectOverHTTP() {
+	proxy := u.command(pawlPath(), "mcp", "--listen=127.0.0.1:0", "--", filepath.Join(u.servers, "mcp-server-filesystem"), ".")
+	proxy.Stderr = &u.screen
+	output := bufio.NewReader(must(proxy.StdoutPipe()))
+	u.ok(proxy.Start())
+	u.Cleanup(func() { _ = proxy.Wait() }) // the end of the test has killed it
+	address, err := output.ReadString('\n')
+	u.ok(err)
+	u.shell(strings.ReplaceAll(u.host.overHTTP, "<proxy>", strings.TrimSpace(address)))
+}
+
+// process is a host that runs.
+type process struct {
+	*exec.Cmd
+	ended chan struct{}
+}
+
+// starting lets only two hosts start at a time. With more on a small machine, they give up waiting for their servers.
+var starting = make(chan struct{}, 2)
+
+// start begins a conversation, as in a new terminal window, and waits for the model's first turn.
+func (u *user) start() process {
+	u.Helper()
+	starting <- struct{}{}
+	defer func() { <-starting }()
+	p := process{Cmd: u.command(filepath.Join(u.bin, u.host.command), u.host.prompt...), ended: make(chan struct{})}
+	p.Env = append(p.Env, "TERM_SESSION_ID="+rand.Text())
+	p.Stdout = &u.screen
+	p.Stderr = &u.screen
+	u.ok(p.Start())
+	go func() {
+		defer close(p.ended)
+		_ = p.Wait() // the tests check what the model read
+	}()
+	u.Cleanup(func() { <-p.ended })
+	u.eventually("the first turn", func() bool {
+		ended := p.hasEnded()
+		turns, _ := u.model.conversation()
+		if ended && turns == 0 {
+			u.Fatal("the host has ended, and the model never saw the server's tools")
+		}
+		return turns > 0
+	})
+	return p
+}
+
+func (p process) hasEnded() bool {
+	select {
+	case <-p.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+func (u *user) awaitExit(host process) {
+	u.Helper()
+	select {
+	case <-host.ended:
+	case <-time.After(5*time.Minute + patience):
+		u.Fatal("the host doesn't end")
+	}
+}
+
+// awaitRequest returns the request that waits.
+func (u *user) awaitRequest(host process) approvals.Review {
+	u.Helper()
+	var waiting []approvals.Review
+	u.eventually("a request", func() bool {
+		if host.hasEnded() {
+			_, read := u.model.conversation()
+			u.Fatalf("the host has ended; the model read: %s", read)
+		}
+		waiting = u.requests("--waiting")
+		return len(waiting) > 0
+	})
+	return waiting[0]
+}
+
+// writeOnce is a model that calls the tool once, and then ends.
+func writeOnce(file string) func(int) string {
+	return func(turn int) string {
+		if turn == 1 {
+			return file
+		}
+		return ""
+	}
+}
+
+func (u *user) modelRead(turns int, text string) {
+	u.Helper()
+	if got, read := u.model.conversation(); got != turns || !strings.Contains(read, text) {
+		u.Fatalf("the model had %d turns, and read %s; want %d turns, and %q", got, read, turns, text)
+	}
+}
+
+func isWritten(file string) bool {
+	content, _ := os.ReadFile(file)
+	return string(content) == "Hello"
+}
+
+func (u *user) approveAfter(delay time.Duration) {
+	file := filepath.Join(u.project, "a.txt")
+	u.model.follow(writeOnce(file))
+	host := u.start()
+	request := u.awaitRequest(host)
+	time.Sleep(delay)
+	u.modelRead(1, "")
+	if isWritten(file) {
+		u.Fatal("the tool ran without an approval")
+	}
+	u.approve(request)
+	u.awaitExit(host)
+	u.modelRead(2, "Successfully wrote")
+	if !isWritten(file) {
+		u.Fatal("the file is missing")
+	}
+}
+
+func (u *user) approveWhileDown() {
+	file := filepath.Join(u.project, "b.txt")
+	u.model.follow(writeOnce(file))
+	host := u.start()
+	u.awaitRequest(host)
+	before := u.proxyVariables()
+	u.ok(syscall.Kill(-host.Process.Pid, syscall.SIGINT)) // Ctrl-C
+	u.awaitExit(host)
+	u.eventually("the end of the proxy", func() bool { return u.proxyVariables() == nil })
+	u.approve(u.requests("--waiting")...)
+	if isWritten(file) {
+		u.Fatal("the tool ran while the host was down")
+	}
+
+	// The model says nothing until the tool has run. It then makes the same call, which must not write again.
+	ran := make(chan struct{})
+	u.model.follow(func(turn int) string {
+		select {
+		case <-ran:
+		case <-u.Context().Done():
+		}
+		return writeOnce(file)(turn)
+	})
+	host = u.start()
+	u.Logf("the origin must ignore the changes of %v", changedNames(before, u.proxyVariables()))
+	u.eventually("the run after the restart", func() bool { return isWritten(file) })
+	u.ok(os.Remove(file))
+	close(ran)
+	u.awaitExit(host)
+	u.modelRead(2, "Successfully wrote")
+	if isWritten(file) {
+		u.Fatal("the tool ran twice")
+	}
+}
+
+// proxyVariables returns the environment of the proxy that runs in the project, or nil.
+func (u *user) proxyVariables() []string {
+	for _, process := range must(filepath.Glob("/proc/[0-9]*")) {
+		program, _ := os.Readlink(filepath.Join(process, "exe")) // it can have ended
+		folder, _ := os.Readlink(filepath.Join(process, "cwd"))
+		if program == pawlPath() && folder == u.project {
+			variables, _ := os.ReadFile(filepath.Join(process, "environ"))
+			return strings.Split(string(variables), "\x00")
+		}
+	}
+	return nil
+}
+
+// changedNames returns the names of the variables that differ between two environments.
+func changedNames(before, after []string) []string {
+	var names []string
+	for _, variable := range slices.Concat(before, after) {
+		if !slices.Contains(before, variable) || !slices.Contains(after, variable) {
+			name, _, _ := strings.Cut(variable, "=")
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,229 @@
+//go:build linux
+
+package hosts
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// model is a scripted language model behind the four APIs that the hosts use. It is also the hosts' HTTP proxy and
+// npm registry, and refuses all such requests.
+type model struct {
+	t   *testing.T
+	url string
+
+	mu     sync.Mutex
+	script func(turn int) (file string) // the file to write, or "" to end; it can block
+	turns  int
+	read   string // the last result of a tool, as JSON
+}
+
+func newModel(t *testing.T) *model {
+	m := &model{t: t}
+	server := httptest.NewServer(m)
+	t.Cleanup(server.Close)
+	m.url = server.URL
+	return m
+}
+
+// follow begins a conversation. Its first turn has the number 1.
+func (m *model) follow(script func(turn int) (file string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.script = script
+	m.turns = 0
+	m.read = ""
+}
+
+func (m *model) conversation() (turns int, read string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.turns, m.read
+}
+
+// offer is a tool as a host describes it. Each API uses some of the fields.
+type offer struct {
+	Name         string  `json:"name"`
+	Function     *offer  `json:"function"`
+	Tools        []offer `json:"tools"`
+	Declarations []offer `json:"functionDeclarations"`
+}
+
+// toolCall is a call of the filesystem server's write_file.
+type toolCall struct {
+	namespace, name string
+	arguments       object
+}
+
+// findWrite returns the server's write_file, and not a host's own tool of that name.
+func findWrite(namespace string, offers []offer) *toolCall {
+	for _, o := range offers {
+		if name := namespace + o.Name; strings.Contains(name, "files") && strings.HasSuffix(name, "write_file") {
+			return &toolCall{namespace: namespace, name: o.Name}
+		}
+		inner := append(o.Tools, o.Declarations...)
+		if o.Function != nil {
+			inner = append(inner, *o.Function)
+		}
+		if c := findWrite(o.Name, inner); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// lastResult returns the last part of a conversation that has a tool's result, in any of the APIs.
+func lastResult(value any) (found string) {
+	switch v := value.(type) {
+	case []any:
+		for _, element := range v {
+			if inner := lastResult(element); inner != "" {
+				found = inner
+			}
+		}
+	case object:
+		if v["type"] == "tool_result" || v["type"] == "function_call_output" || v["role"] == "tool" || v["functionResponse"] != nil {
+			return asJSON(v)
+		}
+		return lastResult([]any{v["content"], v["parts"]})
+	}
+	return found
+}
+
+func asJSON(v any) string { return string(must(json.Marshal(v))) }
+
+// prompt is a request to the model. Each API has the conversation in another field.
+type prompt struct {
+	Model    string  `json:"model"`
+	Tools    []offer `json:"tools"`
+	Messages []any   `json:"messages"`
+	Input    []any   `json:"input"`
+	Contents []any   `json:"contents"`
+}
+
+// decide returns the model's next call, or nil. A host's own questions, such as for a title, offer no tools.
+func (m *model) decide(p prompt) *toolCall {
+	c := findWrite("", p.Tools)
+	if c == nil {
+		return nil
+	}
+	m.mu.Lock()
+	m.turns++
+	m.read = lastResult([]any{p.Messages, p.Input, p.Contents})
+	script, turn := m.script, m.turns
+	m.mu.Unlock()
+	file := script(turn)
+	if file == "" {
+		return nil
+	}
+	c.arguments = object{"path": file, "content": "Hello"}
+	return c
+}
+
+func (m *model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var p prompt
+	if r.Method != http.MethodPost || r.URL.IsAbs() || json.NewDecoder(r.Body).Decode(&p) != nil {
+		m.t.Logf("refused: %s %s", r.Method, r.RequestURI)
+		http.Error(w, "this test has no network", http.StatusForbidden)
+		return
+	}
+	var events []object
+	switch path := r.URL.Path; {
+	case strings.HasSuffix(path, "/messages"):
+		events = anthropicEvents(p.Model, m.decide(p))
+	case strings.HasSuffix(path, "/responses"):
+		events = responseEvents(m.decide(p))
+	case strings.HasSuffix(path, "/chat/completions"):
+		events = chatEvents(m.decide(p))
+		defer fmt.Fprint(w, "data: [DONE]\n\n")
+	case strings.HasSuffix(path, ":streamGenerateContent"):
+		events = geminiEvents(m.decide(p))
+	default:
+		m.t.Logf("unknown to the model: %s", path)
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	for _, event := range events {
+		if name, ok := event["type"]; ok {
+			fmt.Fprintf(w, "event: %s\n", name)
+		}
+		fmt.Fprintf(w, "data: %s\n\n", asJSON(event))
+	}
+}
+
+const lastWords = "Done."
+
+func anthropicEvents(model string, c *toolCall) []object {
+	block := object{"type": "text", "text": ""}
+	delta := object{"type": "text_delta", "text": lastWords}
+	reason := "end_turn"
+	if c != nil {
+		block = object{"type": "tool_use", "id": "toolu_" + rand.Text(), "name": c.name, "input": object{}}
+		delta = object{"type": "input_json_delta", "partial_json": asJSON(c.arguments)}
+		reason = "tool_use"
+	}
+	usage := object{"input_tokens": 1, "output_tokens": 1}
+	message := object{
+		"id":      "msg_" + rand.Text(),
+		"type":    "message",
+		"role":    "assistant",
+		"model":   model,
+		"content": []object{},
+		"usage":   usage,
+	}
+	return []object{
+		{"type": "message_start", "message": message},
+		{"type": "content_block_start", "index": 0, "content_block": block},
+		{"type": "content_block_delta", "index": 0, "delta": delta},
+		{"type": "content_block_stop", "index": 0},
+		{"type": "message_delta", "delta": object{"stop_reason": reason}, "usage": usage},
+		{"type": "message_stop"},
+	}
+}
+
+func responseEvents(c *toolCall) []object {
+	id := rand.Text()
+	item := object{"type": "message", "role": "assistant", "id": id, "content": []object{{"type": "output_text", "text": lastWords}}}
+	if c != nil {
+		item = object{"type": "function_call", "call_id": id, "namespace": c.namespace, "name": c.name, "arguments": asJSON(c.arguments)}
+	}
+	return []object{
+		{"type": "response.created", "response": object{"id": id}},
+		{"type": "response.output_item.done", "item": item},
+		{"type": "response.completed", "response": object{"id": id}},
+	}
+}
+
+func chatEvents(c *toolCall) []object {
+	id := rand.Text()
+	delta := object{"role": "assistant", "content": lastWords}
+	reason := "stop"
+	if c != nil {
+		function := object{"name": c.name, "arguments": asJSON(c.arguments)}
+		delta = object{"role": "assistant", "tool_calls": []object{{"index": 0, "id": id, "type": "function", "function": function}}}
+		reason = "tool_calls"
+	}
+	return []object{
+		{"id": id, "choices": []object{{"index": 0, "delta": delta}}},
+		{"id": id, "choices": []object{{"index": 0, "delta": object{}, "finish_reason": reason}}},
+	}
+}
+
+func geminiEvents(c *toolCall) []object {
+	part := object{"text": lastWords}
+	if c != nil {
+		part = object{"functionCall": object{"name": c.name, "args": c.arguments}}
+	}
+	return []object{{
+		"candidates":    []object{{"content": object{"role": "model", "parts": []object{part}}, "finishReason": "STOP"}},
+		"usageMetadata": object{"promptTokenCount": 1, "totalTokenCount": 2},
+	}}
+}
