@@ -96,8 +96,7 @@ func (w *world) proxyForSuite() string {
 			}
 		}
 	})
-	// The scenarios make identical calls, and each expects a run of its own.
-	return w.proxy("--listen", "127.0.0.1:0", "--repeat-within", "1ms").line()
+	return w.proxy("--listen", "127.0.0.1:0").line()
 }
 
 // checks has the problem of each check by its name, or "" if it passed.

@@ -78,8 +78,8 @@ func isLocal(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// isFromWebPage reports whether a request has an Origin other than the proxy's own local one, where no page is served.
-// A page on another port of this host is as foreign as any, even if its server forwards the request.
+// isFromWebPage reports whether a request has an Origin other than the proxy's own local one, which serves no page.
+// A page on another port of this host is refused too, even if its server forwards the request.
 func isFromWebPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
