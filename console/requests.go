@@ -30,6 +30,9 @@ func (r review) Named(principal string) string {
 	return principal
 }
 
+// Canceled reports whether a tool call waits although its client no longer does.
+func (r review) Canceled() bool { return r.Status == rules.RequestWaiting && !r.CanceledAt.IsZero() }
+
 func (r review) State() state {
 	switch r.Status {
 	case rules.RequestWaiting:
@@ -80,6 +83,7 @@ func request(v *visit) (err error) {
 	var p struct {
 		review
 		Earlier access.Earlier
+		Follows followed
 		Steps   []step
 	}
 	if p.Review, err = v.session.Review(v.ctx, v.r.PathValue("id"), nil); err != nil {
@@ -96,6 +100,9 @@ func request(v *visit) (err error) {
 			return err
 		}
 	}
+	if p.Follows, err = v.followedBy(p.Review); err != nil {
+		return err
+	}
 	// A page with the buttons never changes under the person's finger.
 	tone := p.State().Tone
 	v.Section, v.Live = "inbox", !v.Deciding && v.Reloadable() && tone != "done" && tone != "off"
@@ -104,6 +111,26 @@ func request(v *visit) (err error) {
 		p.Steps[i].Who = p.Named(s.Who)
 	}
 	return v.show("request", "Request for approval", p)
+}
+
+// followed is the earlier tool call that a request names. It is zero if the person can't read that call.
+type followed struct {
+	review
+	Resolved bool // by the yes to the later request
+}
+
+func (v *visit) followedBy(later approvals.Review) (followed, error) {
+	if later.After == "" {
+		return followed{}, nil
+	}
+	r, err := v.session.Review(v.ctx, later.After, nil)
+	if class := driver.ClassOf(err); class == driver.ErrNotFound || class == driver.ErrInvalid { // or several tenants have the ID
+		return followed{}, nil
+	}
+	if err != nil || !(review{r}).Asker().SameIdentity(review{later}.Asker()) {
+		return followed{}, err
+	}
+	return followed{review: review{r}, Resolved: api.ResolvedBy(r, later)}, nil
 }
 
 func answer(v *visit) error {

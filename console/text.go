@@ -1,17 +1,18 @@
 package console
 
 import (
-	"encoding/json"
+	"bytes"
 	"fmt"
 	"html"
 	"html/template"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -58,34 +59,91 @@ var plainName = regexp.MustCompile(`^[\pL\pN_-]+$`)
 // deepestPath bounds the names of fields, each of which repeats those of its parents. A deeper value is shown as JSON.
 const deepestPath = 100
 
-// fieldsOf returns all values of the details. Different details never have the same fields.
+// fieldsOf returns all values of the details, in their order. Different details never have the same fields.
 func fieldsOf(details string) (fields []field) {
-	var walk func(path string, value json.RawMessage)
-	walk = func(path string, value json.RawMessage) {
-		var object map[string]json.RawMessage
-		var list []json.RawMessage
-		var s string
-		switch {
-		case len(path) < deepestPath && json.Unmarshal(value, &object) == nil && (len(object) > 0 || path == ""):
-			for _, name := range slices.Sorted(maps.Keys(object)) {
-				walk(strings.TrimPrefix(path+"."+memberName(name), "."), object[name])
-			}
-		case len(path) < deepestPath && json.Unmarshal(value, &list) == nil && len(list) > 0:
-			for i, item := range list {
-				walk(fmt.Sprintf("%s[%d]", path, i), item)
-			}
-		default:
-			if value[0] == '"' && json.Unmarshal(value, &s) == nil && s != "" {
-				fields = append(fields, field{Name: path, Value: s})
+	var walk func(path string, value jsontext.Value)
+	walk = func(path string, value jsontext.Value) {
+		var names []string
+		var parts []jsontext.Value
+		if len(path) < deepestPath {
+			names, parts = partsOf(value)
+		}
+		for i, part := range parts {
+			if names == nil {
+				walk(fmt.Sprintf("%s[%d]", path, i), part)
 			} else {
-				fields = append(fields, field{path, string(value), typeOf(value)})
+				walk(strings.TrimPrefix(path+"."+memberName(names[i]), "."), part)
 			}
 		}
+		if len(parts) > 0 || path == "" {
+			return
+		}
+		if s, err := jsontext.AppendUnquote(nil, value); err == nil && len(s) > 0 {
+			fields = append(fields, field{Name: path, Value: string(s)})
+		} else {
+			fields = append(fields, field{Name: path, Value: string(value), Type: typeOf(value)})
+		}
 	}
-	if details != "" { // they weren't erased
-		walk("", json.RawMessage(details))
-	}
+	walk("", jsontext.Value(details))
 	return fields
+}
+
+// partsOf returns the items of a list, or the names and values of an object. Other values have no parts.
+func partsOf(value jsontext.Value) (names []string, parts []jsontext.Value) {
+	kind := value.Kind()
+	if kind != '{' && kind != '[' {
+		return nil, nil
+	}
+	d := jsontext.NewDecoder(bytes.NewBuffer(value))
+	_, err := d.ReadToken()
+	for err == nil && d.PeekKind() != '}' && d.PeekKind() != ']' {
+		if kind == '{' {
+			var name jsontext.Token
+			name, err = d.ReadToken()
+			if err != nil {
+				break
+			}
+			names = append(names, name.String())
+		}
+		var part jsontext.Value
+		part, err = d.ReadValue()
+		parts = append(parts, part.Clone())
+	}
+	if err != nil {
+		return nil, nil
+	}
+	return names, parts
+}
+
+// longestInline is the size of the longest value without a line end that stands beside its name.
+const longestInline = 1000
+
+// Lines returns the lines of a string that is long or has line ends. For other values, it returns nil.
+func (f field) Lines() (lines []template.HTML) {
+	if f.Type != "" || len(f.Value) <= longestInline && !strings.Contains(f.Value, "\n") {
+		return nil
+	}
+	for line := range strings.SplitSeq(strings.TrimSuffix(f.Value, "\n"), "\n") {
+		lines = append(lines, lineOfText(line))
+	}
+	return lines
+}
+
+// Scrolls reports whether the value is so long that it would push the other fields out of sight.
+func (f field) Scrolls() bool { return len(f.Value) > 4000 || strings.Count(f.Value, "\n") > 60 }
+
+// Ended reports whether the value has a final line end.
+func (f field) Ended() bool { return strings.HasSuffix(f.Value, "\n") }
+
+// lineOfText is text for one line of a file. Indentation is too common there for its code, and would drown the
+// characters that matter, so spaces stay and tabs get an arrow.
+func lineOfText(line string) template.HTML {
+	rest := strings.TrimLeft(line, " ")
+	if rest == "" {
+		return text(line)
+	}
+	shown := strings.ReplaceAll(string(text(rest)), "<mark>U+0009</mark>", `<span class="tab">`+"\t</span>")
+	return template.HTML(line[:len(line)-len(rest)] + shown)
 }
 
 func memberName(name string) string {
@@ -95,7 +153,7 @@ func memberName(name string) string {
 	return strconv.Quote(name)
 }
 
-func typeOf(value json.RawMessage) string {
+func typeOf(value jsontext.Value) string {
 	switch value[0] {
 	case '"':
 		return "empty text"
@@ -150,8 +208,12 @@ func subjectOf(kind string, fields []field) (template.HTML, []field) {
 	return template.HTML("Call " + inSentence(fields[n+1].Value) + " of " + inSentence(fields[n].Value)), fields[:n]
 }
 
-// inSentence keeps a short value on one line, and quotes one that could pass for a part of the sentence.
+// inSentence keeps a short value on one line, and quotes one that could pass for a part of the sentence. Of
+// several lines, it gives only their number.
 func inSentence(value string) string {
+	if lines := strings.Count(strings.TrimSuffix(value, "\n"), "\n") + 1; lines > 1 {
+		return "(" + count(lines, "line", "lines") + ")"
+	}
 	if len(value) <= 16 && !strings.ContainsFunc(value, func(r rune) bool { return unicode.IsSpace(r) || spelling.Hidden(r) }) {
 		return `<b class="v snug">` + string(text(value)) + "</b>"
 	}

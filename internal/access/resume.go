@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
@@ -54,7 +53,7 @@ func (s *Session) resolveEarlier(ctx context.Context, r approvals.Review, from a
 	if o == nil || !rules.ToolAnswered(*o) || o.Intent != q.Intent || !o.Caller.SameIdentity(q.For) {
 		return nil
 	}
-	reason := fmt.Sprintf("a person approved the same call again, as %s, after %s", r.ID, o.Reason)
+	reason := rules.ApprovedAgain(r.ID) + o.Reason
 	_, err = s.Resolve(ctx, o.ID.String(), api.Resolution{
 		Outcome:     api.Outcome{Status: api.Failed},
 		Reason:      rules.Outcome{Reason: reason}.Bounded().Reason,

@@ -124,6 +124,9 @@ func (s *Session) Story(ctx context.Context, operationID string) (Story, error) 
 		return Story{}, err
 	}
 	story := Story{Row: row, Now: k.Now}
+	if q := k.Request; q != nil && q.Ordered != "" && q.Intent == row.Intent { // people see the order that the tool gets
+		story.Intent.Details = q.Ordered
+	}
 	if k.Operation == nil {
 		story.Events, story.Revocation = approvalOf(k), s.revocationOf(*k.Grant)
 		return story, nil

@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
@@ -18,7 +20,7 @@ type Ask struct {
 	From          // who asks, and may then use the grant
 
 	// These are only for tool calls. A released server refuses them, and so never approves such a request by a free rule.
-	After    string `json:"after,omitempty"`    // the ID of an earlier request; only people can approve this one
+	After    string `json:"after,omitempty"`   // the ID of an earlier request; only people can approve this one
 	Canceled bool   `json:"canceled,omitzero"` // the client has canceled its call; this asks nothing
 
 	Stop <-chan struct{} `json:"-"` // in a server: ends the wait early
@@ -86,4 +88,9 @@ type Void struct {
 	Tenant string `json:"tenant,omitempty"` // only in the requests of this tenant
 	Why    string `json:"why,omitempty"`
 	From          // the operator
+}
+
+// ResolvedBy reports whether the yes to a later request has recorded an earlier tool call as failed.
+func ResolvedBy(earlier, later approvals.Review) bool {
+	return earlier.Status == driver.Failed.String() && strings.HasPrefix(earlier.Reason, rules.ApprovedAgain(later.ID))
 }

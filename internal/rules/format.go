@@ -46,3 +46,8 @@ const (
 	ToolServerError = "the MCP server answered with an error: "
 	ToolQuestion    = "the tool answered with a question, and the client didn't answer that in time"
 )
+
+// ApprovedAgain begins the reason of a tool call that the yes to a later request has recorded as failed.
+func ApprovedAgain(laterID string) string {
+	return "a person approved the same call again, as " + laterID + ", after "
+}

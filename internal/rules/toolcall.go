@@ -21,9 +21,14 @@ func ToolAnswered(o driver.Operation) bool {
 	if !IsToolKind(o.Intent.Kind) || o.Status != driver.NeedsReconciliation || o.Standing != 1 {
 		return false
 	}
-	return strings.HasPrefix(o.Reason, ToolError) ||
-		strings.HasPrefix(o.Reason, ToolServerError) ||
-		strings.HasPrefix(o.Reason, ToolQuestion)
+	return IsToolAnswer(o.Reason)
+}
+
+// IsToolAnswer reports whether the reason of a tool call's status is an answer, and not a lost response.
+func IsToolAnswer(reason string) bool {
+	return strings.HasPrefix(reason, ToolError) ||
+		strings.HasPrefix(reason, ToolServerError) ||
+		strings.HasPrefix(reason, ToolQuestion)
 }
 
 // OrderedDetails returns the details of a tool call with the fields in the order in which they were written, because

@@ -83,6 +83,8 @@ func newSite(t *testing.T) *site {
 	desk := must(approvals.New(t.Context(), gate,
 		approvals.Rule{Kind: "credit.create", AnswerWithin: time.Hour, MaxWaiting: 200},
 		approvals.Rule{Kind: "limit.raise", Role: "finance"},
+		approvals.Rule{Kind: "mcp.call"},
+		approvals.Rule{Kind: "mcp.urgent", AnswerWithin: time.Hour},
 		approvals.Rule{Kind: "payout.send", People: 2}, approvals.Rule{Kind: "tool.call", AnswerWithin: 9 * time.Minute}))
 	s.desk = desk
 	s.gates = must(access.New(t.Context(), gate, nil, config, nil)).WithDesk(desk)

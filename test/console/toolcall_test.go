@@ -1,0 +1,73 @@
+package console_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+func toolCall(arguments string) api.Intent {
+	const details = `{"arguments":%s,"meta":{"tenant":"t-7"},"server":"files","tool":"write_file"}`
+	return api.Intent{Kind: "mcp.call", Details: fmt.Appendf(nil, details, arguments)}
+}
+
+func TestToolCall(t *testing.T) {
+	s := newSite(t)
+	call := toolCall(`{"path":"/a","content":"  <b>one\n\ttwo\u202e\n\n"}`)
+	s.ask("alice", "first", call, "")
+	bob := s.signIn("bob")
+	fields := []string{"arguments.path", "arguments.content", "meta.tenant", "server", "tool"}
+	const names = `<dt><bdi dir="ltr">([^<]*)`
+	p := bob.get("requests/{first}").says(200, "Call write_file of files with path /a", "3 lines", "<b>one", "twoU+202E", "!canceled")
+	if got := p.all(names); !slices.Equal(got, fields) {
+		t.Errorf("the request has the fields %q", got)
+	}
+
+	_, _ = s.as("alice").Ask(s.Context(), api.Ask{ID: "first", Intent: call, Canceled: true}) // it still waits
+	bob.get("").says(200, "canceled; a yes still runs it")
+	bob.get("requests/{first}").says(200, "canceled this call", "A yes still runs it")
+	s.answer("bob", "first", true, "")
+	bob.get("requests/{first}").says(200, "!canceled")
+
+	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{Request: api.Request{Under: api.Under{"grant": "first"}}}))
+	failure := api.Outcome{Status: "needs_reconciliation", Reason: rules.ToolError + "no such folder"}
+	must(s.as("alice").ReportTask(s.Context(), task.Operation.ID, api.TaskReport{Token: task.Task.Token, Outcome: failure}))
+	if got := bob.get("operations/{first}").all(names); !slices.Equal(got, fields) {
+		t.Errorf("the operation has the fields %q", got)
+	}
+
+	reordered := toolCall(`{"content":"  <b>one\n\ttwo\u202e\n\n","path":"/a"}`)
+	for _, name := range []string{"second", "third"} {
+		w, _ := s.as("alice").Ask(s.Context(), api.Ask{ID: name, Intent: reordered, After: "first"}) // it waits
+		s.ids[name] = w.OperationID
+		reordered = call
+	}
+	const resolved = "recorded the earlier call as failed"
+	s.signIn("carol").get("requests/{third}").says(200, "The same action started").submit("decision", "approve").says(200, "!"+resolved)
+	p = bob.get("requests/{second}").says(200, "The same action", "follows the earlier call first", "!"+resolved)
+	if !strings.Contains(p.Body.String(), `requests/`+s.ids["first"]+`"`) {
+		t.Error("the page doesn't link the earlier call")
+	}
+	p.submit("decision", "approve").says(200, resolved)
+}
+
+func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
+	s := newSite(t)
+	var want []string
+	for n := range 103 {
+		call, name := toolCall(fmt.Sprintf(`{"n":%d}`, n)), fmt.Sprint("call-", n)
+		if n%2 == 1 {
+			call.Kind = "mcp.urgent"
+		}
+		s.ask("alice", name, call, "")
+		want = append(want, s.ids[name])
+	}
+	got := s.signIn("carol").get("").says(200, "103 requests wait for you", "!At least").all(`<li><a href="[^"]*requests/([^"]*)"`)
+	if !slices.Equal(got, want) {
+		t.Errorf("the inbox has another order: the oldest call is at %d", slices.Index(got, want[0]))
+	}
+}
