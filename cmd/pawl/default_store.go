@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,10 +12,12 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/desktop"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
@@ -57,21 +60,42 @@ func (f backendFlags) rules(configured []desk.Rule) []desk.Rule {
 // pastable matches an ID that needs no quotes in a shell.
 var pastable = regexp.MustCompile(`^\w[\w./-]*$`)
 
-// sayNextStep says how to go on with the first tool call that needs an answer, and with the first whose outcome is unknown.
-func (c *approvalsCommand) sayNextStep(list []approvals.Review) {
-	var answer, resolve string
-	for _, r := range slices.Backward(list) {
-		switch {
-		case c.JSON || r.Kind != toolcall.LocalRule().Kind || !pastable.MatchString(r.ID):
-		case r.Seen != "":
-			answer = fmt.Sprintf("To answer:     pawl approve %s   (or pawl deny)\n", r.ID)
-		case r.Status == string(pawl.StatusNeedsReconciliation):
-			resolve = fmt.Sprintf("Find out whether the tool acted. Then: pawl resolve %s succeeded --reason TEXT   (or failed --may-still-run)\n", r.ID)
+// sayNextStep says how to go on with the oldest tool call that needs an answer, and with the page's oldest one that an
+// unknown outcome blocks.
+func (c *approvalsCommand) sayNextStep(ctx context.Context, b backend, page []approvals.Review) {
+	local := toolcall.LocalRule().Kind
+	page = slices.DeleteFunc(slices.Clone(page), func(r approvals.Review) bool { return r.Kind != local })
+	if c.JSON || len(page) == 0 {
+		return
+	}
+	slices.SortFunc(page, byAsking)
+	var steps string
+	for _, r := range page {
+		if r.Status == string(pawl.StatusNeedsReconciliation) && !rules.IsToolAnswer(r.Reason) && pastable.MatchString(r.ID) {
+			const resolve = "Find out whether the tool acted. Then: pawl resolve %s succeeded --reason TEXT   (or failed --may-still-run)\n"
+			steps = fmt.Sprintf(resolve, r.ID)
+			break
 		}
 	}
-	if steps := resolve + answer; steps != "" {
+	waiting, _ := c.waiting(ctx, b, []string{local}) // after an error, no advice is better than the wrong order
+	for _, r := range waiting {
+		if r.Seen != "" && pastable.MatchString(r.ID) {
+			steps += fmt.Sprintf("To answer:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", r.ID)
+			break
+		}
+	}
+	if steps != "" {
 		fmt.Fprintf(os.Stderr, "\n%sIn a browser:  pawl approvals --open\n", steps)
 	}
+}
+
+// notifyDesktop tells the person at this computer about each call that begins to wait, until stop.
+func notifyDesktop(o *toolcall.Options) (stop func()) {
+	notifier := desktop.Start(slog.Default())
+	o.OnWaiting = func(r approvals.Review) {
+		notifier.Waiting(toolcall.Read[string](toolcall.Members([]byte(r.Details))["tool"]))
+	}
+	return notifier.Close
 }
 
 // browse serves the console of a store to its user, until a signal.

@@ -38,6 +38,7 @@ type mcpCommand struct {
 	RepeatWithin     time.Duration     `placeholder:"1h" help:"Answer identical calls from the record for this long after a request has ended."`
 	Timeout          time.Duration     `placeholder:"2m" help:"How long a tool may run. A server's call_timeout limits it too."`
 	Console          string            `placeholder:"URL" help:"The address of the server's console, which the agent passes on to the user."`
+	NoDesktop        bool              `help:"Don't show a notification on the desktop when a call waits. Setting PAWL_NO_DESKTOP does the same. Only a proxy without a store, server, or configuration shows one."`
 
 	URL       string   `placeholder:"URL" help:"Use the MCP server at this address, over streamable HTTP, instead of a command."`
 	Header    []string `sep:"none" placeholder:"'NAME: VALUE'" help:"With --url: send this header. Pawl replaces $$VARIABLE in its value."`
@@ -54,6 +55,9 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 		return err
 	}
 	o := c.options(target)
+	if c.unnamed() && !c.NoDesktop && os.Getenv("PAWL_NO_DESKTOP") == "" {
+		defer notifyDesktop(&o)()
+	}
 	return c.connect(ctx, &o, func(b toolcall.Backend) error {
 		holder, err := toolcall.New(ctx, b, o)
 		if err != nil {

@@ -113,6 +113,11 @@ func (c *historyCommand) Run(ctx context.Context) error {
 			return err
 		}
 		if !c.JSON {
+			if rules.IsToolKind(h.Operation.Kind) { // only the request has the order in which the tool got the fields
+				if r := (target{ID: h.Operation.ID, Tenant: c.Tenant}).request(ctx, b); r.Kind == h.Operation.Kind {
+					h.Operation.Details = r.Details
+				}
+			}
 			if err := c.printFields(h.Operation); err != nil {
 				return err
 			}

@@ -33,16 +33,26 @@ func (o output) write(v any, rows [][]string) error {
 		e.SetIndent("", "  ")
 		return e.Encode(v)
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	_, err := os.Stdout.WriteString(table(rows))
+	return err
+}
+
+// table returns the rows with aligned columns.
+func table(rows [][]string) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
-	return w.Flush()
+	_ = w.Flush() // a Builder doesn't fail
+	return b.String()
 }
 
-// printFields prints a struct, for people with one field a row. The names are those in JSON.
-func (o output) printFields(v any) error {
-	var rows [][]string
+// printFields prints a struct, for people with one field a row.
+func (o output) printFields(v any) error { return o.print(v, fieldRows(v)) }
+
+// fieldRows returns the name and the value of each field of a struct. The names are those in JSON.
+func fieldRows(v any) (rows [][]string) {
 	for _, field := range reflect.VisibleFields(reflect.TypeOf(v)) {
 		name, option, _ := strings.Cut(field.Tag.Get("json"), ",")
 		value := reflect.ValueOf(v).FieldByIndex(field.Index)
@@ -50,7 +60,7 @@ func (o output) printFields(v any) error {
 			rows = append(rows, []string{strings.ReplaceAll(name, "_", " "), text(value.Interface())})
 		}
 	}
-	return o.print(v, rows)
+	return rows
 }
 
 // text returns a value for people. Text from others can't control the terminal.

@@ -82,7 +82,11 @@ func newLaptop(t *testing.T) *laptop {
 		"USER=ann",
 		"TMPDIR=" + t.TempDir(),
 		"PATH=" + strings.Join([]string{l.bin, buildPawl(), node, "/usr/bin", "/bin"}, ":"),
+		"PAWL_NO_DESKTOP=true",
 	}
+	// Some hosts drop that variable, and the proxy would then notify the developer's real desktop.
+	quiet := "#!/bin/sh\nPAWL_NO_DESKTOP=true exec '" + pawlPath() + "' \"$@\"\n"
+	l.ok(os.WriteFile(filepath.Join(l.bin, "pawl"), []byte(quiet), 0o700))
 	return l
 }
 

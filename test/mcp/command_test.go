@@ -48,7 +48,7 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 		w.typed(0, "approve", r.id)
 		a.until("needs_reconciliation", create, `{"fail":1}`)
 		waiting := a.call("waiting", create, `{}`)
-		w.has(w.typed(0, "approvals"), "pawl resolve "+r.id, "pawl approve "+waiting.id)
+		w.has(w.typed(0, "approvals"), "pawl approve "+waiting.id)
 		w.typed(0, "resolve", r.id, "failed", "--reason", "no such credit", "--may-still-run")
 		a.call("failed", create, `{"fail":1}`)
 

@@ -131,6 +131,7 @@ func newWorld(t *testing.T, way string) *world {
 	}))
 	w.options = mcpgate.Options{Name: "billing", Free: []string{"list_*"}, Wait: 50 * time.Millisecond}
 	w.env = []string{"PAWL_SERVER=" + w.url, "PAWL_TOKEN=" + agentToken, "XDG_DATA_HOME=" + t.TempDir(), "GORACE=atexit_sleep_ms=0"}
+	w.env = append(w.env, "PAWL_NO_DESKTOP=true")
 	if server := w.server(w.is("old")); w.is("to url") {
 		o := &mcp.StreamableHTTPOptions{Stateless: !w.is("old"), PropagateRequestCancellation: true}
 		w.target = []string{"--url", w.serve(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, o))}

@@ -25,7 +25,7 @@ func variableOf(f reflect.StructField) string {
 // UnknownVariables returns a warning for each variable PAWL_… that Pawl doesn't read. The misspelled ones resemble a
 // known one. The others can be a script's own.
 func UnknownVariables(environment []string) (misspelled, others []string) {
-	known := []string{"PAWL_CONFIG", "PAWL_SERVER", "PAWL_TOKEN", "PAWL_DEV_TOKEN", "PAWL_BY", "PAWL_TASK"}
+	known := []string{"PAWL_CONFIG", "PAWL_SERVER", "PAWL_TOKEN", "PAWL_DEV_TOKEN", "PAWL_BY", "PAWL_TASK", "PAWL_NO_DESKTOP"}
 	for _, field := range fieldsOf(reflect.TypeFor[Config]()) {
 		if name := variableOf(field); name != "" {
 			known = append(known, name)

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+type answerFlags struct {
+	backendFlags
+	output
+	approver
+	ID   string   `arg:"" help:"The request's ID, such as ticket-42."`
+	More []string `arg:"" optional:"" sep:"none" help:"The IDs of more requests, to answer them together."`
+	Why  string   `help:"Why, for the record."`
+	Seen []string `sep:"none" placeholder:"STRING" help:"The value seen from pawl approvals ID. Repeat it for each request. Without it, this command shows the request, and asks you."`
+}
+
+type (
+	approveCommand struct{ answerFlags }
+	denyCommand    struct{ answerFlags }
+)
+
+// Run says yes.
+func (c *approveCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryYes) }
+
+// Run says no.
+func (c *denyCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryNo) }
+
+// wordsFor returns how people say a yes or a no.
+func wordsFor(answer string) (verb, done string) {
+	if answer == rules.EntryYes {
+		return "Approve", "approved"
+	}
+	return "Deny", "denied"
+}
+
+func (c answerFlags) run(ctx context.Context, answer string) error {
+	return c.orAgents().open(ctx, func(b backend) error {
+		if len(c.More) > 0 {
+			return c.answerSeveral(ctx, b, answer)
+		}
+		return c.answerOne(ctx, b, answer)
+	})
+}
+
+func (c answerFlags) answerOne(ctx context.Context, b backend, answer string) error {
+	r, err := b.Review(ctx, c.ID, c.from().Caller)
+	if err != nil {
+		return err
+	}
+	var seen string
+	if len(c.Seen) > 0 {
+		seen = c.Seen[len(c.Seen)-1]
+	}
+	if seen != "" && !strings.HasPrefix(seen, r.OperationID) {
+		return driver.Errorf(driver.ErrInvalid, "--seen belongs to another request than %q; nothing was answered", r.ID)
+	}
+	if seen == "" && r.Seen != "" {
+		if err := c.confirm(ctx, []approvals.Review{r}, answer); err != nil {
+			return err
+		}
+	}
+	r.Seen = cmp.Or(seen, r.Seen)
+	r, report, err := c.answer(ctx, b, r, answer, c.Why)
+	if err != nil {
+		return err
+	}
+	return c.print(r, [][]string{{report}})
+}
+
+// answerSeveral goes on after a request that it can't answer. Its error has the class of the first such request.
+func (c answerFlags) answerSeveral(ctx context.Context, b backend, answer string) error {
+	var failures []error
+	fail := func(id string, err error) {
+		failures = append(failures, err)
+		fmt.Fprintf(os.Stderr, "pawl: %q: %v\n", id, err)
+	}
+	var list []approvals.Review
+	for _, id := range append([]string{c.ID}, c.More...) {
+		r, err := b.Review(ctx, id, c.from().Caller)
+		switch class := driver.ClassOf(err); {
+		case class == driver.ErrNotFound || class == driver.ErrInvalid:
+			fail(id, err)
+		case err != nil: // it isn't about this request
+			return err
+		case !slices.ContainsFunc(list, func(other approvals.Review) bool { return other.OperationID == r.OperationID }):
+			list = append(list, r)
+		}
+	}
+	named := len(list) + len(failures)
+	slices.SortFunc(list, byAsking)
+	if err := c.settleSeen(ctx, list, answer); err != nil {
+		return err
+	}
+	answered := api.ReviewList{Approvals: []approvals.Review{}}
+	for _, shown := range list {
+		r, report, err := c.answer(ctx, b, shown, answer, c.Why)
+		if err != nil {
+			fail(shown.ID, err)
+			continue
+		}
+		answered.Approvals = append(answered.Approvals, r)
+		if !c.JSON {
+			fmt.Println(report)
+		}
+	}
+	if err := c.print(answered, nil); err != nil || len(failures) == 0 {
+		return err
+	}
+	return driver.Errorf(driver.ClassOf(failures[0]), "the answer failed for %d of %d requests; see the lines above", len(failures), named)
+}
+
+// settleSeen gives each request its value from --seen. Without that flag, it asks the person.
+func (c answerFlags) settleSeen(ctx context.Context, list []approvals.Review, answer string) error {
+	if len(c.Seen) == 0 {
+		if slices.ContainsFunc(list, func(r approvals.Review) bool { return r.Seen != "" }) {
+			return c.confirm(ctx, list, answer)
+		}
+		return nil
+	}
+	for i, r := range list {
+		at := slices.IndexFunc(c.Seen, func(seen string) bool { return strings.HasPrefix(seen, r.OperationID) })
+		if at >= 0 {
+			list[i].Seen = c.Seen[at]
+		} else if r.Seen != "" {
+			return driver.Errorf(driver.ErrInvalid, "no --seen belongs to %q; nothing was answered; pass it for each request", r.ID)
+		}
+	}
+	return nil
+}
+
+// confirm shows requests, so that the person answers what was seen.
+func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answer string) error {
+	if c.JSON {
+		return driver.Errorf(driver.ErrInvalid, "with --json, pass --seen from pawl approvals ID --json")
+	}
+	for i, r := range list {
+		if len(list) > 1 {
+			fmt.Printf("\n=== Request %d of %d ===\n", i+1, len(list))
+		}
+		r.Seen = ""
+		if err := c.printReview(r); err != nil {
+			return err
+		}
+	}
+	verb, _ := wordsFor(answer)
+	if len(list) == 1 {
+		fmt.Printf("\n%s this? Type yes: ", verb)
+	} else {
+		fmt.Printf("\n%s these %d requests? Type yes: ", verb, len(list))
+	}
+	stop := context.AfterFunc(ctx, func() { os.Exit(exitInterrupted) }) // nothing else ends a read from a terminal
+	defer stop()
+	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // the line can lack its end
+	if !strings.EqualFold(strings.TrimSpace(line), "yes") {
+		return driver.Errorf(driver.ErrInvalid, "nothing was answered; type yes, or in a script, pass --seen from pawl approvals ID --json")
+	}
+	return nil
+}
+
+// answer answers a request as the person saw it. It returns the request as it is then, and a report for the person.
+func (a approver) answer(
+	ctx context.Context, b backend, shown approvals.Review, answer, why string,
+) (_ approvals.Review, report string, _ error) {
+	r, err := b.Answer(ctx, api.Answer{
+		Seen:    cmp.Or(shown.Seen, shown.OperationID), // without Seen, the refusal says why
+		Approve: new(answer == rules.EntryYes),
+		Why:     why,
+		From:    a.from(),
+	})
+	if err != nil {
+		return r, "", err
+	}
+	_, done := wordsFor(answer)
+	if shown.YourAnswer == answer {
+		done = "already " + done
+	}
+	report = fmt.Sprintf("%q is %s by you. Its status is %s, with %d of %d approvals.", r.ID, done, r.Status, len(r.Approved), r.People)
+	if r.After != "" && answer == rules.EntryYes && r.Status != rules.RequestWaiting {
+		report += a.reportOnEarlier(ctx, b, r)
+	}
+	return r, report, nil
+}
+
+// reportOnEarlier says how a yes has left the call that a request follows.
+func (a approver) reportOnEarlier(ctx context.Context, b backend, r approvals.Review) string {
+	earlier, err := b.Review(ctx, r.After, a.from().Caller)
+	switch {
+	case err != nil: // the answer counts all the same
+	case api.ResolvedBy(earlier, r):
+		return fmt.Sprintf("\nThe earlier call %q is now recorded as failed.", earlier.ID)
+	case earlier.Status == string(pawl.StatusNeedsReconciliation):
+		return fmt.Sprintf("\nThe earlier call %q stays open for an operator, and blocks nothing.", earlier.ID)
+	}
+	return ""
+}
+
+// waiting returns the requests of all pages that wait for an answer, in the order of asking, and without details.
+func (a approver) waiting(ctx context.Context, b backend, kinds []string) ([]approvals.Review, error) {
+	var all []approvals.Review
+	f := approvals.Filter{Waiting: true, Kinds: kinds, Limit: 100}
+	for {
+		page, err := b.Reviews(ctx, f, a.from().Caller)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page.Approvals {
+			r.Details = nil // they can be large
+			all = append(all, r)
+		}
+		if page.Next == "" {
+			slices.SortFunc(all, byAsking)
+			return all, nil
+		}
+		f.Cursor = page.Next
+	}
+}

@@ -1,0 +1,88 @@
+package mcp_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+)
+
+// afterError lets the tool answer with an error, and returns that request and the one that the agent makes next.
+func (w *world) afterError(a *agent, account string) (earlier, later string) {
+	arguments := fmt.Sprintf(`{"fail":1,"account":%q}`, account)
+	earlier = a.call("waiting", create, arguments).id
+	w.typed(0, "approve", earlier)
+	a.until("needs_reconciliation", create, arguments)
+	w.lacks(w.typed(0, "approvals"), "pawl resolve")
+	return earlier, a.call("waiting", create, fmt.Sprintf(`{"fail":1,"account":%q,"pawl_again":%q}`, account, earlier)).id
+}
+
+func TestYesOnALaptopResolvesTheEarlierCall(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		a := w.agent()
+		earlier, later := w.afterError(a, "by-command")
+		w.has(w.typed(0, "approve", later),
+			`{"fail":1,"account":"by-command"}`, "pawl approvals "+earlier, `The earlier call "`+earlier+`" is now recorded as failed`)
+		w.has(w.typed(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
+
+		earlier, _ = w.afterError(a, "by-browser")
+		w.browser("approvals", "--open").answer("by-browser", "approve")
+		w.has(w.typed(0, "approvals", earlier, "--json"), `"status": "failed"`)
+	})
+}
+
+func TestListUrgesToResolveALostResponse(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		w.options.Timeout = time.Second
+		a := w.agent()
+		w.hang()
+		r := a.call("waiting", create, credit)
+		w.typed(0, "approve", r.id)
+		a.until("needs_reconciliation", create, credit)
+		w.has(w.typed(0, "approvals"), "pawl resolve "+r.id)
+	})
+}
+
+func TestApproverBeginsWithTheOldestCall(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		w.options.Wait = time.Millisecond
+		a := w.agent()
+		oldest := a.call("waiting", create, `{}`)
+		for n := range 50 {
+			a.call("waiting", create, fmt.Sprintf(`{"n":%d}`, n))
+		}
+		list, advice, _ := strings.Cut(w.typed(0, "approvals"), "next page")
+		w.lacks(list, oldest.id)
+		w.has(advice, "pawl approve "+oldest.id)
+	})
+}
+
+func TestApproverSeesThatACallWasCanceled(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		w.options.Wait = time.Minute
+		a := w.agent()
+		ctx, cancel := context.WithCancel(w.Context())
+		ended := make(chan error)
+		go func() {
+			_, err := a.CallTool(ctx, &mcp.CallToolParams{Name: create, Arguments: json.RawMessage(credit)})
+			ended <- err
+		}()
+		w.await(&a.proxy.log, "waits for approval")
+		cancel()
+		w.equal("the call was canceled", <-ended != nil, true)
+		limit := time.Now().Add(time.Minute)
+		for !strings.Contains(w.typed(0, "approvals"), "(canceled; a yes still runs it)") {
+			if time.Now().After(limit) {
+				w.Fatal("the list doesn't say that the call was canceled")
+			}
+		}
+	})
+}

@@ -1,0 +1,203 @@
+package mcp_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+	"golang.org/x/sys/unix"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/service"
+)
+
+// screen is a command at a pseudoterminal.
+type screen struct {
+	*world
+	command *exec.Cmd
+	outside *os.File
+	unread  string
+}
+
+func (w *world) onScreen(args ...string) *screen {
+	outside := must(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))
+	var number int
+	w.ok(must(outside.SyscallConn()).Control(func(fd uintptr) { // Fd would turn deadlines off
+		w.ok(unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0))
+		number = int(must(unix.IoctlGetUint32(int(fd), unix.TIOCGPTN)))
+	}))
+	inside := must(os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0))
+	defer inside.Close()
+	c := w.pawl(args...)
+	c.Stdin, c.Stdout, c.Stderr = inside, inside, inside
+	w.ok(c.Start())
+	w.Cleanup(func() {
+		_ = c.Process.Kill() // it may have ended
+		_ = c.Wait()
+		_ = outside.Close()
+	})
+	return &screen{world: w, command: c, outside: outside}
+}
+
+// shows waits for each text in turn, and returns all output up to the last one.
+func (s *screen) shows(texts ...string) (output string) {
+	s.Helper()
+	s.ok(s.outside.SetReadDeadline(time.Now().Add(2 * time.Minute)))
+	buffer := make([]byte, 4096)
+	for _, text := range texts {
+		for !strings.Contains(s.unread, text) {
+			n, err := s.outside.Read(buffer)
+			if err != nil {
+				s.Fatalf("the terminal doesn't show %q: %v\n%s", text, err, s.unread)
+			}
+			s.unread += string(buffer[:n])
+		}
+		before, after, _ := strings.Cut(s.unread, text)
+		output += before + text
+		s.unread = after
+	}
+	return output
+}
+
+func (s *screen) types(text string) { must(io.WriteString(s.outside, text)) }
+
+const prompt = "Enter skips: "
+
+func TestWatchOnALaptop(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		s := w.onScreen("approvals", "--watch")
+		s.shows("Waiting for pawl mcp to create its store")
+		s.types("yes\nyes\nyes") // before any request was shown
+		a := w.agent()
+		var ids []string
+		for _, account := range []string{`one\ntwo`, "b", "c", "d", "e"} {
+			ids = append(ids, a.call("waiting", create, `{"account":"`+account+`"}`).id)
+		}
+		s.shows("1 | one\r\n  2 | two\r\n", ids[0], prompt)
+		s.types("\n")
+		s.shows(`"`+ids[0]+`" still waits`, ids[1], prompt)
+
+		s.types("y\n")
+		s.shows("Nothing was answered", prompt)
+		s.types("No, the wrong account\nyes\n") // the second line comes before its request
+		s.shows(`"`+ids[1]+`" is denied by you`, ids[2], prompt)
+		w.has(a.call("denied", create, `{"account":"b"}`).text, `"the wrong account"`)
+
+		s.types("yes") // without Enter, and for a request that vanishes
+		w.typed(0, "deny", ids[2])
+		s.shows("needs no answer anymore. Its status is denied", ids[3], prompt)
+		s.types("\n")
+		s.shows(`"`+ids[3]+`" still waits`, ids[4], prompt)
+
+		s.types("yes\n")
+		s.shows(`"`+ids[4]+`" is approved by you`, "Waiting for requests")
+		a.until("succeeded", create, `{"account":"e"}`)
+		w.ran(1)
+		w.ok(s.command.Process.Signal(os.Interrupt))
+		s.shows("interrupted")
+	})
+}
+
+func TestWatchOnAServer(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		const token = "the-token-of-bob-0123456789"
+		tokens := service.Tokens{service.HashToken(token): {Caller: bob, Rights: []service.Right{service.Approve}}}
+		api := must(service.New(w.Context(), w.gate, tokens.Authenticate, &service.Options{Approvals: w.desk}))
+		forward := httputil.NewSingleHostReverseProxy(must(url.Parse(w.serve(api))))
+		var down atomic.Bool
+		balancer := w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			if down.Load() {
+				http.NotFound(out, r)
+				return
+			}
+			forward.ServeHTTP(out, r)
+		}))
+		a := w.agent()
+		w.env = append(w.env, "PAWL_SERVER="+balancer, "PAWL_TOKEN="+token)
+		s := w.onScreen("approvals", "--watch")
+		s.shows("Waiting for requests")
+		down.Store(true)
+		s.shows("Pawl keeps trying")
+		expiring := a.call("waiting", create, `{}`)
+		down.Store(false)
+		s.shows(expiring.id, prompt)
+		w.pass(25 * time.Hour)
+		s.shows("Its status is expired")
+
+		r := a.call("waiting", create, credit)
+		s.shows(r.id, prompt)
+		down.Store(true)
+		s.types("yes\n")
+		s.shows("isn't confirmed", "Pawl keeps trying")
+		down.Store(false)
+		s.shows(r.id, prompt)
+		s.types("yes\n")
+		s.shows("is approved by you")
+		a.until("succeeded", create, credit)
+
+		r = a.call("waiting", create, `{"account":"last"}`)
+		s.shows(r.id, prompt)
+		s.types("\x04")
+		w.ok(s.command.Wait())
+	})
+}
+
+// desktop is the service for notifications on a bus of the test's own.
+type desktop struct{ shown notes }
+
+// Notify has the signature from the specification of freedesktop.org.
+func (d *desktop) Notify(
+	program string, _ uint32, _, title, body string, _ []string, _ map[string]dbus.Variant, _ int32,
+) (uint32, *dbus.Error) {
+	d.shown.add(program + " | " + title + " | " + body)
+	return 1, nil
+}
+
+// desktop starts a bus in a folder, which it returns.
+func (w *world) desktop() (_ *desktop, folder string) {
+	needtest.Programs(w, "dbus-daemon")
+	folder = must(os.MkdirTemp("", "bus")) // the path of a socket must be short
+	w.Cleanup(func() { _ = os.RemoveAll(folder) })
+	config := filepath.Join(folder, "bus.conf")
+	w.ok(os.WriteFile(config, []byte(`<busconfig><listen>unix:path=`+folder+`/bus</listen><policy context="default">
+		<allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/></policy></busconfig>`), 0o600))
+	daemon := exec.CommandContext(w.Context(), "dbus-daemon", "--nofork", "--print-address", "--config-file", config)
+	daemon.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
+	out := must(daemon.StdoutPipe())
+	w.ok(daemon.Start())
+	w.Cleanup(func() { _ = daemon.Wait() }) // the end of the context kills it
+	bus := must(dbus.Connect(strings.TrimSpace(must(bufio.NewReader(out).ReadString('\n')))))
+	w.Cleanup(func() { _ = bus.Close() })
+	d := &desktop{}
+	w.ok(bus.Export(d, "/org/freedesktop/Notifications", "org.freedesktop.Notifications"))
+	must(bus.RequestName("org.freedesktop.Notifications", 0))
+	return d, folder
+}
+
+func TestOnlyALaptopNotifiesTheDesktop(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		d, folder := w.desktop()
+		w.env = append(w.env, "DBUS_SESSION_BUS_ADDRESS=", "XDG_RUNTIME_DIR="+folder, "PAWL_NO_DESKTOP=")
+		w.agent().call("waiting", "close_account", `{"account":"on a server"}`)
+		w.onLaptop()
+		command := w.target
+		w.target = append([]string{"--no-desktop"}, command...)
+		w.agent().call("waiting", "close_account", `{"account":"turned off"}`)
+		w.target = command
+		w.agent().call("waiting", create, credit)
+		w.await(&d.shown, "Pawl | Pawl: a tool call waits for you | The agent calls create_credit. To answer, run: pawl approvals --watch")
+		w.lacks(d.shown.String(), "close_account")
+	})
+}
