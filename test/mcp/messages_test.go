@@ -230,6 +230,9 @@ func TestListenFollowsTheHTTPRules(t *testing.T) {
 			w.equal(fmt.Sprint("the status of ", c), r.StatusCode, c.status)
 			w.has(bodyOf(r), c.body)
 		}
+		// A script without these headers works as with the released proxy.
+		w.has(bodyOf(w.post(url, request("tools/call", call))), "not done yet")
+		w.has(bodyOf(w.post(url, request("tools/call", call), name, "list_credits")), mismatch)
 		w.equal("requests", len(w.requests()), 1)
 	})
 }

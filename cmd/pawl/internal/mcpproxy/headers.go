@@ -146,9 +146,14 @@ func (m mirror) matches(h http.Header) bool {
 	return got == want
 }
 
+// isPlain reports whether a client doesn't know the headers of MCP 2026-07-28, as a script doesn't. Released proxies serve it.
+func isPlain(h http.Header) bool { return h.Get(versionHeader) == "" && h.Get(methodHeader) == "" }
+
 // checkMirrors returns an error unless the headers agree with all parts. A gateway before the proxy can decide by them.
 func checkMirrors(h http.Header, all []mirror) error {
+	plain := isPlain(h)
 	for _, m := range all {
+		m.optional = m.optional || plain
 		if !m.matches(h) {
 			text := fmt.Sprintf("pawl: the header %.100s must have the same value as the body", m.header)
 			return &toolcall.Error{Code: codeHeaderMismatch, Message: text}

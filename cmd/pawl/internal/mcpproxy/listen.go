@@ -7,12 +7,14 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pawl-go/pawl/internal/toolcall"
@@ -54,6 +56,7 @@ func Listen(ctx context.Context, h *toolcall.Holder, t Target, l net.Listener, t
 type front struct {
 	sessions
 	tokens [][sha256.Size]byte
+	warned sync.Once // of a plain client
 }
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -116,6 +119,11 @@ func (f *front) post(w http.ResponseWriter, r *http.Request) {
 	case m.isRequest() && isStateless(r.Header, m):
 		id = sharedSession
 		err = checkStateless(r.Header, m)
+		if isPlain(r.Header) {
+			f.warned.Do(func() {
+				slog.Warn("pawl: a client sends MCP 2026-07-28 without its headers; a gateway can't tell what it calls")
+			})
+		}
 	case m.isRequest() && m.Method == "initialize":
 		id = rand.Text()
 		w.Header().Set(sessionHeader, id)
