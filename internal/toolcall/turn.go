@@ -29,9 +29,9 @@ func isDue(r approvals.Review) bool {
 }
 
 // blocksOthers reports whether later calls must wait for a job. One that can't run here would stop them until it expires.
-func (p status) blocksOthers() bool {
-	class := driver.ClassOf(p.problem)
-	return isDue(p.request) && (p.problem == nil || class == driver.ErrUnavailable || class == driver.ErrNotConfirmed)
+func (s status) blocksOthers() bool {
+	class := driver.ClassOf(s.problem)
+	return isDue(s.request) && (s.problem == nil || class == driver.ErrUnavailable || class == driver.ErrNotConfirmed)
 }
 
 // queue returns the jobs of a caller, in the order of asking.
