@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -101,7 +102,12 @@ func (c *mcpCommand) target() (t mcpproxy.Target, err error) {
 	case !isWebAddress(c.URL) || !isWebAddress(c.Console) || strings.ContainsAny(c.Console, "?@"): // a link that signs in has a query
 		return t, driver.Errorf(driver.ErrInvalid, "--url must be like https://tools.example/mcp, and --console like https://pawl.example/console")
 	case c.URL == "":
-		if _, err := exec.LookPath(c.Command[0]); err != nil {
+		_, err := exec.LookPath(c.Command[0])
+		if err != nil && slices.Contains(c.Command, "--") {
+			return t, driver.Errorf(driver.ErrInvalid,
+				"%q comes before --, and belongs to no flag; separate several tools with commas, as in --free a,b", c.Command[0])
+		}
+		if err != nil {
 			return t, driver.Errorf(driver.ErrInvalid, "cannot start the MCP server: %v; check the command after --, or give its full path", err)
 		}
 	}

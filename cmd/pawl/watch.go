@@ -197,7 +197,7 @@ func (w *watcher) awaitAnswer(ctx context.Context, b backend, r approvals.Review
 		if word == rules.EntryYes || word == rules.EntryNo {
 			return word, strings.TrimSpace(reason), nil
 		}
-		fmt.Println("Nothing was answered.")
+		fmt.Println("Nothing was answered. Type the whole word yes or no.")
 	}
 }
 

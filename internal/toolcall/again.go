@@ -34,8 +34,8 @@ func (s successor) warning() string {
 func (s successor) note() string {
 	switch r := s.after; statusOf(r) {
 	case driver.NeedsReconciliation:
-		return fmt.Sprintf("%s can have had an effect: %.200q. If you may resolve operations, your yes records it as failed. ",
-			r.ID, r.Reason)
+		return fmt.Sprintf("%s may have had an effect: %.200q. "+
+			"On your own machine, or with the right operate, your yes records that call as failed. ", r.ID, r.Reason)
 	case driver.Failed:
 		return fmt.Sprintf("%s failed: %.200q. ", r.ID, r.Reason)
 	case driver.Succeeded:

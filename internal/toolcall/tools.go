@@ -160,8 +160,13 @@ func (h *Holder) checkNames() {
 	tools := slices.Collect(maps.Keys(h.tools))
 	h.mu.Unlock()
 	for _, pattern := range append(h.options.patterns(), slices.Sorted(maps.Keys(h.options.Kinds))...) {
-		if !slices.ContainsFunc(tools, func(name string) bool { return matches(name, pattern) }) {
-			h.options.Logger.Warn("pawl: the MCP server has no such tool; check its spelling", "tool", pattern)
+		if slices.ContainsFunc(tools, func(name string) bool { return matches(name, pattern) }) {
+			continue
 		}
+		effect := "its option does nothing"
+		if slices.Contains(h.options.Refused, pattern) {
+			effect = "nothing is refused under this name"
+		}
+		h.options.Logger.Warn("pawl: the MCP server has no such tool, so "+effect+"; check its spelling", "tool", pattern)
 	}
 }

@@ -106,7 +106,8 @@ func TestWrongFlags(t *testing.T) {
 		url := "--url " + w.url
 		for flags, want := range map[string]string{
 			"": "pawl mcp -- COMMAND", url + " -- x": "either", "-- ./missing": "full path", "--url tools": "https://",
-			url + " --listen :0": "--token-file", url + " --header A:$UNSET_VARIABLE": "must be set",
+			"--free a missing -- x": "with commas",
+			url + " --listen :0":    "--token-file", url + " --header A:$UNSET_VARIABLE": "must be set",
 			url + " --console " + w.url + "/sign-in?link=x": "--console", url + " --dev --kind a=mcp.a": "needs rules",
 		} {
 			w.has(w.typed(2, strings.Fields("mcp "+flags)...), want)
