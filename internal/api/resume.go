@@ -4,5 +4,5 @@ package api
 type Resumed struct {
 	Task       *Task `json:"stalled,omitempty"`        // if the operation had stalled; it is now the caller's
 	SettledFor int64 `json:"settled_for_ms,omitempty"` // on the store's clock
-	Answered   bool  `json:"answered,omitzero"`       // the outcome is unknown only because the tool answered with an error
+	Answered   bool  `json:"answered,omitzero"`        // the outcome is unknown only because the tool answered with an error
 }

@@ -85,7 +85,9 @@ func (w *world) webClient(url string) webClient {
 	return c
 }
 
-func (c webClient) post(body string) *http.Response { return c.w.post(c.url, body, "Mcp-Session-Id", c.session) }
+func (c webClient) post(body string) *http.Response {
+	return c.w.post(c.url, body, "Mcp-Session-Id", c.session)
+}
 
 func (c webClient) leave() {
 	r := must(http.NewRequest(http.MethodDelete, c.url, nil))

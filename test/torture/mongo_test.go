@@ -169,7 +169,8 @@ func (c *sharded) stepDown(dice *rand.Rand) bool {
 	shard := c.shards[dice.IntN(2)]
 	primary := shard.Whole()
 	defer c.harms.add(storeAway, "", time.Now())
-	_, err := primary.Run(time.Minute, `{"replSetStepDown": 10, "secondaryCatchUpPeriodSecs": 5}`)
+	// On a busy machine, the secondaries are many seconds behind.
+	_, err := primary.Run(time.Minute, `{"replSetStepDown": 45, "secondaryCatchUpPeriodSecs": 40}`)
 	if err != nil {
 		c.say("the primary didn't step down: %v", err)
 	}
