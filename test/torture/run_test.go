@@ -132,8 +132,8 @@ func (r *run) play(callers int, disturb func()) {
 		})
 	}
 	disturb()
-	r.exceedCount()
 	finish()
+	r.exceedCount() // After the callers, because a store that they overload refuses most of its requests.
 	running.Wait()
 	r.killInstances()
 	for _, o := range r.orders.Range {
