@@ -123,9 +123,8 @@ torture: torture-sql torture-mongodb ## harm instances and databases; each part 
 torture-sql: setup ## only SQLite, PostgreSQL, and its cluster
 	go test -count=1 -v -timeout 0 -run Torture -skip Torture/MongoDB ./test/torture
 
-# With more than two checks at a time, a busy machine can't keep the cluster within the store's bounds.
 torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stores on shards
-	go test -count=1 -timeout 0 -parallel 2 -run Torture ./mongostore
+	PAWL_LONG=1 go test -count=1 -timeout 0 -parallel 6 -run Torture ./mongostore
 	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
 bench: setup ## compare Pawl with other ways, and write docs/performance.md; with BENCH=Growth, measure large stores
