@@ -29,7 +29,7 @@ func (a action) ids(number int) []string {
 
 // actionOf returns the action with these details.
 func (h *Holder) actionOf(from api.From, d details) (action, error) {
-	kind := cmp.Or(h.options.Kinds[d.Tool], h.options.Kind)
+	kind := h.options.kindOf(d.Tool)
 	written := JSON(d)
 	intent, err := rules.NewIntent(kind, written)
 	if err != nil {
@@ -56,7 +56,7 @@ func (h *Holder) questionOf(c Call) (q question, err error) {
 	if len(d.Arguments) == 0 || d.Arguments.Kind() == 'n' {
 		d.Arguments = jsontext.Value("{}")
 	}
-	if _, err := rules.NewIntent(cmp.Or(h.options.Kinds[d.Tool], h.options.Kind), d.Arguments); err != nil { // Members would accept more
+	if _, err := rules.NewIntent(h.options.kindOf(d.Tool), d.Arguments); err != nil { // Members would accept more
 		return q, err
 	}
 	q.again = Read[string](Members(d.Arguments)[againArgument])

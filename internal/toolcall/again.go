@@ -108,7 +108,7 @@ const (
 // isOutdated reports whether the same call can have another effect now than when r ran: because the client was told to
 // do something first, or because another call of the caller has succeeded since.
 func (h *Holder) isOutdated(ctx context.Context, a action, r approvals.Review) (bool, error) {
-	if statusOf(r) != driver.Succeeded && isForClient(refusalCode(r.Reason)) {
+	if statusOf(r) != driver.Succeeded && IsForClient(refusalCode(r.Reason)) {
 		return true, nil
 	}
 	since := r.SettledAt

@@ -206,7 +206,7 @@ func textOf(result Object) string {
 // encode returns the result for a call. It lacks isError only if the action happened. The error is one that the
 // client itself must act on.
 func (a answer) encode(params Object) (jsontext.Value, error) {
-	if a.refusal != nil && isForClient(a.refusal.Code) {
+	if a.refusal != nil && IsForClient(a.refusal.Code) {
 		return nil, a.refusal
 	}
 	result, r := a.result, a.request

@@ -121,7 +121,7 @@ func (h *Holder) create(ctx context.Context, q question, number int, next succes
 	return r, err
 }
 
-// put sends a question, and returns the request as it is then. The error is nil also if a person refused the request.
+// put sends a question, and returns the request as it is then. The error is nil even if a person refused the request.
 func (h *Holder) put(ctx context.Context, a action, ask api.Ask) (approvals.Review, error) {
 	ask.Intent = a.intent
 	ask.From = a.from

@@ -18,7 +18,8 @@ import (
 func TestToolGetsTheOrderOfTheFirstAsking(t *testing.T) {
 	inWorld(t, func(w *world) {
 		const first = `{"table":"t","keys":{"tenant":1,"created":-1},"rows":[{"z":1,"a":"A"}]}`
-		id := w.call("waiting", "write", `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, "rows": [{"z": 1, "a": "\u0041"}]}`).id
+		const written = `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, "rows": [{"z": 1, "a": "\u0041"}]}`
+		id := w.call("waiting", "write", written).id
 		w.has(string(w.review(id).Details), first)
 		const sorted = `{"keys":{"created":-1,"tenant":1},"rows":[{"a":"A","z":1}],"table":"t"}`
 		w.equal("another order", w.call("waiting", "write", sorted).id, id)
@@ -137,7 +138,8 @@ func TestErrorKeepsItsCodeAndData(t *testing.T) {
 		time.Sleep(time.Minute)
 		r := w.call(open, "write", writeA)
 		w.has(r.text, "4711", `{"field":"account"}`)
-		w.equal("the error", string(Members(r.result["_meta"])["pawl/error"]), `{"code":4711,"message":"no account","data":{"field":"account"}}`)
+		const want = `{"code":4711,"message":"no account","data":{"field":"account"}}`
+		w.equal("the error", string(Members(r.result["_meta"])["pawl/error"]), want)
 		w.has(w.call(open, "write", writeA).text, "code 4711: no account")
 	})
 }

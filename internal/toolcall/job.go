@@ -127,7 +127,7 @@ func (h *Holder) advance(j *job) bool {
 		}
 		s.problem = err
 	})
-	return inProgress(j.status().request) && driver.ClassOf(err) != driver.ErrNotFound
+	return inProgress(j.status().request) && !isNotFound(err)
 }
 
 // awaiter is a [Backend] on a server, where each read is a request.

@@ -87,6 +87,8 @@ func (o Options) patterns() []string {
 	return slices.Concat(o.Free, o.AlwaysFree, o.Refused, o.Idempotent, o.ErrorMeansFailed)
 }
 
+func (o Options) kindOf(tool string) string { return cmp.Or(o.Kinds[tool], o.Kind) }
+
 func (o Options) kinds() []string { return append(slices.Sorted(maps.Values(o.Kinds)), o.Kind) }
 
 func matches(tool string, patterns ...string) bool {

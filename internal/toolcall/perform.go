@@ -148,7 +148,7 @@ func (h *Holder) judge(name string, called bool, end ending) api.Outcome {
 
 // refusesRequest reports whether an error is about the request, and not about something that went wrong in the tool.
 func (e *Error) refusesRequest() bool {
-	return e.Code == CodeParams || e.Status != 0 || isForClient(e.Code)
+	return e.Code == CodeParams || e.Status != 0 || IsForClient(e.Code)
 }
 
 func outcome(status, reason string) api.Outcome {

@@ -107,7 +107,10 @@ func (h *Holder) adopt(r approvals.Review) {
 		if err != nil || theirs.name != name || !sameIntent(theirs.intent, api.Intent{Kind: r.Kind, Details: []byte(r.Details)}) {
 			continue
 		}
-		a, err := h.actionOf(from, ours)
+		a := theirs
+		if ours.Server != d.Server || len(ours.Meta) != len(d.Meta) {
+			a, err = h.actionOf(from, ours)
+		}
 		switch {
 		case err != nil:
 		case a.name == name:

@@ -37,9 +37,9 @@ const (
 	CodeInternal = -32603
 )
 
-// isForClient reports whether MCP itself defines a code. The client then does something, such as opening the page for
+// IsForClient reports whether MCP itself defines a code. The client then does something, such as opening the page for
 // signing in, and sends the same call again.
-func isForClient(code int64) bool { return code <= -32020 && code >= -32099 }
+func IsForClient(code int64) bool { return code <= -32020 && code >= -32099 }
 
 // Late is the error of a [Server] whose context ended while a tool ran. Many tools go on all the same.
 type Late struct {

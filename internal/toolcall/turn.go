@@ -34,6 +34,10 @@ func (s status) blocksOthers() bool {
 	return isDue(s.request) && (s.problem == nil || class == driver.ErrUnavailable || class == driver.ErrNotConfirmed)
 }
 
+func anyBlocks(jobs []*job) bool {
+	return slices.ContainsFunc(jobs, func(j *job) bool { return j.status().blocksOthers() })
+}
+
 // queue returns the jobs of a caller, in the order of asking.
 func (h *Holder) queue(caller identity) []*job {
 	h.mu.Lock()
@@ -59,7 +63,7 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	}
 	queue := h.queue(j.caller)
 	earlier := queue[:slices.Index(queue, j)]
-	if slices.ContainsFunc(earlier, func(e *job) bool { return e.status().blocksOthers() }) {
+	if anyBlocks(earlier) {
 		return false, nil
 	}
 	if !h.claimTurn(j) {
@@ -80,7 +84,7 @@ func (h *Holder) allStillWait(jobs []*job) (bool, error) {
 			continue
 		}
 		r, err := h.backend.Review(h.open, e.operation, e.from.Caller)
-		if driver.ClassOf(err) == driver.ErrNotFound {
+		if isNotFound(err) {
 			continue
 		}
 		if err != nil {
@@ -91,7 +95,7 @@ func (h *Holder) allStillWait(jobs []*job) (bool, error) {
 		}
 	}
 	// A job can also have learned of its yes by itself in the meantime.
-	return !slices.ContainsFunc(jobs, func(e *job) bool { return e.status().blocksOthers() }), nil
+	return !anyBlocks(jobs), nil
 }
 
 // claimTurn reports whether no other call of the job's caller runs, and then reserves the turn.

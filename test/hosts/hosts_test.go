@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-// The guide's example works in each host, also if the person takes minutes, and across a restart.
+// The guide's example works in each host, even if the person takes minutes, and across a restart.
 func TestGuideInHosts(t *testing.T) {
 	eachHost(t, func(u *user) {
 		u.followGuide()

@@ -87,7 +87,7 @@ func refusalOf(r *http.Response, answer message) error {
 		Status:  r.StatusCode,
 	}
 	// The client itself acts on the errors that MCP defines, such as one with a page for signing in.
-	if e := toolcall.Read[toolcall.Error](answer.Error); e.Code <= codeHeaderMismatch && e.Code >= -32099 {
+	if e := toolcall.Read[toolcall.Error](answer.Error); toolcall.IsForClient(e.Code) {
 		refusal.Code = e.Code
 		refusal.Data = e.Data
 	}
