@@ -17,6 +17,10 @@ const (
 	EventRequestWaiting  = "request_waiting"  // people must answer it
 	EventRequestAnswered = "request_answered" // a person said yes or no, or the asker withdrew it
 	EventRequestExpired  = "request_expired"  // it wasn't approved in time, or its action didn't start in time
+
+	// EventRequestExpiring is the one reminder of a request that still waits. It comes when a quarter of the time to answer
+	// is left, and at most an hour before the request expires.
+	EventRequestExpiring = "request_expiring"
 )
 
 // Notice says that a receiver must be told an event.
@@ -47,4 +51,13 @@ type Notifier interface {
 
 	// RetryNotices makes all notices due now that were taken and not accepted, and returns how many.
 	RetryNotices(ctx context.Context) (int, error)
+}
+
+// Pacer is a Notifier that keeps a short string for each receiver. With that state, the senders of all instances keep one pace.
+type Pacer interface {
+	// ChangePace calls decide with a receiver's state and the store's time, and stores the result, in one atomic write.
+	// The state is empty at first. If decide returns it unchanged, nothing is written.
+	//
+	// ChangePace may call decide more than once, and also after its caller has left. The last call counts. No purge deletes a state.
+	ChangePace(ctx context.Context, receiver string, decide func(state string, now time.Time) string) error
 }

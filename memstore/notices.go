@@ -105,3 +105,20 @@ func (s *Store) RetryNotices(ctx context.Context) (n int, err error) {
 	}
 	return n, nil
 }
+
+var _ driver.Pacer = (*Store)(nil)
+
+// ChangePace implements driver.Pacer. decide must not call the store.
+func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(string, time.Time) string) error {
+	now, err := s.lock(ctx, driver.ErrUnavailable)
+	if err != nil {
+		return err
+	}
+	defer s.mu.Unlock()
+	if s.paces == nil {
+		s.paces = map[string]string{}
+	}
+	next := decide(s.paces[receiver], now)
+	s.paces[receiver] = next
+	return nil
+}

@@ -173,3 +173,46 @@ func (s *Store) RetryNotices(ctx context.Context) (int, error) {
 		}
 	})
 }
+
+// pace is the document with a receiver's state. No query of an older version selects it.
+type pace struct {
+	ID    string `bson:"_id"`
+	Seal  seal   `bson:",inline"`
+	State string
+}
+
+var _ driver.Pacer = (*Store)(nil)
+
+// ChangePace implements driver.Pacer.
+func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(string, time.Time) string) error {
+	id := "pace " + receiver
+	return s.do(ctx, func(ctx context.Context) error {
+		for {
+			// The write compares the version, so this read can be stale.
+			found, err := aggregate[pace](ctx, s, local, doc("$match", doc("_id", id)))
+			if err != nil {
+				return err
+			}
+			v, err := s.view(ctx)
+			if err != nil {
+				return err
+			}
+			var before pace
+			if len(found) > 0 {
+				before = found[0]
+			}
+			next := pace{ID: id, Seal: v.seal(), State: decide(before.State, v.now)}
+			if next.State == before.State {
+				return nil
+			}
+			write := doc("insert", 0, "document", next)
+			if len(found) > 0 {
+				write = doc("update", 0, "filter", doc("_id", id, "version", before.Seal.Version), "updateMods", next)
+			}
+			written, err := s.write(ctx, write)
+			if err != nil || written {
+				return err
+			}
+		}
+	})
+}

@@ -56,6 +56,7 @@ func TestCapabilityOff(t *testing.T) {
 			} {
 				wantError(t, err, driver.ErrMisconfigured, "notices are off", advice)
 			}
+			wantError(t, errorOf(s.CountBacklog(ctx, time.Hour)), "")
 			facts, err := Inspect(ctx, instance.dsn, options)
 			if says(t, facts.Warnings, advice); err != nil || facts.Problems != nil {
 				t.Errorf("after %s, the problems are %q, error = %v", damage, facts.Problems, err)
@@ -180,6 +181,7 @@ func TestWithoutRightsOnApprovals(t *testing.T) {
 	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+"; REVOKE ALL ON @@.requests, @@.guarded_kinds FROM "+app)
 	s := (&place{dsn: pgtest.With(p.dsn, app), schema: p.schema}).open(t, Options{})
 	everyCall(t, s)
+	wantError(t, errorOf(s.CountBacklog(ctx, time.Hour)), "")
 	_, _, counted := s.CountWaiting(ctx)
 	for _, err := range []error{counted, errorOf(s.Guarded(ctx)), errorOf(s.Requests(ctx, driver.RequestFilter{})), errorOf(s.RequestNotices(ctx, false, 1))} {
 		wantError(t, err, "")

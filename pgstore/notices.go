@@ -101,3 +101,39 @@ func (s *Store) RetryNotices(ctx context.Context) (int, error) {
 	}
 	return s.changeRows(ctx, "retry_notices")
 }
+
+var _ driver.Pacer = (*Store)(nil)
+
+// ChangePace implements driver.Pacer.
+func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(string, time.Time) string) error {
+	err := s.swapPace(ctx, receiver, decide)
+	if driver.ClassOf(err) == driver.ErrMisconfigured { // a sender calls each second, so only an error is worth the check
+		return cmp.Or(s.need(ctx, notices), err)
+	}
+	return err
+}
+
+// swapPace compares instead of locking, because most calls change nothing, and a row's lock is a write.
+func (s *Store) swapPace(ctx context.Context, receiver string, decide func(string, time.Time) string) error {
+	type reading struct {
+		now   time.Time
+		state string
+	}
+	for {
+		rows, err := list(ctx, s, func(c columns) reading { return reading{now: c.time(), state: c.text()} }, "find_pace", receiver)
+		if err != nil {
+			return err
+		}
+		if len(rows) == 0 { // the session was changed, and is right again
+			continue
+		}
+		next := decide(rows[0].state, rows[0].now)
+		if next == rows[0].state {
+			return nil
+		}
+		written, err := s.changeRows(ctx, "put_pace", receiver, rows[0].state, next)
+		if err != nil || written > 0 {
+			return err
+		}
+	}
+}

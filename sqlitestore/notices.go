@@ -107,3 +107,24 @@ func (s *Store) RetryNotices(ctx context.Context) (int, error) {
 	})
 	return int(n), err
 }
+
+var _ driver.Pacer = (*Store)(nil)
+
+// ChangePace implements driver.Pacer. decide must not call the store.
+func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(string, time.Time) string) error {
+	return s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
+		if err := t.need(notices()); err != nil {
+			return err
+		}
+		state := ""
+		if err := t.each("find_pace", func(r *row) { state = r.text() }, receiver); err != nil {
+			return err
+		}
+		next := decide(state, t.now)
+		if next == state {
+			return nil
+		}
+		_, err := t.write("put_pace", receiver, next)
+		return err
+	})
+}

@@ -77,7 +77,7 @@ type checks map[string]func(*world)
 func Run(t *testing.T, create New) {
 	for _, group := range []checks{
 		admissionChecks(), raceChecks(), grantChecks(), changeChecks(), recoveryChecks(), listChecks(), retentionChecks(),
-		failureChecks(), noticeChecks(), approvalChecks(), countChecks(), adminLogChecks(), keyChecks(),
+		failureChecks(), noticeChecks(), paceChecks(), backlogChecks(), approvalChecks(), countChecks(), adminLogChecks(), keyChecks(),
 	} {
 		for name, check := range group {
 			t.Run(name, func(t *testing.T) {

@@ -1,0 +1,44 @@
+package memstore
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+var _ driver.BacklogCounter = (*Store)(nil)
+
+// CountBacklog implements driver.BacklogCounter.
+func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b driver.Backlog, err error) {
+	now, err := s.lock(ctx, driver.ErrUnavailable)
+	if err != nil {
+		return b, err
+	}
+	defer s.mu.Unlock()
+	b.Expiring = len(s.requests(now, driver.StageWaiting, func(q *driver.Request) bool {
+		return !now.Before(rules.ExpiringFrom(q))
+	}))
+	abandoned := now.Add(-rules.AbandonedAfter)
+	for _, r := range s.rows {
+		for _, n := range r.notices {
+			if n.Problem != "" && n.DueAt.After(abandoned) {
+				b.Undelivered++
+			}
+		}
+		if r.request != nil && r.request.Problem != "" && r.request.NoticeAt.After(abandoned) {
+			b.Undelivered++
+		}
+		if r.request != nil && r.operation == nil {
+			deadline := r.request.AnswerBy
+			if r.grant != nil {
+				deadline = r.grant.ExpiresAt
+			}
+			if !deadline.After(now) && now.Sub(deadline) < period {
+				b.Expired++
+			}
+		}
+	}
+	return b, nil
+}

@@ -1,0 +1,36 @@
+package sqlitestore
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+var _ driver.BacklogCounter = (*Store)(nil)
+
+// CountBacklog implements driver.BacklogCounter.
+func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b driver.Backlog, err error) {
+	err = s.read(ctx, func(t *txn) error {
+		abandoned := micros(t.now.Add(-rules.AbandonedAfter))
+		if t.hasRequests() {
+			scan := func(r *row) {
+				b.Expiring = int(r.int())
+				b.Expired = int(r.int())
+				b.Undelivered = int(r.int())
+			}
+			err := t.each("count_backlog", scan, micros(t.now), t.epoch.Number, rules.ExpiringWithin.Microseconds(),
+				period.Microseconds(), int64(rules.BacklogReads), abandoned)
+			if err != nil {
+				return err
+			}
+		}
+		hasNotices, err := t.has(t.ctx, notices())
+		if err != nil || !hasNotices {
+			return err
+		}
+		return t.each("count_undelivered", func(r *row) { b.Undelivered += int(r.int()) }, abandoned)
+	})
+	return b, err
+}
