@@ -28,6 +28,7 @@ type storeState struct {
 	up, problems, open, stalled, waiting, oldest, purgeLag *prometheus.Desc
 	connections, connectionsInUse, waits, waited           *prometheus.Desc
 	requests, oldestRequest, oldestOpen                    *prometheus.Desc
+	expiring, expired, undelivered                         *prometheus.Desc
 
 	mu     sync.Mutex
 	readAt time.Time
@@ -37,8 +38,8 @@ type storeState struct {
 
 type storeFacts struct {
 	driver.Facts
-	requests               int // that wait for an answer
-	oldestRequest, overdue time.Duration
+	backlog access.Backlog
+	overdue time.Duration
 }
 
 func newStoreState(store driver.Store) *storeState {
@@ -59,6 +60,9 @@ func newStoreState(store driver.Store) *storeState {
 
 		requests:      desc("pawl_approvals_waiting", "Requests for approval that wait for an answer."),
 		oldestRequest: desc("pawl_approvals_waiting_oldest_seconds", "The age of the oldest request that waits for an answer."),
+		expiring:      desc("pawl_approvals_expiring", "Requests that wait for an answer, and will expire soon."),
+		expired:       desc("pawl_approvals_expired_last_hour", "Requests that expired in the last hour, and weren't asked again."),
+		undelivered:   desc("pawl_notices_undelivered", "Notices that the receiver didn't accept at the last attempt."),
 
 		connections:      desc("pawl_store_connections_max", "The greatest number of connections to the store."),
 		connectionsInUse: desc("pawl_store_connections_in_use", "Connections to the store that are in use."),
@@ -71,6 +75,7 @@ func newStoreState(store driver.Store) *storeState {
 func (s *storeState) Describe(descriptions chan<- *prometheus.Desc) {
 	always := []*prometheus.Desc{
 		s.up, s.problems, s.open, s.oldestOpen, s.stalled, s.waiting, s.oldest, s.purgeLag, s.requests, s.oldestRequest,
+		s.expiring, s.expired, s.undelivered,
 	}
 	for _, d := range always {
 		descriptions <- d
@@ -107,8 +112,11 @@ func (s *storeState) Collect(metrics chan<- prometheus.Metric) {
 	send(s.waiting, prometheus.GaugeValue, float64(facts.Waiting))
 	send(s.oldest, prometheus.GaugeValue, facts.OldestWaiting.Seconds())
 	send(s.purgeLag, prometheus.GaugeValue, facts.overdue.Seconds())
-	send(s.requests, prometheus.GaugeValue, float64(facts.requests))
-	send(s.oldestRequest, prometheus.GaugeValue, facts.oldestRequest.Seconds())
+	send(s.requests, prometheus.GaugeValue, float64(facts.backlog.Waiting))
+	send(s.oldestRequest, prometheus.GaugeValue, facts.backlog.Oldest.Seconds())
+	send(s.expiring, prometheus.GaugeValue, float64(facts.backlog.Expiring))
+	send(s.expired, prometheus.GaugeValue, float64(facts.backlog.Expired))
+	send(s.undelivered, prometheus.GaugeValue, float64(facts.backlog.Undelivered))
 }
 
 // read checks the store, unless that was done a short time ago.
@@ -118,8 +126,9 @@ func (s *storeState) read() (storeFacts, error) {
 	if s.readAt.IsZero() || time.Since(s.readAt) >= readEvery {
 		ctx, cancel := context.WithTimeout(context.Background(), readWithin)
 		defer cancel()
-		if s.facts.Facts, s.facts.overdue, s.err = access.Check(ctx, s.store); s.err == nil {
-			s.facts.requests, s.facts.oldestRequest, s.err = access.CountWaiting(ctx, s.store)
+		s.facts.Facts, s.facts.overdue, s.err = access.Check(ctx, s.store)
+		if s.err == nil {
+			s.facts.backlog, s.err = access.CountBacklog(ctx, s.store, time.Hour)
 		}
 		s.readAt = time.Now()
 	}

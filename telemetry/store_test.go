@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -92,4 +93,46 @@ pawl_store_connection_waits_total{realm="shop"} 2
 pawl_store_connections_in_use{realm="shop"} 3
 pawl_store_connections_max{realm="shop"} 4
 `)
+}
+
+func TestBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gate, telemetry := start(t, performer(func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+			return pawl.Succeeded(nil), nil
+		}))
+		desk, err := approvals.New(t.Context(), gate, approvals.Rule{Kind: credit{}.Kind(), AnswerWithin: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ask := func(id string) {
+			_, err := desk.Ask(t.Context(), approvals.Request{ID: id, For: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"}})
+			if !errors.Is(err, pawl.ErrPending) {
+				t.Fatal(err)
+			}
+		}
+		ask("expired")
+		time.Sleep(30 * time.Minute)
+		ask("expiring")
+		time.Sleep(45 * time.Minute)
+		ask("new")
+		store := gate.Store().(driver.Approver)
+		due, err := store.RequestNotices(t.Context(), false, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = store.Consider(t.Context(), due[0].Request.ID, func(k driver.Known) (driver.Step, error) {
+			k.Request.Problem = "the response has the status 503"
+			return driver.Step{StoreID: gate.Store().Identity().StoreID, Request: k.Request}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		same(t, scrape(t, telemetry, "pawl_approvals", "pawl_notices"), `
+pawl_approvals_expired_last_hour{realm="shop"} 1
+pawl_approvals_expiring{realm="shop"} 1
+pawl_approvals_waiting{realm="shop"} 2
+pawl_approvals_waiting_oldest_seconds{realm="shop"} 2700
+pawl_notices_undelivered{realm="shop"} 1
+`)
+	})
 }

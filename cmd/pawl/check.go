@@ -43,8 +43,9 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	}
 	f, err := c.facts(ctx)
 	var unable error // why a store with the right settings admits nothing
+	var backlog *access.Backlog
 	if err == nil && len(f.Problems) == 0 && !c.PrintConfig {
-		unable, err = c.try(ctx, &f.Facts)
+		unable, err = c.try(ctx, &f.Facts, func(b access.Backlog) { backlog = &b })
 	}
 	if unable != nil {
 		f.Problems = append(f.Problems, unable.Error())
@@ -60,6 +61,16 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		"unsettled": f.Unsettled, "waiting": f.Waiting, "stalled": f.Stalled, "oldest": f.Oldest.String(),
 	}
 	rows := factRows(f.Facts)
+	if backlog != nil {
+		v["requests"] = map[string]any{
+			"waiting":  backlog.Waiting,
+			"oldest":   backlog.Oldest.String(),
+			"expiring": backlog.Expiring,
+			"expired":  backlog.Expired,
+		}
+		v["undelivered_notices"] = backlog.Undelivered
+		rows = append(rows, backlogRows(*backlog)...)
+	}
 	if f.Survey != nil {
 		v["rules"], v["rules_fingerprint"] = f.Survey.Rules, f.Survey.Fingerprint
 		rows = append(rows, surveyRows(*f.Survey)...)
@@ -97,8 +108,8 @@ func (c *checkCommand) facts(ctx context.Context) (f server.Report, err error) {
 	return server.Check(ctx, settings)
 }
 
-// try opens the store, finds out whether it can admit an operation, and looks at its names.
-func (c *checkCommand) try(ctx context.Context, f *driver.Facts) (unable, err error) {
+// try opens the store, finds out whether it can admit an operation, and looks at its names and its backlog.
+func (c *checkCommand) try(ctx context.Context, f *driver.Facts, counted func(access.Backlog)) (unable, err error) {
 	settings, err := c.gateSettings()
 	if err != nil {
 		return nil, err
@@ -115,6 +126,12 @@ func (c *checkCommand) try(ctx context.Context, f *driver.Facts) (unable, err er
 			return err
 		}
 		countNames(ctx, s, f)
+		backlog, err := access.CountBacklog(ctx, s, 24*time.Hour)
+		if err != nil {
+			f.Warnings = append(f.Warnings, "requests and notices can't be counted: "+err.Error())
+		} else {
+			counted(backlog)
+		}
 		return access.DescribeRetentions(ctx, s, f)
 	}), nil
 }
@@ -150,6 +167,22 @@ func factRows(f driver.Facts) [][]string {
 		unsettled += "; the oldest is " + text(f.Oldest) + " old"
 	}
 	return append(rows, []string{"unsettled", unsettled})
+}
+
+// backlogRows shows nothing for a store whose requests and notices need no attention.
+func backlogRows(b access.Backlog) (rows [][]string) {
+	if b.Waiting > 0 || b.Expired > 0 {
+		requests := fmt.Sprintf("%d wait for an answer, and %d of these expire soon; %d expired in the last 24 hours",
+			b.Waiting, b.Expiring, b.Expired)
+		if b.Waiting > 0 {
+			requests += "; the oldest has waited for " + text(b.Oldest)
+		}
+		rows = append(rows, []string{"requests", requests})
+	}
+	if b.Undelivered > 0 {
+		rows = append(rows, []string{"notices", fmt.Sprintf("%d undelivered; pawl notices says why", b.Undelivered)})
+	}
+	return rows
 }
 
 // surveyRows shows each rule, and below it, who can answer.

@@ -42,6 +42,36 @@ groups:
           summary: "An operation of the store {{ $labels.realm }} has no outcome, {{ $value | humanizeDuration }} after it was started: check its provider."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
+      - alert: PawlRequestsWait
+        expr: max by (realm) (pawl_approvals_waiting_oldest_seconds) > 4 * 3600
+        labels: {severity: info}
+        annotations:
+          summary: "A request of the store {{ $labels.realm }} has waited for an answer for {{ $value | humanizeDuration }}: remind its approvers."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+
+      - alert: PawlRequestsExpireSoon
+        expr: max by (realm) (pawl_approvals_expiring) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests of the store {{ $labels.realm }} expire within an hour ({{ $value }}): have them answered."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+
+      - alert: PawlRequestsExpired
+        expr: max by (realm) (pawl_approvals_expired_last_hour) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests of the store {{ $labels.realm }} expired in the last hour ({{ $value }}), and their actions didn't run: find out why."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+
+      - alert: PawlNoticesUndelivered
+        expr: max by (realm) (pawl_notices_undelivered) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The receiver doesn't accept notices of the store {{ $labels.realm }} ({{ $value }}): run pawl notices, which says why."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/notices.md#if-no-notice-arrives
+
       - alert: PawlStoreUnreachable
         expr: pawl_store_up == 0
         for: 1m

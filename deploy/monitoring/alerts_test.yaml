@@ -199,3 +199,37 @@ tests:
         eval_time: 45m
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlRulesDiffer", alertstate="firing", realm="shop", severity="warning"}', value: 1}
+
+  - name: a request gets no answer, and expires after five hours
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x400'}
+      - {series: 'pawl_approvals_waiting_oldest_seconds{instance="a", realm="shop"}', values: '0+60x299 0x100'}
+      - {series: 'pawl_approvals_expiring{instance="a", realm="shop"}', values: '0x239 1x59 0x100'}
+      - {series: 'pawl_approvals_expired_last_hour{instance="a", realm="shop"}', values: '0x299 1x59 0x40'}
+      - {series: 'pawl_approvals_expired_last_hour{instance="b", realm="shop"}', values: '0x299 1x59 0x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 240m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 245m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlRequestsWait", alertstate="firing", realm="shop", severity="info"}', value: 1}
+          - {labels: 'ALERTS{alertname="PawlRequestsExpireSoon", alertstate="firing", realm="shop", severity="warning"}', value: 1}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 300m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlRequestsExpired", alertstate="firing", realm="shop", severity="warning"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 360m}
+
+  - name: the chat asks for a pause, and later its channel is archived
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_notices_undelivered{instance="a", realm="shop"}', values: '0x4 60x1 0x12 3x80'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 6m}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 29m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlNoticesUndelivered", alertstate="firing", realm="shop", severity="warning"}', value: 1}

@@ -125,14 +125,6 @@ func Check(ctx context.Context, s driver.Store) (facts driver.Facts, purgeOverdu
 	return facts, lag.Overdue, err
 }
 
-// CountWaiting returns how many requests of a store wait for an answer, and the age of the oldest. Like Check, it needs no credential.
-func CountWaiting(ctx context.Context, s driver.Store) (n int, oldest time.Duration, err error) {
-	if a, ok := s.(driver.Approver); ok {
-		return a.CountWaiting(ctx)
-	}
-	return 0, 0, nil
-}
-
 // Realm returns the name of a store.
 func Realm(s driver.Store) string { return s.Identity().Realm }
 

@@ -37,6 +37,7 @@ func (s *Session) Unsettled(ctx context.Context) (u Unsettled, err error) {
 type Health struct {
 	Problems, Warnings int
 	Facts              *driver.Facts // nil for a credential with limits, because the facts are about all tenants
+	Backlog            *Backlog      // of the last day; nil if Facts is nil
 
 	Started    map[string][]time.Time // when the operations started, by their view
 	Since, Now time.Time
@@ -54,7 +55,12 @@ func (s *Session) Health(ctx context.Context) (h Health, err error) {
 	}
 	h.Problems, h.Warnings = len(facts.Problems), len(facts.Warnings)
 	if l := s.credential.Limits; l.Tenants == nil && l.Kinds == nil && l.Issuers == nil {
+		backlog, err := CountBacklog(ctx, s.gates.store, 24*time.Hour)
+		if err != nil {
+			return h, err
+		}
 		h.Facts = &facts
+		h.Backlog = &backlog
 	}
 	h.Since, h.Started = h.Now.Add(-24*time.Hour), map[string][]time.Time{}
 	end, err := s.scan(ctx, Query{Since: h.Since}, func(b driver.Brief) bool {
