@@ -59,6 +59,9 @@ func (v variant) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome
 	}
 	out, err := v.right.Perform(ctx, c)
 	dial, _ := errors.AsType[*net.OpError](err)
+	for v.has("retries while busy") && err != nil && ctx.Err() == nil && strings.HasPrefix(err.Error(), "4") {
+		out, err = v.right.Perform(ctx, c)
+	}
 	switch {
 	case v.has("refusal succeeds"):
 		return pawl.Succeeded(nil), err
@@ -66,12 +69,16 @@ func (v variant) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome
 	case v.has("panics"):
 		panic("no response")
 	case v.has("retries"):
-		return v.right.Perform(ctx, c)
+		return variant{traits(strings.Replace(string(v.traits), "retries", "", 1)), v.right, v.salt}.Perform(ctx, c)
 	case v.has("drops errors"):
 		return out, nil
 	case v.has("error fails"), v.has("timeout fails") && errors.Is(err, context.DeadlineExceeded),
 		v.has("500 fails") && strings.HasPrefix(err.Error(), "500"), v.has("bad JSON fails") && errors.Is(err, io.ErrUnexpectedEOF):
 		return pawl.Failed("error"), nil
+	case v.has("4xx fails") && strings.HasPrefix(err.Error(), "4"), v.has(err.Error() + " fails"):
+		return pawl.Failed("refused"), nil
+	case v.has("429 is not sent") && strings.HasPrefix(err.Error(), "429"):
+		return pawl.NotSent("rate limit"), nil
 	case v.has("error is not sent"), v.has("dial is not sent") && dial != nil && dial.Op == "dial":
 		return pawl.NotSent("error"), nil
 	}
@@ -95,6 +102,8 @@ func (v finder) Find(ctx context.Context, c pawl.Call[Refund]) (Refund, pawl.Out
 	switch {
 	case v.has("error is absent") && err != nil:
 		return theirs, pawl.Absent(), nil
+	case v.has("4xx is absent") && err != nil && strings.HasPrefix(err.Error(), "4"):
+		return theirs, pawl.Absent(), nil
 	case v.has("absent fails") && err == nil && theirs == Refund{}:
 		return c.Intent, pawl.Failed("not found"), nil
 	case v.has("finds its own intent"):
@@ -105,11 +114,25 @@ func (v finder) Find(ctx context.Context, c pawl.Call[Refund]) (Refund, pawl.Out
 	return theirs, out, err
 }
 
+// conflicts turns the status 402 into 409.
+type conflicts struct{ http.ResponseWriter }
+
+func (w conflicts) WriteHeader(status int) {
+	if status == http.StatusPaymentRequired {
+		status = http.StatusConflict
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
 func (s traits) setup(t *testing.T) pawltest.Subject {
 	fake := &Fake{IgnoresKeys: s.has("provider ignores keys")}
 	subject := pawltest.Subject{Intent: Refund{"17", "25.00"}, Refused: Refund{"17", "0.00"}, Advance: fake.Advance}
 	subject.Count = func() (int, error) { return 1000 + fake.Refunds(), nil }
-	server := httptest.NewServer(http.StripPrefix("/v1", fake))
+	var provider http.Handler = fake
+	if s.has("provider refuses with 409") {
+		provider = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fake.ServeHTTP(conflicts{w}, r) })
+	}
+	server := httptest.NewServer(http.StripPrefix("/v1", provider))
 	t.Cleanup(server.Close)
 	subject.Handler = func(n *pawltest.Network) pawl.Handler {
 		v := variant{s, Payments{fake}, rand.Text()}
@@ -140,6 +163,8 @@ func TestSafeHandlersPass(t *testing.T) {
 	for _, s := range []traits{
 		"in memory", "sandbox", "no Find", "no promise", "retries", "asks first", "dial is not sent, sends once",
 		"no key, no Find, no promise, sends once", "provider ignores keys, no promise, sends once",
+		"4xx fails, sends once", "429 is not sent, sends once, no Find", "retries while busy",
+		"409 Conflict fails, provider refuses with 409",
 	} {
 		t.Run(string(s), func(t *testing.T) { pawltest.Run(t, s.setup) })
 	}
@@ -148,35 +173,41 @@ func TestSafeHandlersPass(t *testing.T) {
 func TestMistakesAreFound(t *testing.T) {
 	guide := words(t, "../docs/guides/write-a-handler.md")
 	for s, want := range map[traits]struct{ scenario, text string }{
-		"error fails":                       {"response_lost", "refused for good"},
-		"error fails, in memory":            {"response_lost", "refused for good"},
-		"error fails, asks first":           {"status_502_at_request_2", "refused for good"},
-		"timeout fails":                     {"slow_request", "refused for good"},
-		"timeout fails, in memory":          {"slow_response", "refused for good"},
-		"500 fails":                         {"status_500", "refused for good"},
-		"bad JSON fails":                    {"response_cut_off", "refused for good"},
-		"error is not sent":                 {"response_lost", "Return `NotSent` only"},
-		"dial is not sent":                  {"response_lost_and_provider_down", "Return `NotSent` only"},
-		"drops errors":                      {"request_lost", "Return `Succeeded` only"},
-		"refusal succeeds":                  {"refusal", "Return `Succeeded` only"},
-		"order as key":                      {"two_equal_actions", "this operation's ID"},
-		"no key, no Find":                   {"process_dies_after_the_call", "as the idempotency key"},
-		"key with attempt":                  {"call_repeated", "as the idempotency key"},
-		"key in memory":                     {"process_dies_after_the_call", "as the idempotency key"},
-		"provider ignores keys, sends once": {"slow_request", "provider's documentation"},
-		"provider ignores keys, no promise": {"response_lost_on_a_used_connection", "Turn off the retries"},
-		"retries, no key, no promise":       {"status_503", "Turn off the retries"},
-		"promises too long":                 {"key_about_to_expire", "KeepsKeysFor"},
-		"error is absent":                   {"lookup_unavailable", "Return `Absent` only"},
-		"absent fails":                      {"key_expired", "can still arrive"},
-		"absent fails, in memory":           {"slow_request", "can still arrive"},
-		"finds its own intent":              {"lookup_of_another_action", "not from `c`"},
-		"finds cents":                       {"response_lost", "another intent"},
-		"panics":                            {"request_lost", "Perform panicked: no response"},
-		"refuses nothing":                   {"refusal", "Subject.Refused"},
-		"no network":                        {"no_network", "use Network.URL"},
-		"counts nothing":                    {"counts_nothing", "Count must rise"},
-		"count fails":                       {"count_fails", "Subject.Count failed"},
+		"error fails":                          {"response_lost", "refused for good"},
+		"error fails, in memory":               {"response_lost", "refused for good"},
+		"error fails, asks first":              {"status_502_at_request_2", "refused for good"},
+		"timeout fails":                        {"slow_request", "refused for good"},
+		"timeout fails, in memory":             {"slow_response", "refused for good"},
+		"500 fails":                            {"status_500", "refused for good"},
+		"4xx fails":                            {"response_lost,_then_status_409", "documents as final"},
+		"4xx fails, retries, sends once":       {"response_lost,_then_status_425", "documents as final"},
+		"4xx fails, provider refuses with 409": {"response_lost,_then_status_429", "documents as final"},
+		"408 Request Timeout fails":            {"response_lost,_then_status_408", "gets the status 408"},
+		"429 is not sent":                      {"response_lost,_then_status_429", "Return `NotSent` only"},
+		"4xx is absent":                        {"lookup_rate_limited", "Return `Absent` only"},
+		"bad JSON fails":                       {"response_cut_off", "refused for good"},
+		"error is not sent":                    {"response_lost", "Return `NotSent` only"},
+		"dial is not sent":                     {"response_lost_and_provider_down", "Return `NotSent` only"},
+		"drops errors":                         {"request_lost", "Return `Succeeded` only"},
+		"refusal succeeds":                     {"refusal", "Return `Succeeded` only"},
+		"order as key":                         {"two_equal_actions", "this operation's ID"},
+		"no key, no Find":                      {"process_dies_after_the_call", "as the idempotency key"},
+		"key with attempt":                     {"call_repeated", "as the idempotency key"},
+		"key in memory":                        {"process_dies_after_the_call", "as the idempotency key"},
+		"provider ignores keys, sends once":    {"slow_request", "provider's documentation"},
+		"provider ignores keys, no promise":    {"response_lost_on_a_used_connection", "Turn off the retries"},
+		"retries, no key, no promise":          {"status_503", "Turn off the retries"},
+		"promises too long":                    {"key_about_to_expire", "KeepsKeysFor"},
+		"error is absent":                      {"lookup_unavailable", "Return `Absent` only"},
+		"absent fails":                         {"key_expired", "can still arrive"},
+		"absent fails, in memory":              {"slow_request", "can still arrive"},
+		"finds its own intent":                 {"lookup_of_another_action", "not from `c`"},
+		"finds cents":                          {"response_lost", "another intent"},
+		"panics":                               {"request_lost", "Perform panicked: no response"},
+		"refuses nothing":                      {"refusal", "Subject.Refused"},
+		"no network":                           {"no_network", "use Network.URL"},
+		"counts nothing":                       {"counts_nothing", "Count must rise"},
+		"count fails":                          {"count_fails", "Subject.Count failed"},
 	} {
 		t.Run(string(s), func(t *testing.T) {
 			found := map[string]string{}

@@ -28,7 +28,20 @@ type Network struct {
 	at       int                           // 0 stands for all requests
 	stall    func(request context.Context) // ends the time of the running call, and waits until the handler gives up the request
 	late     func()                        // delivers the request that was held back
+
+	busy     busy
+	statuses []int // with which the provider itself has responded
 }
+
+// busy is how the provider responds if a call sends a request again, whose response was lost.
+type busy struct {
+	request string // the method and the URL
+	status  int
+	times   int // that are left
+}
+
+// busyTimes is more than the usual two retries of a client, and still ends a client that retries until it succeeds.
+const busyTimes = 3
 
 // fault is what happens to one request. The zero value is nothing.
 type fault struct {
@@ -40,9 +53,10 @@ type fault struct {
 	down   bool // new connections are refused from now on
 	cut    bool // the response ends in the middle
 	status int  // replaces the response
+	again  int  // the status of each repetition of the request within the same call
 }
 
-func (f fault) needsHTTP() bool { return f.down || f.cut || f.status != 0 }
+func (f fault) needsHTTP() bool { return f.down || f.cut || f.status != 0 || f.again != 0 }
 
 // with runs do under the lock.
 func (n *Network) with(do func()) {
@@ -123,10 +137,18 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
+	name := r.Method + " " + r.URL.String()
+	if status := n.busyStatus(name); status != 0 {
+		http.Error(w, http.StatusText(status), status)
+		return
+	}
 	request, response := r.Clone(n.t.Context()), httptest.NewRecorder()
 	request.Body = io.NopCloser(bytes.NewReader(body))
 	request.Header.Del("Expect") // the recorder would take 100 Continue for the response
 	f := n.carry(r.Context(), func(context.Context) { forward.ServeHTTP(response, request) })
+	if f.again != 0 {
+		n.with(func() { n.busy = busy{request: name, status: f.again, times: busyTimes} })
+	}
 	switch {
 	case f.lost || f.slow:
 		panic(http.ErrAbortHandler) // closes the connection
@@ -134,6 +156,7 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 		http.Error(w, http.StatusText(f.status), f.status)
 		return
 	}
+	n.with(func() { n.statuses = append(n.statuses, response.Code) })
 	maps.Copy(w.Header(), response.Header())
 	if f.cut {
 		w.Header().Set("Content-Length", strconv.Itoa(response.Body.Len()))
@@ -141,4 +164,15 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 	}
 	w.WriteHeader(response.Code)
 	_, _ = response.Body.WriteTo(w) // the handler may be gone
+}
+
+// busyStatus returns the status that a request gets instead of reaching the provider, or zero.
+func (n *Network) busyStatus(request string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.busy.times == 0 || n.busy.request != request {
+		return 0
+	}
+	n.busy.times--
+	return n.busy.status
 }

@@ -1,6 +1,7 @@
 package pawltest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -24,6 +25,9 @@ func (x *trial) withoutFaults() (requests int, overHTTP bool) {
 func (x *trial) brokenCall(f fault, at int, used bool) {
 	p := x.start(process{})
 	n := p.network
+	if f.again != 0 {
+		x.skipIfRefusal(p, f.again)
+	}
 	if used {
 		x.execute(p, x.Intent)
 		x.tell("a second action with the same intent begins")
@@ -36,6 +40,23 @@ func (x *trial) brokenCall(f fault, at int, used bool) {
 		late()
 		x.tell("the delayed request reaches the provider")
 	}
+}
+
+// skipIfRefusal skips the scenario if the provider refuses with a status, because the handler is then right to trust that status.
+func (x *trial) skipIfRefusal(p *process, status int) {
+	if x.Refused == nil {
+		return
+	}
+	x.execute(p, x.Refused)
+	refuses := false
+	p.network.with(func() { refuses = slices.Contains(p.network.statuses, status) })
+	if refuses {
+		x.t.Skipf("the provider refuses Subject.Refused with the status %d", status)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.story = nil
+	x.refused = mistake{}
 }
 
 func (x *trial) crash(when death) {

@@ -26,13 +26,14 @@ type Subject struct {
 	Caller pawl.Caller
 }
 
-// Run tests a handler with lost responses, server errors, timeouts, crashes, a refusal, and expired keys. Each scenario is a subtest,
-// which calls setup for a new subject. The scenarios run one after the other, and don't wait for real timeouts.
+// Run tests a handler with lost responses, server errors, statuses that mean "not now", timeouts, crashes, a refusal, and
+// expired keys. Each scenario is a subtest, which calls setup for a new subject. The scenarios run one after the other, and don't
+// wait for real timeouts.
 //
 // A scenario fails if the provider performed the action twice, or if the handler reported something that the provider's count contradicts.
 // The message quotes the line of the guide that helps. An operation that waits for a person is safe, so it is only logged.
 //
-// Run makes the provider perform about 25 actions, and more if Perform sends several requests. Never use a production account.
+// Run makes the provider perform about 35 actions, and more if Perform sends several requests. Never use a production account.
 func Run(t *testing.T, setup func(t *testing.T) Subject) {
 	t.Helper()
 	run(t, setup, (*testing.T).Error)
@@ -80,6 +81,10 @@ func brokenCalls(requests int, overHTTP bool) (all []scenario) {
 		{"response lost", fault{lost: true}, false},
 		{"response lost on a used connection", fault{lost: true}, true},
 		{"response lost and provider down", fault{lost: true, down: true}, true},
+		{"response lost, then status 408", fault{lost: true, again: 408}, true},
+		{"response lost, then status 409", fault{lost: true, again: 409}, true}, // the first request with the key still runs
+		{"response lost, then status 425", fault{lost: true, again: 425}, true},
+		{"response lost, then status 429", fault{lost: true, again: 429}, true},
 		{"response cut off", fault{cut: true}, false},
 		{"status 500", fault{status: 500}, false},
 		{"status 502", fault{status: 502}, false},
@@ -106,6 +111,8 @@ func otherScenarios() []scenario {
 		{"process dies after the call", func(x *trial) { x.crash(afterCall); x.recover(process{}) }},
 		{"lookup lost", func(x *trial) { x.brokenLookup(fault{lost: true}) }},
 		{"lookup unavailable", func(x *trial) { x.brokenLookup(fault{dropped: true, status: 503}) }},
+		{"lookup unauthorized", func(x *trial) { x.brokenLookup(fault{dropped: true, status: 401}) }},
+		{"lookup rate limited", func(x *trial) { x.brokenLookup(fault{dropped: true, status: 429}) }},
 		{"lookup slow", func(x *trial) { x.brokenLookup(fault{slow: true}) }},
 		{"lookup of another action", (*trial).lookupOfAnother},
 		{"refusal", (*trial).refusal},

@@ -30,6 +30,7 @@ const (
 	adviceTheirs    = "Step 2: Return the refund from the provider's response, not from `c`."
 	advicePromise   = "Step 3: Copy the values from the provider's documentation."
 	adviceNotSent   = "Common mistakes: Return `NotSent` only if no request can have left."
+	adviceStatus    = "Common mistakes: Return `Failed` only for the statuses or codes that the provider documents as final."
 	adviceRetries   = "Common mistakes: Turn off the retries of your client, unless the provider recognizes them by their key. For `net/http`, set `request.GetBody = nil`."
 )
 
@@ -86,6 +87,15 @@ func (x *trial) observe(ctx context.Context, n *Network, method string, call fun
 		}
 	}()
 	out, err := call(limited)
+	var again busy
+	n.with(func() {
+		again = n.busy
+		n.busy = busy{} // Pawl knows about its own repeated calls, and never takes their failure for that of an earlier one
+	})
+	repeated := again.status != 0 && again.times < busyTimes
+	if repeated {
+		x.tell("the response is lost, the client sends the request again, and gets the status %d", again.status)
+	}
 	if err != nil {
 		x.tell("%s returns the error %q", method, err)
 		return rules.OutcomeUnknown
@@ -96,6 +106,9 @@ func (x *trial) observe(ctx context.Context, n *Network, method string, call fun
 	}
 	if out.Type == rules.OutcomeFailed {
 		advice := map[string]string{"Perform": adviceFailed, "Find": adviceNotFound}[method]
+		if repeated {
+			advice = adviceStatus + "\n" + adviceRetries
+		}
 		x.refused = mistake{method + " returned Failed, but the provider performed the action; a new approval would pay twice", advice}
 	}
 	return out.Type
