@@ -1,5 +1,6 @@
 // Package spelling finds the characters by which two names differ although they look the same. Such characters come
-// from copying and pasting, from line ends of Windows, and from keyboards that type é as two characters.
+// from copying and pasting, from line ends of Windows, and from keyboards that type é as two characters. It also finds the
+// characters of a text that can mislead its reader.
 package spelling
 
 import (
@@ -95,19 +96,6 @@ func Fold(name string) string {
 
 func visible(s string) string {
 	return norm.NFC.String(strings.Join(strings.FieldsFunc(s, invisible), ""))
-}
-
-// Reveal writes the characters that people can't see, or that reorder others, as their numbers. Plain spaces stay.
-func Reveal(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		if r != ' ' && invisible(r) {
-			fmt.Fprintf(&b, "[%U]", r)
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
 }
 
 // trim removes what is invisible at the ends of s. It keeps the characters that select the picture of a last emoji or
