@@ -204,6 +204,12 @@ func usesIndexes(t *testing.T, uri string) {
 		errorOf(s.Operations(ctx, driver.Filter{Statuses: []driver.Status{driver.Conflict}})),
 		errorOf(s.Scan(ctx, driver.Scan{Of: driver.UnsettledOperations, Limit: 5})), errorOf(s.Scan(ctx, driver.Scan{Of: driver.MarkedOperations, Limit: 5})),
 	))
+	for _, of := range []driver.Rows{driver.AllRequests, driver.AllOperations, driver.UnsettledOperations} {
+		future := time.Now().Add(time.Hour) // the rows have one time, so a limit would read them all
+		p := driver.Pattern{Of: of, Tenants: []string{""}, Kinds: []string{""}, Details: []string{"{}"}, Since: future, Limit: 5}
+		_, _, err := s.Match(ctx, p)
+		must(t, err)
+	}
 	queries, err := all[struct {
 		Command      bson.Raw
 		DocsExamined int `bson:"docsExamined"`

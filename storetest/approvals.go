@@ -23,6 +23,9 @@ func approvalChecks() checks {
 		"requests are listed by their notices":            requestNotices,
 		"requests are erased and purged":                  requestRetention,
 		"requests and guards remain":                      requestsRemain,
+		"requests are found by their intents":             matchedRequests,
+		"operations are found by their intents":           matchedOperations,
+		"a search for intents reads a limited period":     matchedPeriods,
 		"the largest tool call is kept whole":             largestToolCall,
 	}
 }

@@ -1,0 +1,49 @@
+package memstore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// Match implements driver.Matcher.
+func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Match, end time.Time, _ error) {
+	if err := p.Validate(); err != nil {
+		return nil, end, err
+	}
+	if _, err := s.lock(ctx, driver.ErrUnavailable); err != nil {
+		return nil, end, err
+	}
+	defer s.mu.Unlock()
+	var read []time.Time
+	for _, r := range s.rows {
+		if !r.isOf(p.Of) {
+			continue
+		}
+		m, fits := p.Match(driver.Known{Operation: r.operation, Request: r.request})
+		if p.Of != driver.UnsettledOperations {
+			if m.At.Before(p.Since) || !p.Before.IsZero() && !m.At.Before(p.Before) {
+				continue
+			}
+			read = append(read, m.At)
+		}
+		if fits {
+			found = append(found, m)
+		}
+	}
+	if len(read) < p.Limit {
+		return found, end, nil
+	}
+	slices.SortFunc(read, time.Time.Compare)
+	end = read[len(read)-p.Limit]
+	return slices.DeleteFunc(found, func(m driver.Match) bool { return m.At.Before(end) }), end, nil
+}
+
+func (r *row) isOf(of driver.Rows) bool {
+	if of == driver.AllRequests {
+		return r.request != nil
+	}
+	return r.operation != nil && (of == driver.AllOperations || !r.operation.Status.Settled())
+}
