@@ -107,11 +107,18 @@ func (d *Desk) Get(ctx context.Context, by pawl.Caller, id string) (Review, erro
 	return review(core.Unseal(d).Get(ctx, person(by), id))
 }
 
-// List returns the requests that a person sees: first those that wait, and then the others, each the newest first. Only the last
-// page has no cursor; an earlier one can be short or empty. A request that changes between two pages can be on both.
+// List returns the requests that a person sees: first those that wait, and then the others. Unless the filter has an order,
+// the newest come first. Only the last page has no cursor; an earlier one can be short or empty. A request that changes between
+// two pages can be on both.
 func (d *Desk) List(ctx context.Context, by pawl.Caller, f Filter) (reviews []Review, next string, err error) {
-	list, next, err := core.Unseal(d).List(ctx, person(by), desk.Filter(f))
-	return reviewsOf(list), next, err
+	page, err := core.Unseal(d).List(ctx, person(by), desk.Filter(f))
+	return reviewsOf(page.Reviews), page.Next, err
+}
+
+// Count counts the waiting requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
+func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, error) {
+	counts, err := core.Unseal(d).Count(ctx, person(by), desk.Filter(f))
+	return Counts(counts), err
 }
 
 // Approve says yes to a request, and returns the request as it is then. seen is the Seen of the Review that this person read. The
@@ -119,14 +126,16 @@ func (d *Desk) List(ctx context.Context, by pawl.Caller, f Filter) (reviews []Re
 //
 // Errors:
 //   - ErrRefused: the person asked for it or lacks the role, or others have decided already.
-//   - ErrExpired: the time to answer is over, or the request was asked again or got another rule. Read it again.
+//   - ErrExpired: the time to answer is over, the request was asked again or got another rule, or Review.SameAction has
+//     something new. Read it again.
 //   - ErrNotFound: the person's tenant has no such request.
 func (d *Desk) Approve(ctx context.Context, by pawl.Caller, seen, why string) (Review, error) {
 	return review(core.Unseal(d).Answer(ctx, person(by), seen, why, true))
 }
 
 // Deny says no to a request that waits. One no ends it: nothing ever runs under its ID. A person who said yes before has no new
-// Seen, and can pass the OperationID in its place. The errors are those of [Desk.Approve].
+// Seen, and can pass the OperationID in its place. The errors are those of [Desk.Approve], except that a new warning
+// never stops a no.
 func (d *Desk) Deny(ctx context.Context, by pawl.Caller, seen, why string) (Review, error) {
 	return review(core.Unseal(d).Answer(ctx, person(by), seen, why, false))
 }

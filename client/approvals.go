@@ -36,6 +36,23 @@ func (c *Client) List(ctx context.Context, by pawl.Caller, f approvals.Filter) (
 	return list.Approvals, list.Next, err
 }
 
+// Count counts the waiting requests on all pages of [Client.List]. See [approvals.Desk.Count]. A server of 79cae87 or older
+// refuses it with ErrInvalid.
+func (c *Client) Count(ctx context.Context, by pawl.Caller, f approvals.Filter) (approvals.Counts, error) {
+	none := approvals.Counts{Kinds: map[string]int{}}
+	if f.Kinds != nil && len(f.Kinds) == 0 { // a query can't say that
+		return none, nil
+	}
+	f.Order = approvals.ByExpiry // only this order has the counts
+	f.Cursor = ""
+	f.Limit = 1
+	list, err := c.server.Reviews(ctx, f, api.By(by).Caller)
+	if list.Counts == nil {
+		return none, err
+	}
+	return *list.Counts, err
+}
+
 // Approve says yes to a request, as the person saw it. It needs the right approve. See [approvals.Desk.Approve].
 func (c *Client) Approve(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error) {
 	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(true), Why: why, From: api.By(by)})

@@ -260,6 +260,7 @@ func (p IdentityProvider) Credential(verified map[string]any) (service.Credentia
 		*field.into = texts[0]
 	}
 	result.Subject, _ = c["sub"].(string)
+	result.DisplayName, _ = c["name"].(string)
 	result.Groups = c.texts(p.Scopes)
 	result.Unverified = c.unverified(result.Caller.Principal) || slices.ContainsFunc(result.Groups, c.unverified)
 	for _, scope := range result.Groups { // with others, tokens of one user can differ

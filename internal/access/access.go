@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -43,6 +44,7 @@ type Credential struct {
 	Groups        []string
 	Unverified    bool
 	OwnTenant     bool
+	DisplayName   string
 }
 
 // Gates are what all sessions on a store share.
@@ -76,6 +78,9 @@ type Session struct {
 	noGate     error        // of a direct session: why it can only inspect and resolve
 	rules      []desk.Rule  // of a direct session
 	people     *desk.People // of a direct session; can be nil
+
+	// ownDesk has a direct session's desk after its first use, because a desk remembers its searches.
+	ownDesk *atomic.Pointer[desk.Desk]
 }
 
 // As returns the session of a credential.

@@ -37,6 +37,7 @@ func (s *Session) atDesk(right string, named *api.Caller) (d *desk.Desk, by desk
 	if named == nil { // otherwise, these are another person's
 		by.Subject = c.Subject
 		by.Groups = c.Groups
+		by.DisplayName = c.DisplayName
 	}
 	switch {
 	case s.direct: // its user can write any row anyway
@@ -71,11 +72,21 @@ func (s *Session) openDesk() (*desk.Desk, error) {
 	if s.gates.desk != nil {
 		return s.gates.desk, nil
 	}
+	if !s.direct {
+		return desk.New(s.gates.gate, nil)
+	}
+	if d := s.ownDesk.Load(); d != nil {
+		return d, nil
+	}
 	d, err := desk.New(s.gates.gate, s.rules)
-	if err == nil && s.people != nil {
+	if err != nil {
+		return nil, err
+	}
+	if s.people != nil {
 		d.SetPeople(s.people)
 	}
-	return d, err
+	s.ownDesk.Store(d)
+	return d, nil
 }
 
 // answering returns the credential's limits for requests. If only the sign-in limits the tenants, the list of people can
@@ -98,8 +109,10 @@ func (g Gates) people() *desk.People {
 // GivesRole reports whether the list of people gives a group a role.
 func (g Gates) GivesRole(group string) bool { return g.people().GivesRole(group) }
 
-// DisplayName returns what people call the credential's own caller, or "" if the list of people doesn't have it.
-func (s *Session) DisplayName() string { return s.gates.people().DisplayName(s.credential.Caller) }
+// DisplayName returns what people call the credential's own caller, or "".
+func (s *Session) DisplayName() string {
+	return s.gates.people().DisplayName(s.credential.Caller, s.credential.DisplayName)
+}
 
 // guard turns the rules of a direct session on, because no server may have done that [Q5].
 func (s *Session) guard(ctx context.Context) error {
@@ -157,7 +170,8 @@ func (s *Session) Review(ctx context.Context, id string, named *api.Caller) (app
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	return review(d.Get(ctx, by, id))
+	r, err := d.Get(ctx, by, id)
+	return s.review(r, named), err
 }
 
 // Reviews lists the requests that Review returns: first those that wait, and then the others.
@@ -166,8 +180,18 @@ func (s *Session) Reviews(ctx context.Context, f approvals.Filter, named *api.Ca
 	if err != nil {
 		return api.ReviewList{}, err
 	}
-	reviews, next, err := d.List(ctx, by, desk.Filter(f))
-	return reviewList(reviews, next), err
+	page, err := d.List(ctx, by, desk.Filter(f))
+	return s.reviewList(page, named), err
+}
+
+// CountReviews counts the waiting requests on all pages of Reviews.
+func (s *Session) CountReviews(ctx context.Context, f approvals.Filter, named *api.Caller) (approvals.Counts, error) {
+	d, by, err := s.atDesk(s.reading(), named)
+	if err != nil {
+		return approvals.Counts{}, err
+	}
+	counts, err := d.Count(ctx, by, desk.Filter(f))
+	return approvals.Counts(counts), err
 }
 
 // Answer approves or denies a request. With the right Operate, the deciding yes to a tool call also resolves the call
@@ -177,7 +201,8 @@ func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review
 	if err != nil || body.Approve == nil {
 		return approvals.Review{}, cmp.Or(err, invalid("the member approve must be true or false"))
 	}
-	r, err := review(d.Answer(ctx, by, body.Seen, body.Why, *body.Approve))
+	answered, err := d.Answer(ctx, by, body.Seen, body.Why, *body.Approve)
+	r := s.review(answered, body.Caller)
 	if err != nil || r.After == "" || r.Status != rules.RequestApproved || s.Need(Operate) != nil {
 		return r, err
 	}
@@ -199,7 +224,44 @@ func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	return review(d.Withdraw(ctx, by, body.ID, body.Why))
+	r, err := d.Withdraw(ctx, by, body.ID, body.Why)
+	return s.review(r, body.Caller), err
+}
+
+// Stop revokes the ID of a request that the credential's own caller can read, so that nothing runs under it. It needs
+// the right Revoke, and a reason. If the action has started, the error is that of Revoke.
+func (s *Session) Stop(ctx context.Context, id, reason string) error {
+	if err := s.Need(Revoke); err != nil {
+		return err
+	}
+	r, err := s.Review(ctx, id, nil)
+	if err != nil {
+		return err
+	}
+	revocation := s.revocationOf(grantOf(r))
+	if revocation == nil {
+		return driver.Errorf(driver.ErrRefused, "this credential can't revoke for the tenant of %q; that needs a principal, "+
+			"and in another tenant, the right %s", r.ID, OnBehalf)
+	}
+	revocation.Reason = reason
+	return s.Revoke(ctx, *revocation)
+}
+
+// grantOf returns enough of a request's grant to name it.
+func grantOf(r approvals.Review) driver.Grant {
+	return driver.Grant{Use: driver.Use{Name: r.ID}, For: driver.Caller{Tenant: r.Tenant}}
+}
+
+// mayRevoke reports whether Revoke accepts a request's ID from the named caller, or else whether Stop does.
+func (s *Session) mayRevoke(r approvals.Review, named *api.Caller) bool {
+	if !s.credential.Limits.Allow(r.Tenant, r.Kind, Realm(s.gates.store)) { // answers_for doesn't widen this right
+		return false
+	}
+	if named == nil {
+		return s.revocationOf(grantOf(r)) != nil
+	}
+	by, err := s.caller(Revoke, named)
+	return err == nil && by.Tenant == r.Tenant
 }
 
 // Void makes a person's yes stop counting in the requests that still wait. It returns these, and those that the person
@@ -217,15 +279,25 @@ func (s *Session) Void(ctx context.Context, body api.Void) (api.ReviewList, erro
 		d = d.Within(one)
 	}
 	reviews, err := d.Void(ctx, by, body.Person, body.Why)
-	return reviewList(reviews, ""), err
+	return s.reviewList(desk.Page{Reviews: reviews}, body.Caller), err
 }
 
-func reviewList(reviews []desk.Review, next string) api.ReviewList {
-	list := api.ReviewList{Approvals: []approvals.Review{}, Next: next}
-	for _, r := range reviews {
-		list.Approvals = append(list.Approvals, approvals.Review(r))
+func (s *Session) reviewList(page desk.Page, named *api.Caller) api.ReviewList {
+	list := api.ReviewList{Approvals: []approvals.Review{}, Next: page.Next, Counts: (*approvals.Counts)(page.Counts)}
+	for _, r := range page.Reviews {
+		list.Approvals = append(list.Approvals, s.review(r, named))
 	}
 	return list
 }
 
-func review(r desk.Review, err error) (approvals.Review, error) { return approvals.Review(r), err }
+// review completes what a person can do with a request, because the desk doesn't know all rights.
+func (s *Session) review(from desk.Review, named *api.Caller) approvals.Review {
+	r := approvals.Review(from)
+	if s.Need(Execute) != nil {
+		r.Can = slices.DeleteFunc(r.Can, func(can string) bool { return can == desk.CanWithdraw })
+	}
+	if (r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved) && s.mayRevoke(r, named) {
+		r.Can = append(r.Can, desk.CanRevoke)
+	}
+	return r
+}

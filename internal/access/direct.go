@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -27,11 +28,15 @@ func Direct(ctx context.Context, store driver.Store, user string, signer driver.
 		direct:     true,
 		noGate:     err,
 		rules:      rules,
+		ownDesk:    new(atomic.Pointer[desk.Desk]),
 	}
 }
 
 // SetPeople gives a direct session a list of people.
-func (s *Session) SetPeople(p *desk.People) { s.people = p }
+func (s *Session) SetPeople(p *desk.People) {
+	s.people = p
+	s.ownDesk.Store(nil)
+}
 
 // CanAdmit returns an error unless a gate can start on the store, and the store confirms a write in time. The write changes no data.
 func CanAdmit(ctx context.Context, s driver.Store) (driver.Facts, error) {

@@ -64,7 +64,8 @@ func AwaitReview(
 // ReviewList is one page of the requests that a person sees.
 type ReviewList struct {
 	Approvals []approvals.Review `json:"approvals"`
-	Next      string             `json:"next,omitempty"` // the cursor of the next page
+	Next      string             `json:"next,omitempty"`   // the cursor of the next page
+	Counts    *approvals.Counts  `json:"counts,omitempty"` // only in the order by expiry, until the last request that waits
 }
 
 // Answer answers a request.

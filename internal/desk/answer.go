@@ -27,18 +27,47 @@ func (d *Desk) Answer(ctx context.Context, by Person, seen, why string, yes bool
 	if yes {
 		what = rules.EntryYes
 	}
+	var w *warning
+	if yes { // a no can't repeat an action
+		if w, err = d.warningFor(ctx, by, id); err != nil {
+			return Review{}, err
+		}
+	}
 	k, err := d.consider(ctx, id, func(k driver.Known) (driver.Step, error) {
-		return d.answer(k, by, seen, d.entry(by, k, what, why))
+		return d.answer(k, by, seen, d.entry(by, k, what, why), w)
 	})
 	if err != nil {
 		return Review{}, err
 	}
-	return d.review(by, k), nil
+	v := d.review(by, k)
+	if v.Seen != "" && w != nil { // the request has gone on to its next rule
+		d.warn(&v, by, w)
+	}
+	return v, nil
 }
 
-// answer decides what an answer changes.
-func (d *Desk) answer(k driver.Known, by Person, seen string, e driver.RequestEntry) (none driver.Step, _ error) {
+// warningFor returns a request's warning, or nil if the person can't answer it.
+//
+// The search needs no lock. A request that it misses was asked for later, so its own search finds this one [Q13].
+func (d *Desk) warningFor(ctx context.Context, by Person, id driver.OperationID) (*warning, error) {
+	k, err := d.find(ctx, id)
+	if err != nil || !d.within(k.Request) || !d.wantsAnswer(by, k) {
+		return nil, err
+	}
+	all, err := d.warnings(ctx, []driver.Known{k})
+	return all[id], err
+}
+
+// wantsAnswer reports whether a request waits for this person's answer, and so has a seen.
+func (d *Desk) wantsAnswer(by Person, k driver.Known) bool {
+	_, err := d.mayAnswer(by, k)
+	return err == nil && d.answerOf(by, k) == ""
+}
+
+// answer decides what an answer changes. A new yes needs the request's warning.
+func (d *Desk) answer(k driver.Known, by Person, whole string, e driver.RequestEntry, w *warning) (none driver.Step, _ error) {
 	q := k.Request
+	seen, _ := splitSeen(whole)
 	if !d.within(q) || !d.answersFor(by, q) {
 		return none, notFound()
 	}
@@ -54,6 +83,9 @@ func (d *Desk) answer(k driver.Known, by Person, seen string, e driver.RequestEn
 	if before == "" && !hmac.Equal([]byte(seen), []byte(d.seen(q, r, by))) { // [Q2] an earlier yes has shown it already
 		return none, driver.Errorf(driver.ErrExpired,
 			"%q hasn't seen %q as it is now, so nothing was answered; read the request again", by.Principal, q.Use.Name)
+	}
+	if e.Type == rules.EntryYes && !d.hasRead(by, whole, w) { // [Q13]
+		return none, unread(by, q)
 	}
 	e.Rule = r.recorded()
 	e.People = r.People

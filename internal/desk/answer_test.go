@@ -144,13 +144,13 @@ func TestWhatCounts(t *testing.T) { // [Q4] [Q7]
 		"a no after a yes":   {waiting(alice, yesOf(bob, rule)), rules.EntryNo, "revoked"},
 		"a no after her yes": {waiting(alice, yesOf(carol, rule)), rules.EntryNo, "revoked"},
 	} {
-		step, err := d.answer(c.k, carol, d.seen(c.k.Request, d.rules[0], carol), carol.entry(c.k, c.answer, ""))
+		step, err := d.answer(c.k, carol, d.seen(c.k.Request, d.rules[0], carol), carol.entry(c.k, c.answer, ""), &warning{})
 		if got := effectOf(step); err != nil || got != c.want {
 			t.Errorf("%s: got %s and %v, want %s", name, got, err, c.want)
 		}
 	}
 	k := waiting(alice)
-	step, err := d.answer(k, carol, d.seen(k.Request, d.rules[0], bob), carol.entry(k, rules.EntryYes, ""))
+	step, err := d.answer(k, carol, d.seen(k.Request, d.rules[0], bob), carol.entry(k, rules.EntryYes, ""), &warning{})
 	if driver.ClassOf(err) != driver.ErrExpired || effectOf(step) != "nothing" { // [Q2]
 		t.Errorf("a yes to what Bob saw: got %s and %v", effectOf(step), err)
 	}

@@ -110,7 +110,7 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known, c count) (none 
 	case k.Operation != nil || !rules.SameAction(d.identity, k, q) || status == rules.RequestApproved:
 		return none, nil
 	case status == rules.RequestExpired && (len(rules.RequestLog(k)) >= longestLog || !before.ApprovedAt.IsZero() && before.Epoch == k.Epoch.Number):
-		return d.revoking(record(d.identity, k), k, "Pawl"), nil // an admission can still be under way
+		return d.revoking(record(d.identity, k), k, byPawl), nil // an admission can still be under way
 	case err != nil:
 		return none, err
 	case status == rules.RequestWaiting: // [Q7] even if the rule here is free
@@ -227,7 +227,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Person, id, why string) (Review,
 		case !q.For.SameIdentity(by.Caller):
 			return none, refused(rules.ReasonCaller, "only its asker can withdraw %q; deny it, or revoke its grant", q.Use.Name)
 		case o == nil: // Erase keeps who revoked a grant, and must leave nothing of the caller
-			return d.revoking(record(d.identity, k, by.entry(k, rules.EntryWithdrawn, why)), k, "the asker"), nil
+			return d.revoking(record(d.identity, k, by.entry(k, rules.EntryWithdrawn, why)), k, byAsker), nil
 		case o.Status != driver.Revoked:
 			return none, refused(rules.ReasonUsed, "the grant of %q was used, so the request can't be withdrawn; its operation %s is %s", q.Use.Name, o.ID, o.Status)
 		}

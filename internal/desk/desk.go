@@ -21,6 +21,7 @@ type Desk struct {
 	identity driver.Identity
 	rules    ruleSet
 	people   *atomic.Pointer[People] // shared with the desks that Within returns
+	searches *searches               // shared too
 
 	listedTenants bool // by the limits of the gate that New got; those of Within can come from a request
 }
@@ -28,6 +29,7 @@ type Desk struct {
 // New returns a desk, and writes nothing. Call Guard before Ask.
 func New(gate *core.Gate, list []Rule) (*Desk, error) {
 	d := &Desk{gate: gate, identity: gate.Store().Identity(), people: new(atomic.Pointer[People])}
+	d.searches = &searches{}
 	d.listedTenants = gate.Limits().Tenants != nil
 	d.SetPeople(&People{})
 	var err error
@@ -186,6 +188,10 @@ func granting(s driver.Step, k driver.Known, r rule, by string) driver.Step {
 
 func refused(reason, format string, args ...any) error {
 	return &driver.Error{Class: driver.ErrRefused, Reason: reason, Text: fmt.Sprintf(format, args...)}
+}
+
+func invalid(format string, args ...any) error {
+	return driver.Errorf(driver.ErrInvalid, format, args...)
 }
 
 func notFound() error {

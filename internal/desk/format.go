@@ -3,6 +3,7 @@ package desk
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"regexp"
 
@@ -10,6 +11,12 @@ import (
 )
 
 // The formats in this file are frozen. Released instances on the same store compute them too, and compare the bytes.
+
+// The names under which a request's ID is revoked if no other person has decided.
+const (
+	byAsker = "the asker"
+	byPawl  = "Pawl"
+)
 
 // recorded returns the rule as a request's log stores it. A yes counts only while this string equals the stored one,
 // so two rules with the same string must need the same answers.
@@ -79,4 +86,15 @@ func (d *Desk) seen(q *driver.Request, r rule, p Person) string {
 	// Unlike %q, %+q escapes all but ASCII, so Go's Unicode tables don't matter.
 	fmt.Fprintf(mac, "seen %s %d %d %+q", q.ID, q.AskedAt.UnixMicro(), q.Epoch, fields)
 	return fmt.Sprintf("%s.%x", q.ID, mac.Sum(nil)[:16])
+}
+
+// markSize is the length of a mark.
+const markSize = 8
+
+// mark names one row of a warning, with the weight that it had. If a request has a warning, its marks follow seen, after
+// a dot. A released instance refuses that, so the person reads again. A mark doesn't reveal the row's ID.
+func (d *Desk) mark(seen string, row driver.OperationID, w weight) string {
+	mac := hmac.New(sha256.New, d.identity.TokenKey[:])
+	fmt.Fprintf(mac, "mark %s %s %d", seen, row, w)
+	return hex.EncodeToString(mac.Sum(nil))[:markSize]
 }

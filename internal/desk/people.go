@@ -31,12 +31,19 @@ const mostTenants = 100
 // name that looks alike is enough, in each tenant and at each identity provider. So both kinds of mistake refuse.
 type People struct {
 	byName map[string][]*Listed // by spelling.Fold of each name
+	byRole map[string][]*Listed // in the order of the list
+	shown  map[string]bool      // by spelling.Fold of each display name
 	roles  map[string][]string  // by group
 }
 
 // NewPeople returns ErrMisconfigured unless each name belongs to one person. groups has the groups of each role.
 func NewPeople(list []Listed, groups map[string][]string) (*People, error) {
-	p := &People{byName: map[string][]*Listed{}, roles: map[string][]string{}}
+	p := &People{
+		byName: map[string][]*Listed{},
+		byRole: map[string][]*Listed{},
+		shown:  map[string]bool{},
+		roles:  map[string][]string{},
+	}
 	for _, person := range list {
 		if err := p.add(person); err != nil {
 			return nil, driver.Errorf(driver.ErrMisconfigured, "the person %q can't be listed: %v", person.Name, err)
@@ -70,6 +77,10 @@ func (p *People) add(person Listed) error {
 		}
 		p.byName[key] = append(p.byName[key], &person)
 	}
+	for _, role := range slices.Compact(slices.Sorted(slices.Values(person.Roles))) {
+		p.byRole[role] = append(p.byRole[role], &person)
+	}
+	p.shown[spelling.Fold(person.DisplayName)] = true
 	return nil
 }
 
@@ -139,12 +150,16 @@ func (p *People) Tenants(c driver.Caller) []string {
 	return tenants
 }
 
-// DisplayName returns what people call a caller, or "" if it isn't listed.
-func (p *People) DisplayName(c driver.Caller) string {
+// DisplayName returns what people call a caller, or "". The list decides. If it doesn't have the caller, the name from
+// the identity provider applies, unless it looks like that of a listed person: users can often change their own.
+func (p *People) DisplayName(c driver.Caller, fromProvider string) string {
 	if person := p.Find(c); person != nil {
 		return cmp.Or(person.DisplayName, person.Name)
 	}
-	return ""
+	if key := spelling.Fold(fromProvider); p.shown[key] || p.byName[key] != nil || rules.CheckID("", fromProvider) != nil {
+		return ""
+	}
+	return fromProvider
 }
 
 // signature is how an entry of a log, or a credential, names a person.

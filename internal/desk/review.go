@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,15 +31,25 @@ type Review struct {
 	SettledAt                          time.Time
 	After                              string
 	CanceledAt                         time.Time
+
+	SameAction     []admin.SameAction
+	MoreSameAction int
+	SearchedSince  time.Time
+
+	Amount, Currency, Unclear string
+
+	WaitsFor   string
+	Candidates []string
+	Can        []string
 }
 
-// Filter is an approvals.Filter.
-type Filter struct {
-	Waiting bool
-	Kinds   []string
-	Cursor  string
-	Limit   int
-}
+// What a person can do with a request.
+const (
+	CanApprove  = "approve"
+	CanDeny     = "deny"
+	CanWithdraw = "withdraw"
+	CanRevoke   = "revoke"
+)
 
 // reader checks a person who only reads. An auditor needs no name.
 func reader(by Person) (Person, error) {
@@ -55,7 +66,7 @@ func (d *Desk) sees(by Person, k driver.Known) bool {
 	switch {
 	case !d.within(q):
 		return false
-	case by.Audits && (!by.AuditsOwnTenant || by.Tenant == q.For.Tenant): // the list of people gives no one more to audit
+	case by.audits(q.For.Tenant):
 		return true
 	case q.For.SameIdentity(by.Caller):
 		return true
@@ -83,7 +94,11 @@ func (d *Desk) Get(ctx context.Context, by Person, id string) (Review, error) {
 	if err != nil {
 		return Review{}, err
 	}
-	return d.review(by, k), nil
+	list, err := d.reviews(ctx, by, k)
+	if err != nil {
+		return Review{}, err
+	}
+	return list[0], nil
 }
 
 func (d *Desk) named(ctx context.Context, by Person, name string) (driver.Known, error) {
@@ -124,79 +139,38 @@ func (d *Desk) namedElsewhere(ctx context.Context, by Person, name string) (foun
 	return found, nil
 }
 
-// The limits of one page.
-const (
-	usualPage   = 50
-	largestPage = 100
-	mostReads   = 20 // of the store's pages, if the person sees few of their requests
-
-	// mostDetails ends a page of large tool calls early. Clients read 64 MiB, and JSON can need six bytes for one.
-	mostDetails = 2 << 20
-)
-
-// others begins the cursor of a page after the last waiting request.
-const others = "others."
-
-// List returns the requests that wait, and then the others, each the newest first.
-func (d *Desk) List(ctx context.Context, by Person, f Filter) (list []Review, next string, err error) {
-	by, err = reader(by)
-	size, limits := cmp.Or(f.Limit, usualPage), rules.Limits{Kinds: f.Kinds}
-	if size < 1 || size > largestPage {
-		return nil, "", driver.Errorf(driver.ErrInvalid, "the limit is %d; it must be 1 to %d", size, largestPage)
+// reviews returns requests as a person sees them. Each that the person can answer has its warning [Q13].
+func (d *Desk) reviews(ctx context.Context, by Person, list ...driver.Known) (reviews []Review, _ error) {
+	var answerable []driver.Known
+	for _, k := range list {
+		v := d.review(by, k)
+		if v.Seen != "" {
+			answerable = append(answerable, k)
+		}
+		reviews = append(reviews, v)
 	}
+	warnings, err := d.warnings(ctx, answerable)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	if err := limits.Validate(); err != nil {
-		return nil, "", err
+	for i, k := range list {
+		if w := warnings[k.Request.ID]; w != nil && reviews[i].Seen != "" {
+			d.warn(&reviews[i], by, w)
+		}
 	}
-	next = f.Cursor
-	details := 0
-	for range mostReads {
-		filter := d.selecting(by, limits, next)
-		page, err := d.store.Requests(ctx, filter)
-		if err != nil {
-			return nil, "", err
-		}
-		prefix := strings.TrimSuffix(next, filter.Cursor)
-		for _, k := range page.Items {
-			if stage, _ := k.Stage(); (prefix == "" || stage != driver.StageWaiting) && d.sees(by, k) {
-				details += len(k.Request.Intent.Details)
-				if len(list) == size || details > mostDetails {
-					return list, next, nil
-				}
-				list = append(list, d.review(by, k))
-				next = prefix + driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}.Cursor()
-			}
-		}
-		if next = prefix + page.Next; page.Next == "" && (prefix == others || f.Waiting) {
-			return list, "", nil
-		}
-		next = cmp.Or(next, others)
-	}
-	return list, next, nil
+	return reviews, nil
 }
 
-// selecting returns what the store can select for a person. Only the desk knows the roles.
-func (d *Desk) selecting(by Person, limits rules.Limits, cursor string) (f driver.RequestFilter) {
-	if !by.Audits {
-		limits.Tenants = d.People().Tenants(by.Caller)
+// reasonOf returns why a request was last asked for. A tool call keeps its first reason: the proxy has written into it
+// where the call came from and which one it follows, and released proxies read that back.
+func reasonOf(q *driver.Request) string {
+	if since := rules.SinceAsked(q.Log); len(since) > 0 && since[0].Type == rules.EntryAsked && !rules.IsToolKind(q.Intent.Kind) {
+		return since[0].Why
 	}
-	if !by.Audits && !by.Answers {
-		f.Principals = []string{by.Principal}
-	}
-	limits.Issuers = []string{d.identity.Realm}
-	if limits = d.gate.Limits().Within(limits); len(limits.Issuers) == 0 {
-		limits.Kinds = []string{}
-	}
-	f.Kinds, f.Tenants, f.Limit = limits.Kinds, limits.Tenants, largestPage+1
-	if f.Cursor = strings.TrimPrefix(cursor, others); f.Cursor == cursor {
-		f.Stage = driver.StageWaiting
-	}
-	return f
+	return q.Why
 }
 
-// review returns k's request as a person sees it.
+// review returns k's request as a person sees it, without its warning.
 func (d *Desk) review(by Person, k driver.Known) Review {
 	q := k.Request
 	v := Review{
@@ -208,11 +182,10 @@ func (d *Desk) review(by Person, k driver.Known) Review {
 		For:              q.For.Principal,
 		Tenant:           q.For.Tenant,
 		IdentityProvider: q.For.IdentityProvider,
-		Why:              q.Why,
+		Why:              reasonOf(q),
 		AskedAt:          q.AskedAt,
 		AnswerBy:         q.AnswerBy,
 		YourAnswer:       d.answerOf(by, k),
-		DisplayNames:     d.displayNames(q),
 		After:            q.After,
 		CanceledAt:       q.CanceledAt,
 	}
@@ -232,29 +205,108 @@ func (d *Desk) review(by Person, k driver.Known) Review {
 			v.SettledAt = o.SettledAt
 		}
 	}
+	amount := d.rules.read(q.Intent)
+	v.Amount = amount.amount
+	v.Currency = amount.currency
+	var candidates []*Listed
+	if v.Status == rules.RequestWaiting {
+		v.Unclear = amount.unclear
+		candidates = d.describeWait(&v, by, q)
+		d.offerAnswer(&v, by, k)
+	}
+	if (v.Status == rules.RequestWaiting || v.Status == rules.RequestApproved) && q.For.SameIdentity(by.Caller) {
+		v.Can = append(v.Can, CanWithdraw)
+	}
+	v.DisplayNames = d.displayNames(q, candidates)
+	return v
+}
+
+// offerAnswer says how a person can answer a request that waits, or why not.
+func (d *Desk) offerAnswer(v *Review, by Person, k driver.Known) {
+	q := k.Request
 	switch r, err := d.mayAnswer(by, k); {
-	case v.Status != rules.RequestWaiting:
 	case v.YourAnswer != "":
 		v.Note = "already approved by you"
+		if err == nil {
+			v.Can = []string{CanDeny}
+		}
 	case err != nil && r.People > 0 && !r.askerCounts() && q.For.SameIdentity(by.Caller): // no right or role would help
 		v.Note = ownRequest(by).Error()
 	case err != nil:
 		v.Note = err.Error()
 	default:
 		v.Seen = d.seen(q, r, by)
+		v.Can = []string{CanApprove, CanDeny}
 	}
-	return v
 }
 
-// displayNames returns what people call the listed ones among those in a request's log, or nil.
-func (d *Desk) displayNames(q *driver.Request) map[string]string {
-	shown := map[string]string{}
+// mostCandidates is how many people a review names who can still answer.
+const mostCandidates = 10
+
+// describeWait says whose answers a request still needs. It names listed people only to those who answer or audit.
+func (d *Desk) describeWait(v *Review, by Person, q *driver.Request) (candidates []*Listed) {
+	r, err := d.next(q)
+	if err != nil || r.Free {
+		return nil
+	}
+	v.WaitsFor = r.missing(len(v.Approved))
+	if r.OnlyAsker || !by.Answers && !by.Audits {
+		return nil
+	}
+	for _, listed := range d.People().byRole[r.Role] {
+		p := Person{Caller: driver.Caller{Principal: listed.Name, Tenant: listed.Tenant}}
+		if !d.answersFor(p, q) || d.saidYes(p, q, r.recorded()) || d.isAnotherPerson(p, q, r) != nil {
+			continue
+		}
+		v.Candidates = append(v.Candidates, listed.Name)
+		if candidates = append(candidates, listed); len(candidates) == mostCandidates {
+			break
+		}
+	}
+	return candidates
+}
+
+// missing says in words who must still answer under a rule, after some people have approved.
+func (r rule) missing(approved int) string {
+	if r.OnlyAsker {
+		return "the asker"
+	}
+	left := max(1, r.People-approved) // a yes can have counted under an earlier list of people
+	text := strconv.Itoa(left)
+	if approved > 0 {
+		text += " more"
+	}
+	if left == 1 {
+		text += " person"
+	} else {
+		text += " people"
+	}
+	if r.Role != "" {
+		text += " with the role " + r.Role
+	}
+	return text
+}
+
+// displayNames returns what people call those in a request's log and some listed people, by principal, or nil.
+func (d *Desk) displayNames(q *driver.Request, listed []*Listed) map[string]string {
+	type identity struct{ provider, tenant, principal string }
+	names := map[identity]string{}
+	add := func(c driver.Caller, fromProvider string) {
+		who := identity{provider: c.IdentityProvider, tenant: c.Tenant, principal: c.Principal}
+		names[who] = cmp.Or(d.People().DisplayName(c, fromProvider), names[who])
+	}
 	for _, e := range q.Log {
-		name := d.People().DisplayName(Sender(q, e))
-		if before, seen := shown[e.By]; seen && before != name { // namesakes must not get each other's display name
+		add(Sender(q, e), e.DisplayName)
+	}
+	for _, person := range listed {
+		add(driver.Caller{Principal: person.Name, Tenant: person.Tenant}, "")
+	}
+	shown := map[string]string{}
+	for who, name := range names {
+		if before, seen := shown[who.principal]; seen && before != name { // namesakes must not get each other's display name
 			name = ""
 		}
-		shown[e.By] = name
+		shown[who.principal] = name
 	}
 	maps.DeleteFunc(shown, func(principal, name string) bool { return name == "" || name == principal })
 	if len(shown) == 0 {

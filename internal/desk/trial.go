@@ -75,7 +75,7 @@ func (d *Desk) TryYes(t *Trial, by Person) bool {
 		k.Request.For.Principal = by.Principal
 		k.Request.For.IdentityProvider = by.IdentityProvider
 	}
-	step, err := alone.answer(k, by, d.seen(k.Request, t.rule, by), d.entry(by, k, rules.EntryYes, ""))
+	step, err := alone.answer(k, by, d.seen(k.Request, t.rule, by), d.entry(by, k, rules.EntryYes, ""), &warning{})
 	if err != nil || step.Request == nil {
 		return false
 	}

@@ -34,10 +34,12 @@ func (d *Desk) VoidIf(ctx context.Context, by Person, why string, selected func(
 	if err != nil {
 		return nil, err
 	}
-	var found []Review
+	var found []driver.Known
+	limits := d.gate.Limits()
 	done := map[driver.OperationID]bool{}
 	for _, stage := range []driver.Stage{driver.StageWaiting, driver.StageApproved} {
-		err := d.each(ctx, stage, func(k driver.Known) (err error) {
+		filter := driver.RequestFilter{Stage: stage, Kinds: limits.Kinds, Tenants: limits.Tenants}
+		err = d.each(ctx, filter, func(k driver.Known) (err error) {
 			id := k.Request.ID
 			if done[id] || open(k, selected) == nil {
 				return nil
@@ -45,41 +47,21 @@ func (d *Desk) VoidIf(ctx context.Context, by Person, why string, selected func(
 			done[id] = true
 			k, err = d.consider(ctx, id, func(k driver.Known) (driver.Step, error) { return d.void(k, by, why, selected), nil })
 			if err == nil && k.Request != nil {
-				found = append(found, d.review(by, k))
+				found = append(found, k)
 			}
 			return err
 		})
 		if err != nil {
-			return found, err
+			break
 		}
 	}
-	return found, nil
-}
-
-// each calls visit for the requests at a stage that are within the desk's limits.
-func (d *Desk) each(ctx context.Context, stage driver.Stage, visit func(driver.Known) error) error {
-	limits := d.gate.Limits()
-	filter := driver.RequestFilter{Stage: stage, Kinds: limits.Kinds, Tenants: limits.Tenants}
-	for {
-		reading, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
-		page, err := d.store.Requests(reading, filter)
-		cancel()
-		if err != nil {
-			return err
+	reviews, unsearched := d.reviews(ctx, by, found...)
+	if unsearched != nil { // the voids count all the same, and a yes with such a seen gets a search of its own
+		for _, k := range found {
+			reviews = append(reviews, d.review(by, k))
 		}
-		for _, k := range page.Items {
-			if !d.within(k.Request) {
-				continue
-			}
-			if err := visit(k); err != nil {
-				return err
-			}
-		}
-		if page.Next == "" {
-			return nil
-		}
-		filter.Cursor = page.Next
 	}
+	return reviews, err
 }
 
 // open returns the places in the log of each selected yes that isn't void.

@@ -20,9 +20,10 @@ type Person struct {
 	SignsIn    bool   // the credential's program signs people in, so each name stands for another person
 
 	// Package service explains these fields.
-	Subject    string
-	Groups     []string
-	Unverified bool
+	Subject     string
+	Groups      []string
+	Unverified  bool
+	DisplayName string
 
 	AuditsOwnTenant bool // the limits have further tenants only for answering
 	ListedTenants   bool // the operator has listed the credential's tenants, so it can't invent one
@@ -41,6 +42,11 @@ func (p Person) checked(why string) (Person, error) {
 	return p, rules.CheckText("why", why)
 }
 
+// audits reports whether the person reads all of a tenant. The list of people gives no one more to audit.
+func (p Person) audits(tenant string) bool {
+	return p.Audits && (!p.AuditsOwnTenant || p.Tenant == tenant)
+}
+
 func (p Person) signature() signature {
 	return signature{name: p.Principal, provider: p.IdentityProvider, subject: p.Subject}
 }
@@ -55,6 +61,9 @@ func (p Person) entry(k driver.Known, what, why string) driver.RequestEntry {
 		Credential:       p.Credential,
 		Holder:           p.Holder,
 		Why:              why,
+	}
+	if p.DisplayName != p.Principal && rules.CheckID("", p.DisplayName) == nil { // a bad name must not stop an answer
+		e.DisplayName = p.DisplayName
 	}
 	if k.Request != nil && k.Request.For.Tenant != p.Tenant {
 		e.Tenant = &p.Tenant

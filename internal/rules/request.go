@@ -19,6 +19,36 @@ const (
 	RequestExpired   = "expired"
 )
 
+// RequestStatuses returns each status that a request can have.
+func RequestStatuses() []string {
+	all := []string{RequestWaiting, RequestApproved, RequestDenied, RequestWithdrawn, RequestExpired}
+	for _, s := range []driver.Status{
+		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict, driver.Failed, driver.Succeeded,
+	} {
+		all = append(all, s.String())
+	}
+	return all
+}
+
+// InWords returns a request's status as the end of a sentence, such as "was denied". resolved says that a person
+// decided on the outcome.
+func InWords(status string, resolved bool) string {
+	switch status {
+	case RequestWaiting:
+		return "is waiting too"
+	case RequestApproved, RequestDenied, RequestWithdrawn, driver.Revoked.String():
+		return "was " + status
+	case RequestExpired, driver.Failed.String(), driver.Succeeded.String():
+		if resolved {
+			return "was manually resolved as " + status
+		}
+		return status
+	case driver.Admitted.String():
+		return "has started"
+	}
+	return "may have happened"
+}
+
 // The types of entries in a request's log.
 const (
 	EntryAsked     = "asked"
