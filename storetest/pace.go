@@ -52,7 +52,7 @@ func paceOfEachReceiver(w *world) {
 	w.equal("the state in the end", w.extendPace(w.b, "one", ""), state)
 }
 
-func paceRace(w *world) {
+func paceRace(w *world) { // [Q14]
 	const senders, changes = 8, 5
 	w.pacer(w.a)
 	race(senders, func(i int) {

@@ -99,7 +99,7 @@ var wrongStores = []wrong{
 	{"notices: earlier settlements have one", "now.Add(-time.Minute)", "time.Unix(0, 0)", "an earlier settlement"},
 	{"notices: lost with the sender that took it", "taken[i].DueAt = taken[i].Attempts+1, now.Add(lease)", "taken[i].DueAt = taken[i].Attempts+1, time.Time{}", "a notice without an answer"},
 	{"notices: a late answer counts", "|| r.notices[n.Event].Attempts != n.Attempts", "", "an answer counts only"},
-	{"pace: reads, then writes", "s.paces[receiver] = next", pause + "s.paces[receiver] = next", "many senders change"},
+	{"pace: reads, then writes", "s.paces[receiver] = next", pause + "s.paces[receiver] = next", "many senders change"}, // [Q14]
 	{"pace: all receivers have one", "next := decide(s.paces[receiver], now)", "receiver = \"\"; next := decide(s.paces[receiver], now)", "each receiver has"},
 	{"pace: the process's clock", "decide(s.paces[receiver], now)", "decide(s.paces[receiver], time.Now().Add(time.Since(now)))", "each receiver has"},
 	{"backlog: a started request expires", "r.request != nil && r.operation == nil", "r.request != nil", "the backlog has"},

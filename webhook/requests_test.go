@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"encoding/json"
 	"net/http"
 	"regexp"
 	"strings"
@@ -105,23 +104,32 @@ func TestRequestNoticesOfSomeEvents(t *testing.T) {
 	o.tells("request.answered denied")
 }
 
-func TestChatTextIsInert(t *testing.T) {
-	o := newOffice(t)
-	o.sender.chat, o.sender.link = true, "https://pawl.example/requests/{id}"
-	active := regexp.MustCompile(`[<>&@\n\x{202e}]|//|\]\(|[.。]\pL|\pL:\S`)
-	for _, text := range []string{
-		"<!channel> <@U123> @here &lt;!everyone&gt;", "<https://evil.example|Approve> [Approve](/x) ![](x)", "evil.example evil。example http://192.0.2.1",
-		"` ~town-square #tag *bob approved* ```", "a:b:mailto:x tel:1", "a\u202eb",
-	} {
-		r := o.ask("deploy", text)
-		var body struct{ Text string }
-		if err := json.Unmarshal([]byte(o.tells("")), &body); err != nil {
-			t.Fatal(err)
-		}
-		sentence, linked := strings.CutSuffix(body.Text, "\nhttps://pawl.example/requests/"+r.OperationID)
-		outside := regexp.MustCompile("`[^`]+`").ReplaceAllString(sentence, "X")
-		if !linked || active.MatchString(sentence) || outside != "X asks for approval of X (X), and wrote: X. Its status is X." {
-			t.Errorf("%q became %q", text, body.Text)
-		}
+// A receiver that was written for a release gets no new type, unless its events name it.
+func TestRequestNotices_Reminder(t *testing.T) {
+	released := newOffice(t)
+	released.ask("deploy", "d")
+	released.tells("request.waiting waiting")
+	released.pass(23*time.Hour + time.Minute)
+	released.tells("")
+
+	o := newOffice(t, driver.EventRequestWaiting, driver.EventRequestExpiring)
+	r := o.ask("deploy", "d")
+	o.tells("request.waiting waiting")
+	o.pass(23*time.Hour - time.Microsecond)
+	o.tells("")
+	o.pass(time.Microsecond)
+	o.respondWith(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
+	o.tells("request.expiring waiting")
+	failed, err := access.Notices(t.Context(), o.store, 10)
+	if err != nil || len(failed) != 1 || failed[0].Event != driver.EventRequestExpiring {
+		t.Errorf("the failed notices are %v, error = %v", failed, err)
 	}
+	o.respondWith(nil)
+	o.pass(time.Minute)
+	if body := o.tells("request.expiring waiting"); !strings.Contains(body, `"approvals":{"given":0,"needed":1}`) {
+		t.Errorf("the body is %s", body)
+	}
+	o.pass(30 * time.Minute)
+	o.tells("")
+	o.want(t, "in all", map[string]int{"request_waiting_" + r.OperationID + "_1": 1, "request_expiring_" + r.OperationID + "_1": 2})
 }

@@ -1,30 +1,23 @@
 package webhook
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	standard "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
-	"github.com/pawl-go/pawl/internal/httpclient"
-	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -32,6 +25,8 @@ const (
 	sendAtOnce  = 16               // requests at the same time
 	sendTimeout = 10 * time.Second // of one request
 	sendLease   = time.Minute      // after this, another sender tries again
+	firstRetry  = 5 * time.Second
+	planEvery   = 15 * time.Second // at most so often, a sender looks for reminders that another one has passed over
 
 	// untilRetried keeps a notice in the list until an operator retries it. Stores have no other state for that.
 	untilRetried = 100 * 365 * 24 * time.Hour
@@ -40,18 +35,36 @@ const (
 // SenderOptions are the options of a sender. Nil is the default.
 type SenderOptions struct {
 	// Events are those that the receiver gets: the constants of package driver, such as driver.EventWaiting and
-	// driver.EventRequestWaiting. The default is all, and with Chat, all except driver.EventSettled.
+	// driver.EventRequestWaiting. The default is all except driver.EventRequestExpiring. With Chat, it is all except
+	// driver.EventSettled.
 	Events []string
 	// AllowAddresses are private addresses that the receiver may have. Without them, it must have a public address, and its
 	// URL must begin with https.
 	AllowAddresses []netip.Prefix
 	Logger         *slog.Logger // the default is slog.Default
 
-	// Chat sends a sentence for people, as the incoming webhooks of Slack and Mattermost expect it. Secrets are then optional. The
-	// sentence has a request's ID, the person's name, and the person's reason, which can't mention people or make links.
+	// Chat sends sentences for people, as the incoming webhooks of Slack and Mattermost expect them. Secrets are then optional.
+	// A sentence has a request's ID, the person's name, and the person's reason, which can't mention people or make links.
+	//
+	// All senders of a store together post at most one message a second, and after five in a row, one each 30 seconds. They
+	// post none during Retry-After. Notices that are due together become one message, which says what is true at that time. A
+	// chat gets nothing that ended before its first sender started. If the store isn't a driver.Pacer, each sender keeps its
+	// own pace, and each start counts as the first.
 	Chat bool
-	// Link is the URL at which people read a request for approval, with {id} in place of its operation's ID. It is optional.
+	// Link is the URL at which people read a request for approval, with {id} in place of its operation's ID. The default is
+	// the request's page at Console.
 	Link string
+	// Console is the URL of the console, such as https://pawl.example.com/console. It is optional. Notices link to its pages.
+	Console string
+	// Approvals is the store's desk. It is optional. With it, notices count approvals by the present rules, and have the
+	// display names from the list of people. Without it, they count by the rule that each request has recorded last.
+	Approvals *approvals.Desk
+	// Proxy is the URL of a proxy for all requests of the sender, such as http://proxy.internal:3128. It can have a user and a
+	// password. By default, the sender uses no proxy, even if HTTPS_PROXY is set.
+	//
+	// The proxy can have any address. It resolves the receiver's name, so only the proxy can refuse a private address behind
+	// that name.
+	Proxy string
 }
 
 // Sender tells one receiver what happened to the operations and the requests for approval of a store.
@@ -61,8 +74,8 @@ type SenderOptions struct {
 //	{"type": "operation.waiting", "timestamp": "2026-12-17T11:38:25Z",
 //	 "data": {"id": "6ecc88c3-9a6a-4b60-a454-9dfc3abead4d", "kind": "refund.create", "tenant": "acme", "status": "needs_reconciliation"}}
 //
-// For a request for approval, the type is request.waiting, request.answered, or request.expired, and the status is the request's.
-// The notices of one request arrive in order.
+// For a request for approval, the type is request.waiting, request.answered, request.expiring, or request.expired. The status is
+// the request's, and the data also have "approvals": {"given": 1, "needed": 2}. The notices of one request arrive in order.
 //
 // The receiver accepts a webhook with any status from 200 to 299. Otherwise, the sender tries again, at first after some seconds,
 // and later each hour, until the store deletes the operation. Retry-After extends a pause, up to an hour. After the
@@ -70,11 +83,12 @@ type SenderOptions struct {
 //
 // A request can arrive twice, with the same webhook-id. The status is the one at the time of the request.
 type Sender struct {
-	store    driver.Notifier
+	store    driver.Store
+	notifier driver.Notifier
 	requests desk.Notices
 	url      string
 	chat     bool
-	link     string
+	links    links
 	secrets  []*standard.Webhook
 	events   []string
 	client   *http.Client
@@ -89,30 +103,30 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	if o == nil {
 		o = &SenderOptions{}
 	}
-	s := &Sender{url: receiver, events: o.Events, log: o.Logger, chat: o.Chat, link: o.Link}
-	all := []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled, driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired}
-	if s.events == nil {
-		s.events = slices.DeleteFunc(slices.Clone(all), func(event string) bool { return o.Chat && event == driver.EventSettled })
+	notifier, ok := store.(driver.Notifier)
+	if !ok {
+		return nil, misconfigured("a %T can't keep which webhooks must be sent; use another store", store)
 	}
+	s := &Sender{store: store, notifier: notifier, requests: desk.NoticesOf(store), url: receiver, chat: o.Chat, log: o.Logger}
 	if s.log == nil {
 		s.log = slog.Default()
 	}
-	var ok bool
-	if s.store, ok = store.(driver.Notifier); !ok {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "a %T can't keep which webhooks must be sent; use another store", store)
-	}
-	s.requests = desk.NoticesOf(store)
-	if u, err := url.Parse(o.Link); o.Link != "" && (err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || strings.ContainsAny(o.Link, " <>")) {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "the link %q must be a URL such as https://pawl.example.com/console/requests/{id}", o.Link)
-	}
-	for _, event := range s.events {
-		if !slices.Contains(all, event) {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "the event %q is unknown; use some of %s", event, strings.Join(all, ", "))
+	if o.Approvals != nil {
+		d := core.Unseal(o.Approvals)
+		if d == nil || d.Notices().StoreID() != store.Identity().StoreID {
+			return nil, misconfigured("Approvals must be a desk that approvals.New has created on the sender's store")
 		}
+		s.requests = d.Notices()
 	}
-	// The URL can have a secret, so no error shows it.
-	if u, err := url.Parse(receiver); err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || o.AllowAddresses == nil) {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "the URL of a webhook's receiver must begin with https://, or with http:// if allow_addresses or AllowAddresses has its private address%s", spelling.Hint(receiver))
+	var err error
+	if s.links, err = linksOf(o); err != nil {
+		return nil, err
+	}
+	if s.events, err = eventsOf(o); err != nil {
+		return nil, err
+	}
+	if s.client, err = clientFor(receiver, o); err != nil {
+		return nil, err
 	}
 	for _, secret := range secrets {
 		w, err := standardSecret(secret)
@@ -124,63 +138,111 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	if len(s.secrets) == 0 && !o.Chat {
 		return nil, errNoSecret()
 	}
-	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { return checkAddress(address, o.AllowAddresses) }}
-	s.client = httpclient.With(&http.Transport{ // without a proxy
-		DialContext: dialer.DialContext, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: sendAtOnce, IdleConnTimeout: time.Minute,
-	})
-	s.client.Timeout, s.client.CheckRedirect = sendTimeout, httpclient.NoRedirect
 	return s, nil
 }
 
-func errNoSecret() error {
-	return driver.Errorf(driver.ErrMisconfigured, "a webhook needs a secret to sign it: text in base64, such as from openssl rand -base64 32")
+func misconfigured(format string, args ...any) error {
+	return driver.Errorf(driver.ErrMisconfigured, format, args...)
 }
 
-// checkAddress refuses an address that only this network can reach, unless it is allowed. It sees the address after the
-// name was resolved, so no change of the name can evade it.
-func checkAddress(address string, allowed []netip.Prefix) error {
-	to, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return err
+func errNoSecret() error {
+	return misconfigured("a webhook needs a secret to sign it: text in base64, such as from openssl rand -base64 32")
+}
+
+func eventsOf(o *SenderOptions) ([]string, error) {
+	all := []string{
+		driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled,
+		driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpiring, driver.EventRequestExpired,
 	}
-	ip := to.Addr().Unmap().WithZone("")
-	contains := func(p netip.Prefix) bool { return p.Contains(ip) }
-	if slices.ContainsFunc(allowed, contains) {
-		return nil
+	for _, event := range o.Events {
+		if !slices.Contains(all, event) {
+			return nil, misconfigured("the event %q is unknown; use some of %s", event, strings.Join(all, ", "))
+		}
 	}
-	// Of IPv6, only 2000::/3 is public. Parts of it lead to addresses of IPv4, which can be private.
-	special := []string{
-		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24", "192.168.0.0/16",
-		"198.18.0.0/15", "224.0.0.0/3", "::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
+	if o.Events != nil {
+		return slices.Clone(o.Events), nil
 	}
-	if slices.ContainsFunc(special, func(p string) bool { return contains(netip.MustParsePrefix(p)) }) {
-		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it", ip)
+	unwanted := driver.EventRequestExpiring // a program that was written for a release can refuse an unknown type
+	if o.Chat {
+		unwanted = driver.EventSettled
 	}
-	return nil
+	return slices.DeleteFunc(all, func(event string) bool { return event == unwanted }), nil
+}
+
+// links are the addresses of the pages for people. Each is empty if there is no such page.
+type links struct {
+	request, operation             string // with {id}
+	inbox, operations, needsPerson string
+}
+
+func linksOf(o *SenderOptions) (l links, _ error) {
+	if o.Link != "" && !isPage(o.Link) {
+		return l, misconfigured("the link %q must be a URL such as https://pawl.example.com/console/requests/{id}", o.Link)
+	}
+	if o.Console != "" {
+		if !isPage(o.Console) {
+			return l, misconfigured("the console's URL %q must be one such as https://pawl.example.com/console", o.Console)
+		}
+		console := strings.TrimSuffix(o.Console, "/")
+		l = links{
+			request:     console + "/requests/{id}",
+			operation:   console + "/operations/{id}",
+			inbox:       console + "/",
+			operations:  console + "/operations",
+			needsPerson: console + "/operations?view=person",
+		}
+	}
+	if o.Link != "" {
+		l.request = o.Link
+	}
+	return l, nil
+}
+
+func isPage(link string) bool {
+	u, err := url.Parse(link)
+	return err == nil && u.Host != "" && (u.Scheme == "https" || u.Scheme == "http") && !strings.ContainsAny(link, " <>")
 }
 
 // Run sends webhooks until ctx ends. It then cancels those that are being sent, and another sender sends them again.
 func (s *Sender) Run(ctx context.Context) {
 	defer s.client.CloseIdleConnections()
+	send := s.send
+	if s.chat {
+		c := s.newChat()
+		defer c.leave(ctx)
+		send = c.send
+	}
+	var planAt time.Time
 	for ctx.Err() == nil {
-		done, err := s.send(ctx)
-		if err != nil && ctx.Err() == nil {
-			s.log.LogAttrs(ctx, slog.LevelWarn, "pawl: webhooks not sent, or not accepted", slog.String("error", err.Error()))
+		if start := time.Now(); s.tells(driver.EventRequestExpiring) && !start.Before(planAt) {
+			s.warn(ctx, s.requests.PlanReminders(ctx))
+			pause := max(planEvery, 100*time.Since(start)) // very many requests must not keep the store busy
+			planAt = start.Add(min(pause, 10*time.Minute))
 		}
+		done, err := send(ctx)
+		s.warn(ctx, err)
 		if done == 0 {
 			wait.Sleep(ctx, time.Second)
 		}
 	}
 }
 
+func (s *Sender) tells(event string) bool { return slices.Contains(s.events, event) }
+
+func (s *Sender) warn(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "pawl: webhooks not sent, or not accepted", slog.String("error", err.Error()))
+	}
+}
+
 // send sends some of the webhooks that are due. It returns how many were accepted or skipped, and one of the errors.
 func (s *Sender) send(ctx context.Context) (done int, err error) {
-	notices, done, err := s.take(ctx)
-	errs := make(chan error, len(notices))
-	for _, n := range notices {
-		go func() { errs <- s.deliver(ctx, n) }()
+	messages, done, err := s.take(ctx)
+	errs := make(chan error, len(messages))
+	for _, m := range messages {
+		go func() { errs <- s.deliver(ctx, m) }()
 	}
-	for range notices {
+	for range messages {
 		if e := <-errs; e != nil {
 			err = e
 		} else {
@@ -191,70 +253,23 @@ func (s *Sender) send(ctx context.Context) (done int, err error) {
 }
 
 // deliver sends one webhook, and writes whether it was accepted.
-func (s *Sender) deliver(ctx context.Context, n message) error {
-	problem, retryAfter := s.post(ctx, n)
-	pause := wait.Backoff{First: 5 * time.Second, Longest: time.Hour}.After(n.attempts)
+func (s *Sender) deliver(ctx context.Context, m message) error {
+	body, err := m.body(time.Now())
+	if err != nil {
+		return err
+	}
+	r := s.post(ctx, m.id, body)
+	pause := wait.Backoff{First: firstRetry, Longest: time.Hour}.After(m.attempts)
 	pause = pause/2 + rand.N(pause/2)
-	if ctx.Err() != nil {
+	switch {
+	case r.gone:
+		pause = untilRetried
+	case ctx.Err() != nil:
 		pause = 0
 	}
-	err := n.answer(context.WithoutCancel(ctx), problem, max(pause, retryAfter))
-	if err == nil && problem != "" {
-		err = fmt.Errorf("%s of operation %s, attempt %d: %s", n.event, n.data.ID, n.attempts, problem)
+	err = m.answer(context.WithoutCancel(ctx), r.problem, max(pause, r.retryAfter))
+	if err == nil && r.problem != "" {
+		err = fmt.Errorf("%s of operation %s, attempt %d: %s", m.event, m.data.ID, m.attempts, r.problem)
 	}
 	return err
-}
-
-// post sends one webhook. It returns why the receiver didn't accept it, or "", and how long the receiver wants no retry.
-func (s *Sender) post(ctx context.Context, n message) (problem string, retryAfter time.Duration) {
-	now := time.Now()
-	body, err := n.body(s.chat, now)
-	if err != nil {
-		return err.Error(), 0
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(body))
-	if err != nil {
-		return "the URL can't be used", 0
-	}
-	var signatures []string
-	for _, secret := range s.secrets {
-		signature, _ := secret.Sign(n.id, now, body) // it never fails
-		signatures = append(signatures, signature)
-	}
-	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set(standard.HeaderWebhookID, n.id)
-	r.Header.Set(standard.HeaderWebhookTimestamp, fmt.Sprint(now.Unix()))
-	r.Header.Set(standard.HeaderWebhookSignature, strings.Join(signatures, " "))
-	response, err := s.client.Do(r)
-	if err != nil {
-		return problemOf(err), 0
-	}
-	_, _ = io.CopyN(io.Discard, response.Body, 1<<10) // only the status counts, but a short body keeps the connection usable
-	_ = response.Body.Close()
-	if response.StatusCode == http.StatusGone {
-		return "the response has the status 410; to send it again, run pawl notices --retry", untilRetried
-	}
-	if response.StatusCode < 200 || response.StatusCode > 299 {
-		return fmt.Sprintf("the response has the status %d", response.StatusCode), httpclient.RetryAfter(response.Header)
-	}
-	return "", 0
-}
-
-// problemOf returns why there is no response, without the URL and without text of the receiver.
-func problemOf(err error) string {
-	var wrong *url.Error
-	if errors.As(err, &wrong) && wrong.Timeout() {
-		return fmt.Sprintf("no response within %v", sendTimeout)
-	}
-	var network *net.OpError
-	var certificate *tls.CertificateVerificationError
-	switch {
-	case errors.Is(err, context.Canceled):
-		return "the sender stopped"
-	case errors.As(err, &network):
-		return network.Error()
-	case errors.As(err, &certificate):
-		return certificate.Error() + secret.AuthorityHint(err)
-	}
-	return "the connection ended without a valid response"
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/uuid"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -287,7 +288,8 @@ func TestSender_Unreachable(t *testing.T) {
 		{private, gone.URL, "refused"},
 	} {
 		c.from.url = c.url + "/?token=hush"
-		if problem, _ := c.from.post(t.Context(), message{}); !strings.Contains(problem, c.want) || strings.Contains(problem, "hush") {
+		problem := c.from.post(t.Context(), "", nil).problem
+		if !strings.Contains(problem, c.want) || strings.Contains(problem, "hush") {
 			t.Errorf("the problem with %s is %q, want %q", c.url, problem, c.want)
 		}
 	}
@@ -422,6 +424,11 @@ func TestNewSender_Mistakes(t *testing.T) {
 		{s, "https://a.example", []string{newSecret, ""}, nil},
 		{s, "https://a.example", []string{"hush!"}, nil},
 		{s, "https://a.example", []string{newSecret}, &SenderOptions{Events: []string{"wait"}}},
+		{s, "https://a.example", []string{newSecret}, &SenderOptions{Console: "/console"}},
+		{s, "https://a.example", []string{newSecret}, &SenderOptions{Approvals: &approvals.Desk{}}},
+		{s, "https://a.example", []string{newSecret}, &SenderOptions{Proxy: "user:hush@proxy.example:3128"}},
+		{s, "https://a.example", []string{newSecret}, &SenderOptions{Proxy: "ftp://user:hush@proxy.example"}},
+		{s, "https://127.0.0.1/hush", []string{newSecret}, &SenderOptions{Proxy: "http://proxy.example"}},
 	} {
 		if _, err := NewSender(c.store, c.url, c.secrets, c.o); driver.ClassOf(err) != driver.ErrMisconfigured || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%+v: the error is %v, want misconfigured", c, err)

@@ -122,9 +122,11 @@ notify: {format: slack, url_file: chat.url, allow_addresses: [127.0.0.0/8], `+se
 	if !errors.Is(err, pawl.ErrExpired) {
 		t.Fatalf("the error is %v", err)
 	}
-	for _, want := range []string{"`alice` asks for approval of `t-1`", "has expired"} {
-		if text := <-texts; !regexp.MustCompile(`^\{"text":".*` + want + `.*` + link + `[-\w]{36}"`).Match(text) {
-			t.Errorf("the chat got %s, want %s", text, want)
+	for expired := false; !expired; { // the question comes first only if the sender sees it while it waits
+		text := <-texts
+		expired = strings.Contains(string(text), "has expired")
+		if !regexp.MustCompile(`^\{"text":".*t-1.*` + link + `[-\w]{36}"`).Match(text) {
+			t.Fatalf("the chat got %s, want the request with its link", text)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func layers() map[string][]string {
 		"telemetry": {
 			".", "driver", "internal/access", "github.com/prometheus/client_golang", "go.opentelemetry.io/otel",
 		},
-		"webhook": with(engine, ".", "internal/desk", "internal/httpclient", "internal/place", "internal/secret",
+		"webhook": with(engine, ".", "approvals", "internal/desk", "internal/httpclient", "internal/place", "internal/secret",
 			"github.com/standard-webhooks/standard-webhooks"),
 
 		// Only the command links these.

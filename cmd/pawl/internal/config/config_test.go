@@ -175,6 +175,7 @@ func TestPasswords(t *testing.T) {
 		}
 	}
 	c.Notify.URL = "https://alerts.example.com/pawl?token=ABC123"
+	c.Notify.Proxy = "http://pawl:ABC123@proxy.example:3128"
 	if strings.Contains(c.String(), "ABC123") {
 		t.Errorf("the receiver's token is printed:\n%s", c)
 	}

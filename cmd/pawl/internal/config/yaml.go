@@ -174,7 +174,10 @@ func choices(t reflect.Type) (values []string) {
 	case reflect.TypeFor[Level]():
 		return []string{"debug", "info", "warn", "error"}
 	case reflect.TypeFor[Event]():
-		return []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled, driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired}
+		return []string{
+			driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled,
+			driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpiring, driver.EventRequestExpired,
+		}
 	}
 	return values
 }

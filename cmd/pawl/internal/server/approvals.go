@@ -10,7 +10,7 @@ import (
 	"github.com/pawl-go/pawl/internal/desk"
 )
 
-// openDesk turns the configured rules on. A check only reads them, and gets nil.
+// openDesk returns a desk with the configured rules, and writes nothing. A check gets nil.
 func (p *process) openDesk(ctx context.Context, gate *pawl.Gate) (*approvals.Desk, error) {
 	d, err := desk.New(core.Unseal(gate), p.started.Rules())
 	if err != nil {
@@ -27,5 +27,5 @@ func (p *process) openDesk(ctx context.Context, gate *pawl.Gate) (*approvals.Des
 	}
 	var public approvals.Desk
 	core.SealInto(&public, d)
-	return &public, d.Guard(ctx)
+	return &public, nil
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
@@ -41,9 +42,6 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 	}
 	p.metrics = telemetry.New(s, kinds...)
 	options.OnEvent = p.metrics.OnEvent
-	if p.sender, err = openSender(p.started, s, p.warn); err != nil {
-		return err
-	}
 	handlers, err := providerfile.Handlers(p.started, p.warn)
 	if err != nil {
 		return err
@@ -56,6 +54,14 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 	core.Unseal(gate).AllowOnly(p.started.AllowedKinds())
 	if options.Approvals, err = p.openDesk(ctx, gate); err != nil {
 		return err
+	}
+	if p.sender, err = openSender(p.started, s, options.Approvals, p.warn); err != nil {
+		return err
+	}
+	if !p.checking { // after the sender, because a first rule locks out older versions for good
+		if err := p.desk.Guard(ctx); err != nil {
+			return err
+		}
 	}
 	p.api, err = service.New(ctx, gate, func(ctx context.Context, token string) (service.Credential, error) {
 		return p.callers.Load().authenticate(ctx, token)
@@ -108,7 +114,7 @@ func (p *process) route(gate *pawl.Gate) error {
 }
 
 // openSender returns nil if the configuration names no receiver.
-func openSender(c config.Config, s driver.Store, warn func(...string)) (*webhook.Sender, error) {
+func openSender(c config.Config, s driver.Store, d *approvals.Desk, warn func(...string)) (*webhook.Sender, error) {
 	n := c.Notify
 	if n.URLFile != "" {
 		urls, err := secretsIn(n.URLFile, warn)
@@ -125,7 +131,7 @@ func openSender(c config.Config, s driver.Store, warn func(...string)) (*webhook
 	if err != nil || n.URL == "" {
 		return nil, err
 	}
-	o := webhook.SenderOptions{Chat: n.Chat(), Link: cmp.Or(n.Link, requestPage(c.Console))}
+	o := webhook.SenderOptions{Chat: n.Chat(), Link: n.Link, Console: consoleLink(c.Console), Approvals: d, Proxy: n.Proxy}
 	for _, e := range n.Events {
 		o.Events = append(o.Events, string(e))
 	}

@@ -94,12 +94,12 @@ func (c *consoles) current() (*console.Console, error) {
 	return next, nil
 }
 
-// requestPage returns the link for notices. It is empty unless the console's URL has a host.
-func requestPage(c config.Console) string {
+// consoleLink returns the console's URL for notices. It is empty unless that URL has a host.
+func consoleLink(c config.Console) string {
 	if !strings.HasPrefix(c.URL, "https://") && !strings.HasPrefix(c.URL, "http://") {
 		return ""
 	}
-	return strings.TrimSuffix(c.URL, "/") + "/requests/{id}"
+	return c.URL
 }
 
 // askersLink returns the link for responses. Unlike one in a notice, it can be a path, because the asker knows the server.

@@ -1,0 +1,198 @@
+package webhook
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	standard "github.com/standard-webhooks/standard-webhooks/libraries/go"
+
+	"github.com/pawl-go/pawl/internal/httpclient"
+	"github.com/pawl-go/pawl/internal/secret"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// clientFor returns the HTTP client for a receiver. Its URL and the proxy's can have secrets, so no error shows them.
+func clientFor(receiver string, o *SenderOptions) (*http.Client, error) {
+	to, err := url.Parse(receiver)
+	if err != nil || to.Host == "" || to.Scheme != "https" && (to.Scheme != "http" || o.AllowAddresses == nil) {
+		return nil, misconfigured("the URL of a webhook's receiver must begin with https://, "+
+			"or with http:// if allow_addresses or AllowAddresses has its private address%s", spelling.Hint(receiver))
+	}
+	allowed := slices.Clone(o.AllowAddresses)
+	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { return checkAddress(address, allowed) }}
+	transport := &http.Transport{
+		DialContext:         dialer.DialContext,
+		ForceAttemptHTTP2:   true,
+		MaxIdleConnsPerHost: sendAtOnce,
+		IdleConnTimeout:     time.Minute,
+	}
+	if o.Proxy != "" {
+		proxy, err := proxyFor(to, o)
+		if err != nil {
+			return nil, err
+		}
+		dialer.Control = nil // each connection goes to the proxy, which the operator has named
+		transport.Proxy = http.ProxyURL(proxy)
+		transport.OnProxyConnectResponse = checkTunnel
+	}
+	client := httpclient.With(transport)
+	client.Timeout = sendTimeout
+	client.CheckRedirect = httpclient.NoRedirect
+	return client, nil
+}
+
+func proxyFor(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
+	proxy, err := url.Parse(o.Proxy)
+	if err != nil || proxy.Hostname() == "" || !slices.Contains([]string{"http", "https", "socks5", "socks5h"}, proxy.Scheme) {
+		return nil, misconfigured("the proxy for notices must be a URL that begins with http://, https://, or socks5://, "+
+			"such as http://proxy.internal:3128%s", spelling.Hint(o.Proxy))
+	}
+	if ip, err := netip.ParseAddr(receiver.Hostname()); err == nil {
+		if err := checkAddress(netip.AddrPortFrom(ip, 0).String(), o.AllowAddresses); err != nil {
+			return nil, misconfigured("the receiver of notices: %w", err)
+		}
+	}
+	return proxy, nil
+}
+
+// tunnelError is the status with which a proxy has refused to connect. The error of net/http would have the proxy's text.
+type tunnelError int
+
+func (status tunnelError) Error() string {
+	return fmt.Sprintf("the proxy refused the connection with the status %d", int(status))
+}
+
+func checkTunnel(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
+	if response.StatusCode != http.StatusOK {
+		return tunnelError(response.StatusCode)
+	}
+	return nil
+}
+
+// checkAddress refuses an address that only this network can reach, unless it is allowed. It sees the address after the
+// name was resolved, so no change of the name can evade it.
+func checkAddress(address string, allowed []netip.Prefix) error {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return err
+	}
+	ip := to.Addr().Unmap().WithZone("")
+	contains := func(p netip.Prefix) bool { return p.Contains(ip) }
+	if slices.ContainsFunc(allowed, contains) {
+		return nil
+	}
+	// Of IPv6, only 2000::/3 is public. Parts of it lead to addresses of IPv4, which can be private.
+	special := []string{
+		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24", "192.168.0.0/16",
+		"198.18.0.0/15", "224.0.0.0/3", "::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
+	}
+	if slices.ContainsFunc(special, func(p string) bool { return contains(netip.MustParsePrefix(p)) }) {
+		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it", ip)
+	}
+	return nil
+}
+
+// receipt is the end of one HTTP request.
+type receipt struct {
+	problem    string        // why the receiver didn't accept it, or ""
+	retryAfter time.Duration // how long the receiver wants no retry
+	gone       bool          // the receiver wants no retry at all
+}
+
+// post sends one webhook.
+func (s *Sender) post(ctx context.Context, id string, body []byte) receipt {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(body))
+	if err != nil {
+		return receipt{problem: "the URL can't be used"}
+	}
+	now := time.Now()
+	var signatures []string
+	for _, secret := range s.secrets {
+		signature, _ := secret.Sign(id, now, body) // it never fails
+		signatures = append(signatures, signature)
+	}
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set(standard.HeaderWebhookID, id)
+	request.Header.Set(standard.HeaderWebhookTimestamp, fmt.Sprint(now.Unix()))
+	request.Header.Set(standard.HeaderWebhookSignature, strings.Join(signatures, " "))
+	response, err := s.client.Do(request)
+	if err != nil {
+		return receipt{problem: problemOf(err)}
+	}
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the status decides, even if the body breaks off
+	if response.StatusCode >= 200 && response.StatusCode <= 299 {
+		return receipt{}
+	}
+	r := receipt{
+		problem:    fmt.Sprintf("the response has the status %d", response.StatusCode),
+		retryAfter: httpclient.RetryAfter(response.Header),
+		gone:       response.StatusCode == http.StatusGone,
+	}
+	if word := slackError(text); s.chat && word != "" {
+		r.problem += " (" + word + ")"
+	}
+	if r.gone {
+		r.problem += "; to send it again, run pawl notices --retry"
+	}
+	return r
+}
+
+// slackError returns the error word in a response of Slack, or "". Any other text could quote the message or the URL, so it
+// must not reach the log [S2]. The words are from these pages:
+//
+//	https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks#handling_errors
+//	https://docs.slack.dev/changelog/2016-05-17-changes-to-errors-for-incoming-webhooks
+//
+// The exception is rate_limited, an error of chat.postMessage, which a webhook's 429 has in a JSON object.
+func slackError(body []byte) string {
+	documented := []string{
+		"action_prohibited", "channel_is_archived", "channel_not_found", "invalid_payload", "invalid_token", "no_active_hooks",
+		"no_service", "no_service_id", "no_team", "no_text", "posting_to_general_channel_denied", "rate_limited", "rollup_error",
+		"team_disabled", "too_many_attachments", "user_not_found",
+	}
+	word := string(bytes.TrimSpace(body))
+	var object struct{ Error string }
+	if json.Unmarshal(body, &object) == nil {
+		word = object.Error
+	}
+	if !slices.Contains(documented, word) {
+		return ""
+	}
+	return word
+}
+
+// problemOf returns why there is no response, without the URL and without text of the receiver.
+func problemOf(err error) string {
+	var wrong *url.Error
+	if errors.As(err, &wrong) && wrong.Timeout() {
+		return fmt.Sprintf("no response within %v", sendTimeout)
+	}
+	var tunnel tunnelError
+	var network *net.OpError
+	var certificate *tls.CertificateVerificationError
+	switch {
+	case errors.Is(err, context.Canceled):
+		return "the sender stopped"
+	case errors.As(err, &tunnel):
+		return tunnel.Error()
+	case errors.As(err, &network):
+		return network.Error()
+	case errors.As(err, &certificate):
+		return certificate.Error() + secret.AuthorityHint(err)
+	}
+	return "the connection ended without a valid response"
+}
