@@ -81,11 +81,11 @@ func TestLostResponseIsNeverAskedAgain(t *testing.T) { // [T2]
 				prepare(w)
 				id := w.call("waiting", "write", writeA).id
 				w.approve(id)
-				time.Sleep(time.Minute)
+				w.pass(time.Minute)
 				w.lacks(w.call(open, "write", writeA).text, againArgument)
 				w.behave(nil)
 				w.call("succeeded", "credit", smallCredit)
-				time.Sleep(2 * time.Hour)
+				w.pass(2 * time.Hour)
 				w.equal("after another success", w.call(open, "write", writeA).id, id)
 				w.equal("with pawl_again", w.call(open, "write", again(id, writeA)).id, id)
 			})
@@ -140,7 +140,7 @@ func TestFetchingAResultAsksNothing(t *testing.T) {
 	inWorld(t, func(w *world) {
 		ids, arguments := w.askInOrder(3)
 		w.approve(ids...)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		for i, id := range ids {
 			r := w.call("succeeded", "write", arguments[i])
 			w.equal("the request", r.id, id)
@@ -158,9 +158,9 @@ func needsAPerson(w *world) bool {
 	w.behave(nil)
 	for _, end := range []func(){
 		func() { w.answer(id, false) },
-		func() { w.answer(id, false); time.Sleep(2 * time.Hour) },
-		func() { w.stop(); time.Sleep(25 * time.Hour) },
-		func() { w.stop(); w.approve(id); time.Sleep(time.Hour) },
+		func() { w.answer(id, false); w.pass(2 * time.Hour) },
+		func() { w.stop(); w.pass(25 * time.Hour) },
+		func() { w.stop(); w.approve(id); w.pass(time.Hour) },
 		func() {},
 	} {
 		r := w.try("credit", again(id, smallCredit))
@@ -266,7 +266,7 @@ func TestFetchingResultsAfterARestartAsksNothing(t *testing.T) {
 			return text("done"), nil
 		})
 		w.approve(ids...)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		w.start()
 		for i, id := range ids {
 			w.equal("the request", w.call("succeeded", "write", arguments[i]).id, id)

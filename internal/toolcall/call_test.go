@@ -51,12 +51,12 @@ func TestListedMetaIsPartOfTheCall(t *testing.T) {
 		w.options.Meta = nil
 		w.start()
 		w.approve(b)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		w.equal("the status", w.review(b).Status, "approved")
 		w.options.Meta = []string{"tenant"}
 		w.start()
-		time.Sleep(time.Minute)
-		w.has(string(w.calls[0]["_meta"]), `"tenant":"b"`, MetaOperation)
+		w.pass(time.Minute)
+		w.has(w.firstMeta(), `"tenant":"b"`, MetaOperation)
 	})
 }
 
@@ -65,10 +65,10 @@ func TestUnlistedMetaGetsAWarning(t *testing.T) {
 		id := w.withMeta(`{"tenant":"secret","progressToken":1,"traceparent":"t","io.modelcontextprotocol/logLevel":"info"}`).id
 		w.equal("the warning", w.review(id).Why, `Warning: the call has "tenant" in _meta, which the tool won't get.`)
 		w.approve(id)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		w.stop()
 		w.has(w.log.String(), "--meta", "tenant")
-		w.lacks(w.log.String()+string(w.calls[0]["_meta"]), "secret")
+		w.lacks(w.log.String()+w.firstMeta(), "secret")
 	})
 }
 
@@ -77,7 +77,7 @@ func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
 		large := strings.Repeat("x", 70000)
 		w.respond(text(large), nil)
 		w.approve(w.call("waiting", "write", writeA).id)
-		time.Sleep(30 * time.Minute)
+		w.pass(30 * time.Minute)
 
 		canceled, cancel := context.WithCancel(w.Context())
 		cancel()
@@ -121,9 +121,9 @@ func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
 				}}
 			})
 			w.approve(w.call("waiting", "write", writeA).id)
-			time.Sleep(5 * time.Minute)
+			w.pass(5 * time.Minute)
 			w.has(w.call(open, "write", writeA).text, "too late")
-			time.Sleep(10 * time.Minute)
+			w.pass(10 * time.Minute)
 			r := w.call(want, "write", writeA)
 			w.equal("the first delivery", r.text == "late", want == "succeeded")
 			w.lacks(r.text, againArgument)
@@ -135,7 +135,7 @@ func TestErrorKeepsItsCodeAndData(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.respond(nil, &Error{Code: 4711, Message: "no account", Data: []byte(`{"field":"account"}`)})
 		w.approve(w.call("waiting", "write", writeA).id)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		r := w.call(open, "write", writeA)
 		w.has(r.text, "4711", `{"field":"account"}`)
 		const want = `{"code":4711,"message":"no account","data":{"field":"account"}}`
@@ -152,7 +152,7 @@ func TestClientGetsTheAddressForSigningIn(t *testing.T) {
 			w.respond(nil, signIn)
 			id := w.call("waiting", "write", writeA).id
 			w.approve(id)
-			time.Sleep(time.Minute)
+			w.pass(time.Minute)
 			w.equal("the error", w.try("write", writeA).err, error(signIn))
 			w.equal("the status", w.review(id).Status, status)
 			w.lacks(w.review(id).Reason, "accounts.example")
@@ -187,7 +187,7 @@ func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.behave(askTwice)
 		w.approve(w.call("waiting", "write", writeA).id)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		answer := func(question reply, with string) reply {
 			params := paramsOf("write", writeA)
 			params["requestState"] = question.result["requestState"]
@@ -209,7 +209,7 @@ func TestUnansweredQuestionIsNoLostResponse(t *testing.T) {
 		w.behave(askTwice)
 		id := w.call("waiting", "write", writeA).id
 		w.approve(id)
-		time.Sleep(5 * time.Minute)
+		w.pass(5 * time.Minute)
 		w.has(w.call(open, "write", writeA).text, "a question", againArgument)
 		w.call("waiting", "write", again(id, writeA))
 	})
@@ -271,7 +271,7 @@ func TestOperatorHasTheLastWord(t *testing.T) {
 		_, err := w.holder.Free(w.Context(), w.serve, "write")
 		w.has(fmt.Sprint(err), "doesn't allow")
 		w.approve(id)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		w.equal("calls of a tool that was refused after the asking", w.ran(), "")
 	})
 }

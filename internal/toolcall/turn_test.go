@@ -44,13 +44,13 @@ func runsInOrder(w *world, seed uint64) bool {
 		if i == restartAt {
 			w.stop()
 		}
-		time.Sleep(time.Duration(random.IntN(2)*random.IntN(700)) * time.Millisecond)
+		w.pass(time.Duration(random.IntN(2)*random.IntN(700)) * time.Millisecond)
 		w.approve(id)
 	}
 	if w.holder == nil {
 		w.start()
 	}
-	time.Sleep(time.Minute)
+	w.pass(time.Minute)
 	return w.ran() == strings.Join(arguments, " ") && overlapped.Load() == 0
 }
 
@@ -92,7 +92,7 @@ func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
 		w.stop()
 		w.approve(ids[2], ids[0], ids[1])
 		w.start()
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		w.equal("the order", w.ran(), strings.Join(arguments, " "))
 	})
 }
@@ -120,7 +120,7 @@ func TestWhatBlocksNoOtherCall(t *testing.T) { // [T1]
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				first(w, w.call("waiting", "write", `{"n":1}`).id)
-				time.Sleep(5 * time.Second)
+				w.pass(5 * time.Second)
 				w.behave(nil)
 				w.call("succeeded", "credit", `{"amount":1}`)
 			})
@@ -136,7 +136,7 @@ func TestCallThatWasNotSentKeepsItsPlace(t *testing.T) {
 		})
 		ids, _ := w.askInOrder(2)
 		w.approve(ids...)
-		time.Sleep(time.Minute)
+		w.pass(time.Minute)
 		w.equal("the attempts", w.ran(), `{"n":1} {"n":1} {"n":2}`)
 	})
 }

@@ -138,6 +138,19 @@ func (w *world) ran() string {
 	return strings.Join(all, " ")
 }
 
+// firstMeta returns the _meta of the first call that reached a tool.
+func (w *world) firstMeta() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return string(w.calls[0]["_meta"])
+}
+
+// pass moves the clock, and waits until the holder rests. A sleep alone races with the holder's timers of the same instant.
+func (w *world) pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // reply is what an agent gets for a call.
 type reply struct {
 	result           Object
