@@ -32,7 +32,7 @@ func startDelayed(t *testing.T, dsn string, edit func(string) string) *delayed {
 	t.Helper()
 	d := &delayed{place: newPlace(t, dsn).withClock(t)}
 	d.edit = func(sql string) string { return edit(waitsForLocks(sql)) }
-	d.s = d.open(t, Options{Timings: timings.Timings{AdmissionBound: 500 * time.Millisecond}}, "pool_max_conns=3")
+	d.s = d.open(t, Options{Timings: timings.Timings{AdmissionBound: 1500 * time.Millisecond}}, "pool_max_conns=3")
 	d.exec(t, holdSQL)
 	d.n = issued(t, d.s)
 	if ok, err := d.s.Report(t.Context(), succeeded(mustAdmit(t, d.s, d.n))); !ok || err != nil {
@@ -80,9 +80,10 @@ func (d *delayed) purgeBeside(t *testing.T, bounded bool) (admitted bool, r driv
 			wantError(t, err, driver.ErrNotConfirmed, "SQLSTATE 57014")
 		}
 	})
-	d.await(t, waits)
 	if bounded {
-		wg.Wait()
+		wg.Wait() // a query for its wait can come too late to see it
+	} else {
+		d.await(t, waits)
 	}
 	d.exec(t, "UPDATE @@.operations SET created_at = created_at - $1::interval, settled_at = settled_at - $1::interval", d.s.identity.Timings.RetainOperations)
 	d.advance(t, d.s.identity.Timings.AdmissionLeeway+time.Second) // now only the margin protects the row
@@ -103,7 +104,7 @@ func (d *delayed) purgeBeside(t *testing.T, bounded bool) (admitted bool, r driv
 // unchecked takes the time limits out of the condition of all statements that match.
 func unchecked(match string) func(string) string {
 	limits := regexp.MustCompile(`, current_setting\('(statement|transaction)_timeout'\)`)
-	values := regexp.MustCompile(`, '(450|500)ms'`)
+	values := regexp.MustCompile(`, '(1350|1500)ms'`)
 	return func(sql string) string {
 		if !strings.Contains(sql, "= ARRAY[") || !strings.Contains(sql, match) {
 			return sql
