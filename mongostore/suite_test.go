@@ -78,6 +78,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 }
 
 func harness(servers []*mongotest.Server) storetest.New {
+	var opening sync.Mutex // new indexes wait for each other, and keep all writes of their server from a majority meanwhile
 	return func(t *testing.T, tm timings.Timings) storetest.Data {
 		uri, clock, wires := mongotest.URI(servers...), &storetest.Clock{}, map[driver.Store]*wire{}
 		refresh := func(ctx context.Context, _ time.Duration) error { // lateAdmissions has the real wait
@@ -89,6 +90,8 @@ func harness(servers []*mongotest.Server) storetest.New {
 		return storetest.Data{
 			Durable: true,
 			Open: func(t *testing.T) driver.Store {
+				opening.Lock()
+				defer opening.Unlock()
 				s, w := openWired(t, uri, Options{Timings: tm, now: clock.Now, wait: refresh})
 				wires[s] = w
 				return s

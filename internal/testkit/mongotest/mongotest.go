@@ -134,7 +134,16 @@ func (l Lab) server(program string, args ...string) *Server {
 
 // Mongod starts a server, and doesn't wait for it.
 func (l Lab) Mongod(args ...string) *Server {
-	return l.server("mongod", append(args, "--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")...)
+	args = append(args, "--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")
+
+	// Tests create thousands of tables on one server, and a checkpoint locks the schema until it has visited each. A new index
+	// waits for that lock with its place in the oplog, so no later write gets a majority: for 15 seconds on a busy machine.
+	// The journal keeps the data without checkpoints.
+	ownDelay := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--syncdelay") })
+	if l.Folder == "" && !ownDelay {
+		args = append(args, "--syncdelay=3600")
+	}
+	return l.server("mongod", args...)
 }
 
 // Start starts a server that was killed, and doesn't wait for it.
