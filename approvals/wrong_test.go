@@ -51,10 +51,26 @@ func wrongDesks() []wrongDesk {
 			name: "a full count approves", file: "count.go", caughtBy: "TestCountPerDay",
 			old: "case taken:", new: "case taken || WRONG:",
 		},
+		{
+			name: "a yes needs no second reading", file: "answer.go", caughtBy: "TestWarningThatAppearsIsReadFirst/memory",
+			old: "!d.hasRead(by, whole, w)", new: "!WRONG && !d.hasRead(by, whole, w)",
+		},
+		{
+			name: "only the newest requests are searched", file: "match.go", caughtBy: "TestSearchMissesNoRequest",
+			old: "if end.IsZero() {", new: "if WRONG || end.IsZero() {",
+		},
+		{
+			name: "a search forgets what it found", file: "match.go", caughtBy: "TestSearchMissesNoRequest",
+			old: "m.At.Before(first[a])", new: "!WRONG && m.At.Before(first[a])",
+		},
+		{
+			name: "a warning names what the person can't read", file: "warning.go", caughtBy: "TestWarningKeepsSecrets",
+			old: "if readable {", new: "if WRONG || readable {",
+		},
 	}
 }
 
-// TestWrongDesksAreCaught builds these tests once with all mistakes, and plants one at a time [Q3, Q7, Q11, Q12].
+// TestWrongDesksAreCaught builds these tests once with all mistakes, and plants one at a time [Q3, Q7, Q11, Q12, Q13].
 func TestWrongDesksAreCaught(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil || testing.Short() {
 		t.Skip("builds these tests again, and needs the go command")

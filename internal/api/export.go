@@ -50,9 +50,12 @@ func ExportOfOperations(f admin.Filter) Export {
 
 // ExportOfRequests describes what WriteReviewsCSV writes. An empty tenant selects all.
 func ExportOfRequests(f EventFilter, tenant string) Export {
-	e := Export{Of: OfRequests, Since: Time(f.Since), Until: Time(f.Until), Kinds: f.Kinds, For: f.For, Narrowed: f.Cursor != ""}
-	if f.Waiting {
+	e := Export{Of: OfRequests, Since: Time(f.Since), Until: Time(f.Until), Kinds: f.Kinds, For: f.For}
+	e.Narrowed = f.Cursor != "" || f.Search != "" || f.Answerable
+	if f.Waiting || f.Answerable {
 		e.Statuses = []string{rules.RequestWaiting}
+	} else if f.Status != "" {
+		e.Statuses = []string{f.Status}
 	}
 	if tenant != "" {
 		e.Tenants = []string{tenant}

@@ -72,3 +72,12 @@ func TestFormatOfCount(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestFormatOfMark(t *testing.T) {
+	d := &Desk{identity: driver.Identity{TokenKey: [32]byte{1, 2, 3}}}
+	row := driver.OperationID{4, 5, 6}
+	got := fmt.Sprint([]string{d.mark("seen", row, undecided), d.mark("seen", row, failed), d.mark("seen", row, decided), byAsker, byPawl})
+	if want := "[dfe95086 cf4b4f40 65454f46 the asker Pawl]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

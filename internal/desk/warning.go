@@ -13,7 +13,6 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/spelling"
 )
 
 // This file decides what a person is told about the same action under other IDs, and when a yes must wait until the
@@ -133,20 +132,21 @@ func weightOf(k driver.Known) weight {
 	return decided
 }
 
-func idOf(k driver.Known) driver.OperationID {
+func positionOf(k driver.Known) driver.Position {
 	if k.Request == nil {
-		return k.Operation.ID
+		return driver.Position{At: k.Operation.CreatedAt, ID: k.Operation.ID}
 	}
-	return k.Request.ID
+	return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
 }
 
-// splitSeen returns the part of seen that names the request, and the marks of the rows that its warning showed.
+// splitSeen returns the part of seen that names the request, and the marks of the rows that its warning showed. A
+// damaged value stays whole, and so names no request.
 func splitSeen(seen string) (request string, marks []string) {
 	parts := strings.SplitN(seen, ".", 3)
-	if len(parts) < 3 {
+	if len(parts) < 3 || parts[2] == "" || len(parts[2])%markSize != 0 || len(parts[2]) > mostShown*markSize {
 		return seen, nil
 	}
-	for mark := range slices.Chunk([]byte(parts[2][:min(len(parts[2]), mostShown*markSize)]), markSize) {
+	for mark := range slices.Chunk([]byte(parts[2]), markSize) {
 		marks = append(marks, string(mark))
 	}
 	return parts[0] + "." + parts[1], marks
@@ -158,16 +158,33 @@ func (d *Desk) hasRead(by Person, seen string, w *warning) bool {
 		return false
 	}
 	request, marks := splitSeen(seen)
+	var newestRead time.Time
+	var unmarked []driver.Known
 	for _, k := range w.shown {
-		shownAs := func(was weight) bool { return slices.Contains(marks, d.mark(request, idOf(k), was)) }
-		switch now := weightOf(k); {
-		case shownAs(decided), shownAs(failed) && now <= failed:
-		case shownAs(undecided) && (now == undecided || k.Request != nil && by.answered(k.Request)): // the person's own doing
+		shownAs := func(was weight) bool { return slices.Contains(marks, d.mark(request, positionOf(k).ID, was)) }
+		now := weightOf(k)
+		switch {
+		case shownAs(decided):
+		case shownAs(failed):
+			if now > failed {
+				return false
+			}
+		case shownAs(undecided):
+			if now > undecided && (k.Request == nil || !by.answered(k.Request)) { // a person knows their own answers
+				return false
+			}
 		default:
-			return false
+			unmarked = append(unmarked, k)
+			continue
+		}
+		if at := positionOf(k).At; at.After(newestRead) {
+			newestRead = at
 		}
 	}
-	return true
+	// A full warning has the newest row, and only counts some older ones. Those can take another's place later.
+	return !slices.ContainsFunc(unmarked, func(k driver.Known) bool {
+		return len(marks) < mostShown || positionOf(k).At.After(newestRead)
+	})
 }
 
 func unread(by Person, q *driver.Request) error {
@@ -183,12 +200,13 @@ func (d *Desk) warn(v *Review, by Person, w *warning) {
 	if len(w.shown) == 0 {
 		return
 	}
-	marks := ""
+	var marks []string
 	for _, k := range w.shown {
-		marks += d.mark(v.Seen, idOf(k), weightOf(k))
+		marks = append(marks, d.mark(v.Seen, positionOf(k).ID, weightOf(k)))
 		v.SameAction = append(v.SameAction, d.sameAction(by, k))
 	}
-	v.Seen += "." + marks
+	slices.Sort(marks) // so that seen stays the same if the rows only change places
+	v.Seen += "." + strings.Join(marks, "")
 	v.Note = sentence(v.SameAction, w.more) // released commands print this field, and no new one
 }
 
@@ -226,7 +244,7 @@ func (d *Desk) sameAction(by Person, k driver.Known) admin.SameAction {
 	}
 	if readable {
 		same.ID = whole.ID
-		same.OperationID = idOf(k).String()
+		same.OperationID = positionOf(k).ID.String()
 		same.For = whole.For
 		same.By = whole.By
 		same.Reason = whole.Reason
@@ -238,14 +256,7 @@ func (d *Desk) sameAction(by Person, k driver.Known) admin.SameAction {
 func sentence(list []admin.SameAction, more int) string {
 	var parts []string
 	for _, same := range list {
-		part := "one that you can't read"
-		if name := cmp.Or(same.ID, same.OperationID); name != "" {
-			part = spelling.Reveal(fmt.Sprintf("%q", name))
-		}
-		part += " " + rules.InWords(same.Status, same.Resolved)
-		if same.By != "" {
-			part += spelling.Reveal(fmt.Sprintf(" by %q", same.By))
-		}
+		part := rules.DescribeSame(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
 		parts = append(parts, part+" ("+same.At.UTC().Format("2006-01-02 15:04 UTC")+")")
 	}
 	if more > 0 {

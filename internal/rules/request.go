@@ -2,10 +2,12 @@ package rules
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/spelling"
 )
 
 // This file reads the record of a request for approval.
@@ -47,6 +49,20 @@ func InWords(status string, resolved bool) string {
 		return "has started"
 	}
 	return "may have happened"
+}
+
+// DescribeSame describes a row with the same action as a request, such as: "ticket-42" was denied by "bob". name and by
+// are empty if the reader may not know them.
+func DescribeSame(name, status string, resolved bool, by string) string {
+	text := "one that you can't read"
+	if name != "" {
+		text = strconv.Quote(name)
+	}
+	text += " " + InWords(status, resolved)
+	if by != "" {
+		text += " by " + strconv.Quote(by)
+	}
+	return spelling.Reveal(text)
 }
 
 // The types of entries in a request's log.

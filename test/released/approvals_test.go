@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -38,10 +39,11 @@ func (s *server) expect(t *testing.T, status int, person, path, body string) res
 	return r
 }
 
-// ask asks as alice.
+// ask asks as alice. Each ID has its own action, so that no request has a warning, and both versions compute one seen.
 func (s *server) ask(t *testing.T, status int, id, amount string) {
 	t.Helper()
-	s.expect(t, status, "alice", "/v1/approvals", fmt.Sprintf(`{"id": %q, "why": "café", %s}`, id, payout(amount)))
+	intent := strings.Replace(payout(amount), "A-é", "A-é "+id, 1)
+	s.expect(t, status, "alice", "/v1/approvals", fmt.Sprintf(`{"id": %q, "why": "café", %s}`, id, intent))
 }
 
 func (s *server) review(t *testing.T, person, id string) review {

@@ -58,6 +58,7 @@ func shareStore(t *testing.T, released, current programs, store string) {
 	older.finish(t, newer.leave(t, "new-"))
 	checkKept(t, contents(t, older.server), contents(t, newer.server))
 	obeyVoid(t, older.server, newer.server)
+	warnOfSameAction(t, older, newer)
 	shareLargeCalls(t, older, newer)
 }
 

@@ -1,0 +1,345 @@
+package approvals_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+// These tests are about the warning of the same action [Q13].
+
+func (w *world) get(by pawl.Caller, id string) approvals.Review {
+	w.Helper()
+	r, err := w.desk.Get(w.Context(), by, id)
+	w.class("Get", err, nil)
+	return r
+}
+
+// pending asks for 250.00 under each ID.
+func (w *world) pending(ids ...string) {
+	w.Helper()
+	for _, id := range ids {
+		_, err := w.ask(id, usd("250.00"))
+		w.class("Ask", err, pawl.ErrPending)
+		if w.pass != nil {
+			w.pass(time.Millisecond)
+		}
+	}
+}
+
+func (w *world) answers(by pawl.Caller, id string, yes bool) {
+	w.Helper()
+	answer := w.desk.Deny
+	if yes {
+		answer = w.desk.Approve
+	}
+	w.class("the answer to "+id, second(answer(w.Context(), by, w.get(by, id).Seen, "fraud?")), nil)
+}
+
+func (w *world) runs(id string) {
+	w.Helper()
+	w.answers(carol, id, true)
+	_, _ = w.execute(id, alice) // the ledger decides how it ends
+}
+
+// warns checks a review's warning. Each row is an ID and a status.
+func (w *world) warns(r approvals.Review, want ...string) {
+	w.Helper()
+	var got []string
+	for _, same := range r.SameAction {
+		got = append(got, same.ID+" "+same.Status)
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) || (r.Note != "") != (len(want) > 0) || r.Seen == "" {
+		w.Errorf("%s warns of %q with the note %q and seen %q, want %q", r.ID, got, r.Note, r.Seen, want)
+	}
+}
+
+func (w *world) readsAgain(by pawl.Caller, seen string) {
+	w.Helper()
+	_, err := w.desk.Approve(w.Context(), by, seen, "")
+	if driver.ClassOf(err) != driver.ErrExpired || driver.ReasonOf(err) != "same_action" {
+		w.Errorf("a yes without the present warning got the error %v", err)
+	}
+}
+
+// settle gives an operation an outcome, as an owner or a person would.
+func (w *world) settle(id driver.OperationID, status driver.Status, by string) {
+	w.Helper()
+	err := w.store.Change(w.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
+		o.Status = status
+		o.SettledBy = by
+		o.SettledAt = time.Time{}
+		if status.Settled() {
+			o.SettledAt = now
+		}
+		return driver.Change{Write: true, Next: o}, nil
+	})
+	w.class("Change", err, nil)
+}
+
+func (w *world) idOf(name string) driver.OperationID {
+	return rules.GrantOperationID(w.store.Identity(), "", name)
+}
+
+// withoutMatcher hides that a store can compare intents.
+type withoutMatcher struct {
+	driver.Store
+	driver.Approver
+}
+
+// alsoWithoutMatcher is onAll, and a store that only has what the releases asked of one.
+func alsoWithoutMatcher(t *testing.T, test func(w *world)) {
+	onAll(t, test)
+	t.Run("without Matcher", func(t *testing.T) {
+		s := inMemory(t).store
+		test(newWorld(t, withoutMatcher{s, s.(driver.Approver)}))
+	})
+}
+
+func TestWarningCoversEachRequest(t *testing.T) {
+	alsoWithoutMatcher(t, func(w *world) {
+		ctx := w.Context()
+		w.pending("denied", "withdrawn", "approved", "succeeded", "resolved", "waiting", "new")
+		w.answers(bob, "denied", false)
+		w.class("Withdraw", second(w.desk.Withdraw(ctx, alice, "withdrawn", "")), nil)
+		w.answers(carol, "approved", true)
+		w.runs("succeeded")
+		w.runs("resolved")
+		w.settle(w.idOf("resolved"), driver.Failed, "nina")
+		_, _ = w.ask("other amount", usd("250.01"))
+		elsewhere := pawl.Caller{Principal: "alice", Tenant: "globex"}
+		_, _ = w.desk.Ask(ctx, approvals.Request{ID: "other tenant", For: elsewhere, Intent: usd("250.00")})
+
+		r := w.get(carol, "new")
+		w.warns(r, "denied denied", "withdrawn withdrawn", "approved approved", "succeeded succeeded", "resolved failed", "waiting waiting")
+		for _, part := range []string{`"denied" was denied by "bob"`, `"resolved" was manually resolved as failed (`} {
+			if !strings.Contains(r.Note, part) {
+				w.Errorf("the note %q lacks %q", r.Note, part)
+			}
+		}
+		denial := r.SameAction[slices.IndexFunc(r.SameAction, func(s admin.SameAction) bool { return s.ID == "denied" })]
+		if denial.Reason != "fraud?" || denial.For != "alice" || denial.At.IsZero() || r.SameAction[5].Status == "denied" {
+			w.Errorf("the warning is %+v", r.SameAction)
+		}
+		if diff := cmp.Diff(r, w.list(carol)["new"]); diff != "" {
+			w.Errorf("a list has another review:\n%s", diff)
+		}
+		w.warns(w.get(carol, "other amount"))
+		if own := w.get(alice, "new"); own.SameAction != nil {
+			w.Errorf("the asker, who can't answer, sees %+v", own.SameAction)
+		}
+		w.class("a yes after the warning", second(w.desk.Approve(ctx, carol, r.Seen, "")), nil)
+	})
+}
+
+func TestWarningThatAppearsIsReadFirst(t *testing.T) {
+	onAll(t, func(w *world) {
+		ctx := w.Context()
+		w.pending("first")
+		plain := w.seen(bob, "first")
+		w.pending("second")
+		w.readsAgain(bob, plain)
+
+		waiting := w.seen(bob, "first")
+		if !strings.HasPrefix(waiting, plain+".") {
+			w.Errorf("with a warning, seen is %s; without one, it was %s", waiting, plain)
+		}
+		w.answers(carol, "second", true)
+		w.readsAgain(bob, waiting)
+		w.readsAgain(carol, w.get(carol, "first").Seen[:len(plain)]+w.seen(bob, "first")[len(plain):])
+
+		approved := w.seen(bob, "first")
+		_, err := w.execute("second", alice)
+		w.class("Execute", err, nil)
+		if now := w.seen(bob, "first"); now != approved {
+			w.Errorf("seen has changed only because the other action ran")
+		}
+		for range 2 {
+			w.class("a yes after the other action has moved on", second(w.desk.Approve(ctx, bob, approved, "")), nil)
+		}
+	})
+}
+
+func TestFailureThatWasASuccessIsReadFirst(t *testing.T) {
+	w := inMemory(t)
+	w.pending("first", "second", "third")
+	w.runs("first")
+	w.settle(w.idOf("first"), driver.NeedsReconciliation, "")
+	unknown := w.seen(bob, "third")
+	w.settle(w.idOf("first"), driver.Failed, "nina")
+	w.class("a yes after the outcome became a failure", second(w.desk.Approve(w.Context(), bob, unknown, "")), nil)
+
+	failed := w.seen(bob, "second")
+	w.settle(w.idOf("first"), driver.Succeeded, "")
+	w.readsAgain(bob, failed)
+	w.class("a no needs no second reading", second(w.desk.Deny(w.Context(), bob, failed, "")), nil)
+}
+
+// A person who read all of a list knows of their own answers, however many requests are the same.
+func TestEqualRequestsAreAnsweredTogether(t *testing.T) {
+	for _, n := range []int{2, 25} {
+		w := inMemory(t)
+		for i := range n {
+			w.pending(fmt.Sprint("t-", i))
+		}
+		for id, r := range w.list(bob) {
+			if len(r.SameAction)+r.MoreSameAction != n-1 {
+				t.Errorf("%s warns of %d and %d more, want %d", id, len(r.SameAction), r.MoreSameAction, n-1)
+			}
+			w.class("Approve", second(w.desk.Approve(w.Context(), bob, r.Seen, "")), nil)
+			_, err := w.execute(id, alice)
+			w.class("Execute", err, nil)
+		}
+	}
+}
+
+func TestManyRequestsBuryNoDenial(t *testing.T) {
+	w := inMemory(t)
+	w.pending("denied", "succeeded")
+	w.answers(bob, "denied", false)
+	w.runs("succeeded")
+	for i := range 30 {
+		id := fmt.Sprint("noise-", i)
+		w.pending(id)
+		if i%2 == 0 {
+			w.class("Withdraw", second(w.desk.Withdraw(w.Context(), alice, id, "")), nil)
+		}
+	}
+	w.pending("new")
+	r := w.get(carol, "new")
+	first := []string{r.SameAction[0].ID, r.SameAction[1].ID}
+	if slices.Sort(first); !slices.Equal(first, []string{"denied", "succeeded"}) || r.MoreSameAction != 22 {
+		t.Errorf("the warning is %+v, and %d more", r.SameAction, r.MoreSameAction)
+	}
+	w.pending("newer")
+	w.readsAgain(carol, r.Seen)
+}
+
+// An operation from before the first rule has no request.
+func TestWarningCoversOperations(t *testing.T) {
+	for name, wrap := range map[string]func(driver.Store) driver.Store{
+		"Matcher":         func(s driver.Store) driver.Store { return s },
+		"without Matcher": func(s driver.Store) driver.Store { return withoutMatcher{s, s.(driver.Approver)} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := inMemory(t)
+			ctx := w.Context()
+			w.class("Release", approvals.Release(ctx, w.store, "credit.create"), nil)
+			byKey := func(key string, by pawl.Caller) driver.OperationID {
+				op, err := w.gate.Execute(ctx, pawl.Request{Under: pawl.Key(key), Caller: by, Intent: usd("250.00")})
+				w.class("Execute", err, nil)
+				id, _ := rules.ParseID(op.ID)
+				return id
+			}
+			byKey("long ago", alice)
+			w.settle(byKey("unsettled", alice), driver.NeedsReconciliation, "")
+			resolved := byKey("resolved", bob)
+			w.pass(30 * 24 * time.Hour)
+			w.settle(resolved, driver.Failed, "nina")
+			w = newWorld(t, wrap(w.store))
+			w.pending("new")
+
+			want := []admin.SameAction{
+				{Status: "needs_reconciliation"}, // [S1] it is alice's
+				{Status: "failed", Resolved: true, OperationID: resolved.String(), For: "bob"},
+			}
+			r := w.get(bob, "new")
+			timeless := cmp.Comparer(func(time.Time, time.Time) bool { return true })
+			if diff := cmp.Diff(want, r.SameAction, timeless); diff != "" || !r.SearchedSince.IsZero() {
+				t.Errorf("searched since %v, with this warning (-want +got):\n%s", r.SearchedSince, diff)
+			}
+		})
+	}
+}
+
+// shortSighted reads two rows in each call, in place of thousands. It counts its calls for requests.
+type shortSighted struct {
+	*memstore.Store
+	calls *int
+}
+
+func (s shortSighted) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, time.Time, error) {
+	if p.Of == driver.AllRequests {
+		*s.calls++
+	}
+	p.Limit = 2
+	return s.Store.Match(ctx, p)
+}
+
+func TestSearchMissesNoRequest(t *testing.T) {
+	writer := inMemory(t) // as a released instance would, it tells the other desk nothing
+	calls := 0
+	w := newWorld(t, shortSighted{writer.store.(*memstore.Store), &calls})
+	writer.pending("old")
+	writer.answers(bob, "old", false)
+	for i := range 20 {
+		writer.pass(24 * time.Hour)
+		_, _ = writer.ask(fmt.Sprint("small-", i), usd("1.00"))
+		_, _ = writer.execute(fmt.Sprint("small-", i), alice)
+	}
+	writer.pending("new")
+	for range 2 {
+		r := w.get(carol, "new")
+		w.warns(r, "old denied")
+		if since := r.AskedAt.Sub(r.SearchedSince); since < 23*time.Hour || since > 24*time.Hour {
+			t.Errorf("the newest two operations are those of the last day, and the search says %v", since)
+		}
+	}
+
+	_, _ = writer.ask("single", usd("300.00"))
+	w.warns(w.get(carol, "single"))
+	calls = 0
+	plain := w.get(carol, "single").Seen
+	if calls > 3 {
+		t.Errorf("a second search read the old requests again, in %d calls", calls)
+	}
+	_, _ = writer.ask("double", usd("300.00"))
+	writer.pass(2 * time.Hour)
+	w.readsAgain(carol, plain)
+}
+
+func TestWarningKeepsSecrets(t *testing.T) { // [S1]
+	w := inMemory(t, approvals.Rule{Kind: "credit.create", OnlyAsker: true})
+	w.pending("secret-ticket")
+	w.answers(alice, "secret-ticket", false)
+	_, _ = w.desk.Ask(w.Context(), approvals.Request{ID: "mine", For: eve, Intent: usd("250.00")})
+	r := w.get(eve, "mine")
+	w.warns(r, " denied")
+	for _, secret := range []string{"secret-ticket", "alice", "fraud", w.idOf("secret-ticket").String()} {
+		if strings.Contains(fmt.Sprintf("%+v", r), secret) {
+			t.Errorf("eve learns %q from %+v", secret, r)
+		}
+	}
+}
+
+// blind can't search.
+type blind struct{ *memstore.Store }
+
+func (blind) Match(context.Context, driver.Pattern) ([]driver.Match, time.Time, error) {
+	return nil, time.Time{}, driver.ErrUnavailable
+}
+
+func TestNoYesWithoutASearch(t *testing.T) {
+	healthy := inMemory(t)
+	healthy.pending("t-1")
+	seen := healthy.seen(bob, "t-1")
+	w := newWorld(t, blind{healthy.store.(*memstore.Store)})
+	w.class("Get", second(w.desk.Get(w.Context(), bob, "t-1")), pawl.ErrUnavailable)
+	w.class("Approve", second(w.desk.Approve(w.Context(), bob, seen, "")), pawl.ErrUnavailable)
+	w.class("Get by the asker", second(w.desk.Get(w.Context(), alice, "t-1")), nil)
+	w.class("Deny", second(w.desk.Deny(w.Context(), bob, seen, "")), nil)
+}
