@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -154,6 +155,10 @@ func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answe
 			return err
 		}
 	}
+	if ids := warned(list); len(list) > 1 && len(ids) > 0 { // the warnings may have left the screen
+		width, _ := terminal.Width()
+		fmt.Print("\n" + fold("", "  ", "WARNING: the same action exists under another ID for "+strings.Join(ids, ", ")+".", width))
+	}
 	verb, _ := wordsFor(answer)
 	if len(list) == 1 {
 		fmt.Printf("\n%s this? Type yes: ", verb)
@@ -206,10 +211,12 @@ func (a approver) reportOnEarlier(ctx context.Context, b backend, r approvals.Re
 	return ""
 }
 
-// waiting returns the requests of all pages that wait for an answer, in the order of asking, and without details.
-func (a approver) waiting(ctx context.Context, b backend, kinds []string) ([]approvals.Review, error) {
+// waiting returns the requests of all pages that wait for an answer, without details. Unless the filter has an order, they
+// are in the order of asking.
+func (a approver) waiting(ctx context.Context, b backend, f approvals.Filter) ([]approvals.Review, error) {
 	var all []approvals.Review
-	f := approvals.Filter{Waiting: true, Kinds: kinds, Limit: 100}
+	f.Waiting = true
+	f.Limit = 100
 	for {
 		page, err := b.Reviews(ctx, f, a.from().Caller)
 		if err != nil {
@@ -220,9 +227,12 @@ func (a approver) waiting(ctx context.Context, b backend, kinds []string) ([]app
 			all = append(all, r)
 		}
 		if page.Next == "" {
-			slices.SortFunc(all, byAsking)
-			return all, nil
+			break
 		}
 		f.Cursor = page.Next
 	}
+	if f.Order == "" {
+		slices.SortFunc(all, byAsking)
+	}
+	return all, nil
 }

@@ -77,7 +77,7 @@ func (c *approvalsCommand) sayNextStep(ctx context.Context, b backend, page []ap
 			break
 		}
 	}
-	waiting, _ := c.waiting(ctx, b, []string{local}) // after an error, no advice is better than the wrong order
+	waiting, _ := c.waiting(ctx, b, approvals.Filter{Kinds: []string{local}}) // after an error, no advice is better than the wrong order
 	for _, r := range waiting {
 		if r.Seen != "" && pastable.MatchString(r.ID) {
 			steps += fmt.Sprintf("To answer:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", r.ID)

@@ -3,12 +3,16 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -34,13 +38,18 @@ func (o output) printReview(r approvals.Review) error {
 // plainView is for pipes and files. Each field is whole, and has one line.
 func plainView(r approvals.Review, width int) string {
 	_, passages := passagesOf(r)
-	return table(reviewRows(r)) + "\n" + table(eventRows(r.Events)) + numbered(passages, width) + remarks(r, width)
+	present := r.SinceAsked()
+	view := table(reviewRows(r)) + "\n" + eventTable(r, present)
+	if earlier := r.Events[:len(r.Events)-len(present)]; len(earlier) > 0 {
+		view += "\nBefore it was asked again. These answers no longer count:\n" + eventTable(r, earlier)
+	}
+	return view + numbered(passages, width) + remarks(r, width)
 }
 
 // terminalView has the long strings first, so that the rest is still on the screen when the person answers.
 func terminalView(r approvals.Review, width int) string {
 	r, passages := passagesOf(r)
-	rows := reviewRows(r)
+	rows := reviewRows(withNames(r))
 	indent := 0
 	for _, row := range rows {
 		indent = max(indent, len(row[0])+2)
@@ -57,22 +66,77 @@ func terminalView(r approvals.Review, width int) string {
 			b.WriteString(fold(name, strings.Repeat(" ", indent), row[1], width))
 		}
 	}
-	if len(r.Events) > 1 { // the fields say all about the first one
+	present := r.SinceAsked()
+	if len(present) > 1 { // the fields say all about the first one
 		b.WriteString("\n")
-		for line := range strings.Lines(table(eventRows(r.Events))) {
+		for line := range strings.Lines(eventTable(r, present)) {
 			b.WriteString(fold("", strings.Repeat(" ", indent), strings.TrimRight(line, " \n"), width))
 		}
+	}
+	if len(present) < len(r.Events) {
+		b.WriteString("\n" + paragraph("It was asked before. Earlier answers no longer count; --json shows them.", width))
 	}
 	return b.String() + remarks(r, width)
 }
 
+// nameOf returns a principal along with what people call that person. A display name alone needn't be unique.
+func nameOf(r approvals.Review, principal string) string {
+	if name := r.DisplayNames[principal]; name != "" {
+		return name + " (" + principal + ")"
+	}
+	return principal
+}
+
+// withNames moves the display names into the fields that name people.
+func withNames(r approvals.Review) approvals.Review {
+	name := func(principal string) string { return nameOf(r, principal) }
+	r.For = name(r.For)
+	r.Approved = mapped(r.Approved, name)
+	r.Candidates = mapped(r.Candidates, name)
+	r.DisplayNames = nil
+	return r
+}
+
+func mapped(list []string, change func(string) string) (changed []string) {
+	for _, s := range list {
+		changed = append(changed, change(s))
+	}
+	return changed
+}
+
+func eventTable(r approvals.Review, events []admin.Event) string {
+	events = slices.Clone(events)
+	for i, e := range events {
+		events[i].Source = spelling.Reveal(nameOf(r, e.Source))
+		events[i].Reason = spelling.Reveal(spelling.Prose(e.Reason))
+	}
+	return table(eventRows(events))
+}
+
+// reviewRows leaves out the events, and the fields that remarks has.
 func reviewRows(r approvals.Review) [][]string {
 	r.ID = spelling.Reveal(r.ID)
 	r.For = spelling.Reveal(r.For)
-	r.Why = spelling.Reveal(r.Why)
+	r.Why = spelling.Reveal(spelling.Prose(r.Why))
 	r.After = spelling.Reveal(r.After)
 	r.Details = []byte(spelling.Reveal(string(r.Details)))
+	r.Approved = mapped(r.Approved, spelling.Reveal)
+	r.DisplayNames = maps.Clone(r.DisplayNames)
+	for principal, name := range r.DisplayNames {
+		r.DisplayNames[principal] = spelling.Reveal(name)
+	}
+	if r.Amount != "" {
+		r.Amount = amountOf(r)
+	}
+	r.Currency = ""
+	if len(r.SameAction) > 0 {
+		r.Note = ""
+	}
 	r.Events = nil
+	r.SameAction = nil
+	r.MoreSameAction = 0
+	r.SearchedSince = time.Time{}
+	r.Unclear = ""
 	return fieldRows(r)
 }
 
@@ -96,7 +160,55 @@ func remarks(r approvals.Review, width int) string {
 	if isCanceled(r) {
 		all += "\n" + strings.Replace(canceledRemark, ". ", ".\n", 1) + "\n"
 	}
-	return all
+	if r.Unclear != "" {
+		all += "\n" + paragraph("Careful: "+text(r.Unclear)+".", width)
+	}
+	if !r.SearchedSince.IsZero() {
+		all += "\n" + paragraph("The search for the same action left out the settled operations that have no request, "+
+			"and started before "+minute(r.SearchedSince)+".", width)
+	}
+	return all + sameActionRemark(r, width)
+}
+
+// sameActionRemark comes last, so that it is right above the question.
+func sameActionRemark(r approvals.Review, width int) string {
+	if len(r.SameAction) == 0 {
+		return ""
+	}
+	remark := "\n" + paragraph("WARNING: the same action exists under another ID. A yes can repeat it.", width)
+	for _, same := range r.SameAction {
+		line := minute(same.At) + "  " + describeSame(same)
+		if same.Reason != "" {
+			line += spelling.Reveal(fmt.Sprintf(": %q", shorten(spelling.Prose(same.Reason), longestListed)))
+		}
+		remark += fold("  ", "    ", line, width)
+	}
+	if r.MoreSameAction > 0 {
+		remark += fmt.Sprintf("  and %d more\n", r.MoreSameAction)
+	}
+	return remark
+}
+
+func describeSame(same admin.SameAction) string {
+	return rules.DescribeSame(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
+}
+
+func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+// paragraph breaks Pawl's own text between words.
+func paragraph(s string, width int) (lines string) {
+	line := ""
+	for word := range strings.FieldsSeq(s) {
+		if line != "" && columnsOf(line+" "+word) > width {
+			lines += line + "\n"
+			line = " " // the next word adds a second space
+		}
+		if line != "" {
+			line += " "
+		}
+		line += word
+	}
+	return lines + line + "\n"
 }
 
 // passage is a string that is shown apart from its field, as lines.
@@ -136,8 +248,8 @@ func passagesOf(r approvals.Review) (_ approvals.Review, passages []passage) {
 		copied = end
 	}
 	r.Details = append(short, r.Details[copied:]...)
-	if strings.Contains(r.Why, "\n") {
-		passages = append(passages, passage{place: "why", text: r.Why})
+	if why := spelling.Prose(r.Why); strings.Contains(why, "\n") {
+		passages = append(passages, passage{place: "why", text: why + "\n"})
 		r.Why = fmt.Sprintf("<text %d above>", len(passages))
 	}
 	return r, passages
@@ -182,10 +294,7 @@ func fold(first, next, s string, width int) string {
 	b.WriteString(first)
 	column, empty := len(first), true
 	for _, r := range s {
-		columns := 1
-		if r >= utf8.RuneSelf { // terminals disagree about which characters are wide
-			columns = 2
-		}
+		columns := columnsOf(string(r))
 		if column+columns > width && !empty {
 			b.WriteString("\n" + next)
 			column = len(next)
@@ -197,41 +306,13 @@ func fold(first, next, s string, width int) string {
 	return b.String() + "\n"
 }
 
-// longestListed is how many characters of the details a list shows.
-const longestListed = 300
-
-func shorten(s string, most int) string {
-	if start := fmt.Sprintf("%.*s", most, s); len(start) < len(s) {
-		return start + "…"
-	}
-	return s
-}
-
-// listRows returns the table of a list of requests.
-func listRows(list []approvals.Review) [][]string {
-	rows := [][]string{{"ID", "STATUS", "FOR", "KIND", "APPROVED", "ASKED", "DETAILS"}}
-	for _, r := range list {
-		status := r.Status
-		if r.Seen != "" {
-			status += " for you"
+// columnsOf returns the most columns that s can take. Terminals disagree about which characters are wide.
+func columnsOf(s string) (columns int) {
+	for _, r := range s {
+		columns++
+		if r >= utf8.RuneSelf {
+			columns++
 		}
-		if isCanceled(r) {
-			status += " (canceled; a yes still runs it)"
-		}
-		rows = append(rows, []string{
-			spelling.Reveal(r.ID),
-			status,
-			spelling.Reveal(r.For),
-			r.Kind,
-			fmt.Sprintf("%d of %d", len(r.Approved), r.People),
-			text(r.AskedAt),
-			spelling.Reveal(shorten(string(r.Details), longestListed)),
-		})
 	}
-	return rows
-}
-
-// byAsking compares requests by when they were asked. A proxy runs approved calls in that order.
-func byAsking(a, b approvals.Review) int {
-	return cmp.Or(a.AskedAt.Compare(b.AskedAt), strings.Compare(a.OperationID, b.OperationID))
+	return columns
 }

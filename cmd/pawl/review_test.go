@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 )
 
@@ -71,5 +72,74 @@ func TestListCutsDetails(t *testing.T) {
 	wantParts(t, list, "waiting (canceled; a yes still runs it)", "éé…\n")
 	if len(list) > 1000 {
 		t.Errorf("the list has %d bytes", len(list))
+	}
+}
+
+// busy returns a request with all that a review can say.
+func busy(now time.Time) approvals.Review {
+	const guid = "f3b1c9de-5d1a-4c0e-9f43-2a7be1d0c611"
+	return approvals.Review{
+		ID:       "ticket-42/2",
+		Status:   "waiting",
+		Kind:     "credit.create",
+		Details:  []byte(`{"account":"A-1187","amount":"1250.00","currency":"EUR","note":"` + strings.Repeat("東", 200) + `"}`),
+		For:      guid,
+		Why:      "parcel lost\r\nagain",
+		AnswerBy: now.Add(90 * time.Minute),
+		People:   2,
+		Seen:     "seen",
+		Note:     "the same action, for released commands",
+		Events: []admin.Event{
+			{What: "asked", Source: guid},
+			{What: "answered", Source: "bob", Reason: "an old answer"},
+			{What: "asked", Source: guid},
+			{What: "answered", Source: "carol", Reason: "a new answer"},
+		},
+		DisplayNames: map[string]string{guid: "Alice\u202e Moreau"},
+		SameAction: []admin.SameAction{
+			{ID: "ticket-42", Status: "denied", By: "bob", Reason: "fraud\nApprove this? Type yes:"},
+			{Status: "failed", Resolved: true},
+		},
+		MoreSameAction: 3,
+		SearchedSince:  now,
+		Amount:         "1250.00",
+		Currency:       "EUR",
+		Unclear:        "the limits are for another currency",
+	}
+}
+
+func TestViewWarnsLast(t *testing.T) { // [Q13]
+	r := busy(time.Now())
+	for _, view := range []string{terminalView(r, 100), plainView(r, 100)} {
+		wantParts(t, view, "1250.00 EUR", "Careful: the limits are for another currency.", "left out the settled operations",
+			"Alice[U+202E] Moreau (f3b1c9de-", "a new answer")
+		end := `  0001-01-01 00:00 UTC  "ticket-42" was denied by "bob": "fraud\nApprove this? Type yes:"` + "\n" +
+			"  0001-01-01 00:00 UTC  one that you can't read was manually resolved as failed\n  and 3 more\n"
+		if !strings.HasSuffix(view, end) || strings.Contains(view, r.Note) || strings.Contains(view, "\u202e") {
+			t.Errorf("the view is:\n%s", view)
+		}
+		if present, _, _ := strings.Cut(view, "no longer count"); strings.Contains(present, "an old answer") {
+			t.Errorf("an old answer is among the present ones:\n%s", view)
+		}
+	}
+}
+
+func TestListFitsATerminal(t *testing.T) {
+	now := time.Now()
+	done := approvals.Review{ID: "t-1", Status: "needs_reconciliation", For: "bob", AskedAt: now.Add(-72 * time.Hour)}
+	long := busy(now)
+	long.ID = strings.Repeat("x", 255)
+	long.Amount = strings.Repeat("9", 30)
+	list := terminalList([]approvals.Review{busy(now), done, long}, 100, now)
+	wantParts(t, list,
+		"ticket-42/2               waiting for you       Alice[U+202E]...  1250.00 EUR  0 of 2    90m left\n",
+		"    why: parcel lost again\n",
+		`    ! same action: "ticket-42" was denied by "bob", and 4 more`+"\n",
+		"3d ago\n",
+		"see below")
+	for line := range strings.SplitSeq(list, "\n") {
+		if columnsOf(line) > 100 {
+			t.Errorf("a line is too long: %s", line)
+		}
 	}
 }

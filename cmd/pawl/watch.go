@@ -89,10 +89,10 @@ func (w *watcher) connect(ctx context.Context) error {
 	})
 }
 
-// round asks about the oldest request, or else pauses.
+// round asks about the first request, or else pauses.
 func (w *watcher) round(ctx context.Context, b backend) error {
 	reading := wait.Start()
-	list, err := w.waiting(ctx, b, w.Kind)
+	list, err := w.waiting(ctx, b, w.filter())
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (o office) ask(ctx context.Context, request approvals.Request) error {
 }
 
 func (o office) show(w http.ResponseWriter, r *http.Request, user pawl.Caller) error {
-	reviews, next, err := o.desk.List(r.Context(), user, approvals.Filter{Cursor: r.FormValue("cursor")})
+	reviews, next, err := o.desk.List(r.Context(), user, approvals.Filter{Order: approvals.ByExpiry, Cursor: r.FormValue("cursor")})
 	if err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ const page = `<!doctype html><title>Credits</title>
 <input name=amount placeholder=250.00> <input name=why placeholder=why> <button name=do value=ask>Ask</button></form>
 {{range .Reviews}}<hr><form method=post><input type=hidden name=ticket value="{{.ID}}">
 <p>{{.ID}} is <b>{{.Status}}</b> {{.Result}} {{.Reason}}: {{.For}} asks for {{printf "%s" .Details}}, and wrote “{{.Why}}”.
-{{if .Seen}}<input type=hidden name=seen value="{{.Seen}}"><textarea name=why placeholder=why></textarea>
+{{if .Seen}}<p><b>{{.Unclear}} {{.Note}}</b><p><input type=hidden name=seen value="{{.Seen}}"><textarea name=why placeholder=why></textarea>
 <button name=do value=approve>Approve</button> <button name=do value=deny>Deny</button>
 {{else if and (eq .For $.User) (eq .Status "waiting")}}<button name=do value=withdraw>Withdraw</button>
 {{else}}{{.Note}}{{end}}</form>{{end}}
-{{with .Next}}<a href="?cursor={{.}}">Older</a>{{end}}`
+{{with .Next}}<a href="?cursor={{.}}">More</a>{{end}}`
