@@ -25,57 +25,83 @@ import (
 )
 
 // BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations.
-func BenchmarkConsole(b *testing.B) {
+func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
+
+// BenchmarkWarning measures what the search for the same action costs a request's page. With -short, it only tries
+// that on a small store, and reports nothing.
+func BenchmarkWarning(b *testing.B) { onEngines(b, measureWarning) }
+
+func onEngines(b *testing.B, measure func(b *testing.B, engine string, filled func(n int) *site)) {
 	b.Run("postgres", func(b *testing.B) {
 		server := start(b)
-		comparePages(b, "PostgreSQL", func(n int) pageTimer {
+		measure(b, "PostgreSQL", func(n int) *site {
 			dsn := server.Database(b)
 			s, err := pgstore.Open(b.Context(), dsn, &pgstore.Options{Logger: bench.Warnings()})
 			check(b, err)
-			return pagesOn(b, s, "pgx", dsn, n, strings.NewReplacer("@.", "pawl.", "@id", "gen_random_uuid()", "@at", "now() - (@n - n) * interval '10 ms'",
-				"@before", "SELECT", "@after", "VACUUM ANALYZE; CHECKPOINT"))
+			return pagesOn(b, s, "pgx", dsn, n, strings.NewReplacer(
+				"@.", "pawl.",
+				"@id", "gen_random_uuid()",
+				"@at", "now() - (@n - n) * interval '10 ms'",
+				"@day", "interval '1 day'",
+				"@before", "SELECT",
+				"@after", "VACUUM ANALYZE; CHECKPOINT"))
 		})
 	})
 	b.Run("sqlite", func(b *testing.B) {
-		comparePages(b, "SQLite", func(n int) pageTimer {
+		measure(b, "SQLite", func(n int) *site {
 			path := filepath.Join(onDisk(b), "pawl.db")
 			s, err := sqlitestore.Open(b.Context(), path, nil)
 			check(b, err)
-			return pagesOn(b, s, "sqlite", path, n, strings.NewReplacer("@.", "pawl_", "@id", "randomblob(16)", "@at", fmt.Sprint(time.Now().UnixMicro(), " - (@n - n) * 10000"),
-				"@before", "PRAGMA cache_size = -1000000", "@after", "PRAGMA wal_checkpoint(TRUNCATE)"))
+			return pagesOn(b, s, "sqlite", path, n, strings.NewReplacer(
+				"@.", "pawl_",
+				"@id", "randomblob(16)",
+				"@at", fmt.Sprint(time.Now().UnixMicro(), " - (@n - n) * 10000"),
+				"@day", fmt.Sprint((24*time.Hour).Microseconds()),
+				"@before", "PRAGMA cache_size = -1000000",
+				"@after", "PRAGMA wal_checkpoint(TRUNCATE)"))
 		})
 	})
 }
 
+// site is a console on a filled store.
+type site struct {
+	store driver.Store
+	desk  *approvals.Desk
+	fill  func(n int, statements string)     // runs SQL, in which @n is n
+	time  func(address string) time.Duration // of one page; the parameter "as" names the reader's tenant
+}
+
 // fillForPages adds operations with their grants. The oldest 20 wait for a person, and the next 20 are marked.
-func fillForPages(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *strings.Replacer) {
+func (s *site) fillForPages(n int) {
 	progress("filling a store with %d operations", n)
-	b.Cleanup(func() { _ = s.Close() })
-	db, err := sql.Open(engine, dsn)
-	check(b, err)
-	defer db.Close()
-	for statement := range strings.SplitSeq(dialect.Replace(`@before;
+	s.fill(n, `@before;
 		WITH RECURSIVE numbers(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < @n)
 		INSERT INTO @.operations (id, issuer, namespace, name, kind, details, identity_provider, tenant, principal, scopes, generation,
 			created_at, status, settled_at, marks, reason, settled_by, fence, takeovers, standing, permitted, entries)
-		SELECT @id, '`+s.Identity().Realm+`', 'acme', 'ticket-' || n, 'credit.create', '{"account":"A-' || n || '","amount":"250.00"}', '', 'acme', 'alice', '', '',
+		SELECT @id, '`+s.store.Identity().Realm+`', 'acme', 'ticket-' || n, 'credit.create', '{"account":"A-' || n || '","amount":"250.00"}', '', 'acme', 'alice', '', '',
 			@at, CASE WHEN n > 20 THEN 60 ELSE 30 END, CASE WHEN n > 20 THEN @at END, CASE WHEN n BETWEEN 21 AND 40 THEN 2 ELSE 0 END, '', '', 2, 0, 1, 0, 0
 		FROM numbers;
 		INSERT INTO @.grants SELECT id, issuer, namespace, name, 'bob', '', tenant, principal, kind, details, created_at, created_at, 0 FROM @.operations;
-		@after`), ";") {
-		_, err := db.ExecContext(b.Context(), strings.ReplaceAll(statement, "@n", fmt.Sprint(n)))
-		check(b, err)
-	}
+		@after`)
+}
+
+// fillWithRequests adds old requests of one kind and tenant, each with its own details.
+func (s *site) fillWithRequests(n int) {
+	progress("filling a store with %d requests", n)
+	s.fill(n, `@before;
+		WITH RECURSIVE numbers(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < @n)
+		INSERT INTO @.requests (id, kind, identity_provider, tenant, principal, asked_at, answer_by, epoch, stage, notice_failed, record)
+		SELECT @id, kind, '', tenant, principal, @at - @day, answer_by, 0, 0, false, replace(record, '1.00', n || '.50')
+		FROM numbers, @.requests;
+		@after`)
 }
 
 type payout struct{ Amount string }
 
 func (payout) Kind() string { return "payout.send" }
 
-// pageTimer measures one page. The parameter "as" names the reader's tenant.
-type pageTimer func(address string) time.Duration
-
-func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *strings.Replacer) pageTimer {
+func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *strings.Replacer) *site {
+	b.Cleanup(func() { _ = s.Close() })
 	gate, err := pawl.New(b.Context(), s, &pawl.Config{Passive: true, Logger: bench.Warnings()})
 	check(b, err)
 	desk, err := approvals.New(b.Context(), gate, approvals.Rule{Kind: payout{}.Kind()})
@@ -83,8 +109,18 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 	_, _ = desk.Ask(b.Context(), approvals.Request{ID: "asked", For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{"1.00"}})
 	api, err := service.New(b.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Approvals: desk})
 	check(b, err)
-	api.Stop()                                  // it would check the store during the measurement
-	fillForPages(b, s, engine, dsn, n, dialect) // a new gate would notice that the IDs are random
+	api.Stop() // it would check the store during the measurement
+	pages := &site{store: s, desk: desk}
+	pages.fill = func(n int, statements string) {
+		db, err := sql.Open(engine, dsn)
+		check(b, err)
+		defer db.Close()
+		for statement := range strings.SplitSeq(dialect.Replace(statements), ";") {
+			_, err := db.ExecContext(b.Context(), strings.ReplaceAll(statement, "@n", fmt.Sprint(n)))
+			check(b, err)
+		}
+	}
+	pages.fillForPages(n) // a new gate would notice that the IDs are random
 	c, err := console.New(api, console.Options{URL: "/", User: func(r *http.Request) (service.Credential, error) {
 		return service.Credential{
 			Caller: pawl.Caller{Principal: "bob", Tenant: "acme"}, Rights: []service.Right{service.Approve, service.Operate},
@@ -95,17 +131,81 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 	waiting, err := s.Operations(b.Context(), driver.Filter{Statuses: []driver.Status{driver.NeedsReconciliation}})
 	check(b, err)
 	ids := strings.NewReplacer("REQUEST", rules.GrantOperationID(s.Identity(), "acme", "asked").String(), "OPERATION", waiting.Items[0].ID.String())
-	return func(address string) time.Duration {
+	pages.time = func(address string) time.Duration {
 		w, begun := httptest.NewRecorder(), time.Now()
 		if c.ServeHTTP(w, httptest.NewRequest("GET", ids.Replace(address), nil)); w.Code != http.StatusOK {
 			b.Fatalf("%s has the status %d", address, w.Code)
 		}
 		return time.Since(begun)
 	}
+	return pages
 }
 
-func comparePages(b *testing.B, engine string, filled func(n int) pageTimer) {
-	const passes = 21
+const pagePasses = 21
+
+func medianMilliseconds(all []time.Duration) float64 {
+	return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
+}
+
+// scanInProcess reads the rows that the console of 79cae87 read for a request's page, in the same steps. That page did
+// more, so it took longer.
+func (s *site) scanInProcess(b *testing.B) time.Duration {
+	begun := time.Now()
+	for _, of := range []driver.Rows{driver.AllOperations, driver.AllGrants} {
+		scan := driver.Scan{Of: of, Limit: 100}
+		for left := 10_000; left > 0; {
+			rows, err := s.store.(driver.Scanner).Scan(b.Context(), scan)
+			check(b, err)
+			left -= len(rows)
+			scan.Cursor = rows[len(rows)-1].Cursor()
+			scan.Limit = min(left, 2000)
+		}
+	}
+	return time.Since(begun)
+}
+
+func measureWarning(b *testing.B, engine string, filled func(n int) *site) {
+	operations, requests := 1_000_000, 100_000
+	if testing.Short() {
+		operations, requests = 20_000, 20_000
+	}
+	s := filled(operations)
+	var scan, page, first, again []time.Duration
+	for range pagePasses {
+		scan = append(scan, s.scanInProcess(b))
+		page = append(page, s.time("/requests/REQUEST"))
+	}
+	s.fillWithRequests(requests)
+	for i := range pagePasses {
+		id := fmt.Sprint("new-", i)
+		_, _ = s.desk.Ask(b.Context(), approvals.Request{ID: id, For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{id}})
+		address := "/requests/" + rules.GrantOperationID(s.store.Identity(), "acme", id).String()
+		first = append(first, s.time(address))
+		again = append(again, s.time(address))
+	}
+	lines := []string{"| on " + engine + " | time | the scan takes |", "|---|---|---|"}
+	for _, row := range []struct {
+		name  string
+		times []time.Duration
+	}{
+		{"The scan of `79cae87` alone", scan},
+		{"One request", page},
+		{"One request among 100,000, for the first time", first},
+		{"The same request again", again},
+	} {
+		ms := medianMilliseconds(row.times)
+		lines = append(lines, fmt.Sprintf("| %s | %.1f ms | %.1f times as long |", row.name, ms, medianMilliseconds(scan)/ms))
+	}
+	b.Log("\n" + strings.Join(lines, "\n"))
+	if ratio := medianMilliseconds(scan) / medianMilliseconds(page); ratio < 3 {
+		b.Errorf("a request's page is only %.1f times as fast as the scan", ratio)
+	}
+	if !testing.Short() {
+		write(b, "warning on "+engine, lines...)
+	}
+}
+
+func comparePages(b *testing.B, engine string, filled func(n int) *site) {
 	small, large := filled(10_000), filled(1_000_000)
 	lines := []string{"| page, on " + engine + " | 10,000 operations | 1,000,000 operations | ratio |", "|---|---|---|---|"}
 	for _, p := range [][2]string{
@@ -122,10 +222,11 @@ func comparePages(b *testing.B, engine string, filled func(n int) pageTimer) {
 		{"Health", "/health"},
 	} {
 		var few, many []time.Duration
-		for range passes {
-			few, many = append(few, small(p[1])), append(many, large(p[1]))
+		for range pagePasses {
+			few = append(few, small.time(p[1]))
+			many = append(many, large.time(p[1]))
 		}
-		median := func(all []time.Duration) float64 { return slices.Sorted(slices.Values(all))[passes/2].Seconds() * 1000 }
+		median := medianMilliseconds
 		ratio := median(many) / median(few)
 		lines = append(lines, fmt.Sprintf("| %s | %.1f ms | %.1f ms | %.2f |", p[0], median(few), median(many), ratio))
 		if ratio > 2 {
