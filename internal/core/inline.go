@@ -26,7 +26,7 @@ func (g *Gate) ExecuteHere(ctx context.Context, r Request, t timings.Timings, pe
 	go func() {
 		defer close(answered)
 		growStack(0)
-		x := &execution{g: g, again: true, longest: g.writeBound()} // after a shorter wait, no call could follow [G1]
+		x := &execution{g: g, again: true, inline: true, longest: g.writeBound()} // after a shorter wait, no call could follow [G1]
 		op, err = x.request(context.WithoutCancel(ctx), r, func(rules.Target) (*handler, error) { return h, nil })
 	}()
 	func() {
