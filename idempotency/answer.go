@@ -12,13 +12,12 @@ import (
 
 // answer responds from the record, or with the reason why there is none.
 func (m *middleware) answer(w http.ResponseWriter, r *request, op driver.Operation, err error) {
-	var p *problem
+	var p *Problem
 	switch {
 	case err == nil:
 		first, whole := decode(op.Result)
 		if whole {
-			first.head = append(first.head, change{set, "Idempotent-Replayed", []string{"true"}})
-			first.writeTo(w)
+			first.replay(w)
 			return
 		}
 		p = newProblem(http.StatusGone, "response not kept", "the request was processed, but its response wasn't kept; a new key would process it again")
@@ -31,10 +30,10 @@ func (m *middleware) answer(w http.ResponseWriter, r *request, op driver.Operati
 	if op.ID != (driver.OperationID{}) {
 		p.OperationID = op.ID.String()
 	}
-	p.send(w)
+	m.send(w, r.http, p)
 }
 
-func (m *middleware) pending(r *request, op driver.Operation) *problem {
+func (m *middleware) pending(r *request, op driver.Operation) *Problem {
 	switch abandoned, err := m.gate.Abandoned(r.http.Context(), op.ID); {
 	case err != nil:
 		return problemOf(err)
@@ -44,44 +43,59 @@ func (m *middleware) pending(r *request, op driver.Operation) *problem {
 	return newProblem(http.StatusConflict, "in progress", "the first request with this key isn't finished; repeat the same request")
 }
 
-func unknown(id driver.OperationID) *problem {
+func unknown(id driver.OperationID) *Problem {
 	p := newProblem(http.StatusInternalServerError, "outcome unknown", "the first request with this key was interrupted, and may have had its effect; don't use a new key before you know")
 	p.OperationID = id.String()
 	return p
 }
 
+// notNow is the response for a handler that called NotSent, and wrote none. After a rollback, id is zero.
+func notNow(id driver.OperationID) *Problem {
+	p := newProblem(http.StatusServiceUnavailable, "unavailable", "the server can't process the request now, and nothing happened; repeat it with the same key")
+	if id != (driver.OperationID{}) {
+		p.OperationID = id.String()
+	}
+	return p
+}
+
 // answerPanic responds while a handler's panic is on its way to the server. Otherwise, a router that recovers can believe that the
 // held response was sent, and the client gets an empty 200.
-func (r *request) answerPanic(w http.ResponseWriter) {
+func (m *middleware) answerPanic(w http.ResponseWriter, r *request) {
 	if r.response == nil || r.returned || r.response.streams {
 		return
 	}
-	p := unknown(r.id)
-	if r.response.inTx {
+	p := unknown(r.running.id)
+	if r.response.holds {
 		p = internal()
 	}
 	w.Header().Set("Connection", "close") // net/http closes it after a panic
-	p.send(w)
+	m.send(w, r.http, p)
 	_ = http.NewResponseController(w).Flush() // the client may be gone
 }
 
-// problem is an error of the middleware itself, in the form of RFC 9457.
-type problem struct {
-	Type        string `json:"type"`
-	Title       string `json:"title"`
-	Status      int    `json:"status"`
-	Detail      string `json:"detail"`
+// Problem is an error of the middleware itself, in the form of RFC 9457. [Options.WriteError] gets it.
+type Problem struct {
+	// Type is the address of the error's documentation.
+	Type string `json:"type"`
+	// Title names the error, such as "key reused" or "in progress". Titles never change, so programs can match them.
+	Title string `json:"title"`
+	// Status is the HTTP status.
+	Status int `json:"status"`
+	// Detail tells the client's developer what happened, and what to do. It has no secrets.
+	Detail string `json:"detail"`
+	// OperationID is the ID of the key's operation. It is empty if no operation matches the request.
 	OperationID string `json:"operation_id,omitempty"`
-	FirstStatus int    `json:"first_status,omitempty"`
+	// FirstStatus is the status of a response that wasn't kept. It is zero in all other errors, and if that status is unknown.
+	FirstStatus int `json:"first_status,omitempty"`
 }
 
-func newProblem(status int, title, detail string) *problem {
+func newProblem(status int, title, detail string) *Problem {
 	const page = "https://github.com/pawl-go/pawl/blob/main/docs/reference/middleware.md#"
-	return &problem{Type: page + strings.ReplaceAll(title, " ", "-"), Title: title, Status: status, Detail: detail}
+	return &Problem{Type: page + strings.ReplaceAll(title, " ", "-"), Title: title, Status: status, Detail: detail}
 }
 
 // problemOf explains an error to the client. The text of a store's error is for operators, so only the gate's log has it.
-func problemOf(err error) *problem {
+func problemOf(err error) *Problem {
 	class, status := driver.ClassOf(err), driver.HTTPStatus(err)
 	switch {
 	case class == driver.ErrInvalid, driver.ReasonOf(err) == reasonMisuse:
@@ -98,7 +112,7 @@ func problemOf(err error) *problem {
 	return internal()
 }
 
-func internal() *problem {
+func internal() *Problem {
 	return newProblem(http.StatusInternalServerError, "internal error", "the server's log has the cause; if you repeat the request, use the same key")
 }
 
@@ -109,13 +123,22 @@ func misuse(format string, args ...any) error {
 	return &driver.Error{Class: driver.ErrMisconfigured, Reason: reasonMisuse, Text: "idempotency: " + fmt.Sprintf(format, args...)}
 }
 
-func (p *problem) send(w http.ResponseWriter) {
+// send responds with an error. It holds the response to give it a length, so that it is complete even after a panic.
+func (m *middleware) send(w http.ResponseWriter, r *http.Request, p *Problem) {
+	held := newRecorder(r.Context(), w, true)
+	held.implied = p.Status
 	if p.Status == http.StatusConflict || p.Status == http.StatusServiceUnavailable {
-		w.Header().Set("Retry-After", "1")
+		held.Header().Set("Retry-After", "1")
 	}
+	m.writeError(held, r, *p)
+	held.end()
+	held.head = append(held.head, change{verb: set, name: "Content-Length", values: []string{strconv.Itoa(len(held.body))}})
+	held.send()
+}
+
+// writeProblem is the default of Options.WriteError.
+func writeProblem(w http.ResponseWriter, _ *http.Request, p Problem) {
 	w.Header().Set("Content-Type", "application/problem+json")
-	body, _ := json.Marshal(p)                                // it has only text and numbers
-	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // so that the response is complete also after a panic
-	w.WriteHeader(p.Status)
-	_, _ = w.Write(body) // the client may be gone
+	body, _ := json.Marshal(p) // it has only strings and numbers
+	_, _ = w.Write(body)       // the recorder has room for it
 }

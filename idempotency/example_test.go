@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/idempotency"
+	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
@@ -39,6 +41,36 @@ func insertOrder(w http.ResponseWriter, r *http.Request) {
 	}
 	w.WriteHeader(http.StatusCreated) // commits after the handler returns
 	fmt.Fprint(w, "order ", id)
+}
+
+func reserve(w http.ResponseWriter, r *http.Request) {
+	if !warehouseIsOpen.Load() {
+		idempotency.NotSent(r.Context())
+		w.Header().Set("Retry-After", "30")
+		http.Error(w, "try again later", http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "reserved")
+}
+
+var warehouseIsOpen atomic.Bool
+
+func ExampleNotSent() {
+	store, err := memstore.New(nil)
+	check(err)
+	gate, err := pawl.New(context.Background(), store, nil)
+	check(err)
+	defer gate.Close()
+	handler := idempotency.New(gate, caller, nil)(http.HandlerFunc(reserve))
+
+	for _, open := range []bool{false, true, true} {
+		warehouseIsOpen.Store(open)
+		order(handler, "/reservations", "order-17")
+	}
+	// Output:
+	// 503 try again later, replayed: []
+	// 200 reserved, replayed: []
+	// 200 reserved, replayed: [true]
 }
 
 func Example() {
@@ -88,7 +120,7 @@ func order(h http.Handler, path, key string) {
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Idempotency-Key", key)
 	h.ServeHTTP(w, r)
-	fmt.Printf("%d %s, replayed: %v\n", w.Code, w.Body, w.Header().Values("Idempotent-Replayed"))
+	fmt.Printf("%d %s, replayed: %v\n", w.Code, strings.TrimSpace(w.Body.String()), w.Header().Values("Idempotent-Replayed"))
 }
 
 func check(err error) {

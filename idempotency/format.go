@@ -2,7 +2,6 @@ package idempotency
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -25,10 +24,9 @@ func (intent) Kind() string { return "http.request" }
 // maxShown is how many bytes of the method and path an intent shows.
 const maxShown = 1000
 
-// intentOf returns the intent of a request. fingerprint is the store's keyed hash.
-func intentOf(fingerprint func(...string) [32]byte, method, target string, body []byte) (driver.Intent, error) {
-	bodySum := sha256.Sum256(body)
-	sum := fingerprint(method, target, string(bodySum[:]))
+// intentOfSum returns the intent of a request. fingerprint is the store's keyed hash. By default, bodySum is the body's SHA-256.
+func intentOfSum(fingerprint func(...string) [32]byte, method, target string, bodySum []byte) (driver.Intent, error) {
+	sum := fingerprint(method, target, string(bodySum))
 	shown, _, _ := strings.Cut(method+" "+target, "?")
 	return rules.Encode(intent{
 		Fingerprint: hex.EncodeToString(sum[:]),

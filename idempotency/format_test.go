@@ -1,10 +1,16 @@
 package idempotency
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/driver"
 )
 
 // The values in this file are those of the released versions. If a test fails, change the code, not the value.
@@ -14,6 +20,15 @@ func frozen(t *testing.T, got, want string) {
 	if got != want {
 		t.Errorf("got %+q, want %+q", got, want)
 	}
+}
+
+// intentOf returns the intent of a request under the default fingerprint.
+func intentOf(fingerprint func(...string) [32]byte, method, target string, body []byte) (driver.Intent, error) {
+	sum, err := exact(httptest.NewRequest(method, "/", bytes.NewReader(body)))
+	if err != nil {
+		return driver.Intent{}, err
+	}
+	return intentOfSum(fingerprint, method, target, sum)
 }
 
 func TestFormatOfIntent(t *testing.T) {
@@ -54,5 +69,27 @@ func TestFormatOfResponse(t *testing.T) {
 		if !whole || !reflect.DeepEqual(got, r) {
 			t.Errorf("%+q is read as %+v", result, got)
 		}
+	}
+}
+
+func TestFormatOfFingerprints(t *testing.T) {
+	parsed := func(r *http.Request) {
+		must(t, r.ParseMultipartForm(1<<20))
+		r.Body = http.NoBody
+	}
+	for want, edits := range map[string][]edit{
+		"json 7c195417838f21a6d0ae424b0dd9de3d7e8dc850b9dfecc38fdce0bc24464a8d":  {typed("application/json", `{"b": [1.0, "\u00e9"], "a": null}`)},
+		"json b432e813fac53c82bceaaa3a161112a06dc1195dbc950f1e0d8e133c359d52b1":  {typed("application/json", `{"b": 1.0, "a": 9007199254740993}`)},
+		"parts ebc1fe1b65cb188132174be125a45c1cd7766e6fb79d2eb53766f9de48fb61bc": {upload("x", "invoice.txt", "book")},
+		"form 6c3a244558f7bb6f034999a3fe8bfcc9d6633cc312b62ddd197dccde05ea132c":  {upload("x", "invoice.txt", "book"), parsed},
+	} {
+		r := httptest.NewRequest(http.MethodPost, "/", nil)
+		for _, e := range edits {
+			e(r)
+		}
+		sum, err := Canonical(r)
+		must(t, err)
+		name, hash := sum[:len(sum)-sha256.Size], sum[len(sum)-sha256.Size:]
+		frozen(t, fmt.Sprintf("%s%x", name, hash), want)
 	}
 }

@@ -92,7 +92,7 @@ func (o *route) post(edits ...edit) *httptest.ResponseRecorder {
 }
 
 // want sends a request, and compares the response and the number of runs so far.
-func (o *route) want(t *testing.T, want string, runs int32, edits ...edit) (p problem) {
+func (o *route) want(t *testing.T, want string, runs int32, edits ...edit) (p Problem) {
 	t.Helper()
 	w := o.post(edits...)
 	text := w.Body.String()
@@ -329,8 +329,6 @@ func TestHandlerNeverOutlivesItsRequest(t *testing.T) {
 		o.want(t, "503 unavailable, Retry-After", 0)
 		close(back)
 		synctest.Wait()
-		o.want(t, "409 in progress, Retry-After", 0)
-		time.Sleep(5 * time.Second)
 		o.want(t, first, 1)
 	})
 }
@@ -354,6 +352,7 @@ func TestMisuse(t *testing.T) {
 		"the caller":      func() { New(gate, nil, nil) },
 		"MaxBody":         func() { New(gate, user, &Options{MaxBody: -1}) },
 		"Timeout":         func() { New(gate, user, &Options{Timeout: -time.Second}) },
+		"Header":          func() { New(gate, user, &Options{Header: "Key: 1"}) },
 		"no transactions": func() { InTx[string](gate, user, nil) },
 		"behind InTx":     func() { Tx[string](t.Context()) },
 	} {

@@ -3,6 +3,7 @@ package idempotency
 import (
 	"net/http"
 	"slices"
+	"strings"
 )
 
 // response is what a handler wrote. It has only the handler's changes to the header, because outer middleware sets its own fields
@@ -58,4 +59,15 @@ func (r *response) writeTo(w http.ResponseWriter) {
 		_, _ = w.Write(r.body) // the client may be gone
 	}
 	apply(w.Header(), r.tail)
+}
+
+// replay writes a response that the store has kept.
+func (r *response) replay(w http.ResponseWriter) {
+	r.head = append(r.head, change{verb: set, name: "Idempotent-Replayed", values: []string{"true"}})
+	r.writeTo(w)
+	// net/http gives a short response a length, and then drops its trailers, unless the header has announced one.
+	unannounced := slices.ContainsFunc(r.tail, func(c change) bool { return strings.HasPrefix(c.name, http.TrailerPrefix) })
+	if unannounced && w.Header().Get("Trailer") == "" {
+		_ = http.NewResponseController(w).Flush() // the client may be gone
+	}
 }

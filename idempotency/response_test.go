@@ -89,7 +89,15 @@ func TestByteForByte(t *testing.T) {
 }
 
 func TestNotKept(t *testing.T) {
-	for name, h := range map[string]http.HandlerFunc{"one byte more": sized(largestKept + 1), "large": sized(1 << 20), "streamed": withTrailers(streamed)} {
+	for name, h := range map[string]http.HandlerFunc{
+		"one byte more": sized(largestKept + 1),
+		"large":         withTrailers(sized(1 << 20)),
+		"flushed, then large": func(w http.ResponseWriter, r *http.Request) {
+			streamed(w, r)
+			sized(largestKept)(w, r)
+			fmt.Fprint(w, "end")
+		},
+	} {
 		t.Run(name, func(t *testing.T) {
 			o := newRoute(New(gateOn(t, memory(t)), user, nil), h)
 			if got, want := wire(t, o, "first"), wire(t, h, "first"); got != want {

@@ -85,6 +85,8 @@ func onDatabase(t *testing.T, address string) {
 	t.Run("rollback", func(t *testing.T) { rollback(t, db) })
 	t.Run("commit", func(t *testing.T) { commit(t, db) })
 	t.Run("two instances", func(t *testing.T) { twoInstances(t, db, open(t, address)) })
+	t.Run("not sent", func(t *testing.T) { notSentOn(t, db.store, open(t, address).store) })
+	t.Run("options", func(t *testing.T) { optionsInTx(t, db) })
 	t.Run("crash", func(t *testing.T) { crash(t, db, address) })
 }
 
@@ -93,11 +95,13 @@ func rollback(t *testing.T, db database) {
 		want   string // nothing after a panic
 		handle http.HandlerFunc
 	}{
-		"400":        {"400 no\n", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", 400) }},
-		"silent":     {"500 misconfigured", func(http.ResponseWriter, *http.Request) {}},
-		"too large":  {"500 misconfigured", sized(maxHeld + 1)},
-		"panic":      {"", func(w http.ResponseWriter, r *http.Request) { created(w, r); panic("boom") }},
-		"odd status": {"", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(42) }},
+		"400":                 {"400 no\n", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", 400) }},
+		"silent":              {"500 misconfigured", func(http.ResponseWriter, *http.Request) {}},
+		"not sent":            {"429 , Retry-After", notNowHandler},
+		"not sent and silent": {"503 unavailable, Retry-After", func(_ http.ResponseWriter, r *http.Request) { NotSent(r.Context()) }},
+		"too large":           {"500 misconfigured", sized(maxHeld + 1)},
+		"panic":               {"", func(w http.ResponseWriter, r *http.Request) { created(w, r); panic("boom") }},
+		"odd status":          {"", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(42) }},
 		"failed statement": {"500 no\n", func(w http.ResponseWriter, r *http.Request) {
 			_ = db.exec(r, "SELECT * FROM missing")
 			http.Error(w, "no", 500)
@@ -133,6 +137,22 @@ func commit(t *testing.T, db database) {
 	}
 	o.want(t, "410 response not kept", 1, key("large"))
 	db.wantOneOrder(t, "large")
+}
+
+func optionsInTx(t *testing.T, db database) {
+	options := &Options{KeyOptional: true, Fingerprint: Canonical}
+	if _, ok := db.store.(*pgstore.Store); ok {
+		db.inTx = InTx[pgx.Tx](gateOn(t, db.store), user, options)
+	} else {
+		db.inTx = InTx[*sqlitestore.Tx](gateOn(t, db.store), user, options)
+	}
+	o := db.insert(t, created)
+	o.want(t, first, 1, key())
+	o.want(t, first, 2, key())
+	o.want(t, `201 {"a":1,"b":2}`, 3, key("JSON"), typed("application/json", `{"a":1,"b":2}`))
+	o.want(t, `201 {"a":1,"b":2}, Idempotent-Replayed`, 3, key("JSON"), typed("application/json", `{"b":2,"a":1}`))
+	o.want(t, "200 ab, Idempotent-Replayed", 3, key("flushed"), header("Content-Type", "application/json"))
+	db.wantOneOrder(t, "JSON")
 }
 
 func twoInstances(t *testing.T, a, b database) {

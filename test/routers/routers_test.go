@@ -233,10 +233,10 @@ func TestResponsesPastTheMiddleware(t *testing.T) {
 	}{
 		"echo 4, an error": {late4, 403, 410}, "echo 5, an error": {late5, 403, 410},
 		"echo 4, a panic": {panics4, 500, 500}, "echo 5, a panic": {panics5, 500, 500},
-		"gin, a panic": {ginPanics, 500, 500}, "gin, a stream": {ginStreams, 200, 410},
+		"gin, a panic": {ginPanics, 500, 500}, "gin, a stream": {ginStreams, 200, 200},
 	} {
 		post := serve(t, c.router)
-		if first, again := post(), post(); first.status != c.first || again.status != c.again || again.contentType != "application/problem+json" {
+		if first, again := post(), post(); first.status != c.first || again.status != c.again || (again.contentType == "application/problem+json") != (c.again >= 400) {
 			t.Errorf("%s: got %v, then %v", name, first, again)
 		}
 	}

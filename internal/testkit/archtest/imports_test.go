@@ -67,7 +67,7 @@ func layers() map[string][]string {
 		"client": with(bodies, "internal/remote", "internal/worker"),
 		"console": with(bodies, "service", "jwtauth", "internal/access", "internal/httpclient",
 			"github.com/coreos/go-oidc/v3", "golang.org/x/oauth2"),
-		"idempotency": with(engine, "."),
+		"idempotency": with(engine, ".", "internal/httpclient"),
 		"jwtauth":     {".", "driver", "service", "internal/keyset", jose},
 		"jwtgrant":    {"driver", "internal/canonical", "internal/keyset", "internal/secret", "internal/spelling", jose},
 		"mcpgate":     with(bodies, "internal/remote", "internal/toolcall", "github.com/modelcontextprotocol/go-sdk"),

@@ -1,0 +1,159 @@
+package idempotency
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+// typed replaces the body of a request.
+func typed(contentType, text string) edit {
+	return func(r *http.Request) {
+		r.Header.Set("Content-Type", contentType)
+		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
+	}
+}
+
+func parts(boundary string, all ...string) string {
+	var b strings.Builder
+	for _, part := range all {
+		fmt.Fprintf(&b, "--%s\r\n%s\r\n", boundary, part)
+	}
+	return b.String() + "--" + boundary + "--\r\n"
+}
+
+func field(name, value string) string {
+	return fmt.Sprintf("Content-Disposition: form-data; name=%q\r\n\r\n%s", name, value)
+}
+
+func form(boundary string, all ...string) edit {
+	return typed("multipart/form-data; boundary="+boundary, parts(boundary, all...))
+}
+
+func upload(boundary, filename, content string) edit {
+	file := fmt.Sprintf("Content-Disposition: form-data; name=\"file\"; filename=%q\r\n\r\n%s", filename, content)
+	return form(boundary, field("title", "May"), file)
+}
+
+func accepted(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }
+
+const (
+	ran   = "202 "
+	same  = "202 , Idempotent-Replayed"
+	other = "422 key reused"
+)
+
+func TestCanonical(t *testing.T) {
+	asJSON := func(text string) edit { return typed("application/json", text) }
+	a, b := field("a", "1"), field("b", "2")
+	large := strings.Repeat("x", maxJSON)
+	cut := func(boundary string) edit {
+		return typed("multipart/form-data; boundary="+boundary, strings.TrimSuffix(parts(boundary, a), "--\r\n"))
+	}
+	for name, c := range map[string]struct {
+		first, second edit
+		want          string
+	}{
+		"another boundary":          {upload("x", "a.txt", "book"), upload("yy", "a.txt", "book"), same},
+		"a large upload":            {upload("y", "a.txt", large+"."), upload("zz", "a.txt", large+"."), same},
+		"its last byte":             {upload("y", "a.txt", large+"."), upload("y", "a.txt", large+"!"), other},
+		"another file name":         {upload("x", "a.txt", "book"), upload("x", "b.txt", "book"), other},
+		"a part's type":             {form("x", a), form("x", "Content-Type: text/html\r\n"+a), other},
+		"the case of a header":      {form("x", a), form("y", strings.ToLower(a)), same},
+		"the order of parts":        {form("x", a, b), form("x", b, a), other},
+		"one more part":             {form("x", a), form("x", a, field("", "")), other},
+		"bytes move between parts":  {form("x", field("a", "12"), field("a", "")), form("x", a, field("a", "2")), other},
+		"no last boundary":          {cut("x"), cut("x"), same},
+		"malformed, and different":  {typed("multipart/form-data", "a"), typed("multipart/form-data", "b"), other},
+		"C-B11 order and spelling":  {asJSON(`{"a":1,"b":"é"}`), asJSON(` { "b": "\u00e9", "a": 1.0 }`), same},
+		"an array":                  {asJSON(`[{"a":1,"b":2}]`), asJSON(`[{"b":2, "a":1e0}]`), same},
+		"the order in an array":     {asJSON(`[1,2]`), asJSON(`[2,1]`), other},
+		"a type with a suffix":      {asJSON(`{"a":1}`), typed("Application/Merge-Patch+JSON; charset=utf-8", `{"a": 1}`), same},
+		"a large ID":                {asJSON(`{"a":9007199254740993,"b":1}`), asJSON(`{"b":1,"a":9007199254740993}`), same},
+		"two large IDs":             {asJSON(`{"a":9007199254740993}`), asJSON(`{"a":9007199254740992}`), other},
+		"two long fractions":        {asJSON(`0.10000000000000000001`), asJSON(`0.1`), other},
+		"a repeated field":          {asJSON(`{"a":1,"a":2}`), asJSON(`{"a":2,"a":1}`), other},
+		"invalid UTF-8":             {asJSON("\"\xff\""), asJSON("\"\xfe\""), other},
+		"a second value":            {asJSON(`{} 1`), asJSON(`{} 2`), other},
+		"null isn't absent":         {asJSON(`{"a":null}`), asJSON(`{}`), other},
+		"large JSON":                {asJSON(`["` + large + `", 1]`), asJSON(`["` + large + `", 2]`), other},
+		"JSON under another type":   {typed("text/plain", `{"a":1}`), typed("text/plain", `{"a": 1}`), other},
+		"the order of form's pairs": {typed("application/x-www-form-urlencoded", "a=1&b=2"), typed("application/x-www-form-urlencoded", "b=2&a=1"), other},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newRoute(New(gateOn(t, memory(t)), user, &Options{Fingerprint: Canonical, MaxBody: 2 << 20}), accepted)
+			o.want(t, ran, 1, c.first)
+			o.want(t, c.want, 1, c.second)
+			o.want(t, same, 1, c.first)
+			o.want(t, other, 1, c.first, target("/orders?secret=2"))
+		})
+	}
+}
+
+func TestCanonicalReportsAFailedRead(t *testing.T) {
+	for _, contentType := range []string{"text/plain", "application/json", "multipart/form-data; boundary=x"} {
+		r := httptest.NewRequest(http.MethodPost, "/", iotest.TimeoutReader(strings.NewReader("{}")))
+		r.Header.Set("Content-Type", contentType)
+		if _, err := Canonical(r); !errors.Is(err, iotest.ErrTimeout) {
+			t.Errorf("%s: %v", contentType, err)
+		}
+	}
+}
+
+// While an option is rolled out, instances with and without it share the keys.
+func TestInstancesWithOtherFingerprints(t *testing.T) {
+	gate := gateOn(t, memory(t))
+	withAccount := func(r *http.Request) ([]byte, error) {
+		sum, err := Canonical(r)
+		return append(sum, r.Header.Get("Account")...), err
+	}
+	plain := func(h http.HandlerFunc) *route { return newRoute(New(gate, user, nil), h) }
+	canonical := func(h http.HandlerFunc) *route { return newRoute(New(gate, user, &Options{Fingerprint: Canonical}), h) }
+	custom := func(h http.HandlerFunc) *route {
+		return newRoute(New(gate, user, &Options{Fingerprint: withAccount}), h)
+	}
+	sent, again, changed := upload("x", "a.txt", "book"), upload("y", "a.txt", "book"), upload("x", "a.txt", "boot")
+	account := header("Account", "1")
+
+	plain(accepted).want(t, ran, 1, key("bytes"), sent)
+	canonical(accepted).want(t, ran, 1, key("parts"), sent)
+	for _, instance := range []*route{plain(accepted), canonical(accepted), custom(accepted)} {
+		instance.want(t, same, 0, key("bytes"), sent, account)
+		instance.want(t, other, 0, key("bytes"), again, account)
+		instance.want(t, same, 0, key("parts"), again, account)
+		instance.want(t, other, 0, key("parts"), changed, account)
+	}
+
+	plain(notNowHandler).want(t, notNowResponse, 1, key("not sent"), sent)
+	canonical(accepted).want(t, ran, 1, key("not sent"), sent)
+
+	o := custom(accepted)
+	o.want(t, ran, 1, key("custom"), sent, account)
+	o.want(t, same, 1, key("custom"), again, account)
+	o.want(t, other, 1, key("custom"), sent, header("Account", "2"))
+}
+
+func TestOwnFingerprint(t *testing.T) {
+	withoutTime := func(r *http.Request) ([]byte, error) {
+		text, err := io.ReadAll(r.Body)
+		order, _, ok := bytes.Cut(text, []byte(" at "))
+		if !ok {
+			return nil, errors.New("a secret")
+		}
+		return order, err
+	}
+	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Fingerprint: withoutTime}), created)
+	o.want(t, "201 book at 1", 1, typed("text/plain", "book at 1"))
+	o.want(t, "201 book at 1, Idempotent-Replayed", 1, typed("text/plain", "book at 2"))
+	o.want(t, other, 1, typed("text/plain", "boot at 1"))
+	o.want(t, other, 1, typed("text/plain", "book at 1"), target("/refunds"))
+	if p := o.want(t, "400 invalid", 1); strings.Contains(p.Detail, "secret") {
+		t.Errorf("the client reads %q", p.Detail)
+	}
+}

@@ -1,0 +1,139 @@
+package idempotency
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/pawltest"
+)
+
+func useTempDir(t *testing.T, folder string) {
+	t.Setenv("TMPDIR", folder)
+	t.Setenv("TMP", folder)
+}
+
+// filesIn counts the files in a folder. On Linux, it also counts the open ones that have no name.
+func filesIn(t *testing.T, folder string) (named, open int) {
+	entries, err := os.ReadDir(folder)
+	must(t, err)
+	descriptors, _ := filepath.Glob("/proc/self/fd/*")
+	for _, descriptor := range descriptors {
+		if path, _ := os.Readlink(descriptor); strings.HasPrefix(path, folder) {
+			open++
+		}
+	}
+	return len(entries), open
+}
+
+func noise(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}
+
+func TestSpool(t *testing.T) {
+	for _, size := range []int{0, 1, maxReserved + 1, maxInMemory, maxInMemory + 1, 3*maxInMemory + 17} {
+		want := noise(size)
+		for _, expected := range []int64{-1, 1, int64(size), 1 << 50} {
+			var s spool
+			must(t, s.readFrom(iotest.DataErrReader(bytes.NewReader(want)), expected))
+			got, err := io.ReadAll(s.reader())
+			must(t, err)
+			if !bytes.Equal(got, want) || s.size() != int64(size) {
+				t.Errorf("of %d bytes, announced as %d, %d came back, or other ones", size, expected, len(got))
+			}
+			if s.file != nil && size <= maxInMemory || cap(s.rest) > maxInMemory*3/2 {
+				t.Errorf("%d bytes take %d in memory, and %d in a file", size, cap(s.rest), s.inFile)
+			}
+			s.close()
+		}
+	}
+}
+
+func TestDiskFailsMidway(t *testing.T) {
+	var s spool
+	defer s.close()
+	want := noise(4 * maxInMemory)
+	fail := readerFunc(func([]byte) (int, error) {
+		path := filepath.Join(t.TempDir(), "full")
+		must(t, os.WriteFile(path, want[:s.inFile], 0o600))
+		readOnly, err := os.Open(path)
+		must(t, err)
+		s.close()
+		s.file = readOnly
+		return 0, io.EOF
+	})
+	must(t, s.readFrom(io.MultiReader(bytes.NewReader(want[:len(want)/2]), fail, bytes.NewReader(want[len(want)/2:])), -1))
+	got, err := io.ReadAll(s.reader())
+	if err != nil || !bytes.Equal(got, want) || s.inFile == 0 || s.fileErr == nil {
+		t.Errorf("%d bytes came back, %d from the file: %v, %v", len(got), s.inFile, err, s.fileErr)
+	}
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+func TestWithoutADisk(t *testing.T) {
+	useTempDir(t, filepath.Join(t.TempDir(), "missing"))
+	var log bytes.Buffer
+	gate := pawltest.NewGate(t, &pawl.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	o := newRoute(New(gate.Gate, user, &Options{MaxBody: 4 << 20}), created)
+	for _, c := range []struct{ size, warnings int }{{maxInMemory, 0}, {3 << 20, 1}, {2 << 20, 1}} {
+		want := noise(c.size)
+		w := o.post(key(strconv.Itoa(c.size)), body(bytes.NewReader(want)))
+		if !bytes.Equal(w.Body.Bytes(), want) || strings.Count(log.String(), "TMPDIR") != c.warnings {
+			t.Errorf("of %d bytes, the handler got %d; the log has %q", c.size, w.Body.Len(), &log)
+		}
+	}
+}
+
+func TestNoFileIsLeft(t *testing.T) {
+	folder := t.TempDir()
+	useTempDir(t, folder)
+	large := upload("y", "a.txt", strings.Repeat("x", 2<<20))
+	parse := func(r *http.Request) { must(t, r.ParseMultipartForm(0)) }
+	once := New(gateOn(t, memory(t)), user, &Options{MaxBody: 3 << 20, Fingerprint: func(r *http.Request) ([]byte, error) {
+		return nil, r.ParseMultipartForm(0)
+	}})
+	parses := newRoute(once, func(w http.ResponseWriter, r *http.Request) {
+		// After a crash, the system removes a file without a name.
+		if named, open := filesIn(t, folder); runtime.GOOS == "linux" && (named != 0 || open != 1) {
+			t.Errorf("the body is in %d files with a name, and in %d open ones", named, open)
+		}
+		parse(r)
+		accepted(w, r)
+	})
+	panics := newRoute(once, func(_ http.ResponseWriter, r *http.Request) {
+		parse(r)
+		panic("boom")
+	})
+	broken := io.MultiReader(bytes.NewReader(noise(2<<20)), iotest.ErrReader(io.ErrUnexpectedEOF))
+	for _, c := range []struct {
+		name string
+		send func()
+	}{
+		{"an upload", func() { parses.want(t, ran, 1, large) }},
+		{"a replay", func() { parses.want(t, same, 1, large) }},
+		{"another request", func() { parses.want(t, other, 1, large, method("PUT")) }},
+		{"too large", func() { parses.want(t, "413 too large", 1, body(bytes.NewReader(noise(4<<20)))) }},
+		{"a client that left", func() { parses.want(t, "400 invalid", 1, body(broken)) }},
+		{"a panic", func() { panicOf(func() { panics.post(key("panic"), large) }) }},
+	} {
+		c.send()
+		if named, open := filesIn(t, folder); named+open > 0 {
+			t.Fatalf("after %s, %d files are left, and %d are open", c.name, named, open)
+		}
+	}
+}
