@@ -21,7 +21,7 @@ func (v versions) testStores(t *testing.T) {
 	root := releasedtest.Root(t)
 	shop := filepath.Join(root, "test", "released", "testdata", "shop", "main.go")
 	released := programs{pawl: v.released, shop: releasedtest.BuildProgram(t, v.source, shop, "shop")}
-	current := programs{pawl: v.current, shop: releasedtest.BuildProgram(t, root, shop, "shop")}
+	current := programs{pawl: v.current, shop: releasedtest.BuildProgram(t, root, filepath.Dir(shop), "shop")}
 	t.Run("mongodb", func(t *testing.T) {
 		t.Parallel()
 		shareStore(t, released, current, mongoStore(t))
@@ -60,6 +60,7 @@ func shareStore(t *testing.T, released, current programs, store string) {
 	obeyVoid(t, older.server, newer.server)
 	warnOfSameAction(t, older, newer)
 	shareLargeCalls(t, older, newer)
+	shareKeys(t, older, newer)
 }
 
 // installation is one version on a store.

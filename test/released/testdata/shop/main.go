@@ -2,7 +2,8 @@
 //
 //	shop STORE KEY BODY
 //
-// Each run of the handler gives another response. With the body "large", the response is too large to keep.
+// Each run of the handler gives another response. With the body "large", the response is too large to keep. With "flushed",
+// the handler flushes it. The current version also compiles current.go.
 package main
 
 import (
@@ -23,6 +24,12 @@ import (
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
+)
+
+// These are for current.go.
+var (
+	options *idempotency.Options
+	handler http.HandlerFunc = order
 )
 
 func main() {
@@ -48,9 +55,10 @@ func run(ctx context.Context, address, key, body string) error {
 	}
 	request := httptest.NewRequest(http.MethodPost, "/orders?coupon=1", strings.NewReader(body))
 	request.Header.Set("Idempotency-Key", key)
+	request.Header.Set("Content-Type", "application/json")
 	recorder := httptest.NewRecorder()
 	recorder.Header().Set("Server", "shop")
-	idempotency.New(gate, caller, nil)(http.HandlerFunc(order)).ServeHTTP(recorder, request)
+	idempotency.New(gate, caller, options)(handler).ServeHTTP(recorder, request)
 	response := recorder.Result()
 	return json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"Status":  response.StatusCode,
@@ -86,6 +94,9 @@ func order(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, rand.Text(), "\n\n\x00\xff")
 	if string(body) == "large" {
 		fmt.Fprint(w, strings.Repeat("x", 100_000))
+	}
+	if string(body) == "flushed" {
+		w.(http.Flusher).Flush()
 	}
 	w.Header().Set("Checksum", "1")
 }

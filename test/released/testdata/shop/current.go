@@ -1,0 +1,21 @@
+package main
+
+import (
+	"net/http"
+	"os"
+
+	"github.com/pawl-go/pawl/idempotency"
+)
+
+// A fourth argument turns on something that the released version lacks.
+func init() {
+	switch os.Args[len(os.Args)-1] {
+	case "--canonical":
+		options = &idempotency.Options{Fingerprint: idempotency.Canonical}
+	case "--not-sent":
+		handler = func(w http.ResponseWriter, r *http.Request) {
+			idempotency.NotSent(r.Context())
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}
+}
