@@ -1,0 +1,112 @@
+package bench
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+)
+
+// inMemory is the last commit whose middleware held each body in memory.
+const inMemory releasedtest.Release = "24b43288882d784d501a17b3234e267ef8fe2445"
+
+// BenchmarkUploads measures the memory that large bodies take, and what small requests pay for that. It needs Linux.
+func BenchmarkUploads(b *testing.B) {
+	program := absolute(b, "testdata", "shop", "main.go")
+	before := releasedtest.BuildProgram(b, releasedtest.Source(b, inMemory), program, "shop")
+	now := releasedtest.BuildProgram(b, releasedtest.Root(b), program, "shop")
+
+	var ratios []float64
+	for range 15 { // in turns, so that both meet the same noise
+		first := smallRequests(b, before)
+		both := smallRequests(b, now) + smallRequests(b, now)
+		ratios = append(ratios, both.Seconds()/(first+smallRequests(b, before)).Seconds())
+	}
+	slices.Sort(ratios)
+	memoryBefore, timeBefore := uploads(b, before)
+	memory, timeNow := uploads(b, now)
+	write(b, "uploads",
+		"| middleware | memory for eight uploads | their time | CPU time of a small request |",
+		"|---|--:|--:|--:|",
+		fmt.Sprintf("| at `%s`, with bodies in memory | %.0f MB | %.1f s | 1 |", inMemory, memoryBefore, timeBefore.Seconds()),
+		fmt.Sprintf("| now | %.0f MB | %.1f s | %.2f (%.2f–%.2f) |",
+			memory, timeNow.Seconds(), ratios[len(ratios)/2], ratios[0], ratios[len(ratios)-1]))
+	if memory > 100 {
+		b.Errorf("the uploads needed %.0f MB; the limit is 100", memory)
+	}
+}
+
+// smallRequests returns the CPU time of 10,000 requests.
+func smallRequests(b *testing.B, shop string) time.Duration {
+	c := exec.CommandContext(b.Context(), shop, "10000")
+	succeed(b, c)
+	return c.ProcessState.UserTime() + c.ProcessState.SystemTime()
+}
+
+// uploads sends eight bodies of 50 MB at the same time, and returns the peak of the server's resident memory.
+func uploads(b *testing.B, shop string) (megabytes float64, elapsed time.Duration) {
+	server := exec.CommandContext(b.Context(), shop, "serve")
+	server.Stderr = os.Stderr
+	input, err := server.StdinPipe()
+	check(b, err)
+	output, err := server.StdoutPipe()
+	check(b, err)
+	check(b, server.Start())
+	defer func() {
+		check(b, input.Close())
+		check(b, server.Wait())
+	}()
+	var url string
+	_, err = fmt.Fscanln(output, &url)
+	check(b, err)
+
+	body := bytes.Repeat([]byte("x"), 50e6)
+	start := time.Now()
+	var all sync.WaitGroup
+	for n := range 8 {
+		all.Go(func() {
+			if err := upload(url, strconv.Itoa(n), body); err != nil {
+				b.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	elapsed = time.Since(start)
+
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", server.Process.Pid))
+	check(b, err)
+	kib, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
+	check(b, err)
+	return kib * 1024 / 1e6, elapsed
+}
+
+func upload(url, key string, body []byte) error {
+	r, err := http.NewRequest(http.MethodPost, url, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Idempotency-Key", key)
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	size, err := io.ReadAll(response.Body)
+	if err != nil {
+		return err
+	}
+	if string(size) != strconv.Itoa(len(body)) {
+		return fmt.Errorf("got %d %s", response.StatusCode, size)
+	}
+	return nil
+}
