@@ -23,7 +23,7 @@ func schemaOf(t reflect.Type) map[string]any {
 		return map[string]any{"enum": values}
 	}
 	if t == reflect.TypeFor[time.Duration]() {
-		return map[string]any{"type": "string", "pattern": `^([0-9.]+(ns|us|µs|ms|s|m|h))+$`}
+		return map[string]any{"type": "string", "pattern": `^([0-9.]+(ns|us|µs|ms|s|m|h|d))+$`}
 	}
 	switch t.Kind() {
 	case reflect.Struct:

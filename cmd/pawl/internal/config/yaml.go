@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -69,7 +71,7 @@ func at(line int) string {
 	return fmt.Sprintf("line %d: ", line)
 }
 
-// mistakes returns what doesn't fit a type, each with its line. It also collects the warnings.
+// mistakes returns what doesn't fit a type, each with its line. It also collects the warnings, and writes days as hours.
 func (c *Config) mistakes(n *yaml.Node, t reflect.Type, name string) (wrong []string) {
 	want := func(what string) []string { return []string{at(n.Line) + name + " must be " + what} }
 	c.noteStray(n, name)
@@ -110,8 +112,9 @@ func (c *Config) mistakes(n *yaml.Node, t reflect.Type, name string) (wrong []st
 			wrong = append(wrong, c.mistakes(item, t.Elem(), "an item of "+name)...)
 		}
 	case t == reflect.TypeFor[time.Duration]():
+		n.Value = inHours(n.Value) // the library knows no days
 		if d, err := time.ParseDuration(n.Value); err != nil || d < 0 {
-			return want("a duration, such as 10s, with the unit s, m, or h")
+			return want("a duration, such as 10s, with the unit s, m, h, or d")
 		}
 	case n.Kind != yaml.ScalarNode || n.Load(reflect.New(t).Interface()) != nil:
 		what := map[reflect.Kind]string{
@@ -124,6 +127,18 @@ func (c *Config) mistakes(n *yaml.Node, t reflect.Type, name string) (wrong []st
 		return want(what)
 	}
 	return wrong
+}
+
+var days = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?)d(.*)$`)
+
+// inHours replaces the days at the start of a duration by hours. A day has 24 of them.
+func inHours(duration string) string {
+	parts := days.FindStringSubmatch(duration)
+	if parts == nil {
+		return duration
+	}
+	count, _ := strconv.ParseFloat(parts[1], 64) // it has only digits and a point
+	return strconv.FormatFloat(24*count, 'f', -1, 64) + "h" + parts[2]
 }
 
 func isZero(n *yaml.Node) bool {
