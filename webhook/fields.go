@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,6 +20,12 @@ type Fields struct {
 	Kind        string            // the kind of all these operations, such as refund.create
 	Details     map[string]string // each member of the details, and where the provider has it
 
+	// Optional has the names in Details that an action can be without. If the webhook has no value or null for such a detail,
+	// it reports an action without that detail.
+	Optional []string
+	// Nested makes a dot in a name of Details lead into an object, so that amount.value is a part of the detail amount.
+	Nested bool
+
 	Status    string   // what happened
 	Succeeded []string // the statuses that mean that the action happened
 	Failed    []string // the statuses that mean that nothing happened and nothing will; any other status is ignored
@@ -35,6 +42,7 @@ type Fields struct {
 // Read returns the observation. If the status is final and one of the other members is missing, the error is
 // ErrInvalid.
 func (f Fields) Read(body []byte) (pawl.Observation, error) {
+	body = place.Unmarked(body)
 	if !json.Valid(body) {
 		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body must be JSON")
 	}
@@ -55,9 +63,13 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 	if succeeded {
 		o.Outcome = pawl.Succeeded(place.Text(find(f.Result)))
 	}
-	details := map[string]json.RawMessage{}
-	for name, at := range f.Details {
-		details[name] = find(at)
+	details := map[string]any{}
+	for _, name := range slices.Sorted(maps.Keys(f.Details)) {
+		at := f.Details[name]
+		if value := place.Find(body, at); slices.Contains(f.Optional, name) && (value == nil || string(value) == "null") {
+			continue
+		}
+		f.set(details, name, find(at))
 	}
 	caller := map[string]json.RawMessage{}
 	for part, at := range f.For {
@@ -74,6 +86,21 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 		o.For, err = readCaller(caller)
 	}
 	return o, err
+}
+
+// set adds one detail, and the objects around it.
+func (f Fields) set(details map[string]any, name string, value json.RawMessage) {
+	outer, inner, hasDot := strings.Cut(name, ".")
+	if !f.Nested || !hasDot {
+		details[name] = value
+		return
+	}
+	object, ok := details[outer].(map[string]any)
+	if !ok {
+		object = map[string]any{}
+		details[outer] = object
+	}
+	f.set(object, inner, value)
 }
 
 // readCaller reads the parts of a caller. A provider's metadata often has only strings, and its IDs can be numbers.

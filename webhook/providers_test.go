@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/webhook"
 )
 
@@ -41,6 +42,33 @@ func TestFieldsInLists(t *testing.T) {
 		o, err := f.Read([]byte(`{"status": "failed", "list": [{"key": "a"}, {"key": "b"}], "object": {"0": "c"}}`))
 		if err != nil || o.OperationID != want {
 			t.Errorf("%s: got %q, error %v, want %q", place, o.OperationID, err, want)
+		}
+	}
+}
+
+func TestNestedAndOptionalDetails(t *testing.T) {
+	f := webhook.Fields{
+		OperationID: "key", Kind: "refund.create", Status: "status", Failed: []string{"failed"},
+		Details:  map[string]string{"amount.value": "value", "amount.currency": "currency", "note": "note"},
+		Optional: []string{"note"},
+	}
+	const amount = `"amount":{"currency":"USD","value":"1.00"}`
+	for _, c := range []struct {
+		nested     bool
+		note, want string
+	}{
+		{true, `"note": "late",`, `{` + amount + `,"note":"late"}`},
+		{true, `"note": null,`, `{` + amount + `}`},
+		{true, ``, `{` + amount + `}`},
+		{false, ``, `{"amount.currency":"USD","amount.value":"1.00"}`},
+	} {
+		f.Nested = c.nested
+		o, err := f.Read([]byte("\ufeff{" + c.note + `"key": "k", "status": "failed", "value": "1.00", "currency": "USD"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := rules.Encode(o.Intent); err != nil || got.Details != c.want {
+			t.Errorf("got %s, %v, want %s", got.Details, err, c.want)
 		}
 	}
 }

@@ -1,8 +1,9 @@
-// Package place finds values in the JSON of providers. A place is the names of members, such as data.refund.id. In a list, a
-// number selects an item.
+// Package place finds values in the JSON of providers. A place is the names of fields, such as data.refund.id. In a list, a
+// number selects an item. A name can have dots itself, as @odata.id has.
 package place
 
 import (
+	"bytes"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -10,23 +11,31 @@ import (
 
 // Find returns the JSON at a place, or nil.
 func Find(raw json.RawMessage, place string) json.RawMessage {
-	for name := range strings.SplitSeq(place, ".") {
-		var object map[string]json.RawMessage
-		if json.Unmarshal(raw, &object) == nil {
-			raw = object[name]
-			continue
-		}
-		var list []json.RawMessage
-		i, err := strconv.Atoi(name)
-		if err != nil || json.Unmarshal(raw, &list) != nil || i < 0 || i >= len(list) {
-			return nil
-		}
-		raw = list[i]
-	}
-	return raw
+	return find(raw, strings.Split(place, "."))
 }
 
-// Text returns JSON as text. Of text, it is the content.
+func find(raw json.RawMessage, names []string) json.RawMessage {
+	if len(names) == 0 {
+		return raw
+	}
+	var object map[string]json.RawMessage
+	if json.Unmarshal(raw, &object) == nil {
+		for n := 1; n <= len(names); n++ {
+			if found := find(object[strings.Join(names[:n], ".")], names[n:]); found != nil {
+				return found
+			}
+		}
+		return nil
+	}
+	var list []json.RawMessage
+	i, err := strconv.Atoi(names[0])
+	if err != nil || json.Unmarshal(raw, &list) != nil || i < 0 || i >= len(list) {
+		return nil
+	}
+	return find(list[i], names[1:])
+}
+
+// Text returns JSON as text. Of a string, it is the content.
 func Text(raw json.RawMessage) string {
 	var s string
 	if json.Unmarshal(raw, &s) == nil {
@@ -34,3 +43,6 @@ func Text(raw json.RawMessage) string {
 	}
 	return string(raw)
 }
+
+// Unmarked returns a body without the byte order mark that some servers put before JSON.
+func Unmarked(body []byte) []byte { return bytes.TrimPrefix(body, []byte("\ufeff")) }

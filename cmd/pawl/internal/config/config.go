@@ -150,6 +150,8 @@ type Webhook struct {
 	OperationID     string            `yaml:"operation_id" help:"Where the operation's ID is, which was the idempotency key of the call."`
 	Kind            string            `yaml:"kind" help:"The kind of action."`
 	Details         map[string]string `yaml:"details,omitempty" help:"Each member of the action's details, and where it is."`
+	Optional        []string          `yaml:"optional,omitempty" help:"The names in details that an action can be without."`
+	Nested          bool              `yaml:"nested,omitempty" help:"A dot in a name of details leads into an object, as in amount.value."`
 	Status          string            `yaml:"status" help:"Where the status is."`
 	Succeeded       []string          `yaml:"succeeded" help:"The statuses that mean that the action happened."`
 	Failed          []string          `yaml:"failed,omitempty" help:"The statuses that mean that nothing happened and nothing will."`

@@ -73,6 +73,7 @@ func TestLoad_Mistakes(t *testing.T) {
 		{"tls_certificate: a", "set both"},
 		{"tls_client_ca: a", "tls_client_ca needs"},
 		{"webhooks: {a: {kind: a}}", `the webhook "a" needs signature_header`},
+		{"webhooks: {a: {optional: [note]}}", `has "note" under optional, but not under details`},
 		{"notify: {url: a}", "notify needs url and secret_file"},
 		{"notify: {events: [waitng]}", `did you mean "waiting"?`},
 		{"kinds: {A: {call_timeout: 1s}}", `the kind "A" can't be used`},

@@ -56,6 +56,9 @@ func (c Config) validate() error {
 		check(webhookName.MatchString(name), "the webhook %q must have a name of letters, digits, and -, because it is a part of the URL", name)
 		check(w.SignatureHeader != "" && w.SecretFile != "" && w.OperationID != "" && w.Kind != "" && w.Status != "" && w.Succeeded != nil,
 			"the webhook %q needs signature_header, secret_file, operation_id, kind, status, and succeeded", name)
+		for _, detail := range w.Optional {
+			check(w.Details[detail] != "", "the webhook %q has %q under optional, but not under details", name, detail)
+		}
 		for part, at := range w.For {
 			check(slices.Contains(rules.CallerParts(), part) && at != "",
 				"the webhook %q has %q under for; it must be one of %s, with a place", name, part, strings.Join(rules.CallerParts(), ", "))

@@ -96,7 +96,7 @@ func (p *process) route(gate *pawl.Gate) error {
 		// Providers can send each event to all their receivers, also to those of other kinds.
 		gate := gate.Within(pawl.Limits{Kinds: []string{w.Kind}})
 		mux.Handle("POST /webhooks/"+name, webhook.New(gate, verify, webhook.Fields{
-			OperationID: w.OperationID, Kind: w.Kind, Details: w.Details, For: w.For,
+			OperationID: w.OperationID, Kind: w.Kind, Details: w.Details, Optional: w.Optional, Nested: w.Nested, For: w.For,
 			Status: w.Status, Succeeded: w.Succeeded, Failed: w.Failed, Result: w.Result,
 		}.Read, nil))
 	}
