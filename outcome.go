@@ -36,9 +36,12 @@ func Failed(reason string) Outcome {
 	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
 }
 
-// NotSent says that no connection was opened, so the provider knows nothing of the call. The gate tries
-// again after a second, and then at growing intervals of up to 30 seconds. A refused connection proves that only if the client never repeats a request: with an
-// Idempotency-Key header, net/http does, unless the request's GetBody is nil.
+// NotSent says that this call did nothing, and can be made again. Either no connection was opened, or the provider
+// turned the call away with a response that it documents as "not processed", such as many providers' 429. NotSent says
+// nothing about an earlier call. The gate tries again after a second, and then at growing intervals of up to 30 seconds.
+//
+// A refused connection or a 429 proves that only if the client never repeats a request. With an Idempotency-Key
+// header, net/http does, unless the request's GetBody is nil.
 func NotSent(reason string) Outcome {
 	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason})}
 }

@@ -255,7 +255,7 @@ func recoveries() []stalled {
 	return []stalled{
 		{"lost", time.Minute, pawl.StatusSucceeded, "cr_found", nil, 1},
 		{"busy", time.Minute, pawl.StatusSucceeded, "cr_alice", nil, 2},
-		{"busy", time.Hour, pawl.StatusFailed, "never started: the time for provider calls is over", pawl.ErrFailed, 1},
+		{"busy", time.Hour, pawl.StatusFailed, "never started: the time for provider calls is over; the last attempt: no connection", pawl.ErrFailed, 1},
 		{"other", time.Minute, pawl.StatusConflict, "a success was reported for another intent", pawl.ErrPending, 1},
 		{"dropped", time.Minute, pawl.StatusNeedsReconciliation, "the provider has no such call, but an earlier one can still arrive", pawl.ErrPending, 1},
 	}

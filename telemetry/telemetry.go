@@ -39,6 +39,7 @@ type Telemetry struct {
 	outcomes   *prometheus.CounterVec
 	takeovers  *prometheus.CounterVec
 	duplicates *prometheus.CounterVec
+	rejections *prometheus.CounterVec
 	approvals  *prometheus.CounterVec
 	http       *prometheus.HistogramVec
 }
@@ -67,6 +68,7 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		outcomes:   counter("pawl_outcomes_total", "Outcomes that owners reported, by the status that the operation then had.", "kind", "status"),
 		takeovers:  counter("pawl_takeovers_total", "Operations that were taken over because their owner stopped.", "kind"),
 		duplicates: counter("pawl_suspected_duplicates_total", "Reasons to suspect that an action happened twice.", "kind"),
+		rejections: counter("pawl_provider_credentials_rejected_total", "Calls and lookups of a provider file whose credentials didn't work.", "kind"),
 		approvals:  counter("pawl_approval_events_total", "Requests for approval, and the answers to them.", "kind", "event"),
 		http:       durations("pawl_http_request_duration_seconds", "How long HTTP requests took.", "route", "status"),
 	}
@@ -75,6 +77,7 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		// Prometheus sees an increase only if it saw the counter before.
 		t.takeovers.WithLabelValues(kind)
 		t.duplicates.WithLabelValues(kind)
+		t.rejections.WithLabelValues(kind)
 		for _, event := range []pawl.EventType{pawl.EventAsked, pawl.EventApproved, pawl.EventDenied, pawl.EventWithdrawn} {
 			t.approvals.WithLabelValues(kind, string(event))
 		}
@@ -83,7 +86,7 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		}
 	}
 	t.refusals.WithLabelValues("wrong_caller")
-	t.parts = []prometheus.Collector{t.requests, t.refusals, t.steps, t.outcomes, t.takeovers, t.duplicates, t.approvals, t.http, buildInfo()}
+	t.parts = []prometheus.Collector{t.requests, t.refusals, t.steps, t.outcomes, t.takeovers, t.duplicates, t.rejections, t.approvals, t.http, buildInfo()}
 	if store != nil {
 		t.parts = append(t.parts, newStoreState(store))
 	}
@@ -146,6 +149,9 @@ func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 			t.outcomes.WithLabelValues(kind, string(e.Status)).Inc()
 		}
 		t.steps.WithLabelValues(kind, string(e.Type), result).Observe(e.Elapsed.Seconds())
+		if driver.ReasonOf(e.Err) == providerCredentials {
+			t.rejections.WithLabelValues(kind).Inc()
+		}
 	case pawl.EventTakeover:
 		if e.Err == nil { // otherwise, recovery couldn't reach the store
 			t.takeovers.WithLabelValues(kind).Inc()
@@ -187,3 +193,6 @@ func resultOf(e pawl.Event) string {
 
 // overloaded is the reason of a request that the store had no room for.
 const overloaded = "overloaded"
+
+// providerCredentials is the reason of a call or a lookup whose credentials the provider rejected.
+const providerCredentials = "provider_credentials"

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -178,12 +179,26 @@ pawl_takeovers_total{kind="credit.create"} 1
 	})
 }
 
+func TestRejectedCredentials(t *testing.T) {
+	telemetry := New(nil, "refund.create")
+	for _, event := range []pawl.EventType{pawl.EventCall, pawl.EventLookup} {
+		for _, reason := range []string{"provider_credentials", ""} {
+			err := &driver.Error{Class: pawl.ErrMisconfigured, Reason: reason}
+			telemetry.OnEvent(t.Context(), pawl.Event{Type: event, Kind: "refund.create", Err: err})
+		}
+	}
+	same(t, scrape(t, telemetry, "pawl_provider_"), `
+pawl_provider_credentials_rejected_total{kind="refund.create"} 2
+`)
+}
+
 // A counter that appears with its first event shows Prometheus no increase, and no alert fires.
 func TestCountersStartAtZero(t *testing.T) {
 	w := httptest.NewRecorder()
 	New(nil, "credit.create").ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for _, want := range []string{
 		`pawl_suspected_duplicates_total{kind="credit.create"} 0`,
+		`pawl_provider_credentials_rejected_total{kind="credit.create"} 0`,
 		`pawl_takeovers_total{kind="other"} 0`,
 		`pawl_requests_total{kind="credit.create",result="unavailable"} 0`,
 	} {

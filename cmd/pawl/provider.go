@@ -16,13 +16,16 @@ type providerCommand struct {
 type providerTestCommand struct {
 	output
 	File     string `arg:"" help:"The provider file."`
-	Response string `placeholder:"FILE" help:"Also check the places under record against this body of a successful call, from the provider's sandbox or documentation."`
+	Response string `placeholder:"FILE" help:"Also check the places under record against this body of a successful or pending call, from the provider's sandbox or documentation."`
 }
 
 func (c *providerTestCommand) Run(ctx context.Context) error {
 	p, err := providerfile.Load(c.File, warn)
 	if err != nil {
 		return err
+	}
+	for _, advice := range p.Advice() {
+		warn(c.File + ": " + advice)
 	}
 	last := providerfile.Section{Title: "Not tested", Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."}}
 	report, failed := p.Try(ctx)

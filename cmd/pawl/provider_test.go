@@ -1,7 +1,10 @@
 package main
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -129,4 +132,61 @@ func TestProviderPerformsApproved(t *testing.T) {
 	if n := billing.setDown(false); n != 1 || !strings.Contains(got, `"succeeded"`) {
 		t.Errorf("the provider has %d credits, and the request is %s", n, got)
 	}
+}
+
+// TestShippedStripe runs the shipped file and the sample webhook of deploy/pawl.yaml, from an expired key to Stripe's event.
+func TestShippedStripe(t *testing.T) {
+	const secret = "whsec_" + "made-up-for-this-test"
+	refund := func(status, operation string) string {
+		const form = `{"id": "re_1", "object": "refund", "amount": 2500, "currency": "usd", "payment_intent": "pi_1",
+			"status": %q, "metadata": {"operation": %q}}`
+		return fmt.Sprintf(form, status, operation)
+	}
+	stripe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Header.Get("Authorization") != "Bearer the-new-key":
+			http.Error(w, `{"error": {"type": "invalid_request_error", "code": "api_key_expired"}}`, http.StatusUnauthorized)
+		case r.Method == http.MethodPost:
+			fmt.Fprint(w, refund("pending", r.PostFormValue("metadata[operation]")))
+		default: // so that only the webhook can tell
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer stripe.Close()
+	sample := regexp.MustCompile(`(?m)^#webhooks:\n#  payments:.*\n(#    .*\n)+`).FindString(read(t, "../../deploy/pawl.yaml"))
+	sample = strings.ReplaceAll(regexp.MustCompile(`(?m)^#`).ReplaceAllString(sample, ""), "secrets/", "")
+	d := &deployment{T: t, folder: t.TempDir()}
+	d.write("stripe.yaml", strings.Replace(read(t, "../../deploy/providers/stripe-refund.yaml"), "https://api.stripe.com", stripe.URL, 1))
+	d.write("stripe.key", "the-old-key")
+	d.write("payments-webhook", secret)
+	d.write("alice", "the-long-token-of-alice")
+	d.write("pawl.yaml", `store: "sqlite:pawl.db"
+listen: "127.0.0.1:0"
+kinds: {refund.create: {provider_file: stripe.yaml}}
+credentials: {alice: {token_file: alice, principal: alice, rights: [execute]}}
+`+sample)
+	d.start()
+	until := func(want, rest string) (got string) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			if got = d.run(`curl -s -H "Authorization: Bearer $(cat alice)" ` + d.url + rest); strings.Contains(got, want) {
+				return got
+			}
+		}
+		t.Fatalf("want %s in %s", want, got)
+		return ""
+	}
+	const request = `/v1/operations -d '{"under": {"key": "k"},
+		"intent": {"kind": "refund.create", "details": {"payment_intent": "pi_1", "amount": 2500}}}'`
+	id := regexp.MustCompile(`[0-9a-f-]{36}`).FindString(until("401 (code api_key_expired)", request))
+	d.write("stripe.key", "the-new-key")
+	until("the provider's ID is re_1", request)
+
+	event := `{"type": "refund.updated", "data": {"object": ` + refund("succeeded", id) + `}}`
+	now := fmt.Sprint(time.Now().Unix())
+	signature := hmac.New(sha256.New, []byte(secret))
+	signature.Write([]byte(now + "." + event))
+	d.write("event", event)
+	d.run(fmt.Sprintf(`curl -sf -H "Stripe-Signature: t=%s,v1=%x" --data-binary @event %s/webhooks/payments`, now, signature.Sum(nil), d.url))
+	until(`"result":"re_1"`, request)
 }

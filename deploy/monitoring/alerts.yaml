@@ -26,6 +26,13 @@ groups:
           summary: "An action of the kind {{ $labels.kind }} may have happened twice: compare the provider's records with the operation's history."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#an-action-may-have-happened-twice
 
+      - alert: PawlProviderRejectsCredentials
+        expr: sum by (kind) (increase(pawl_provider_credentials_rejected_total[10m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The provider of the kind {{ $labels.kind }} rejects its credentials, so no action runs: replace the secret of its provider file."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+
       - alert: PawlOperationStalled
         expr: max by (realm) (pawl_operations_stalled) > 0
         for: 5m

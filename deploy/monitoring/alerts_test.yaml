@@ -36,6 +36,19 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlDuplicateSuspected", alertstate="firing", kind="credit.create", severity="critical"}', value: 1}
 
+  - name: a provider responds with 401 once
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_provider_credentials_rejected_total{instance="a", kind="refund.create"}', values: '0x9 1x100'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlProviderRejectsCredentials", alertstate="firing", kind="refund.create", severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
+
   - name: no program has a handler for an operation
     interval: 1m
     input_series:

@@ -1,10 +1,12 @@
 # Opens an issue on GitHub. Change OWNER and REPOSITORY in both paths, and LOGIN to the token's user. Write a token that can read and
 # write issues to github.token, next to this file.
 #
-# Read, not tried: this file follows the documentation of Octokit, GitHub's own client, and was tested only against a stand-in.
-# Try it in a repository for tests first.
+# Read, not tried: this file follows the sources below, and was tested only against mocks. Try it in a repository for tests first.
+#   [api]      https://github.com/octokit/go-sdk, GitHub's own client, on "Create an issue" and "List repository issues"
+#   [problems] https://docs.github.com/rest/using-the-rest-api/troubleshooting-the-rest-api
+#   [tokens]   https://docs.github.com/rest/authentication/authenticating-to-the-rest-api
 #
-# About keys: the page "Create an issue" names no idempotency key. So this file has no promises, and Pawl never repeats a call.
+# [api] names no idempotency key. So this file has no promises, and Pawl never repeats a call that can have opened an issue.
 # The operation's ID ends the issue's text. After a lost response, Pawl looks for it in the user's 100 newest issues. If it isn't
 # there, the operation waits for a person.
 host: https://api.github.com
@@ -12,20 +14,29 @@ secret_files: {token: github.token}
 headers:
   Authorization: "Bearer {{secrets.token}}"
   Accept: application/vnd.github+json
-call_timeout: 15s
+call_timeout: 15s   # [problems]: GitHub ends a request after 10 seconds
 
 example: {title: The export fails, body: It stops after 100 rows.}
 
+code_at: [errors.0.code]   # [problems]: of a 422, such as missing_field
+
+# [tokens]: an invalid token gets 401, and one without the permission gets 403 or 404. The issue opens after you replace the token.
+# [problems]: a rate limit is 403 or 429. If the response names no time, wait for at least a minute.
+try_later:
+  statuses: [401, 403, 404, 429]
+  for: 1d
+  pause: 1m
+
 request:
   path: /repos/OWNER/REPOSITORY/issues
+  idempotency_key: none
   json:
     title: "{{details.title}}"
     body: "{{details.body}}\n\nOperation {{operation_id}}"
   succeeded: [201]
-  # 400 and 422: the request is invalid. 401 and 404: the token has no access. 410: issues are turned off.
-  refused: [400, 401, 404, 410, 422]   # without 403, which GitHub also uses in place of 429
+  refused: [400, 410, 422]   # [problems]: 400 and 422 are invalid requests. [api]: 410 means that issues are turned off.
 
-lookup:
+lookup:   # [api]: without state, the list has only open issues; a page has at most 100
   path: /repos/OWNER/REPOSITORY/issues
   query: {creator: LOGIN, state: all, sort: created, direction: desc, per_page: 100}
 

@@ -1,16 +1,18 @@
 # Sends an email with Resend. Change "from", and write your API key to resend.key, next to this file.
 # A success means that Resend accepted the email, not that it was delivered.
 #
-# Read, not tried: this file follows Resend's documentation, and was tested only against a stand-in. Send an email to yourself first.
-#
-# What https://resend.com/docs/dashboard/emails/idempotency-keys says about keys:
-# - A key has up to 256 characters, and Resend keeps it for 24 hours.
-# - A repeated request gets the same response, and sends no second email.
-# Resend's errors include a 409 for a key with another payload, and a 409 for a key whose first request is still running.
+# Read, not tried: this file follows the sources below, and was tested only against mocks. Send an email to yourself first.
+#   [api]    https://github.com/resend/resend-openapi, resend.yaml
+#   [sdk]    https://github.com/resend/resend-node, src/interfaces.ts
+#   [keys]   https://resend.com/docs/dashboard/emails/idempotency-keys
+#   [errors] https://resend.com/docs/api-reference/errors
+#   [limits] https://resend.com/docs/api-reference/rate-limit
 host: https://api.resend.com
 secret_files: {key: resend.key}
 headers:
   Authorization: "Bearer {{secrets.key}}"
+
+# [keys]: a request with a key is processed only once. For 24 hours, a repeated one gets the same response, and sends no email.
 provider:
   atomic_keys: true
   same_parameters: true
@@ -19,8 +21,17 @@ provider:
 
 example: {to: alice@example.com, subject: Your refund, text: We have refunded your order.}
 
-request:
+code_at: [name]   # [sdk]: each error has a name, such as validation_error
+
+# [errors]: 401 and 403 reject the API key, or a domain that isn't verified. The email leaves after you have mended that.
+# [limits]: 429 rejects a request over the rate limit or the quota, and Retry-After says how long to wait.
+try_later:
+  statuses: [401, 403, 429]
+  for: 1d
+
+request:   # [api]: POST /emails
   path: /emails
+  idempotency_key: headers.Idempotency-Key
   headers:
     Idempotency-Key: "{{operation_id}}"
   json:
@@ -29,9 +40,9 @@ request:
     subject: "{{details.subject}}"
     text: "{{details.text}}"   # not html, in which a detail could be markup
   succeeded: [200]
-  # In https://resend.com/docs/api-reference/errors, both mean an invalid request. A malformed API key also gets 400.
-  refused: [400, 422]   # without 401 and 403, so that the email leaves after you replace a deleted key or verify the domain
+  # [errors], [sdk]: the request is invalid. 409 is about an earlier request with the same key, so it leaves the outcome open.
+  refused: [400, 422]
 
-# This file has no lookup. After a lost response, Pawl repeats the call with the same key.
+# This file has no lookup, because an email is found only by Resend's ID. After a lost response, Pawl repeats the call with the same key.
 record:
   result: id

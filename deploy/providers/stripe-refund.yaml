@@ -1,47 +1,62 @@
 # Refunds a payment at Stripe. Write your secret key to stripe.key, next to this file.
 #
-# Read, not tried: this file follows Stripe's documentation, and was tested only against a stand-in. Try it with a test key first.
+# Use this file only if all your payments have one currency. A refund has the currency of its payment, and these details have none.
+# So approvers see a bare number, and a rule's "up_to: 5000" allows 5000 of the smallest unit of any currency: $50.00, or €50.00.
+# Otherwise, use stripe-refund-currency.yaml.
 #
-# What https://docs.stripe.com/idempotency says about keys in API v1:
-# - A key has up to 255 characters, and Stripe keeps it for at least 24 hours.
-# - A repeated key gets the first status and body, also if that was an error 500. With other parameters, it gets an error.
-# - Stripe saves no response for a request that is invalid, or that conflicts with one that is still running.
+# Read, not tried: this file follows the sources below, and was tested only against mocks. Try it with a test key first.
+#   [api]    https://github.com/stripe/stripe-mock, embedded/openapi/spec3.json: Stripe's OpenAPI document, version 2026-08-26.dahlia
+#   [codes]  https://docs.stripe.com/api/errors
+#   [errors] https://docs.stripe.com/error-low-level
 host: https://api.stripe.com
 secret_files: {key: stripe.key}
 headers:
   Authorization: "Bearer {{secrets.key}}"
 call_timeout: 20s
+
+# [errors]: for 24 hours, repeated requests with one key create no more than one object, and get the first response, even a 500.
 provider:
   atomic_keys: true
   same_parameters: true
   keeps_keys_for: 24h
   clock_difference: 1m   # an assumption
 
-# A refund has the currency of its payment, so the details have none. A rule's up_to can't tell currencies apart here.
-example: {payment_intent: pi_123, amount: 2500}   # in the smallest unit of the payment's currency, such as cents
+example: {payment_intent: pi_123, amount: 2500}   # [api]: in cents, or the equivalent in the payment's currency
 
-request:
+code_at: [error.code, error.type]   # [api]: each error has a type, and some have a code
+
+# [errors]: Stripe checks the rate limit (429) and the API key (401) before it looks at the idempotency key, and so before it acts.
+# [codes]: 403 is a failed request too. The refund is tried again, so that you can give the key its permission.
+try_later:
+  statuses: [401, 403, 429]
+  for: 1d
+
+request:   # [api]: POST /v1/refunds
   path: /v1/refunds
+  idempotency_key: headers.Idempotency-Key
   headers:
     Idempotency-Key: "{{operation_id}}"
   form:
     payment_intent: "{{details.payment_intent}}"
     amount: "{{details.amount}}"
-    metadata[operation]: "{{operation_id}}"
+    metadata[operation]: "{{operation_id}}"   # [errors] recommends this, to recognize a refund that appears after a 500
   succeeded: [200]
-  # In https://docs.stripe.com/api/errors, the request is unacceptable (400), valid but failed (402), or names nothing that exists (404).
-  refused: [400, 402, 404]   # without 401 and 403, so that a refund continues after you replace a wrong key
+  # [codes]: a request with a 4xx has failed, for example for a missing parameter. [errors]: a 500 leaves the outcome open.
+  refused: [400, 402, 404]
 
-lookup:
+lookup:   # [api]: GET /v1/refunds lists the newest refunds first, at most 100
   path: /v1/refunds
   query: {payment_intent: "{{details.payment_intent}}", limit: 100}
   record_at: data
 
-# https://docs.stripe.com/api/refunds/object
-record:
+# A pending refund stays in that list, so this file needs no lookup_by_id. For Stripe's webhooks, see webhooks in ../pawl.yaml.
+record:   # [api]: the schema "refund"
+  id: id
   result: id
   status: status
-  succeeded: [succeeded]   # while a refund is pending or requires_action, Pawl repeats the lookup
+  succeeded: [succeeded]
+  pending: [pending, requires_action]
   failed: [failed, canceled]
+  code: failure_reason
   operation_id: metadata.operation
   details: {payment_intent: payment_intent, amount: amount}

@@ -83,6 +83,8 @@ func levelOf(ev Event) slog.Level {
 	switch {
 	case ev.Err == nil:
 		return slog.LevelDebug
+	case driver.ReasonOf(ev.Err) == rules.ReasonCredentials: // only an operator can end that
+		return slog.LevelError
 	case ev.Type == EventCall || ev.Type == EventLookup: // a handler's error, which recovery deals with
 		return slog.LevelWarn
 	}
@@ -95,9 +97,6 @@ func causeOf(err error) (attrs []slog.Attr) {
 	var p *panicked
 	if errors.As(err, &p) {
 		return []slog.Attr{slog.String("panic", p.typ), slog.String("stack", p.stack)}
-	}
-	if why, ok := errors.AsType[Unclear](err); ok {
-		return []slog.Attr{slog.String("error", string(why))}
 	}
 	var h handlerError
 	var e *driver.Error

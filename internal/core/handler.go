@@ -1,9 +1,7 @@
 package core
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -33,6 +31,27 @@ type Handler struct {
 	Precheck func(ctx context.Context, c Call) error
 	Err      error // why the handler can't be used
 	NoTasks  bool  // a server gives other programs no task of this kind
+
+	FindNeedsID bool          // Find works only after the provider has named its own ID for the action
+	CallFor     time.Duration // the call window, as far as the provider keeps its keys; zero is the default
+}
+
+// TimingsOn returns the timings of the handler's kind on a store with these timings. Validate the result.
+func (h Handler) TimingsOn(store timings.Timings) timings.Timings {
+	t := store.For(h.Timings)
+	switch {
+	case h.CallFor == 0:
+	case h.Timings.Provider.Complete(): // [E5] a later call could come after the provider has forgotten the key
+		t.CallWindow = min(t.CallWindow, h.CallFor)
+	default:
+		t.CallWindow = h.CallFor
+	}
+	return t
+}
+
+// finds reports whether the handler can ask the provider about an operation.
+func (h Handler) finds(op driver.Operation) bool {
+	return h.Find != nil && (!h.FindNeedsID || rules.ProviderID(op.Reason) != "")
 }
 
 // Validate returns why a handler can't be registered. taken says that its kind has a handler already.
@@ -54,13 +73,6 @@ type handler struct {
 	timings timings.Timings
 }
 
-// Unclear is an error that says why an outcome is unknown. Logs and the operation show it, so it must have neither details nor a
-// provider's text [S2].
-type Unclear string
-
-// Error implements error.
-func (u Unclear) Error() string { return string(u) }
-
 // Call calls Perform under a time limit. The error is only for the log.
 func (h *Handler) Call(ctx context.Context, c Call, limit time.Duration) (out rules.Outcome, err error) {
 	err = guard(ctx, limit, func(ctx context.Context) (err error) {
@@ -68,26 +80,28 @@ func (h *Handler) Call(ctx context.Context, c Call, limit time.Duration) (out ru
 		return err
 	})
 	switch {
+	case out.Problem != nil:
+		err = out.Problem
 	case err != nil:
-		why, _ := errors.AsType[Unclear](err)
-		out = rules.Outcome{Reason: cmp.Or(string(why), "the handler returned an error")}
+		out = rules.Outcome{Reason: "the handler returned an error"}
 	case out.Type == rules.OutcomeNotSent:
-		err = driver.Errorf(driver.ErrUnavailable, "the handler didn't reach the provider; the call is tried again")
+		err = driver.Errorf(driver.ErrUnavailable, "the handler didn't reach the provider, or was turned away; the call is tried again")
 	case out.Type == rules.OutcomeAbsent:
 		out = rules.Outcome{Reason: "the handler returned Absent from Perform"}
 	}
 	return out, err
 }
 
-// LookUp calls Find under a time limit. After an error, the outcome has only a reason, which can be empty.
+// LookUp calls Find under a time limit. After an error, the outcome is unknown, and its reason can be empty.
 func (h *Handler) LookUp(ctx context.Context, c Call, limit time.Duration) (theirs driver.Intent, out rules.Outcome, err error) {
 	err = guard(ctx, limit, func(ctx context.Context) (err error) {
 		theirs, out, err = h.Find(ctx, c)
 		return err
 	})
-	if err != nil {
-		why, _ := errors.AsType[Unclear](err)
-		out = rules.Outcome{Reason: string(why)}
+	if out.Problem != nil {
+		err = out.Problem
+	} else if err != nil {
+		out = rules.Outcome{}
 	}
 	return theirs, out.Bounded(), err
 }

@@ -26,10 +26,11 @@ func (g *Gate) own(op driver.Operation, h *handler) *owner {
 	return &owner{gate: g, handler: h, by: by, op: op, situation: rules.Situation{
 		Called:  op.Standing > 0 && !by.Holds(op),
 		Holds:   by.Holds(op),
-		Finds:   h.Find != nil,
+		Finds:   h.finds(op),
 		Promise: h.Timings.Provider.Complete(),
 		Young:   op.OwnedSince.Before(op.CreatedAt.Add(h.timings.ExecutionLease)),
 		Overdue: !op.OwnedSince.Before(op.CallBy),
+		Reason:  op.Reason,
 	}}
 }
 
@@ -160,7 +161,8 @@ func (o *owner) conclude(ctx context.Context, out rules.Outcome) {
 			release := o.gate.hold(o.op.ID)
 			defer release()
 		}
-		if out.Type == rules.OutcomeUnknown && (try == triesOfUnknown || o.gate.background.Err() != nil) || !retry.pause() {
+		saysNothing := out.Type == rules.OutcomeUnknown && out.ProviderID == ""
+		if saysNothing && (try == triesOfUnknown || o.gate.background.Err() != nil) || !retry.pause() {
 			return
 		}
 	}

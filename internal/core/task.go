@@ -224,7 +224,7 @@ func (g *Gate) permitTask(ctx context.Context, token rules.Token, permit permiss
 			return rules.Renew(c, &h.timings, now), nil
 		}
 		if driver.ReasonOf(err) == rules.ReasonCallWindow && o.Standing == 0 { // [E5] no call can have left
-			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted}, 0, now)
+			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted(o.Reason)}, 0, now)
 		}
 		return c, err
 	})

@@ -62,6 +62,9 @@ func (g *Gate) roundOfLookups(ctx context.Context, h *handler) func() {
 				if ctx.Err() != nil {
 					return
 				}
+				if !h.finds(op) {
+					continue
+				}
 				theirs, answer, _ := g.lookUp(ctx, op, h) // its event has the error
 				if rules.Settles(answer, op.Standing > 1) {
 					_, _ = g.observe(ctx, rules.Observation{ID: op.ID, Intent: theirs, Outcome: answer, Source: "lookup"})

@@ -29,6 +29,7 @@ const (
 	ReasonName          = "unclean_name"
 	ReasonUnapproved    = "unapproved"
 	ReasonClosed        = "closed"
+	ReasonCredentials   = "provider_credentials" // a provider rejected the credentials of a provider file
 
 	// After these, nothing was written, and no write is on its way.
 	ReasonOverloaded  = "overloaded"  // the request was refused at the entrance, or waited too long for its turn

@@ -51,3 +51,9 @@ const (
 func ApprovedAgain(laterID string) string {
 	return "a person approved the same call again, as " + laterID + ", after "
 }
+
+// beforeProviderID is in the reason of an operation, before the provider's own ID for the action. The ID ends the reason.
+const beforeProviderID = "; the provider's ID is "
+
+// noOutcomeYet begins the reason of an operation whose provider last said that the action is pending.
+const noOutcomeYet = "the provider has no final outcome yet"

@@ -82,3 +82,9 @@ func TestFormatOfAdminLog(t *testing.T) {
 	frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings, "erase release invalidate-grants change-timings")
 	frozen(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
 }
+
+func TestFormatOfProviderID(t *testing.T) {
+	const stored = "the provider has no final outcome yet: its status is pending; the provider's ID is re_1"
+	frozen(t, WithProviderID(Pending("its status is pending"), "re_1"), stored)
+	frozen(t, ProviderID(stored), "re_1")
+}

@@ -54,6 +54,23 @@ var mistakes = map[string]func(*ruleSet){
 		o.Permitted = 0
 		return rules.Report(o, by, out, 0, now)
 	}),
+	"a call that was turned away clears the doubt about an earlier one": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		if out.Type == rules.OutcomeNotSent && by.Holds(o) {
+			o.Standing = 1
+		}
+		return rules.Report(o, by, out, 0, now)
+	}),
+	"a call without a clear response counts as turned away": func(r *ruleSet) { r.lostIsTurnedAway = true },
+	"a later reason replaces the provider's ID": whilePending(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		o.Reason = ""
+		return rules.Report(o, by, out, 0, now)
+	}),
+	"the provider's ID counts only from the present owner": whilePending(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+		if !by.Owns(o) {
+			out.ProviderID = ""
+		}
+		return rules.Report(o, by, out, 0, now)
+	}),
 	"a restore forgets that a call can have left": func(r *ruleSet) { r.restored = 0 },
 	"a person resolves to failed while a permission stands": func(r *ruleSet) {
 		r.resolve = func(o driver.Operation, re rules.Resolution, now time.Time) (driver.Change, error) {
@@ -68,6 +85,14 @@ func wrongReport(wrong func(driver.Operation, rules.Owner, rules.Outcome, time.T
 		r.report = func(o driver.Operation, by rules.Owner, out rules.Outcome, _ time.Duration, now time.Time) (driver.Change, error) {
 			return wrong(o, by, out, now)
 		}
+	}
+}
+
+// whilePending is wrongReport for a provider that names its ID.
+func whilePending(wrong func(driver.Operation, rules.Owner, rules.Outcome, time.Time) (driver.Change, error)) func(*ruleSet) {
+	return func(r *ruleSet) {
+		wrongReport(wrong)(r)
+		r.pending = true
 	}
 }
 

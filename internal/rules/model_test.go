@@ -27,6 +27,11 @@ type ruleSet struct {
 	resolve           func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
 	callsAfterNotSent bool // an owner can use its permission while its report is on the way
 	restored          int  // what a restore adds to the standing permissions
+	lostIsTurnedAway  bool // an owner takes a call without a clear response for one that the provider turned away
+
+	// pending lets the provider name its ID for a call. To keep the number of states low, there are then no backups and no
+	// confirmations, which never write a reason.
+	pending bool
 }
 
 func rightRules() ruleSet {
@@ -49,6 +54,7 @@ type record struct {
 	permitted uint8
 	standing  int16
 	lease     bool // somebody owns the operation now
+	hasID     bool // the reason has the provider's ID
 }
 
 // Where a call is.
@@ -75,6 +81,7 @@ type state struct {
 	effects     uint8
 	saved, back bool // a backup was made, and restored
 	over        bool // the call window has ended
+	told        bool // a report with the provider's ID has reached the store
 }
 
 // begins returns when an owner's ownership begins. No two begin together.
@@ -97,6 +104,9 @@ func (s state) operation() driver.Operation {
 		Standing: int(s.row.standing), Permitted: uint64(s.row.permitted),
 		LeaseUntil: now, RecoverAt: now, CallBy: now,
 	}
+	if s.row.hasID {
+		o.Reason = rules.WithProviderID("pending", "re_1")
+	}
 	if s.row.lease {
 		o.LeaseUntil = now.Add(time.Minute)
 	}
@@ -111,7 +121,7 @@ func (s *state) apply(c driver.Change, err error) bool {
 	if o := c.Next; c.Write {
 		s.row = record{
 			o.Status, uint8(o.Fence), uint8(o.OwnedSince.Sub(begin) / time.Hour), uint8(o.Permitted),
-			int16(min(o.Standing, driver.ManyStanding)), o.LeaseUntil.After(s.now()),
+			int16(min(o.Standing, driver.ManyStanding)), o.LeaseUntil.After(s.now()), rules.ProviderID(o.Reason) != "",
 		}
 	}
 	return err == nil
@@ -127,6 +137,8 @@ func (s state) violation() string {
 		return "the record says succeeded, and nothing happened"
 	case !s.back && int(s.row.standing) > s.permissions(): // [G1, G3]
 		return "a permission stands that no owner has used or holds"
+	case s.told && !s.row.hasID && s.row.status <= driver.NeedsReconciliation: // [G7]
+		return "the provider's ID is lost, and the outcome isn't known"
 	}
 	return ""
 }
@@ -151,7 +163,7 @@ func (s state) events(r ruleSet, p timings.Provider, add next) {
 	if s.row.lease {
 		add(0, "the lease expires", func(s *state) { s.row.lease = false })
 	}
-	if !s.saved && s.row.fence == 1 { // a later backup only knows more
+	if !s.saved && s.row.fence == 1 && !r.pending { // a later backup only knows more
 		add(0, "a backup is made", func(s *state) { s.backup, s.saved = s.row, true })
 	}
 	if s.saved && !s.back {
@@ -220,7 +232,7 @@ func (s state) owning(i int, r ruleSet, p timings.Provider, add next) {
 	if !o.holds && !o.confirmed && !o.notSent && (uncalled || i == 0 && o.calls[1] == none) {
 		add(i+1, "asks for permission", func(s *state) { ask(s, r.permit, true) })
 	}
-	if uncalled && !o.notSent && i < 2 { // the third owner would only add states
+	if uncalled && !o.notSent && i < 2 && !r.pending { // the third owner would only add states
 		for _, heard := range []bool{true, false} {
 			add(i+1, fmt.Sprintf("confirms, and hears the response: %v", heard), func(s *state) {
 				s.owners[i].confirmed = true
@@ -232,7 +244,10 @@ func (s state) owning(i int, r ruleSet, p timings.Provider, add next) {
 		add(i+1, "has a copy of its confirmation arrive", func(s *state) { s.apply(r.confirm(s.operation(), by, p, s.now())) })
 	}
 	if !o.notSent && (o.permitted || uncalled) {
-		add(i+1, `sends "not sent"`, func(s *state) { s.owners[i].permitted, s.owners[i].notSent = r.callsAfterNotSent && o.permitted, true })
+		add(i+1, `sends "not sent"`, func(s *state) {
+			s.owners[i].permitted, s.owners[i].notSent = r.callsAfterNotSent && o.permitted, true
+			s.owners[i].first = false // it asks for nothing more, so this would only add states
+		})
 	}
 	if o.notSent {
 		add(i+1, `has its report "not sent" arrive`, notSent)
@@ -267,6 +282,19 @@ func (s state) calling(i int, r ruleSet, p timings.Provider, add next) {
 		}
 		if call == underWay && (s.effects == 0 || !p.Complete()) {
 			add(i+1, "has its call refused", func(s *state) { s.owners[i].calls[n] = refused })
+		}
+		if call != none && r.pending {
+			add(i+1, "reports that its call is pending", func(s *state) {
+				s.told = true
+				s.apply(r.report(s.operation(), by, rules.Outcome{Reason: "pending", ProviderID: "re_1"}, 0, s.now()))
+			})
+		}
+		o := s.owners[i]
+		latest := !o.holds && !o.notSent && (n == 1 || o.calls[1] == none)
+		if latest && (call == underWay || call == performed && r.lostIsTurnedAway) { // [G6]
+			add(i+1, `has its call turned away, and sends "not sent"`, func(s *state) {
+				s.owners[i].calls[n], s.owners[i].holds, s.owners[i].notSent = none, true, true
+			})
 		}
 		if call == performed || call == refused {
 			out := rules.Outcome{Type: rules.OutcomeSucceeded}
@@ -326,16 +354,20 @@ func search(r ruleSet, p timings.Provider) (trace []string, reached map[driver.S
 
 func TestRulesHoldInEveryOrder(t *testing.T) {
 	for _, p := range providers {
-		t.Run(fmt.Sprintf("promise=%v", p.Complete()), func(t *testing.T) {
-			t.Parallel()
-			trace, reached := search(rightRules(), p)
-			if trace != nil {
-				t.Fatal(strings.Join(trace, "\n"))
-			}
-			t.Log("states by status:", reached)
-			if reached[driver.Failed] == 0 || reached[driver.Succeeded] == 0 {
-				t.Error("no operation ended, so this proves nothing")
-			}
-		})
+		for _, pending := range []bool{false, true} {
+			t.Run(fmt.Sprintf("promise=%v,pending=%v", p.Complete(), pending), func(t *testing.T) {
+				t.Parallel()
+				r := rightRules()
+				r.pending = pending
+				trace, reached := search(r, p)
+				if trace != nil {
+					t.Fatal(strings.Join(trace, "\n"))
+				}
+				t.Log("states by status:", reached)
+				if reached[driver.Failed] == 0 || reached[driver.Succeeded] == 0 {
+					t.Error("no operation ended, so this proves nothing")
+				}
+			})
+		}
 	}
 }

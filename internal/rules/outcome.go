@@ -2,6 +2,7 @@ package rules
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ const (
 	OutcomeUnknown   OutcomeType = iota
 	OutcomeSucceeded             // the action happened
 	OutcomeFailed                // the provider confirmed that nothing happened and nothing will
-	OutcomeNotSent               // no connection to the provider was opened
+	OutcomeNotSent               // the call did nothing and can be made again: it never left, or the provider turned it away
 	OutcomeAbsent                // only from a lookup: the provider has no such call
 )
 
@@ -35,6 +36,11 @@ type Outcome struct {
 	Type   OutcomeType
 	Result []byte
 	Reason string
+
+	// Only the handlers of provider files set these fields. The HTTP API doesn't carry them.
+	ProviderID string        // the provider's own ID for an action that is pending or has failed
+	RetryAfter time.Duration // the least pause before the next call or lookup
+	Problem    error         // what the log says about this outcome; unlike Reason, it has no word of the provider's
 }
 
 // The limits of an outcome.
@@ -58,14 +64,19 @@ func (o Outcome) Bounded() Outcome {
 		o.Result = largeResult(o.Result)
 	}
 	o.Reason = strings.ReplaceAll(strings.ToValidUTF8(o.Reason, "�"), "\x00", "�")
-	if len(o.Reason) > MaxReason {
-		end := MaxReason
-		for !utf8.RuneStart(o.Reason[end]) {
-			end--
-		}
-		o.Reason = o.Reason[:end]
-	}
+	o.Reason = shortened(o.Reason, MaxReason)
 	return o
+}
+
+// shortened cuts valid UTF-8 to at most this many bytes.
+func shortened(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	for !utf8.RuneStart(text[most]) {
+		most--
+	}
+	return text[:most]
 }
 
 // Owner names one ownership of an operation [O1].
@@ -87,8 +98,8 @@ func (by Owner) Owns(o driver.Operation) bool {
 // Report decides what an owner's outcome changes. pause is how long recovery then leaves the operation
 // alone, if the outcome isn't final.
 //
-// If by isn't the owner any more, its success or failure counts as an observation. Anything else changes no status, and
-// is refused.
+// If by isn't the owner any more, its success or failure counts as an observation. Anything else is refused, but the
+// operation keeps the provider's ID from it.
 func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now time.Time) (driver.Change, error) {
 	c := change{next: o, now: now}
 	e := driver.Entry{Type: "report", Fence: by.Fence, Source: "owner"}
@@ -101,6 +112,12 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 			c.log(e, out, logged) // a person who must decide learns that this owner made no call [G3]
 			return c.done(), NotOwner(o)
 		}
+		if out.ProviderID != "" && ProviderID(o.Reason) == "" && o.Status <= driver.NeedsReconciliation { // [G7]
+			c.next.Status = max(o.Status, driver.Unknown)
+			c.explain(out)
+			c.log(e, out, applied)
+			return c.done(), NotOwner(o)
+		}
 		return driver.Change{}, NotOwner(o)
 	}
 	switch out.Type {
@@ -111,15 +128,16 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 		}
 	case OutcomeNotSent:
 		if by.Holds(o) {
-			c.next.Standing, c.next.Permitted = o.Standing-1, 0
+			c.next.Standing, c.next.Permitted = o.Standing-1, 0 // [G6] the permissions of earlier calls stay
 		}
 		if by.Holds(o) && o.Standing > 1 { // the log has this permission as another call
 			c.log(e, out, logged)
 		}
-		c.next.Reason = out.Reason
+		c.explain(out)
 		c.release(pause)
 	default:
-		c.next.Status, c.next.Reason = driver.Unknown, out.Reason
+		c.next.Status = driver.Unknown
+		c.explain(out)
 		if by.Holds(o) { // it has used its permission; an earlier owner can still say that it didn't use its own
 			c.next.Permitted = 0
 		}
@@ -131,10 +149,7 @@ func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now 
 
 // doubtfulFailure returns why a person must decide although the provider reported a failure.
 func doubtfulFailure(providersReason string) string {
-	reason := "the provider reports a failure, but another call can have succeeded"
-	if providersReason != "" {
-		reason += ": " + providersReason
-	}
+	reason := joined("the provider reports a failure, but another call can have succeeded", providersReason)
 	return Outcome{Reason: reason}.Bounded().Reason
 }
 
@@ -157,7 +172,8 @@ func HandOver(o driver.Operation, by Owner, reason string, now time.Time) (drive
 }
 
 func (c *change) handOver(by Owner, reason string) {
-	c.next.Status, c.next.Reason = driver.NeedsReconciliation, reason
+	c.next.Status = driver.NeedsReconciliation
+	c.explain(Outcome{Reason: reason})
 	c.endLease()
 	c.log(driver.Entry{Type: "hand over", Fence: by.Fence, Source: "recovery"}, Outcome{Reason: reason}, applied)
 }
@@ -313,8 +329,17 @@ func (c *change) settle(out Outcome) (effect string) {
 		}
 		return logged
 	}
+	out.Reason = c.reasonOf(out)
 	c.finish(out)
 	return applied
+}
+
+// explain writes the reason of an outcome that isn't final.
+func (c *change) explain(out Outcome) { c.next.Reason = c.reasonOf(out) }
+
+// reasonOf returns an outcome's reason, with the first ID that the provider has named for the operation [G7].
+func (c *change) reasonOf(out Outcome) string {
+	return WithProviderID(out.Reason, cmp.Or(ProviderID(c.next.Reason), out.ProviderID))
 }
 
 // finish writes a final outcome. It moves the fence, so that an owner's next write fails [M2].

@@ -1,6 +1,10 @@
 package rules
 
-import "github.com/pawl-go/pawl/driver"
+import (
+	"cmp"
+
+	"github.com/pawl-go/pawl/driver"
+)
 
 // This file decides what an owner does next, in the gate and in other programs.
 
@@ -39,7 +43,12 @@ type Situation struct {
 	Young   bool // the first owner's lease wouldn't be over yet, so its call can well be on the way
 	Overdue bool // the call window had ended when this owner took over
 	Holds   bool // a permission of this owner can stand, which it hasn't used
+
+	Reason string // the operation's reason when this owner took over; a worker leaves it empty
 }
+
+// accepted reports whether the provider has named its own ID for the action, so that another call would be in vain.
+func (s Situation) accepted() bool { return ProviderID(s.Reason) != "" }
 
 // FirstStep decides how an owner begins. It calls only if no call can have left, or if the provider recognizes repeated
 // calls [E5].
@@ -49,6 +58,10 @@ func FirstStep(s Situation) Step {
 		return Step{Move: MoveCall}
 	case s.Finds:
 		return Step{Move: MoveLookUp}
+	case s.accepted() && s.Overdue:
+		return handOver("the provider has the action, but no webhook has told its outcome in time")
+	case s.accepted(): // [G7] only a webhook can tell
+		return report(OutcomeUnknown, s.Reason)
 	case s.Promise:
 		return Step{Move: MoveCall}
 	}
@@ -60,11 +73,16 @@ func FirstStep(s Situation) Step {
 func AfterLookup(s Situation, answer Outcome, failed bool) Step {
 	switch {
 	case failed || answer.Type == OutcomeNotSent:
-		return afterFailedLookup(s, answer.Reason)
+		step := afterFailedLookup(s, answer.Reason)
+		step.Outcome.RetryAfter = answer.RetryAfter
+		return step
 	case answer.Type == OutcomeUnknown: // however long it takes, a person knows no more than the provider
-		return report(OutcomeUnknown, "the provider has no final outcome yet")
+		answer.Reason = cmp.Or(answer.Reason, Pending(""))
+		return Step{Move: MoveReport, Outcome: answer}
 	case answer.Type != OutcomeAbsent:
 		return Step{Move: MoveObserve, Outcome: answer}
+	case s.accepted(): // [G7]
+		return afterFailedLookup(s, "it doesn't find the action that the provider has accepted")
 	case s.Promise:
 		return Step{Move: MoveCall}
 	case s.Young:
@@ -75,13 +93,10 @@ func AfterLookup(s Situation, answer Outcome, failed bool) Step {
 
 // afterFailedLookup tells a person once the call window has ended. Lookups go on for operations that wait [G5].
 func afterFailedLookup(s Situation, why string) Step {
-	if why != "" {
-		why = ": " + why
+	if s.Overdue && !isPending(s.Reason) { // an action can be pending for days, and one of so many lookups will fail
+		return handOver(joined("lookups still fail, and the time for provider calls is over", why))
 	}
-	if s.Overdue {
-		return handOver("lookups still fail, and the time for provider calls is over" + why)
-	}
-	return report(OutcomeUnknown, "the provider didn't answer a lookup"+why)
+	return report(OutcomeUnknown, joined("the provider didn't answer a lookup", why))
 }
 
 // AfterObservation decides what follows after the provider's final answer was recorded, and left this status.
@@ -92,15 +107,22 @@ func AfterObservation(status driver.Status, answer Outcome) Step {
 	return Step{Move: MoveLeave}
 }
 
-// NeverStarted is why an operation failed that no process called the provider for in time.
-const NeverStarted = "never started: the time for provider calls is over"
+// NeverStarted returns why an operation failed whose action didn't start in time. last is why its last attempt did nothing,
+// and can be empty.
+func NeverStarted(last string) string {
+	reason := "never started: the time for provider calls is over"
+	if last != "" {
+		reason += "; the last attempt: " + last
+	}
+	return shortened(reason, MaxReason)
+}
 
 // WithoutPermission decides what an owner does that got no permission which it can use. why is the refusal, or the reason
 // why there was no answer in time.
 func WithoutPermission(s Situation, why error) Step {
 	switch reason := driver.ReasonOf(why); {
 	case reason == ReasonCallWindow && !s.Called: // [E5] no call can have left
-		return report(OutcomeFailed, NeverStarted)
+		return report(OutcomeFailed, NeverStarted(s.Reason))
 	case reason == ReasonCallWindow:
 		return handOver("a call may have reached the provider, and the time for another one is over")
 	case reason == ReasonNoPromise && s.Called:

@@ -9,11 +9,13 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-func TestSteps(t *testing.T) { // [E2, E5, G3, G5]
+func TestSteps(t *testing.T) { // [E2, E5, G3, G5, G7]
 	type situation = rules.Situation
 	refusal := func(reason string) error { return &driver.Error{Class: driver.ErrNotOwner, Reason: reason} }
 	absent, paid := rules.Outcome{Type: rules.OutcomeAbsent}, rules.Outcome{Type: rules.OutcomeSucceeded}
 	locked := rules.Outcome{Reason: "status 401"}
+	pending := rules.WithProviderID(rules.Pending("its status is queued"), "SM1")
+	unanswered := rules.WithProviderID("the provider didn't answer a lookup", "SM1")
 	for name, c := range map[string]struct {
 		got     rules.Step
 		move    rules.Move
@@ -34,6 +36,25 @@ func TestSteps(t *testing.T) { // [E2, E5, G3, G5]
 		"pending when overdue":   {got: rules.AfterLookup(situation{Overdue: true}, rules.Outcome{}, false), move: rules.MoveReport},
 		"an answer that settled": {got: rules.AfterObservation(driver.Failed, rules.Outcome{}), move: rules.MoveLeave},
 		"an answer that didn't":  {got: rules.AfterObservation(driver.Unknown, rules.Outcome{Reason: "closed"}), move: rules.MoveHandOver, reason: "closed"},
+		"pending, and only a webhook can tell": {
+			got: rules.FirstStep(situation{Called: true, Promise: true, Reason: pending}), move: rules.MoveReport, reason: "queued",
+		},
+		"pending, and no webhook in time": {
+			got: rules.FirstStep(situation{Called: true, Promise: true, Overdue: true, Reason: pending}), move: rules.MoveHandOver,
+		},
+		"pending, and then absent": {
+			got: rules.AfterLookup(situation{Promise: true, Reason: pending}, absent, false), move: rules.MoveReport, reason: "doesn't find",
+		},
+		"pending for long, and one lookup fails": {
+			got: rules.AfterLookup(situation{Overdue: true, Reason: pending}, locked, true), move: rules.MoveReport, reason: "401",
+		},
+		"pending for long, and the next lookup fails too": {
+			got: rules.AfterLookup(situation{Overdue: true, Reason: unanswered}, locked, true), move: rules.MoveHandOver, reason: "401",
+		},
+		"turned away until the end": {
+			got:  rules.WithoutPermission(situation{Reason: "status 429"}, refusal(rules.ReasonCallWindow)),
+			move: rules.MoveReport, outcome: rules.OutcomeFailed, reason: "status 429",
+		},
 		"too late for a first call": {
 			got: rules.WithoutPermission(situation{}, refusal(rules.ReasonCallWindow)), move: rules.MoveReport, outcome: rules.OutcomeFailed,
 		},

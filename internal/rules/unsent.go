@@ -42,7 +42,7 @@ func WithoutClient(o driver.Operation, t timings.Timings, now time.Time) driver.
 	switch {
 	case !AwaitsClient(o) || now.Before(o.LeaseUntil):
 	case !now.Before(o.CallBy):
-		c.finish(Outcome{Type: OutcomeFailed, Reason: NeverStarted})
+		c.finish(Outcome{Type: OutcomeFailed, Reason: NeverStarted("")})
 	case now.Sub(o.RecoverAt) >= ClientInterval(t): // released instances can take it over only while it is due
 		c.next.RecoverAt = o.CallBy
 		c.write = true

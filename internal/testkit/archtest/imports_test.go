@@ -92,7 +92,7 @@ func layers() map[string][]string {
 		"cmd/pawl/internal/desktop":  {"internal/wait", "github.com/godbus/dbus/v5", "golang.org/x/sys"},
 		"cmd/pawl/internal/terminal": {"internal/wait", "golang.org/x/term", "golang.org/x/sys"},
 		"cmd/pawl/internal/providerfile": with(engine, ".", "memstore", "internal/httpclient", "internal/place",
-			"internal/secret", "cmd/pawl/internal/config"),
+			"internal/secret", "cmd/pawl/internal/config", "golang.org/x/oauth2"),
 		"cmd/pawl/internal/storeurl": with(records, "internal/secret", "sqlitestore", "pgstore", "mongostore", mongo, pgx),
 
 		"sdk/pack":         {},

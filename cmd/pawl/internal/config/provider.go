@@ -18,16 +18,47 @@ type ProviderFile struct {
 	Host        string            `yaml:"host"`
 	PlainHTTP   bool              `yaml:"plain_http"`
 	SecretFiles map[string]string `yaml:"secret_files"`
-	Headers     map[string]string `yaml:"headers"` // of the request and of the lookup
+	OAuth       ProviderOAuth     `yaml:"oauth"`
+	Headers     map[string]string `yaml:"headers"` // of the request, the check, and the lookups
 	CallTimeout time.Duration     `yaml:"call_timeout"`
 	Provider    Provider          `yaml:"provider"`
 	Example     JSON              `yaml:"example"`
+	Optional    []string          `yaml:"optional"`
+	CodeAt      []string          `yaml:"code_at"`
+	TryLater    ProviderTryLater  `yaml:"try_later"`
+	Check       ProviderCheck     `yaml:"check"`
 	Request     ProviderRequest   `yaml:"request"`
 	Lookup      ProviderLookup    `yaml:"lookup"`
+	LookupByID  Endpoint          `yaml:"lookup_by_id"`
 	Record      ProviderRecord    `yaml:"record"`
 }
 
-// Endpoint has the keys that a request and a lookup share.
+// ProviderOAuth says how to get an access token with OAuth's client credentials.
+type ProviderOAuth struct {
+	TokenURL         string            `yaml:"token_url"` // a URL, or a path on the file's host
+	ClientID         string            `yaml:"client_id"`
+	ClientSecretFile string            `yaml:"client_secret_file"`
+	SecretInForm     bool              `yaml:"secret_in_form"`
+	Scopes           []string          `yaml:"scopes"`
+	Form             map[string]string `yaml:"form"`
+}
+
+// ProviderTryLater names the responses that mean that the call did nothing, and can be made again.
+type ProviderTryLater struct {
+	Statuses []uint        `yaml:"statuses"`
+	Codes    []string      `yaml:"codes"`
+	For      time.Duration `yaml:"for"`
+	Pause    time.Duration `yaml:"pause"` // after a response that names no time
+}
+
+// ProviderCheck is the GET request that compares details with the provider's own, before each call.
+type ProviderCheck struct {
+	Endpoint `yaml:",inline"`
+	Details  map[string]string `yaml:"details"`
+	Refused  []uint            `yaml:"refused"`
+}
+
+// Endpoint has the keys that all requests to a provider share.
 type Endpoint struct {
 	Path     string            `yaml:"path"`
 	Query    map[string]string `yaml:"query"`
@@ -42,7 +73,11 @@ type ProviderRequest struct {
 	JSON      JSON              `yaml:"json"`
 	Form      map[string]string `yaml:"form"`
 	Succeeded []uint            `yaml:"succeeded"`
+	Pending   []uint            `yaml:"pending"`
 	Refused   []uint            `yaml:"refused"`
+
+	RefusedCodes   []string `yaml:"refused_codes"`
+	IdempotencyKey string   `yaml:"idempotency_key"` // where the request has it, such as headers.Idempotency-Key
 }
 
 // ProviderLookup is the GET request that finds the record of an earlier call.
@@ -53,10 +88,13 @@ type ProviderLookup struct {
 
 // ProviderRecord has the places in the provider's record of one action.
 type ProviderRecord struct {
+	ID          string            `yaml:"id"`
 	Result      string            `yaml:"result"`
 	Status      string            `yaml:"status"`
 	Succeeded   []string          `yaml:"succeeded"`
+	Pending     []string          `yaml:"pending"`
 	Failed      []string          `yaml:"failed"`
+	Code        string            `yaml:"code"`
 	OperationID string            `yaml:"operation_id"`
 	Details     map[string]string `yaml:"details"`
 }
@@ -92,11 +130,20 @@ func LoadProvider(path string, warn func(...string)) (f ProviderFile, err error)
 		return f, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n%w", path, err)
 	}
 	for name, file := range f.SecretFiles {
-		if !filepath.IsAbs(file) {
-			f.SecretFiles[name] = filepath.Join(filepath.Dir(path), file)
-		}
+		f.SecretFiles[name] = nextTo(path, file)
+	}
+	if f.OAuth.ClientSecretFile != "" {
+		f.OAuth.ClientSecretFile = nextTo(path, f.OAuth.ClientSecretFile)
 	}
 	return f, nil
+}
+
+// nextTo returns the path of a file that a provider file names.
+func nextTo(providerFile, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(filepath.Dir(providerFile), path)
 }
 
 // JSON is any value of JSON, written as YAML.

@@ -3,39 +3,27 @@ package providerfile
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/http/httptrace"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
-	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
-)
-
-const (
-	maxBody    = 8 << 20 // of a response
-	maxHeaders = 64 << 10
-
-	connectWithin = 30 * time.Second
 )
 
 // Provider calls one provider for one kind of action.
 type Provider struct {
 	file    config.ProviderFile
 	example map[string]json.RawMessage
+	details shape
 	client  *http.Client
+	tokens  *tokenCache
 	secret  func(path string) (string, error)
 }
 
@@ -46,8 +34,10 @@ func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, e
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range sorted(p.file.SecretFiles) {
-			path := p.file.SecretFiles[name]
+		if err := p.checkLimits(c, kind); err != nil {
+			return nil, err
+		}
+		for _, path := range p.secretPaths() {
 			text, err := p.secret(path)
 			if err != nil {
 				return nil, driver.Errorf(driver.ErrMisconfigured, "the secret in %s, for the kind %s, can't be used: %w", path, kind, err)
@@ -59,6 +49,29 @@ func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, e
 	return handlers, nil
 }
 
+// checkLimits refuses a file that lets an action lack the amount or the currency that a rule for approvals reads.
+func (p *Provider) checkLimits(c config.Config, kind string) error {
+	for _, rule := range c.Approvals {
+		for _, name := range []string{rule.Amount, rule.Currency} {
+			if rule.Kind == kind && p.mayLack(name) {
+				const text = "a rule for the kind %s reads %s, which its provider file makes optional; delete it from optional"
+				return driver.Errorf(driver.ErrMisconfigured, text, kind, name)
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Provider) secretPaths() (paths []string) {
+	for _, name := range sorted(p.file.SecretFiles) {
+		paths = append(paths, p.file.SecretFiles[name])
+	}
+	if p.hasOAuth() {
+		paths = append(paths, p.file.OAuth.ClientSecretFile)
+	}
+	return paths
+}
+
 // Load reads and checks a provider file. It reads no secret. The error is ErrMisconfigured.
 func Load(path string, warn func(...string)) (*Provider, error) {
 	file, err := config.LoadProvider(path, warn)
@@ -66,26 +79,14 @@ func Load(path string, warn func(...string)) (*Provider, error) {
 		return nil, err
 	}
 	file.Host = strings.TrimSuffix(file.Host, "/")
-	p := &Provider{file: file, client: newClient(), secret: readSecret}
+	p := &Provider{file: file, client: newClient(), tokens: newTokenCache(), secret: readSecret}
 	if wrong := p.validate(); wrong != nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n  %s", path, strings.Join(wrong, "\n  "))
 	}
-	return p, nil
-}
-
-// newClient returns a client that sends each request once [E1]. net/http can repeat a request on a connection that was used
-// before, and in HTTP/2 on any connection.
-func newClient() *http.Client {
-	t := &http.Transport{
-		DisableKeepAlives: true, Protocols: new(http.Protocols), Proxy: http.ProxyFromEnvironment, MaxResponseHeaderBytes: maxHeaders,
-		TLSClientConfig: &tls.Config{ClientSessionCache: tls.NewLRUClientSessionCache(0)},
-		// net/http goes on connecting after a request has ended.
-		DialContext: (&net.Dialer{Timeout: connectWithin}).DialContext, TLSHandshakeTimeout: connectWithin,
+	for _, text := range p.risks() {
+		warn(path + ": " + text)
 	}
-	t.Protocols.SetHTTP1(true)
-	client := httpclient.With(t)
-	client.CheckRedirect = httpclient.NoRedirect
-	return client
+	return p, nil
 }
 
 func readSecret(path string) (string, error) {
@@ -108,87 +109,124 @@ func sealed(inner core.Handler) (h pawl.Handler) {
 }
 
 func (p *Provider) handler(kind string) core.Handler {
-	h := core.Handler{Kind: kind, Timings: p.file.Kind().Timings(), Check: p.check, Perform: p.perform, NoTasks: true}
-	if p.hasLookup() {
+	h := core.Handler{
+		Kind:    kind,
+		Timings: p.file.Kind().Timings(),
+		CallFor: p.file.TryLater.For,
+		Check:   p.check,
+		Perform: p.perform,
+		NoTasks: true,
+	}
+	if p.hasLookup() || p.hasLookupByID() {
 		h.Find = p.find
+		h.FindNeedsID = !p.hasLookup()
 	}
 	return h
 }
 
-func (p *Provider) hasLookup() bool { return p.file.Lookup.Path != "" }
+func (p *Provider) promises() bool      { return p.file.Kind().Timings().Provider.Complete() }
+func (p *Provider) hasOAuth() bool      { return p.file.OAuth.TokenURL != "" }
+func (p *Provider) hasCheck() bool      { return p.file.Check.Path != "" }
+func (p *Provider) hasLookup() bool     { return p.file.Lookup.Path != "" }
+func (p *Provider) hasLookupByID() bool { return p.file.LookupByID.Path != "" }
 
-func (p *Provider) lookup() config.ProviderRequest {
-	return config.ProviderRequest{Method: http.MethodGet, Endpoint: p.file.Lookup.Endpoint}
+// get returns the request of a check or a lookup.
+func get(e config.Endpoint) config.ProviderRequest {
+	return config.ProviderRequest{Method: http.MethodGet, Endpoint: e}
 }
 
-// check refuses details that the request or the lookup can't carry, before the grant is used.
+// template is one of the file's requests, and the key that it has there.
+type template struct {
+	key string
+	config.ProviderRequest
+}
+
+const keyOfLookupByID = "lookup_by_id"
+
+// templates returns the requests that the file has. The first one is the call.
+func (p *Provider) templates() []template {
+	all := []template{{"request", p.file.Request}}
+	if p.hasCheck() {
+		all = append(all, template{"check", get(p.file.Check.Endpoint)})
+	}
+	if p.hasLookup() {
+		all = append(all, template{"lookup", get(p.file.Lookup.Endpoint)})
+	}
+	if p.hasLookupByID() {
+		all = append(all, template{keyOfLookupByID, get(p.file.LookupByID)})
+	}
+	return all
+}
+
+// check refuses details that one of the requests can't carry, before the grant is used.
 func (p *Provider) check(c core.Call) error {
-	for _, r := range []config.ProviderRequest{p.file.Request, p.lookup()} {
-		if _, err := p.newFiller(c.Operation, noSecret).request(r); err != nil {
-			return driver.Errorf(driver.ErrInvalid, "the details don't fit the provider file of %s: %v", c.Operation.Intent.Kind, err)
+	for _, t := range p.templates() {
+		if _, err := p.dryFiller(c.Operation, t).request(t.ProviderRequest); err != nil {
+			const text = "the details don't fit the provider file of %s: %v"
+			return driver.Errorf(driver.ErrInvalid, text, c.Operation.Intent.Kind, err)
 		}
 	}
 	return nil
 }
 
+// perform makes one call. The error is only for an outcome that is unknown because of a problem.
 func (p *Provider) perform(ctx context.Context, c core.Call) (rules.Outcome, error) {
-	r, sent, err := p.send(ctx, p.file.Request, c.Operation)
+	out := p.call(ctx, c.Operation)
+	if out.Type == rules.OutcomeNotSent && c.Operation.Standing > 1 {
+		out.Reason += "; an earlier call may have arrived"
+	}
+	if out.Type == rules.OutcomeUnknown {
+		return out, out.Problem
+	}
+	return out, nil
+}
+
+func (p *Provider) call(ctx context.Context, o driver.Operation) rules.Outcome {
+	before, cancel := firstHalf(ctx)
+	defer cancel()
+	if p.hasCheck() {
+		if out, passed := p.compare(before, o); !passed {
+			return out
+		}
+	}
+	token, err := p.accessToken(before)
+	if err != nil {
+		return outcomeAfter(rules.OutcomeNotSent, err)
+	}
+	r, sent, err := p.send(ctx, p.newFiller(o, p.secret), p.file.Request, token)
 	switch {
 	case !sent:
-		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: err.Error()}, nil
+		return outcomeAfter(rules.OutcomeNotSent, err)
 	case err != nil:
-		return rules.Outcome{}, err
+		return outcomeAfter(rules.OutcomeUnknown, err)
 	}
 	record, _ := r.record(p.file.Request.RecordAt) // readCall knows whether it needs one
-	if owner := p.ownerOf(record); owner != "" && owner != c.Operation.ID.String() {
-		return rules.Outcome{}, unclear("the provider returned the record of another operation; check the idempotency key and record.operation_id")
+	if p.isOfAnother(record, o) {
+		const text = "the provider returned the record of another operation; check the idempotency key and record.operation_id"
+		return outcomeAfter(rules.OutcomeUnknown, unclear(text))
 	}
 	return p.readCall(r)
 }
 
+// firstHalf limits what comes before a call. A call that starts with no time left would leave its outcome unknown.
+func firstHalf(ctx context.Context) (context.Context, context.CancelFunc) {
+	end, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, time.Until(end)/2)
+}
+
+// find asks the provider for the outcome of an earlier call: by the provider's ID if it can.
 func (p *Provider) find(ctx context.Context, c core.Call) (driver.Intent, rules.Outcome, error) {
-	r, _, err := p.send(ctx, p.lookup(), c.Operation)
+	look := p.findByOperation
+	if p.hasLookupByID() && rules.ProviderID(c.Operation.Reason) != "" {
+		look = p.findByID
+	}
+	theirs, out, err := look(ctx, c.Operation)
 	if err != nil {
-		return driver.Intent{}, rules.Outcome{}, err
+		out = outcomeAfter(rules.OutcomeUnknown, err)
+		return driver.Intent{}, out, out.Problem
 	}
-	return p.readLookup(r, c.Operation)
+	return theirs, out, nil
 }
-
-// send makes one request. If sent is false, no byte of it has left. The errors of net/http have the URL and parts of the
-// response, so send never passes them on [S2].
-func (p *Provider) send(ctx context.Context, template config.ProviderRequest, o driver.Operation) (_ response, sent bool, _ error) {
-	request, err := p.newFiller(o, p.secret).request(template)
-	if err != nil {
-		return response{}, false, unclear("%v", err)
-	}
-	var connected atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	r, err := p.client.Do(request.WithContext(httptrace.WithClientTrace(ctx, trace)))
-	switch {
-	case err == nil:
-	case !connected.Load():
-		return response{}, false, unclear("cannot connect to the provider: %s", whyUnconnected(err))
-	case ctx.Err() != nil:
-		return response{}, true, unclear("the provider didn't respond within call_timeout")
-	default:
-		return response{}, true, unclear("the connection ended without a valid response")
-	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
-	if err != nil || len(body) > maxBody {
-		body = nil // the status can be enough
-	}
-	return response{uint(r.StatusCode), body}, true, nil
-}
-
-func whyUnconnected(err error) string {
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return "its certificate has expired, is for another host, or is from an unknown authority"
-	}
-	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return "the name of its host can't be resolved"
-	}
-	return "the connection or its TLS handshake was refused, or took too long"
-}
-
-func unclear(format string, args ...any) error { return core.Unclear(fmt.Sprintf(format, args...)) }

@@ -21,6 +21,7 @@ import (
 
 const (
 	operationID = "operation_id"
+	providerID  = "provider_id"
 	ofDetails   = "details."
 	ofSecrets   = "secrets."
 )
@@ -32,34 +33,41 @@ var (
 
 // filler fills the placeholders of one request. Its errors have only names from the provider file, and never a value.
 type filler struct {
-	file   *config.ProviderFile
-	values map[string]json.RawMessage // by the name of the placeholder
-	used   map[string]bool
-	err    error // the first one
+	file        *config.ProviderFile
+	values      map[string]json.RawMessage // by the name of the placeholder; nil for an optional detail that is missing
+	used        map[string]bool
+	omitted     []string // the fields of the request that were left out, because their details are missing
+	lacksSecret bool
+	err         error // the first one
 }
 
 func (p *Provider) newFiller(o driver.Operation, secret func(path string) (string, error)) *filler {
-	f := &filler{file: &p.file, values: map[string]json.RawMessage{operationID: encode(o.ID.String())}, used: map[string]bool{}}
-	var details map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(o.Intent.Details), &details) // they are an object
-	names := sorted(p.example)
-	if !slices.Equal(names, sorted(details)) { // without one of its details, the action isn't the approved one
-		f.fail("the details must have exactly the members %q", names)
-		return f
+	f := &filler{
+		file:   &p.file,
+		values: map[string]json.RawMessage{operationID: encode(o.ID.String())},
+		used:   map[string]bool{},
 	}
-	for _, name := range names {
-		if want := typeOf(p.example[name]); typeOf(details[name]) != want {
-			f.fail("%s must be %s", ofDetails+name, want)
-		}
-		f.values[ofDetails+name] = details[name]
+	details := map[string]json.RawMessage{}
+	f.err = p.details.read(objectOf(json.RawMessage(o.Intent.Details)), "the details", details)
+	for name, value := range details {
+		f.values[ofDetails+name] = value
 	}
 	for _, name := range sorted(p.file.SecretFiles) {
-		path := p.file.SecretFiles[name]
-		text, err := secret(path)
+		text, err := secret(p.file.SecretFiles[name])
 		if err != nil {
+			f.lacksSecret = true
 			f.fail("the file of %s can't be used; run pawl check", ofSecrets+name)
 		}
 		f.values[ofSecrets+name] = encode(text)
+	}
+	return f
+}
+
+// dryFiller returns a filler for a request that won't be sent.
+func (p *Provider) dryFiller(o driver.Operation, t template) *filler {
+	f := p.newFiller(o, noSecret)
+	if t.key == keyOfLookupByID {
+		f.values[providerID] = encode(standInsID)
 	}
 	return f
 }
@@ -69,13 +77,13 @@ func (f *filler) fail(format string, args ...any) { f.err = cmp.Or(f.err, fmt.Er
 // request returns the same bytes in each attempt, because providers compare the parameters of a repeated key.
 func (f *filler) request(r config.ProviderRequest) (*http.Request, error) {
 	address := f.file.Host + f.text(r.Path, f.inPath)
-	if len(r.Query) > 0 {
-		address += "?" + f.form(r.Query)
+	if query := f.form(r.Query); query != "" {
+		address += "?" + query
 	}
 	header := http.Header{"User-Agent": {"pawl"}, "Accept": {"application/json"}}
 	var body []byte
 	if r.JSON.Value != nil {
-		body, header["Content-Type"] = encode(f.json(r.JSON.Value)), []string{"application/json"}
+		body, header["Content-Type"] = encode(f.json(r.JSON.Value, "json")), []string{"application/json"}
 	} else if r.Form != nil {
 		body, header["Content-Type"] = []byte(f.form(r.Form)), []string{"application/x-www-form-urlencoded"}
 	}
@@ -86,8 +94,9 @@ func (f *filler) request(r config.ProviderRequest) (*http.Request, error) {
 		}
 	}
 	for _, name := range sorted(templates) {
-		template := templates[name]
-		header.Set(name, f.header(name, template))
+		if template := templates[name]; !f.omits(name, template) {
+			header.Set(name, f.header(name, template))
+		}
 	}
 	request, err := http.NewRequest(cmp.Or(r.Method, http.MethodPost), address, bytes.NewReader(body))
 	if err != nil || f.err != nil {
@@ -99,12 +108,31 @@ func (f *filler) request(r config.ProviderRequest) (*http.Request, error) {
 
 // value returns the name and the value of a placeholder.
 func (f *filler) value(placeholder string) (string, json.RawMessage) {
-	name := strings.Trim(placeholder, "{ }")
-	if f.used[name] = true; f.values[name] == nil {
+	name := nameIn(placeholder)
+	f.used[name] = true
+	value, known := f.values[name]
+	switch {
+	case !known:
 		f.fail("{{%s}} is unknown; use one of %s", name, strings.Join(sorted(f.values), ", "))
-		return name, encode("")
+	case value == nil:
+		f.fail("%s is optional, so it must be a whole value in json, form, query, or headers", name)
+	default:
+		return name, value
 	}
-	return name, f.values[name]
+	return name, encode("")
+}
+
+func nameIn(placeholder string) string { return strings.Trim(placeholder, "{ }") }
+
+// omits reports whether a field is left out of the request, because its whole value is an optional detail that is missing.
+func (f *filler) omits(field string, template any) bool {
+	text, _ := template.(string)
+	value, known := f.values[nameIn(text)]
+	if !whole(text) || !known || value != nil {
+		return false
+	}
+	f.omitted = append(f.omitted, field)
+	return true
 }
 
 // text fills a template in one pass, so that a placeholder inside a value stays text.
@@ -148,25 +176,30 @@ func (f *filler) header(header, template string) string {
 func (f *filler) form(templates map[string]string) string {
 	form := url.Values{}
 	for _, name := range sorted(templates) {
-		template := templates[name]
-		form.Set(f.fixed(name), f.text(template, unchanged))
+		if template := templates[name]; !f.omits(name, template) {
+			form.Set(f.fixed(name), f.text(template, unchanged))
+		}
 	}
 	return strings.ReplaceAll(form.Encode(), "+", "%20") // not all servers read + in a query as a space
 }
 
-func (f *filler) json(template any) any {
+// json fills the part of a JSON body that is at a place.
+func (f *filler) json(template any, at string) any {
 	switch t := template.(type) {
 	case map[string]any:
 		object := map[string]any{}
 		for _, name := range sorted(t) {
-			member := t[name]
-			object[f.fixed(name)] = f.json(member)
+			if inside := at + "." + name; !f.omits(inside, t[name]) {
+				object[f.fixed(name)] = f.json(t[name], inside)
+			}
 		}
 		return object
 	case []any:
 		list := []any{}
 		for _, item := range t {
-			list = append(list, f.json(item))
+			if !f.omits(at, item) {
+				list = append(list, f.json(item, at))
+			}
 		}
 		return list
 	case string:

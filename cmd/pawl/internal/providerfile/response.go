@@ -4,20 +4,52 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"mime"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/place"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// response is a provider's response. Its body is nil if it was cut off or too large.
+// response is a provider's response.
 type response struct {
-	status uint
-	body   []byte
+	status     uint
+	body       []byte // nil if it was cut off or too large
+	retryAfter time.Duration
+	tokenEnded bool // the provider rejects an access token that has worked before
+}
+
+// asJSON returns a body as JSON in UTF-8, if it can. Servers put a byte order mark before JSON, write it in Latin-1, give it
+// any content type, or respond with a form.
+func asJSON(body []byte, contentType string) []byte {
+	body = place.Unmarked(body)
+	media, parameters, _ := mime.ParseMediaType(contentType) // without a valid one, the body is all there is
+	if strings.EqualFold(parameters["charset"], "iso-8859-1") && !utf8.Valid(body) {
+		var text []byte
+		for _, b := range body {
+			text = utf8.AppendRune(text, rune(b))
+		}
+		body = text
+	}
+	if media != "application/x-www-form-urlencoded" || json.Valid(body) {
+		return body
+	}
+	form, err := url.ParseQuery(strings.TrimSpace(string(body)))
+	if err != nil {
+		return body
+	}
+	object := map[string]string{}
+	for name := range form {
+		object[name] = form.Get(name)
+	}
+	return encode(object)
 }
 
 // record returns the object or the list at a place, which can be empty.
@@ -37,37 +69,140 @@ func (r response) record(at string) (record json.RawMessage, err error) {
 	return record, nil
 }
 
+var shortWord = regexp.MustCompile(`^[\w.-]{1,64}$`)
+
+// asCode returns "" for all but a short word. Free text can quote details or secrets, or give orders to an AI agent [S2].
+func asCode(text string) string {
+	if !shortWord.MatchString(text) {
+		return ""
+	}
+	return text
+}
+
+// codeOf returns the provider's code in a response, or "".
+func (p *Provider) codeOf(r response) string {
+	for _, at := range p.file.CodeAt {
+		if code := asCode(textAt(r.body, at)); code != "" {
+			return code
+		}
+	}
+	return ""
+}
+
+// troubleWith describes a response that isn't a success. did says what the provider did, such as "refused".
+func (p *Provider) troubleWith(r response, did string) trouble {
+	t := trouble{
+		text:        fmt.Sprintf("the provider %s with the HTTP status %d", did, r.status),
+		code:        p.codeOf(r),
+		retryAfter:  r.retryAfter,
+		credentials: r.status == http.StatusUnauthorized && !r.tokenEnded,
+	}
+	if p.turnsAway(r) && !r.tokenEnded {
+		t.retryAfter = cmp.Or(r.retryAfter, p.file.TryLater.Pause)
+	}
+	return t
+}
+
+// turnsAway reports whether the file says that a response means "nothing happened, try later".
+func (p *Provider) turnsAway(r response) bool {
+	later := p.file.TryLater
+	if slices.Contains(later.Statuses, r.status) {
+		return true
+	}
+	return (p.isAccepting(r.status) || canTurnAway(r.status)) && slices.Contains(later.Codes, p.codeOf(r))
+}
+
+// refuses reports whether the file says that a response means "nothing happened, and nothing will".
+func (p *Provider) refuses(r response) bool {
+	request := p.file.Request
+	if slices.Contains(request.Refused, r.status) {
+		return true
+	}
+	return (p.isAccepting(r.status) || canRefuse(r.status)) && slices.Contains(request.RefusedCodes, p.codeOf(r))
+}
+
+// isAccepting reports whether a response with this status should have a record.
+func (p *Provider) isAccepting(status uint) bool {
+	return slices.Contains(p.file.Request.Succeeded, status) || slices.Contains(p.file.Request.Pending, status)
+}
+
+// canTurnAway reports whether a status can prove that a call did nothing. 408 and the statuses from 500 on can come from a proxy
+// that has passed the call on. 409 can be about a copy of the call that is still running.
+func canTurnAway(status uint) bool {
+	return status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusConflict
+}
+
+// canRefuse reports whether a status can also prove that another call would do nothing.
+func canRefuse(status uint) bool {
+	return canTurnAway(status) && status != http.StatusTooEarly && status != http.StatusTooManyRequests
+}
+
 // readCall returns the outcome of a call. Whatever the file doesn't name is unknown.
-func (p *Provider) readCall(r response) (rules.Outcome, error) {
-	switch request := p.file.Request; {
-	case slices.Contains(request.Refused, r.status):
-		return rules.Outcome{Type: rules.OutcomeFailed, Reason: fmt.Sprintf("the provider refused with the HTTP status %d", r.status)}, nil
-	case !slices.Contains(request.Succeeded, r.status):
-		return rules.Outcome{}, unclear("the provider responded with the HTTP status %d", r.status)
-	case p.file.Record.Result == "" && p.file.Record.Status == "":
+func (p *Provider) readCall(r response) rules.Outcome {
+	if p.isAccepting(r.status) {
+		out, err := p.readAccepted(r)
+		named := p.turnsAway(r) || p.refuses(r)
+		switch {
+		case err == nil && (!named || out.Type == rules.OutcomeFailed):
+			return out
+		case !named:
+			t := troubleOf(err)
+			t.code = p.codeOf(r)
+			return outcomeAfter(rules.OutcomeUnknown, t)
+		case p.hasAction(r): // such as a partial success
+			const text = "the response has the code of a call that did nothing, but also the record of an action"
+			return outcomeAfter(rules.OutcomeUnknown, trouble{text: text, code: p.codeOf(r)})
+		}
+	}
+	switch {
+	case p.turnsAway(r): // [G6]
+		return outcomeAfter(rules.OutcomeNotSent, p.troubleWith(r, "turned the call away"))
+	case p.refuses(r):
+		return outcomeAfter(rules.OutcomeFailed, p.troubleWith(r, "refused"))
+	}
+	return outcomeAfter(rules.OutcomeUnknown, p.troubleWith(r, "responded"))
+}
+
+// hasAction reports whether the response to a call shows any sign of an action.
+func (p *Provider) hasAction(r response) bool {
+	record, err := r.record(p.file.Request.RecordAt)
+	if err != nil {
+		return false
+	}
+	places := p.file.Record
+	underWay := slices.Contains(slices.Concat(places.Succeeded, places.Pending), textAt(record, places.Status))
+	return underWay || textAt(record, places.Result) != "" || textAt(record, places.ID) != ""
+}
+
+// readAccepted returns what the record in the response to a call says.
+func (p *Provider) readAccepted(r response) (rules.Outcome, error) {
+	places := p.file.Record
+	later := slices.Contains(p.file.Request.Pending, r.status)
+	if !later && places.Result == "" && places.Status == "" {
 		return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
 	}
 	record, err := r.record(p.file.Request.RecordAt)
 	if err != nil {
 		return rules.Outcome{}, err
 	}
-	return p.outcomeOf(record)
+	if !later && !slices.Contains(places.Pending, textAt(record, places.Status)) {
+		return p.finalOutcome(record)
+	}
+	out := p.pendingOutcome(record, r)
+	if out.ProviderID == "" {
+		return rules.Outcome{}, unclear("the action is pending, but the provider's record has no usable ID at %q", places.ID)
+	}
+	return out, nil
 }
 
-var lastUUID = regexp.MustCompile(`[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$`)
-
-// ownerOf returns the ID of a record's operation, or "". Only the end of the text counts, because a detail before it could have the
-// ID of another operation. Some databases return a UUID in capitals.
-func (p *Provider) ownerOf(record json.RawMessage) string {
-	return lastUUID.FindString(strings.ToLower(textAt(record, p.file.Record.OperationID)))
-}
-
-func (p *Provider) outcomeOf(record json.RawMessage) (rules.Outcome, error) {
+// finalOutcome returns the success or the failure that a record shows.
+func (p *Provider) finalOutcome(record json.RawMessage) (rules.Outcome, error) {
 	places := p.file.Record
 	switch status := textAt(record, places.Status); {
 	case places.Status == "":
 	case slices.Contains(places.Failed, status):
-		return rules.Outcome{Type: rules.OutcomeFailed, Reason: "the provider's record has the status " + status}, nil
+		reason := withCode("the provider's record has the status "+status, asCode(textAt(record, places.Code)))
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: reason, ProviderID: p.idOf(record)}, nil
 	case !slices.Contains(places.Succeeded, status):
 		return rules.Outcome{}, unclear("the provider's record has no final status at %q", places.Status)
 	}
@@ -78,108 +213,81 @@ func (p *Provider) outcomeOf(record json.RawMessage) (rules.Outcome, error) {
 	return rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}, nil
 }
 
-// isPending reports whether a record has a status that isn't final. That is an answer, unlike a record without a status.
-func (p *Provider) isPending(record json.RawMessage) bool {
+// pendingOutcome returns the outcome of an action that the provider has, and hasn't finished.
+func (p *Provider) pendingOutcome(record json.RawMessage, r response) rules.Outcome {
 	places := p.file.Record
-	status := textAt(record, places.Status)
-	return places.Status != "" && status != "" && !slices.Contains(places.Failed, status) && !slices.Contains(places.Succeeded, status)
+	note := "the action is pending"
+	if status := textAt(record, places.Status); slices.Contains(places.Pending, status) { // so it is the file's word
+		note += ", with the status " + status
+	}
+	return rules.Outcome{
+		Reason:     rules.Pending(withCode(note, asCode(textAt(record, places.Code)))),
+		ProviderID: p.idOf(record),
+		RetryAfter: r.retryAfter,
+	}
 }
 
-// readLookup returns the outcome of an operation, and its intent as the provider has it.
-func (p *Provider) readLookup(r response, o driver.Operation) (theirs driver.Intent, out rules.Outcome, err error) {
-	records, err := p.recordsOf(r, o.ID.String())
-	if err != nil {
-		return theirs, out, err
+// idOf returns the provider's ID in a record, or "" if it has none that an operation can keep.
+func (p *Provider) idOf(record json.RawMessage) string {
+	id := textAt(record, p.file.Record.ID)
+	if !rules.IsProviderID(id) {
+		return ""
 	}
-	if len(records) == 0 {
-		return theirs, rules.Outcome{Type: rules.OutcomeAbsent}, nil
-	}
-	var decisive json.RawMessage
-	pending := false
-	for _, record := range records {
-		next, open := p.outcomeOf(record)
-		switch {
-		case p.isPending(record):
-			pending = true
-		case open != nil:
-			err = open
-		case out.Type != rules.OutcomeSucceeded:
-			out, decisive = next, record
-		case next.Type == rules.OutcomeSucceeded:
-			return driver.Intent{}, out, nil // two actions aren't the approved intent, so a person decides
-		}
-	}
-	if err == nil && pending {
-		return driver.Intent{}, rules.Outcome{}, nil
-	}
-	if err == nil {
-		theirs, err = p.intentOf(decisive, o.Intent.Kind)
-	}
-	return theirs, out, err
+	return id
 }
 
-// recordsOf returns the records in the response to a lookup that belong to an operation.
-func (p *Provider) recordsOf(r response, id string) (records []json.RawMessage, err error) {
-	if slices.Contains(p.file.Lookup.Absent, r.status) {
-		return nil, nil
-	}
-	if r.status != http.StatusOK {
-		return nil, unclear("the provider responded with the HTTP status %d", r.status)
-	}
-	found, err := r.record(p.file.Lookup.RecordAt)
-	at := p.file.Record.OperationID
-	other := func(record json.RawMessage) bool { return at != "" && p.ownerOf(record) != id }
-	switch {
-	case err != nil:
-		return nil, err
-	case json.Unmarshal(found, &records) == nil:
-		records = slices.DeleteFunc(records, other)
-		if len(records) == 0 && strings.Contains(strings.ToLower(string(found)), id) { // an operator would believe "no such call"
-			return nil, unclear("the provider's list has the operation's ID, but not at the end of %q; check record.operation_id", at)
-		}
-		return records, nil
-	case other(found):
-		return nil, unclear("the provider's record doesn't have the operation's ID at %q; check record_at", at)
-	}
-	return []json.RawMessage{found}, nil
+var lastUUID = regexp.MustCompile(`[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$`)
+
+// ownerOf returns the ID of a record's operation, or "". Only the end of the text counts, because a detail before it could have the
+// ID of another operation. Some databases return a UUID in capitals, and some servers add a line end.
+func (p *Provider) ownerOf(record json.RawMessage) string {
+	text := strings.TrimSpace(textAt(record, p.file.Record.OperationID))
+	return lastUUID.FindString(strings.ToLower(text))
 }
 
-// intentOf returns a record's intent. A detail without a place is null, which neither confirms nor contradicts it.
-func (p *Provider) intentOf(record json.RawMessage, kind string) (driver.Intent, error) {
-	details := map[string]json.RawMessage{}
-	for name := range p.example {
-		details[name] = nil
-	}
-	for _, name := range sorted(p.file.Record.Details) {
-		at := p.file.Record.Details[name]
-		if details[name] = place.Find(record, at); details[name] == nil {
-			return driver.Intent{}, unclear("the provider's record has no detail at %q", at)
-		}
-	}
-	intent, err := rules.NewIntent(kind, encode(details))
-	if err != nil {
-		return intent, unclear("the details in the provider's record are too large, or aren't exact")
-	}
-	return intent, nil
+// isOfAnother reports whether a record names another operation than o.
+func (p *Provider) isOfAnother(record json.RawMessage, o driver.Operation) bool {
+	owner := p.ownerOf(record)
+	return owner != "" && owner != o.ID.String()
 }
 
-func textAt(record json.RawMessage, at string) string { return place.Text(place.Find(record, at)) }
+// textAt returns the text at a place. The file's places that aren't set are empty, and have none.
+func textAt(record json.RawMessage, at string) string {
+	if at == "" {
+		return ""
+	}
+	return place.Text(place.Find(record, at))
+}
 
-// ReadSample reads a body that the real provider returned for a successful call, and says what Pawl finds in it. If the body
-// lacks one of the file's places, or shows no success, the error is ErrMisconfigured.
+// ReadSample reads a body that the real provider returned for a successful or pending call, and says what Pawl finds in it. If
+// the body lacks one of the file's places, or shows anything else, the error is ErrMisconfigured.
 func (p *Provider) ReadSample(body []byte) (string, error) {
-	r := response{p.file.Request.Succeeded[0], body}
-	out, err := p.readCall(r)
-	record, _ := r.record(p.file.Request.RecordAt) // without a record, each place is missing
-	theirs, noDetail := p.intentOf(record, trialKind)
-	switch at := p.file.Record.OperationID; {
-	case out.Type == rules.OutcomeFailed:
-		err = unclear("%s", out.Reason)
-	case at != "" && place.Find(record, at) == nil:
-		err = cmp.Or(err, unclear("the provider's record has no operation ID at %q", at))
+	misfit := func(why string) (string, error) {
+		return "", driver.Errorf(driver.ErrMisconfigured, "the saved response doesn't fit the provider file: %s", why)
 	}
-	if err = cmp.Or(err, noDetail); err != nil {
-		return "", driver.Errorf(driver.ErrMisconfigured, "the saved response doesn't fit the provider file: %v", err)
+	r := response{status: p.acceptingStatus(), body: body}
+	out := p.readCall(r)
+	if out.Problem != nil || out.Type == rules.OutcomeFailed {
+		return misfit(out.Reason)
+	}
+	record, _ := r.record(p.file.Request.RecordAt) // without a record, each place is missing
+	if at := p.file.Record.OperationID; at != "" && place.Find(record, at) == nil {
+		return misfit(fmt.Sprintf("the provider's record has no operation ID at %q", at))
+	}
+	if at := p.file.Record.ID; at != "" && p.idOf(record) == "" {
+		return misfit(fmt.Sprintf("the provider's record has no usable ID at %q", at))
+	}
+	theirs, err := p.intentOf(reported{record: record, places: p.file.Record.Details}, p.exampleIntent())
+	if err != nil {
+		return misfit(err.Error())
+	}
+	if out.Type == rules.OutcomeUnknown {
+		return fmt.Sprintf("pending, with the ID %q and the details %s", out.ProviderID, theirs.Details), nil
 	}
 	return fmt.Sprintf("succeeded, with the result %q and the details %s", out.Result, theirs.Details), nil
+}
+
+// acceptingStatus returns the first status of a response with a record.
+func (p *Provider) acceptingStatus() uint {
+	return slices.Concat(p.file.Request.Succeeded, p.file.Request.Pending)[0]
 }

@@ -1,6 +1,10 @@
 package providerfile
 
 import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -72,6 +76,7 @@ func TestLookup(t *testing.T) {
 		{200, list(other, paid), "succeeded"},
 		{200, list(declined, paid, declined), "succeeded"},
 		{200, list(paidWith(id, "Operation "+id)), "succeeded"},
+		{200, list(paidWith(id, "Operation "+id+`\r\n`)), "succeeded"},
 		{200, declined, "failed"},
 		{200, paidWith(`"x"`, `"y"`), "conflict"},
 		{200, list(paid, paidWith("cr_1", "cr_2")), "conflict"},
@@ -98,5 +103,36 @@ func TestLookup(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%d %s is %s, want %s", c.status, c.data, got, c.want)
 		}
+	}
+}
+
+func TestAsServersWrite(t *testing.T) {
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	must(io.WriteString(packer, paid))
+	_ = packer.Close()
+	for name, c := range map[string]struct {
+		h      http.HandlerFunc
+		result string
+	}{
+		"a byte order mark": {respond(201, "\ufeff"+paid+"\r\n"), "cr_1"},
+		"another type":      {with(respond(201, paid), "Content-Type", "text/html;"), "cr_1"},
+		"compressed":        {with(respond(201, packed.String()), "Content-Encoding", "gzip"), "cr_1"},
+		"Latin-1":           {with(respond(201, paidWith("cr_1", "cr\xe9")), "Content-Type", "application/json; charset=ISO-8859-1"), "cré"},
+		"a wrong charset":   {with(respond(201, paidWith("cr_1", "cré")), "Content-Type", "application/json; charset=ISO-8859-1"), "cré"},
+		"a form":            {with(respond(201, "id=cr%5F1&s=paid\n"), "Content-Type", "application/x-www-form-urlencoded"), "cr_1"},
+		"a large number":    {respond(201, paidWith(`"cr_1"`, "12345678901234567890")), "12345678901234567890"},
+	} {
+		if out, err := served(t, changed(t), c.h).perform(t.Context(), callWith("x")); string(out.Result) != c.result {
+			t.Errorf("%s: got %+v, %v", name, out, err)
+		}
+	}
+	dotted := served(t, changed(t, "result: id", `result: "a.@odata.id"`), respond(201, paidWith(`"id"`, `"a": {"@odata.id": 7}, "id"`)))
+	if out, err := dotted.perform(t.Context(), callWith("x")); string(out.Result) != "7" {
+		t.Errorf("a name with a dot: got %+v, %v", out, err)
+	}
+	empty := served(t, changed(t, "[404]", "[204]"), respond(204, ""))
+	if _, out, err := empty.find(t.Context(), callWith("x")); out.Type != rules.OutcomeAbsent {
+		t.Errorf("a lookup without content: got %+v, %v", out, err)
 	}
 }

@@ -19,18 +19,24 @@ func TestTry(t *testing.T) {
 	const (
 		start   = "call succeeded 1; call failed 0; "
 		lookups = "; call lookup succeeded 1; call lookup lookup succeeded 1; call lookup conflict 1"
+		later   = "; call call succeeded 1; call call failed 0"
+		pending = "; call lookup lookup succeeded 1"
+		byID    = "; call by by succeeded 1"
 	)
 	step := regexp.MustCompile(`^(?:status +|actions +)?(\w+).*`)
 	for path, want := range map[string]string{
-		ready + "stripe-refund.yaml":      start + "call lookup call succeeded 1" + lookups,
-		ready + "resend-email.yaml":       start + "call call succeeded 1; call call succeeded 1",
-		ready + "github-issue.yaml":       start + "call lookup needs_reconciliation 0" + lookups,
-		changed(t):                        start + "call lookup needs_reconciliation 0" + lookups,
-		changed(t, "lookup:", "#lookup:"): start + "call needs_reconciliation 0; call needs_reconciliation 1",
+		ready + "stripe-refund.yaml":          start + "call lookup call succeeded 1" + lookups + later + pending,
+		ready + "stripe-refund-currency.yaml": start + "call lookup call succeeded 1" + lookups + later + pending + "; check failed 0",
+		ready + "resend-email.yaml":           start + "call call succeeded 1; call call succeeded 1" + later,
+		ready + "github-issue.yaml":           start + "call lookup needs_reconciliation 0" + lookups + later,
+		payPalFile:                            start + "call call succeeded 1; call call succeeded 1" + later + byID,
+		twilioFile:                            start + "call lookup needs_reconciliation 0" + lookups + later + byID,
+		changed(t):                            start + "call lookup needs_reconciliation 0" + lookups,
+		changed(t, "lookup:", "#lookup:"):     start + "call needs_reconciliation 0; call needs_reconciliation 1",
 	} {
 		p := served(t, path, func(http.ResponseWriter, *http.Request) { t.Error("the trial called the file's host") })
 		var got []string
-		for _, s := range must(p.Try(t.Context()))[2:] {
+		for _, s := range must(p.Try(t.Context()))[len(p.requests()):] {
 			for i, line := range s.Lines {
 				s.Lines[i] = step.ReplaceAllString(line, "$1")
 			}
@@ -39,12 +45,6 @@ func TestTry(t *testing.T) {
 		if got := strings.Join(got, "; "); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", path, got, want)
 		}
-	}
-}
-
-func TestRateLimitOfGitHub(t *testing.T) {
-	if out, err := must(Load(ready+"github-issue.yaml", ignore)).readCall(response{status: http.StatusForbidden}); err == nil {
-		t.Errorf("403 is %v, but GitHub also uses it in place of 429", out.Type)
 	}
 }
 

@@ -11,14 +11,16 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
-	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
 )
 
 var (
-	fixedHost = regexp.MustCompile(`^https?://([\w.-]+|\[[\da-fA-F:.]+\])(:\d+)?$`)
+	fixedHost   = regexp.MustCompile(`^https?://([\w.-]+|\[[\da-fA-F:.]+\])(:\d+)?$`)
+	hostAndPath = regexp.MustCompile(`^(https?://[^/]*)?(/.*)$`)
 	// With any other character, net/url would encode the path again, and undo the escapes of the details.
 	escapedPath = regexp.MustCompile(`^/([\w.~!$&'()*+,;=:@/-]|%[\da-fA-F]{2})*$`)
 	ownHeader   = regexp.MustCompile(`(?i)^(Host|Content-Length|Transfer-Encoding|Accept-Encoding|Connection|Upgrade|Trailer)$`)
@@ -35,30 +37,75 @@ func (m *mistakes) check(ok bool, format string, args ...any) {
 	}
 }
 
-// validate returns everything that is wrong with the file, and sets p.example.
+// validate returns everything that is wrong with the file, and sets p.example and p.details.
 func (p *Provider) validate() (m mistakes) {
 	f := p.file
-	u, err := url.Parse(f.Host)
-	m.check(err == nil && fixedHost.MatchString(f.Host), "host must be a fixed URL without a path, a user, or a placeholder, such as https://api.example.com")
-	if m == nil {
-		local, _ := config.Loopback(net.JoinHostPort(u.Hostname(), "0"))
-		m.check(u.Scheme == "https" || local || f.PlainHTTP, "host has http, so secrets and details would be readable on the network; use https, or set plain_http: true")
-	}
+	m.host("host", f.Host, f.PlainHTTP)
 	m.headers(f.Headers)
+	m.oauth(p)
 	m.request(f.Request)
+	m.tryLater(p)
+	m.codes(f)
+	m.precheck(f.Check)
 	if !reflect.ValueOf(f.Lookup).IsZero() {
 		m.endpoint("lookup", f.Lookup.Endpoint)
-		m.definite("lookup.absent", f.Lookup.Absent)
+		isEmpty := func(status uint) bool { return status == http.StatusNoContent }
+		m.definite("lookup.absent", slices.DeleteFunc(slices.Clone(f.Lookup.Absent), isEmpty))
 	}
 	m.record(f.Record)
+	m.pending(p)
 	example, err := rules.NewIntent("example", encode(f.Example.Value))
 	m.check(err == nil, "example must have the details of one action, such as {amount: 2500}: %v", err)
 	if m == nil {
-		_ = json.Unmarshal([]byte(example.Details), &p.example) // they are an object
-		m.placeholders(p, driver.Operation{Intent: example})
+		p.example = objectOf(json.RawMessage(example.Details))
+		p.details = newShape(p.example, "", p.namedDetails(), f.Optional)
+		m.names(p)
+	}
+	if m == nil {
+		m.placeholders(p)
+		m.optional(p)
+	}
+	if m == nil {
+		m.idempotencyKey(p)
 	}
 	slices.Sort(m)
-	return m
+	return slices.Compact(m)
+}
+
+// host checks the scheme, host, and port that secrets are sent to.
+func (m *mistakes) host(key, host string, plainHTTP bool) {
+	u, err := url.Parse(host)
+	if err != nil || !fixedHost.MatchString(host) {
+		m.check(false, "%s must be a fixed URL without a path, a user, or a placeholder, such as https://api.example.com", key)
+		return
+	}
+	local, _ := config.Loopback(net.JoinHostPort(u.Hostname(), "0"))
+	m.check(u.Scheme == "https" || local || plainHTTP,
+		"%s has http, so secrets and details would be readable on the network; use https, or set plain_http: true", key)
+}
+
+func (m *mistakes) oauth(p *Provider) {
+	o := p.file.OAuth
+	if reflect.ValueOf(o).IsZero() {
+		return
+	}
+	m.check(o.TokenURL != "" && o.ClientID != "" && o.ClientSecretFile != "", "oauth needs token_url, client_id, and client_secret_file")
+	parts := hostAndPath.FindStringSubmatch(o.TokenURL)
+	m.check(o.TokenURL == "" || parts != nil && escapedPath.MatchString(parts[2]),
+		"oauth.token_url must be a fixed URL with a path, or a path on host, such as /v1/oauth2/token")
+	if parts != nil && parts[1] != "" {
+		m.host("the host of oauth.token_url", parts[1], p.file.PlainHTTP)
+	}
+	for _, text := range slices.AppendSeq(append([]string{o.ClientID}, o.Scopes...), maps.Values(o.Form)) {
+		m.check(!strings.Contains(text, "{{"), "oauth can't have placeholders")
+	}
+	for _, name := range []string{"client_id", "client_secret", "grant_type", "scope"} {
+		_, has := o.Form[name]
+		m.check(!has, "Pawl sets %s itself; delete it from oauth.form", name)
+	}
+	for _, v := range p.values() {
+		m.check(!v.inHeader || !strings.EqualFold(v.name, "Authorization"), "with oauth, Pawl sets the header Authorization itself; delete it")
+	}
 }
 
 func (m *mistakes) request(r config.ProviderRequest) {
@@ -67,19 +114,92 @@ func (m *mistakes) request(r config.ProviderRequest) {
 	m.check(r.JSON.Value == nil || r.Form == nil, "request has json and form; delete one")
 	_, text := r.JSON.Value.(string)
 	m.check(!text, "request.json must be a mapping or a list; write it without quotes around it")
-	m.check(r.Succeeded != nil, "request.succeeded is missing; name the HTTP statuses of a success, such as [200, 201]")
+	m.check(r.Succeeded != nil || r.Pending != nil, "request.succeeded is missing; name the HTTP statuses of a success, such as [200, 201]")
 	for _, status := range r.Succeeded {
 		m.check(status/100 == 2, "request.succeeded has %d; it can have only 200 to 299", status)
+	}
+	for _, status := range r.Pending {
+		m.check(status/100 == 2, "request.pending has %d; it can have only 200 to 299", status)
+		m.check(!slices.Contains(r.Succeeded, status), "request.succeeded and request.pending both have %d; delete one", status)
 	}
 	m.definite("request.refused", r.Refused)
 }
 
 // definite checks statuses that are said to mean that nothing happened.
 func (m *mistakes) definite(key string, statuses []uint) {
-	open := []uint{http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests}
 	for _, status := range statuses {
-		m.check(status/100 == 4 && !slices.Contains(open, status),
+		m.check(canRefuse(status),
 			"%s has %d, which doesn't prove that nothing happened; it can have 400 to 499, except 408, 409, 425, and 429", key, status)
+	}
+}
+
+func (m *mistakes) tryLater(p *Provider) {
+	later := p.file.TryLater
+	if reflect.ValueOf(later).IsZero() {
+		return
+	}
+	m.check(later.Statuses != nil || later.Codes != nil, "try_later needs statuses or codes, such as statuses: [401, 429]")
+	for _, status := range later.Statuses {
+		m.check(canTurnAway(status), "try_later.statuses has %d, which a proxy or a copy of the call can cause after the action "+
+			"has happened; it can have 400 to 499, except 408 and 409", status)
+		for key, statuses := range map[string][]uint{
+			"request.refused": p.file.Request.Refused,
+			"check.refused":   p.file.Check.Refused,
+		} {
+			m.check(!slices.Contains(statuses, status), "try_later.statuses and %s both have %d; delete one", key, status)
+		}
+	}
+	if later.For == 0 {
+		m.check(false, "try_later.for is missing; say how long after its start an operation may still be called, such as 1h")
+		return
+	}
+	m.check(later.Pause <= time.Hour && later.Pause < later.For, "try_later.pause must be at most 1h, and less than try_later.for")
+	err := p.handler(trialKind).TimingsOn(timings.Timings{}.Filled()).Validate()
+	m.check(err == nil, "try_later.for is the call window, and must have room for a call and its recovery: %v", err)
+}
+
+func (m *mistakes) codes(f config.ProviderFile) {
+	for _, at := range f.CodeAt {
+		m.check(at != "", "code_at must not have an empty place")
+		m.place("code_at", at)
+	}
+	codes := slices.Concat(f.Request.RefusedCodes, f.TryLater.Codes)
+	if len(codes) == 0 {
+		return
+	}
+	m.check(f.CodeAt != nil, "request.refused_codes and try_later.codes need code_at, the place of the provider's code")
+	m.check(f.Record.Result != "" || f.Record.Status != "",
+		"codes need record.result or record.status; otherwise, a response with another error's code would be a success")
+	for _, code := range codes {
+		m.check(asCode(code) != "", "a code must have 1 to 64 letters, digits, dots, hyphens, and underscores")
+	}
+	for _, code := range f.Request.RefusedCodes {
+		m.check(!slices.Contains(f.TryLater.Codes, code), "request.refused_codes and try_later.codes both have %q; delete one", code)
+	}
+}
+
+func (m *mistakes) precheck(c config.ProviderCheck) {
+	if reflect.ValueOf(c).IsZero() {
+		return
+	}
+	m.endpoint("check", c.Endpoint)
+	m.definite("check.refused", c.Refused)
+	m.check(len(c.Details) > 0, "check.details is missing; name each detail to compare and its place, such as {currency: currency}")
+	for name, at := range c.Details {
+		m.place("check.details."+name, at)
+	}
+}
+
+// pending checks the keys about actions that the provider finishes later.
+func (m *mistakes) pending(p *Provider) {
+	f := p.file
+	canPend := f.Record.Pending != nil || f.Request.Pending != nil
+	m.check(canPend == (f.Record.ID != ""), "record.id and pending belong together; set record.id, and record.pending or request.pending")
+	m.check(f.Request.Pending == nil || f.Record.Status != "" || !p.hasLookup() && !p.hasLookupByID(),
+		"request.pending and a lookup need record.status; otherwise, a pending record would be a success")
+	if !reflect.ValueOf(f.LookupByID).IsZero() {
+		m.endpoint(keyOfLookupByID, f.LookupByID)
+		m.check(f.Record.ID != "", "lookup_by_id needs record.id, the place of the provider's ID")
 	}
 }
 
@@ -104,54 +224,21 @@ func (m *mistakes) headers(headers map[string]string) {
 }
 
 func (m *mistakes) record(r config.ProviderRecord) {
+	m.place("record.id", r.ID)
 	m.place("record.result", r.Result)
 	m.place("record.status", r.Status)
+	m.place("record.code", r.Code)
 	m.place("record.operation_id", r.OperationID)
 	for name, at := range r.Details {
 		m.place("record.details."+name, at)
 	}
-	m.check((r.Status == "") == (r.Succeeded == nil) && (r.Status != "" || r.Failed == nil), "record.status and record.succeeded belong together, and record.failed needs both")
-	m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed), ""), "record.succeeded and record.failed must not have an empty status")
+	m.check((r.Status == "") == (r.Succeeded == nil) && (r.Status != "" || r.Failed == nil && r.Pending == nil),
+		"record.status and record.succeeded belong together, and record.failed and record.pending need both")
+	m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed, r.Pending), ""), "the lists under record must not have an empty status")
 	for _, status := range r.Failed {
 		m.check(!slices.Contains(r.Succeeded, status), "record.succeeded and record.failed both have %q; delete one", status)
 	}
-}
-
-// placeholders fills the request and the lookup with the example, and checks what they use.
-func (m *mistakes) placeholders(p *Provider, example driver.Operation) {
-	fill := func(key string, r config.ProviderRequest) map[string]bool {
-		f := p.newFiller(example, noSecret)
-		_, err := f.request(r)
-		m.check(err == nil, "%s: %v", key, err)
-		return f.used
-	}
-	hasID := func(template string) bool {
-		f := p.newFiller(example, noSecret)
-		f.text(template, unchanged)
-		return f.used[operationID]
-	}
-	sent := fill("request", p.file.Request)
-	for name := range p.example {
-		m.check(sent[ofDetails+name], "request doesn't send {{details.%s}}, so the action wouldn't be the approved one; send it, or delete it from example", name)
-	}
-	for name := range p.file.Record.Details {
-		m.check(p.example[name] != nil, "record.details has %s, which example doesn't have", name)
-	}
-	m.check(sent[operationID] || !p.promises() && !p.hasLookup(), "request must send {{operation_id}}; otherwise, the provider can't recognize a repeated call, and a lookup finds nothing")
-	for _, headers := range []map[string]string{p.file.Headers, p.file.Request.Headers} {
-		for name, template := range headers {
-			m.check(!keyHeader.MatchString(name) || hasID(template), "the header %s must have {{operation_id}}; otherwise, the provider takes a new action for a repeated one", name)
-		}
-	}
-	if p.hasLookup() {
-		maps.Copy(sent, fill("lookup", p.lookup()))
-		// A provider can ignore a parameter of the query, and return the records of other operations.
-		m.check(p.file.Record.OperationID != "" || hasID(p.file.Lookup.Path) && p.file.Record.Result != "",
-			"lookup needs record.operation_id, or else both {{operation_id}} in its path and record.result")
-	}
-	for name := range p.file.SecretFiles {
-		m.check(sent[ofSecrets+name], "nothing sends {{secrets.%s}}; use it, or delete it from secret_files", name)
+	for _, status := range r.Pending {
+		m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed), status), "record.pending has %q, which is also final; delete one", status)
 	}
 }
-
-func (p *Provider) promises() bool { return p.file.Kind().Timings().Provider.Complete() }

@@ -2,6 +2,8 @@ package providerfile
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -63,5 +65,93 @@ func TestMistakes(t *testing.T) {
 		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "sk_1") {
 			t.Errorf("with %s: got %v, want %q", c[1], err, c[2])
 		}
+	}
+}
+
+func TestMistakesInPayPalFile(t *testing.T) {
+	const note, key = "optional: [note]", "idempotency_key: headers.PayPal-Request-Id"
+	cases := [][3]string{
+		{"    PayPal-Request-Id:", "    Paypal-RequestId:", "doesn't send {{operation_id}} in headers.PayPal-Request-Id"},
+		{`Id: "{{operation_id}}"`, `Id: "{{details.capture}}"`, "doesn't send {{operation_id}} in headers"},
+		{key, "idempotency_key: json.invoice_id", "doesn't send {{operation_id}} in json.invoice_id"},
+		{key, "idempotency_key: form.custom_id", "doesn't send {{operation_id}} in form"},
+		{key, "idempotency_key: path", "doesn't send {{operation_id}} in path"},
+		{key, "idempotency_key: PayPal-Request-Id", "must be headers.NAME"},
+		{key, "idempotency_key: none", "about no key"},
+		{note, "optional: [amount]", "details.amount can't be optional"},
+		{note, "optional: [amount.currency_code]", "details.amount.currency_code can't be optional"},
+		{note, "optional: [capture]", "details.capture is optional, so it must be a whole value"},
+		{note, "optional: [notes]", "optional has notes"},
+		{"note_to_payer:", "gross_amount:", "optional detail in json.gross_amount"},
+		{`"{{details.note}}"`, `"Note: {{details.note}}"`, "must be a whole value"},
+		{`"{{details.note}}"`, "fixed", "doesn't send {{details.note}}"},
+		{`"{{details.amount.currency_code}}"`, "USD", "doesn't send {{details.amount.currency_code}}"},
+		{"  note: Defective", "  amount.value: x\n  note: Defective", "two details with the name amount.value"},
+		{"  for: 1d\n", "", "try_later.for is missing"},
+		{"for: 1d", "for: 30s", "room for a call and its recovery"},
+		{"for: 1d", "for: 1w", "s, m, h, or d"},
+		{"for: 1d", "for: 1d\n  pause: 2h", "try_later.pause"},
+		{"  statuses: [401, 429]\n", "", "needs statuses or codes"},
+		{"[401, 429]", "[404]", "both have 404"},
+		{"code_at: [details.0.issue, name]", "code_at: [$.name]", "code_at must be a place"},
+		{"for: 1d", "for: 1d\n  codes: [two words]", "a code must have"},
+		{"/v1/oauth2/token", "http://login.invalid/token", "plain_http"},
+		{"/v1/oauth2/token", "https://user:sk_1@login.invalid/token", "must be a fixed URL"},
+		{"/v1/oauth2/token", "/{{details.capture}}", "oauth.token_url must be"},
+		{"  client_id: CLIENT-ID\n", "", "oauth needs"},
+		{"CLIENT-ID", `"{{secrets.id}}"`, "can't have placeholders"},
+		{"  client_id:", "  form: {client_secret: sk_1}\n  client_id:", "sets client_secret itself"},
+		{"    Prefer:", `    authorization: "{{secrets.key}}"` + "\n    Prefer:", "sets the header Authorization itself"},
+		{"  id: id\n", "", "record.id and pending belong together"},
+		{"[PENDING]", "[FAILED]", "also final"},
+		{"{{provider_id}}", "{{operation_id}}", "lookup_by_id must send {{provider_id}}"},
+		{"{{details.capture}}", "{{details.capture}}/{{provider_id}}", "{{provider_id}} is unknown"},
+		{"\nrequest:", "\ncheck: {path: /a}\nrequest:", "check.details is missing"},
+		{"\nrequest:", "\ncheck: {path: /a, details: {a: a}}\nrequest:", "check.details has a"},
+	}
+	for _, status := range []string{"200", "307", "408", "409", "500", "503"} {
+		cases = append(cases, [3]string{"[401, 429]", "[" + status + "]", "try_later.statuses has " + status})
+	}
+	file := string(must(os.ReadFile(payPalFile)))
+	for _, c := range cases {
+		path := write(t, filepath.Join(t.TempDir(), "paypal.yaml"), strings.Replace(file, c[0], c[1], 1))
+		_, err := Load(path, ignore)
+		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "sk_1") {
+			t.Errorf("with %s: got %v, want %q", c[1], err, c[2])
+		}
+	}
+}
+
+func warningsOf(path string) (texts []string) {
+	p := must(Load(path, func(more ...string) { texts = append(texts, more...) }))
+	return append(texts, p.Advice()...)
+}
+
+func TestWarnings(t *testing.T) {
+	for _, path := range append(must(filepath.Glob(ready+"*.yaml")), payPalFile, twilioFile) {
+		if got := warningsOf(path); got != nil {
+			t.Errorf("%s: %q", path, got)
+		}
+	}
+	const made = "made0up"         // a part of each secret here
+	for _, c := range [][3]string{ // a file, old>new, and the warning
+		{gitHubFile, "  idempotency_key: none\n>", "set request.idempotency_key"},
+		{gitHubFile, "  Accept:>  X-Api-Key: " + made + "\n  Accept:", "headers.X-Api-Key seems to have a secret"},
+		{gitHubFile, "state: all>state: all, access_token: " + made, "lookup.query.access_token seems"},
+		{gitHubFile, "    title:>    auth: {user: [sk_test_" + made + made + "]}\n    title:", "request.json.auth.user.0 seems"},
+		{resendFile, "path: /emails>path: /hooks/XQZKaBcD" + made + "9wErTy1uIoP", "request.path seems"},
+		{payPalFile, "[401, 429]>[429]", "add 401"},
+	} {
+		got := strings.Join(warningsOf(copied(t, c[0], strings.Split(c[1], ">")...)), "\n")
+		if !strings.Contains(got, c[2]) || strings.Contains(got, made) {
+			t.Errorf("with %s: got %q, want %q", c[1], got, c[2])
+		}
+	}
+	if got := warningsOf(copied(t, twilioFile, "ACCOUNT", "AC"+strings.Repeat("0123abcd", 4))); got != nil {
+		t.Errorf("an account's ID isn't a secret: %q", got)
+	}
+	got := strings.Join(warningsOf(changed(t, "[422]", "[401]", "[404]", "[403]")), "\n")
+	if !strings.Contains(got, "uses up its approval") || !strings.Contains(got, "looks absent") {
+		t.Errorf("with 401 as a refusal, and 403 as absent: %q", got)
 	}
 }

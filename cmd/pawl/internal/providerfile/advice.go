@@ -1,0 +1,62 @@
+package providerfile
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// risks returns what a valid file says that will do harm one day. A server warns about each when it starts.
+func (p *Provider) risks() (texts []string) {
+	f := p.file
+	if slices.Contains(slices.Concat(f.Request.Refused, f.Check.Refused), http.StatusUnauthorized) {
+		texts = append(texts, "refused has 401, so each action fails and uses up its approval after a key has expired; move 401 to try_later.statuses")
+	} else if p.hasOAuth() && !slices.Contains(f.TryLater.Statuses, http.StatusUnauthorized) {
+		texts = append(texts, "an access token that ends early leaves an outcome unknown; add 401 to try_later.statuses")
+	}
+	if slices.Contains(f.Lookup.Absent, http.StatusUnauthorized) || slices.Contains(f.Lookup.Absent, http.StatusForbidden) {
+		texts = append(texts, "lookup.absent has 401 or 403, so each action looks absent after a key has expired; delete them")
+	}
+	return texts
+}
+
+// Advice returns warnings for the author of a file. They never show a value, because it can be a secret.
+func (p *Provider) Advice() (texts []string) {
+	if p.file.Request.IdempotencyKey == "" {
+		texts = append(texts, "the file doesn't say where the provider reads its idempotency key, so this test can't check that the key is sent; "+
+			"set request.idempotency_key, such as headers.Idempotency-Key, or none")
+	}
+	values := p.values()
+	for _, name := range sorted(p.file.OAuth.Form) {
+		values = append(values, value{key: "oauth.form." + name, name: name, text: p.file.OAuth.Form[name]})
+	}
+	for _, v := range values {
+		if v.seemsSecret() {
+			texts = append(texts, v.key+" seems to have a secret; put it into a file, name that in secret_files, and write {{secrets.NAME}}")
+		}
+	}
+	return texts
+}
+
+var (
+	secretName   = regexp.MustCompile(`(?i)(^key|(api|access|auth|private|subscription)[-_]?key|token|secret|passw(or)?d|cookie)\]?$`)
+	secretPrefix = regexp.MustCompile(`\b([sr]k_(live|test)|whsec|gh[pousr]|github_pat|xox[a-z])[_-]\w{8}`)
+	longWord     = regexp.MustCompile(`[A-Za-z\d]{24,}`)
+)
+
+// seemsSecret guesses by the name of a value, by the beginnings that providers give their keys, and by text that looks random.
+func (v value) seemsSecret() bool {
+	fixed := placeholder.ReplaceAllString(v.text, " ")
+	if secretName.MatchString(v.name) && fixed == v.text && len(fixed) >= 6 {
+		return true
+	}
+	return secretPrefix.MatchString(fixed) || slices.ContainsFunc(longWord.FindAllString(fixed, -1), looksRandom)
+}
+
+// looksRandom is false for IDs that have a short prefix and hexadecimal digits, and for long names.
+func looksRandom(word string) bool {
+	count := func(is func(rune) bool) int { return len(word) - len(strings.Join(strings.FieldsFunc(word, is), "")) }
+	return count(unicode.IsUpper) >= 4 && count(unicode.IsLower) >= 4 && count(unicode.IsDigit) >= 2
+}

@@ -1,0 +1,236 @@
+package providerfile
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+)
+
+const payPalFile = "testdata/paypal-refund.yaml"
+
+// payPal is a mock of PayPal's refunds. It follows the documents that payPalFile cites, and knows nothing of that file.
+type payPal struct {
+	mu sync.Mutex
+	payPalState
+}
+
+type payPalState struct {
+	status  string // of all refunds
+	limited int    // so many of the next requests get 429
+	loses   int    // so many of the next responses to a refund are lost
+	token   string // the one that is valid
+
+	tokens  int
+	calls   int
+	refunds []object
+	byKey   map[string]object
+}
+
+func (m *payPal) change(do func(*payPalState)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	do(&m.payPalState)
+}
+
+func (m *payPal) state() (s payPalState) {
+	m.change(func(now *payPalState) { s = *now })
+	return s
+}
+
+func payPalError(w http.ResponseWriter, status int, name, issue string) {
+	body := object{"name": name, "message": "Free text.", "debug_id": "90957fca61718"}
+	if issue != "" {
+		body["details"] = []object{{"issue": issue, "description": "Free text."}}
+	}
+	sendJSON(w, status, body)
+}
+
+func (m *payPal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	route := r.Method + " " + r.URL.Path
+	switch {
+	case route == "POST /v1/oauth2/token":
+		m.issueToken(w, r)
+	case m.token == "" || r.Header.Get("Authorization") != "Bearer "+m.token:
+		payPalError(w, 401, "AUTHENTICATION_FAILURE", "")
+	case m.limited > 0:
+		m.limited--
+		payPalError(w, 429, "RATE_LIMIT_REACHED", "")
+	case route == "POST /v2/payments/captures/2GG279541U471931P/refund":
+		m.refund(w, r)
+	case route == "GET /v2/payments/refunds/1JU08902781691411" && m.refunds != nil:
+		m.show(w, 200, m.refunds[0], true)
+	default:
+		payPalError(w, 404, "RESOURCE_NOT_FOUND", "INVALID_RESOURCE_ID")
+	}
+}
+
+func (m *payPal) issueToken(w http.ResponseWriter, r *http.Request) {
+	id, secret, _ := r.BasicAuth()
+	if id != "CLIENT-ID" || secret != "the-secret" || r.PostFormValue("grant_type") != "client_credentials" {
+		sendJSON(w, 401, object{"error": "invalid_client", "error_description": "Free text."})
+		return
+	}
+	m.tokens++
+	m.token = fmt.Sprint("A21-", m.tokens)
+	sendJSON(w, 200, object{"access_token": m.token, "token_type": "Bearer", "expires_in": 9 * 3600})
+}
+
+// refund refunds a part of one payment of 100.00 USD.
+func (m *payPal) refund(w http.ResponseWriter, r *http.Request) {
+	m.calls++
+	var refund object
+	_ = json.NewDecoder(r.Body).Decode(&refund)
+	amount, _ := refund["amount"].(object)
+	value, err := strconv.ParseFloat(fmt.Sprint(amount["value"]), 64)
+	key, whole := r.Header.Get("PayPal-Request-Id"), r.Header.Get("Prefer") == "return=representation"
+	note, hasNote := refund["note_to_payer"]
+	switch {
+	case m.byKey[key] != nil:
+		m.show(w, 200, m.byKey[key], whole)
+	case err != nil || hasNote && (note == nil || note == ""):
+		payPalError(w, 400, "INVALID_REQUEST", "INVALID_PARAMETER_SYNTAX")
+	case value > 100:
+		payPalError(w, 422, "UNPROCESSABLE_ENTITY", "REFUND_AMOUNT_EXCEEDED")
+	default:
+		refund["id"] = fmt.Sprint("1JU0890278169141", len(m.refunds)+1)
+		amount["value"] = fmt.Sprintf("%.2f", value)
+		m.refunds = append(m.refunds, refund)
+		if key != "" {
+			m.byKey[key] = refund
+		}
+		if m.loses > 0 {
+			m.loses--
+			panic(http.ErrAbortHandler)
+		}
+		m.show(w, 201, refund, whole)
+	}
+}
+
+func (m *payPal) show(w http.ResponseWriter, status int, refund object, whole bool) {
+	if !whole {
+		refund = object{"id": refund["id"]}
+	}
+	refund["status"] = m.status
+	delete(refund, "status_details")
+	if m.status == "PENDING" || m.status == "FAILED" {
+		refund["status_details"] = object{"reason": "ECHECK"}
+	}
+	sendJSON(w, status, refund)
+}
+
+func startPayPal(t *testing.T, s payPalState) (*rig, *payPal) {
+	s.byKey = map[string]object{}
+	m := &payPal{payPalState: s}
+	return newRig(t, copied(t, payPalFile), m.ServeHTTP), m
+}
+
+func refundOf(value string) string {
+	return `{"capture": "2GG279541U471931P", "amount": {"value": "` + value + `", "currency_code": "USD"}}`
+}
+
+func TestPayPal(t *testing.T) {
+	const id = "1JU08902781691411"
+	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed, pawl.StatusUnknown, pawl.StatusAdmitted
+	for name, c := range map[string]struct {
+		mock    payPalState
+		details string
+		first   pawl.Status
+		shows   string
+		later   string // the status of the refund after the first response
+		last    pawl.Status
+		ends    string
+		refunds int
+	}{
+		"success":               {first: succeeded, shows: id, last: succeeded, refunds: 1},
+		"success without note":  {details: refundOf("1.00"), first: succeeded, shows: id, last: succeeded, refunds: 1},
+		"refusal":               {details: refundOf("100.01"), first: failed, shows: "422 (code REFUND_AMOUNT_EXCEEDED)", last: failed},
+		"rate limit":            {mock: payPalState{limited: 3}, first: admitted, shows: "429 (code RATE_LIMIT_REACHED)", last: succeeded, refunds: 1},
+		"rate limit, a refusal": {mock: payPalState{limited: 1}, details: refundOf("100.01"), first: admitted, last: failed, ends: "EXCEEDED"},
+		"lost response":         {mock: payPalState{loses: 1}, first: unknown, last: succeeded, ends: id, refunds: 1},
+		"pending": {
+			mock: payPalState{status: "PENDING"}, details: refundOf("10.5"), first: unknown,
+			shows: "pending, with the status PENDING (code ECHECK); the provider's ID is " + id,
+			last:  succeeded, ends: id, refunds: 1,
+		},
+		"pending, and then failed": {
+			mock: payPalState{status: "PENDING"}, first: unknown, later: "FAILED",
+			last: failed, ends: "status FAILED (code ECHECK); the provider's ID is " + id, refunds: 1,
+		},
+		"lost response, and pending": {
+			mock: payPalState{status: "PENDING", loses: 1}, first: unknown, last: succeeded, ends: id, refunds: 1,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if c.mock.status == "" {
+				c.mock.status = "COMPLETED"
+			}
+			r, m := startPayPal(t, c.mock)
+			r.want(r.execute("k", c.details), c.first, c.shows)
+			r.restart()
+			r.after(time.Minute)
+			m.change(func(s *payPalState) { s.status = cmp.Or(c.later, "COMPLETED") })
+			r.want(r.end(), c.last, c.ends)
+			if s := m.state(); len(s.refunds) != c.refunds || s.tokens != 1 {
+				t.Errorf("PayPal made %d refunds and %d tokens, want %d and 1", len(s.refunds), s.tokens, c.refunds)
+			}
+			for _, private := range []string{"Free text", "A21-", "the-secret", id, "RATE_LIMIT", "level=ERROR"} { // [S2]
+				if strings.Contains(r.log.String(), private) {
+					t.Errorf("the log has %q:\n%s", private, r.log.String())
+				}
+			}
+		})
+	}
+}
+
+// TestPendingForDays: lookups use the provider's ID, keep it through their failures, and make no further call [G5, G7].
+func TestPendingForDays(t *testing.T) {
+	const kept = "the provider's ID is 1JU08902781691411"
+	r, m := startPayPal(t, payPalState{status: "PENDING"})
+	r.execute("k", "")
+	r.want(r.after(72*time.Hour), pawl.StatusUnknown, "pending", kept)
+	m.change(func(s *payPalState) { s.limited = 1 })
+	r.want(r.after(time.Hour), pawl.StatusUnknown, "429", kept)
+	r.want(r.after(time.Hour), pawl.StatusUnknown, "pending", kept)
+
+	m.change(func(s *payPalState) { s.limited = 2 })
+	r.after(time.Hour)
+	r.want(r.after(time.Hour), pawl.StatusNeedsReconciliation, "lookups still fail", kept)
+	m.change(func(s *payPalState) { s.status = "COMPLETED" })
+	r.restart() // a new gate looks up the waiting operations immediately
+	r.want(r.after(0), pawl.StatusSucceeded)
+	if calls := m.state().calls; calls != 1 {
+		t.Errorf("PayPal got %d calls", calls)
+	}
+}
+
+func TestTokenEndsEarly(t *testing.T) {
+	r, m := startPayPal(t, payPalState{status: "COMPLETED"})
+	r.execute("first", "")
+	m.change(func(s *payPalState) { s.token = "" })
+	r.want(r.execute("second", ""), pawl.StatusAdmitted, "401")
+	r.want(r.after(time.Minute), pawl.StatusSucceeded)
+	if s := m.state(); s.tokens != 2 || len(s.refunds) != 2 || r.alarms() != 0 {
+		t.Errorf("%d tokens, %d refunds, and %d alarms; want 2, 2, and none", s.tokens, len(s.refunds), r.alarms())
+	}
+}
+
+func TestWrongClientSecret(t *testing.T) {
+	r, _ := startPayPal(t, payPalState{status: "COMPLETED"})
+	write(t, r.provider.file.OAuth.ClientSecretFile, "an-old-secret")
+	r.want(r.execute("k", ""), pawl.StatusAdmitted, "401 (code invalid_client)", "an operator must")
+	if r.alarms() != 1 || strings.Contains(r.log.String(), "Free text") {
+		t.Errorf("want one alarm, without the provider's text:\n%s", r.log.String())
+	}
+	write(t, r.provider.file.OAuth.ClientSecretFile, "the-secret")
+	r.want(r.after(time.Minute), pawl.StatusSucceeded)
+}

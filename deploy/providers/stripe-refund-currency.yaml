@@ -1,0 +1,67 @@
+# Refunds a payment at Stripe. Write your secret key to stripe.key, next to this file.
+#
+# A refund has the currency of its payment, whatever the asker writes. So Pawl reads the payment before each call, and the operation
+# fails if the approved currency is another one. Approvers see the currency, and a rule can have "up_to: 5000 usd", which is $50.00.
+# The key must also be allowed to read PaymentIntents.
+#
+# Read, not tried: this file follows the sources below, and was tested only against mocks. Try it with a test key first.
+#   [api]    https://github.com/stripe/stripe-mock, embedded/openapi/spec3.json: Stripe's OpenAPI document, version 2026-08-26.dahlia
+#   [codes]  https://docs.stripe.com/api/errors
+#   [errors] https://docs.stripe.com/error-low-level
+host: https://api.stripe.com
+secret_files: {key: stripe.key}
+headers:
+  Authorization: "Bearer {{secrets.key}}"
+call_timeout: 20s
+
+# [errors]: for 24 hours, repeated requests with one key create no more than one object, and get the first response, even a 500.
+provider:
+  atomic_keys: true
+  same_parameters: true
+  keeps_keys_for: 24h
+  clock_difference: 1m   # an assumption
+
+example: {payment_intent: pi_123, amount: 2500, currency: usd}   # [api]: cents or their equivalent, and a code in lowercase
+
+code_at: [error.code, error.type]   # [api]: each error has a type, and some have a code
+
+# [errors]: Stripe checks the rate limit (429) and the API key (401) before it looks at the idempotency key, and so before it acts.
+# [codes]: 403 is a failed request too. The refund is tried again, so that you can give the key its permission.
+try_later:
+  statuses: [401, 403, 429]
+  for: 1d
+
+check:   # [api]: GET /v1/payment_intents/{intent}
+  path: /v1/payment_intents/{{details.payment_intent}}
+  details: {currency: currency}
+  refused: [404]
+
+request:   # [api]: POST /v1/refunds
+  path: /v1/refunds
+  idempotency_key: headers.Idempotency-Key
+  headers:
+    Idempotency-Key: "{{operation_id}}"
+  form:
+    payment_intent: "{{details.payment_intent}}"
+    amount: "{{details.amount}}"
+    metadata[operation]: "{{operation_id}}"   # [errors] recommends this, to recognize a refund that appears after a 500
+  succeeded: [200]
+  # [codes]: a request with a 4xx has failed, for example for a missing parameter. [errors]: a 500 leaves the outcome open.
+  refused: [400, 402, 404]
+
+lookup:   # [api]: GET /v1/refunds lists the newest refunds first, at most 100
+  path: /v1/refunds
+  query: {payment_intent: "{{details.payment_intent}}", limit: 100}
+  record_at: data
+
+# A pending refund stays in that list, so this file needs no lookup_by_id. For Stripe's webhooks, see webhooks in ../pawl.yaml.
+record:   # [api]: the schema "refund"
+  id: id
+  result: id
+  status: status
+  succeeded: [succeeded]
+  pending: [pending, requires_action]
+  failed: [failed, canceled]
+  code: failure_reason
+  operation_id: metadata.operation
+  details: {payment_intent: payment_intent, amount: amount, currency: currency}
