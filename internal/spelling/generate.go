@@ -4,6 +4,7 @@
 // Unicode Character Database, such as /usr/share/unicode from Debian's package unicode-data:
 //
 //	go run generate.go /usr/share/unicode
+
 package main
 
 import (
