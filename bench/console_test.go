@@ -218,7 +218,7 @@ func comparePages(b *testing.B, engine string, filled func(n int) *site) {
 		{"A filter without a match", "/operations?view=failed"},
 		{"A tenant without operations", "/operations?as=globex"},
 		{"One operation", "/operations/OPERATION"},
-		{"Unused approvals", "/approvals"},
+		{"Unused grants", "/grants"},
 		{"Health", "/health"},
 	} {
 		var few, many []time.Duration

@@ -14,8 +14,8 @@ var files embed.FS
 
 func parsePages() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"text": text, "short": short, "fields": fieldsOf, "capitalize": capitalize, "duration": duration, "state": stateOf,
-		"count": count, "number": number,
+		"text": text, "short": short, "prose": prose, "brief": brief, "fields": fieldsAndTables, "capitalize": capitalize,
+		"duration": duration, "state": stateOf, "requestState": requestState, "count": count, "number": number,
 	}).ParseFS(files, "pages/*.html"))
 }
 

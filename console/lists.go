@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -88,6 +89,11 @@ func (v *visit) Link(page string, changes ...string) string {
 	return (&url.URL{Path: v.c.prefix + page, RawQuery: values.Encode()}).String()
 }
 
+// redirectWithFilters is redirect to a Link.
+func (v *visit) redirectWithFilters(page string, changes ...string) error {
+	return v.redirect(strings.TrimPrefix(v.Link(page, changes...), v.c.prefix))
+}
+
 func (v *visit) list(page, view string) (p listPage, err error) {
 	q, err := v.query()
 	if err != nil {
@@ -127,10 +133,10 @@ func operations(v *visit) error {
 	return v.show("operations", "Operations", p)
 }
 
-func unusedApprovals(v *visit) error {
-	p, err := v.list("approvals", access.Unused)
+func unusedGrants(v *visit) error {
+	p, err := v.list("grants", access.Unused)
 	if err != nil {
 		return err
 	}
-	return v.show("approvals", "Unused approvals", p)
+	return v.show("grants", "Unused grants", p)
 }

@@ -22,7 +22,7 @@ func (v *visit) story() (operationPage, error) {
 	s, err := v.session.Story(v.ctx, v.r.PathValue("id"))
 	v.Now, v.Section = s.Now, "operations"
 	if s.Status == 0 {
-		v.Section = "approvals"
+		v.Section = "grants"
 	}
 	return operationPage{Story: s, Outcome: v.r.PathValue("outcome")}, err
 }
@@ -34,7 +34,16 @@ func operation(v *visit) error {
 	if err != nil {
 		return err
 	}
-	p.Timeline, v.Live = timelineOf(p.Story, v.Zone), !p.Status.Settled() && v.Reloadable()
+	r, err := v.readOther(p.ID.String())
+	if err != nil {
+		return err
+	}
+	var names map[string]string
+	if r != nil && r.OperationID == p.ID.String() {
+		names = r.DisplayNames
+	}
+	p.Timeline = timelineOf(p.Story, names, v.Zone)
+	v.Live = !p.Status.Settled() && v.Reloadable()
 	return v.show("operation", stateOf(p.State).Headline, p)
 }
 
@@ -83,7 +92,7 @@ func askRevocation(v *visit) error {
 		return err
 	case p.Revocation != nil:
 		v.Deciding = true
-		return v.show("revocation", "Revoke the approval", p)
+		return v.show("revocation", "Revoke the grant", p)
 	case v.Problem == "" || p.Status == driver.Revoked:
 		return v.toOperation(p)
 	}
@@ -96,7 +105,7 @@ func revoke(v *visit) error {
 	case err != nil:
 		return err
 	case p.Revocation == nil:
-		err = refused("the approval was used in the meantime, or you may not revoke it")
+		err = refused("the grant was used in the meantime, or you may not revoke it")
 	default:
 		p.Revocation.Reason = v.Value("reason")
 		err = v.session.Revoke(v.ctx, *p.Revocation)

@@ -16,6 +16,7 @@ import (
 type person struct {
 	Principal   string
 	Subject     string   `json:",omitempty"`
+	DisplayName string   `json:",omitempty"`
 	Tenant      string   `json:",omitempty"`
 	Generation  string   `json:",omitempty"`
 	Groups      []string `json:",omitempty"` // only those that gave a right or a role at the sign-in
@@ -23,6 +24,8 @@ type person struct {
 	Unverified  bool     `json:",omitempty"`
 	Until       int64    // the ID token's end; then the provider decides again whether the person may sign in
 }
+
+const longestName = 100 // bytes
 
 func personOf(who service.Credential, expiry time.Time, givesRole func(group string) bool) *person {
 	p := &person{
@@ -32,6 +35,9 @@ func personOf(who service.Credential, expiry time.Time, givesRole func(group str
 		Generation: who.Caller.Generation,
 		Unverified: who.Unverified,
 		Until:      expiry.Add(leeway).Unix(),
+	}
+	if len(who.DisplayName) <= longestName { // a longer one would take the room of the groups
+		p.DisplayName = who.DisplayName
 	}
 	for _, group := range who.Groups {
 		if slices.Contains(who.Caller.Scopes, group) || givesRole(group) {
@@ -67,6 +73,7 @@ func (p *provider) recognize(who person) (service.Credential, error) {
 		return service.Credential{}, err
 	}
 	c.Subject = who.Subject
+	c.DisplayName = who.DisplayName
 	c.Unverified = who.Unverified
 	c.SignsPeopleIn = true
 	return c, nil

@@ -1,150 +1,138 @@
 package console
 
 import (
-	"cmp"
-	"strings"
+	"maps"
+	"slices"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// review is a request for approval, as one person sees it.
-type review struct{ approvals.Review }
+// requestRows is the size of a page of requests.
+const requestRows = 25
 
-func (r review) Intent() driver.Intent {
-	return driver.Intent{Kind: r.Kind, Details: string(r.Details)}
-}
-
-func (r review) Asker() driver.Caller {
-	return driver.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider}
-}
-
-// Named returns a principal along with what people call that person. The principal stays, because a display name needn't be unique.
-func (r review) Named(principal string) string {
-	if name := r.DisplayNames[principal]; name != "" {
-		return name + " (" + principal + ")"
+func requestTabs() []tab {
+	return []tab{
+		{"", "All"},
+		{rules.RequestWaiting, "Waiting"},
+		{rules.RequestApproved, "Approved"},
+		{"succeeded", "Succeeded"},
+		{"failed", "Failed"},
+		{rules.RequestDenied, "Denied"},
+		{rules.RequestExpired, "Expired"},
+		{rules.RequestWithdrawn, "Withdrawn"},
 	}
-	return principal
 }
 
-// Canceled reports whether a tool call waits although its client no longer does.
-func (r review) Canceled() bool { return r.Status == rules.RequestWaiting && !r.CanceledAt.IsZero() }
+// requestList is one page of requests.
+type requestList struct {
+	Page     string // its address
+	Tabs     []tab
+	Rows     []review
+	Next     string
+	Filtered bool
 
-func (r review) State() state {
-	switch r.Status {
-	case rules.RequestWaiting:
-		return state{Word: r.Status, Tone: "ask", Headline: "Nothing runs until this is approved"}
-	case rules.RequestApproved:
-		return state{Word: r.Status, Tone: "live", Headline: "The action hasn't started yet"}
-	case rules.RequestDenied, rules.RequestWithdrawn:
-		return state{Word: r.Status, Tone: "off", Headline: "Nothing ran, and nothing will"}
-	case rules.RequestExpired:
-		return state{Word: r.Status, Tone: "off", Headline: "The action didn't start"}
-	case "admitted", "unknown":
-		return state{Word: "started", Tone: "live", Headline: "The outcome isn't known yet"}
-	case "succeeded": // a request doesn't have the operation's marks, so its page can't say "once"
-		return state{Word: r.Status, Tone: "done", Headline: "The action happened"}
+	Matching approvals.Counts // the waiting requests that fit the search and the filters
+	All      approvals.Counts // all waiting requests that the person sees
+}
+
+// Kinds returns the kinds to suggest.
+func (l requestList) Kinds() []string {
+	kinds := slices.Collect(maps.Keys(l.All.Kinds))
+	for _, r := range l.Rows {
+		kinds = append(kinds, r.Kind)
 	}
-	return stateOf(r.Status)
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
 }
 
-// reviews returns one page of requests, those that wait first.
-func (v *visit) reviews(f approvals.Filter) (page []review, next string, err error) {
-	if v.Now, err = v.session.Now(v.ctx); err != nil {
-		return nil, "", err
+// Askers returns the names of the askers to suggest, by their principals. A suggestion can't show marks, so unusual names are left out.
+func (l requestList) Askers() map[string]string {
+	askers := map[string]string{}
+	for _, r := range l.Rows {
+		if who := r.Named(r.For); ordinary(who.Name) && ordinary(who.Principal) {
+			askers[who.Principal] = who.Name
+		}
+	}
+	return askers
+}
+
+// requestFilter reads the search and the filters of a list of requests. A request's page has those of the list that led to it.
+func (v *visit) requestFilter() (approvals.Filter, error) {
+	f := approvals.Filter{Order: approvals.ByExpiry, Search: v.Value("q"), For: v.Value("for"), Limit: requestRows}
+	if kind := v.Value("kind"); kind != "" {
+		f.Kinds = []string{kind}
+	}
+	if max(len(f.Search), len(f.For), len(v.Value("kind"))) > longestSearch {
+		return f, invalid("a search or a filter can have at most %d bytes", longestSearch)
+	}
+	if after := v.Value("after"); after != "" && !v.c.sealer.open("cursor", after, &f.Cursor) {
+		return f, invalid("this link to a later page has expired; start at the first page")
+	}
+	return f, nil
+}
+
+// readRequests returns the page of requests that fit a filter.
+func (v *visit) readRequests(page string, f approvals.Filter) (l requestList, err error) {
+	l = requestList{Page: page, Filtered: f.Search != "" || f.For != "" || f.Kinds != nil}
+	v.Now, err = v.session.Now(v.ctx)
+	if err != nil {
+		return l, err
 	}
 	list, err := v.session.Reviews(v.ctx, f, nil)
-	for _, r := range list.Approvals {
-		page = append(page, review{r})
+	if err != nil {
+		return l, err
 	}
-	v.Section = "inbox"
-	return page, list.Next, err
+	for _, r := range list.Approvals {
+		l.Rows = append(l.Rows, review{r})
+	}
+	l.Next = v.sealCursor(list.Next)
+	if list.Counts != nil && f.Status == "" {
+		l.Matching = *list.Counts
+	} else {
+		l.Matching, err = v.session.CountReviews(v.ctx, approvals.Filter{Search: f.Search, For: f.For, Kinds: f.Kinds}, nil)
+	}
+	l.All = l.Matching
+	if err == nil && l.Filtered {
+		l.All, err = v.session.CountReviews(v.ctx, approvals.Filter{}, nil)
+	}
+	v.Live = !l.Filtered && f.Cursor == ""
+	return l, err
 }
 
 func requests(v *visit) error {
-	q, err := v.query()
+	f, err := v.requestFilter()
 	if err != nil {
 		return err
 	}
-	page, next, err := v.reviews(approvals.Filter{Cursor: q.Cursor})
-	if err != nil {
-		return err
-	}
-	return v.show("requests", "Requests", struct {
-		Requests []review
-		Next     string
-	}{page, v.sealCursor(next)})
-}
-
-func request(v *visit) (err error) {
-	var p struct {
-		review
-		Earlier access.Earlier
-		Follows followed
-		Steps   []step
-	}
-	if p.Review, err = v.session.Review(v.ctx, v.r.PathValue("id"), nil); err != nil {
-		return err
-	}
-	if p.OperationID != v.r.PathValue("id") { // an asker chooses a request's own ID, which can look like that of an operation
+	f.Status = v.Value("view")
+	if !slices.ContainsFunc(requestTabs(), func(t tab) bool { return t.View == f.Status }) {
 		return driver.ErrNotFound
 	}
-	if v.Now, err = v.session.Now(v.ctx); err != nil {
+	l, err := v.readRequests("requests", f)
+	if err != nil {
 		return err
 	}
-	if v.Deciding = p.Seen != ""; v.Deciding {
-		if p.Earlier, err = v.session.Earlier(v.ctx, p.OperationID); err != nil {
-			return err
-		}
-	}
-	if p.Follows, err = v.followedBy(p.Review); err != nil {
+	if err := v.addExactRequest(&l, f); err != nil {
 		return err
 	}
-	// A page with the buttons never changes under the person's finger.
-	tone := p.State().Tone
-	v.Section, v.Live = "inbox", !v.Deciding && v.Reloadable() && tone != "done" && tone != "off"
-	p.Steps = stepsOf(p.Events, v.Zone)
-	for i, s := range p.Steps {
-		p.Steps[i].Who = p.Named(s.Who)
-	}
-	return v.show("request", "Request for approval", p)
+	l.Tabs = requestTabs()
+	v.Section = "requests"
+	v.Live = v.Live && (f.Status == "" || f.Status == rules.RequestWaiting) // the others can read many rows
+	return v.show("requests", "Requests", l)
 }
 
-// followed is the earlier tool call that a request names. It is zero if the person can't read that call.
-type followed struct {
-	review
-	Resolved bool // by the yes to the later request
-}
-
-func (v *visit) followedBy(later approvals.Review) (followed, error) {
-	if later.After == "" {
-		return followed{}, nil
+// addExactRequest puts the request first whose ID the person searches for, however old it is.
+func (v *visit) addExactRequest(l *requestList, f approvals.Filter) error {
+	if f.Search == "" || f.Cursor != "" || f.Status != "" || f.For != "" || f.Kinds != nil {
+		return nil
 	}
-	r, err := v.session.Review(v.ctx, later.After, nil)
-	if class := driver.ClassOf(err); class == driver.ErrNotFound || class == driver.ErrInvalid { // or several tenants have the ID
-		return followed{}, nil
+	exact, err := v.readOther(f.Search)
+	if exact == nil {
+		return err
 	}
-	if err != nil || !(review{r}).Asker().SameIdentity(review{later}.Asker()) {
-		return followed{}, err
-	}
-	return followed{review: review{r}, Resolved: api.ResolvedBy(r, later)}, nil
-}
-
-func answer(v *visit) error {
-	id, decision := v.r.PathValue("id"), v.Value("decision")
-	if decision != "approve" && decision != "deny" || !strings.HasPrefix(v.Value("seen"), id+".") {
-		return v.again(request, invalid("use one of the buttons of this page"))
-	}
-	if decision == "approve" && v.Value("warned") == "" {
-		if e, err := v.session.Earlier(v.ctx, id); err != nil || e.State != "" {
-			return v.again(request, cmp.Or(err, refused("the same action was approved or started while your page was open")))
-		}
-	}
-	if _, err := v.session.Answer(v.ctx, api.Answer{Seen: v.Value("seen"), Approve: new(decision == "approve"), Why: v.Value("reason")}); err != nil {
-		return v.again(request, err)
-	}
-	return v.redirect("requests/" + id)
+	others := slices.DeleteFunc(l.Rows, func(r review) bool { return r.OperationID == exact.OperationID })
+	l.Rows = append([]review{*exact}, others...)
+	return nil
 }

@@ -1,223 +1,138 @@
 package console
 
 import (
-	"bytes"
 	"fmt"
 	"html"
 	"html/template"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"golang.org/x/text/unicode/bidi"
 
-	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// text returns a user's text as HTML. It shows the code of each character that a reader would miss, or that reorders or covers
-// others. The text can't change the direction of the words around it.
-func text(s string) template.HTML {
+// text returns a user's value as HTML. It shows the code of each character that can mislead, and of a space at either end.
+// The value can't change the direction of the words around it.
+func text(s string) template.HTML { return short(len(s), s) }
+
+// short is text with at most length characters, for lists and sentences.
+func short(length int, s string) template.HTML {
+	if d := directionsOf(s); d.beginsRight && d.right > d.left+d.digits {
+		return isolated("rtl", marked(s, length, nil))
+	}
+	return isolated("ltr", marked(s, length, rightToLeftWords(s)))
+}
+
+// prose returns a text that only people read, such as a reason, as HTML. Each line has its own direction.
+func prose(s string) template.HTML {
+	var lines []string
+	for line := range strings.SplitSeq(spelling.Prose(s), "\n") {
+		lines = append(lines, string(brief(len(line), line)))
+	}
+	return template.HTML(strings.Join(lines, "\n"))
+}
+
+// brief is prose on one line, with at most length characters.
+func brief(length int, s string) template.HTML {
+	s = strings.ReplaceAll(spelling.Prose(s), "\n", " ")
+	if d := directionsOf(s); d.right > d.left {
+		return isolated("rtl", marked(s, length, nil))
+	}
+	return isolated("ltr", marked(s, length, nil))
+}
+
+// ordinary reports whether a text needs no marks.
+func ordinary(s string) bool { return spelling.Misleading(s) == nil }
+
+func isolated(direction, content string) template.HTML {
+	return template.HTML(`<bdi dir="` + direction + `">` + content + "</bdi>")
+}
+
+// marked escapes at most length characters of s. It cuts last, because a cut can separate a joiner from its context.
+// edges has the offsets at which a passage from right to left begins, and ends.
+func marked(s string, length int, edges []int) string {
 	var b strings.Builder
-	accents := 0
+	misleading := spelling.Misleading(s)
+	cut := utf8.RuneCountInString(s) > length
+	inside := false
+	shown := 0
 	for i, r := range s {
-		if accents++; !unicode.IsMark(r) {
-			accents = 0
+		shown++
+		if cut && shown == length {
+			b.WriteString("…")
+			break
 		}
+		if _, isEdge := slices.BinarySearch(edges, i); isEdge {
+			inside = !inside
+			if inside {
+				b.WriteString(`<bdi dir="rtl">`)
+			} else {
+				b.WriteString("</bdi>")
+			}
+		}
+		_, misleads := slices.BinarySearch(misleading, i)
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\ufffd"):
 			fmt.Fprintf(&b, "<mark>0x%02X</mark>", s[i])
-		case spelling.Hidden(r), accents > 3, unicode.IsSpace(r) && (i == 0 || i == len(s)-1):
+		case misleads, unicode.IsSpace(r) && (i == 0 || i == len(s)-1):
 			fmt.Fprintf(&b, "<mark>%U</mark>", r)
 		default:
 			b.WriteString(html.EscapeString(string(r)))
 		}
 	}
-	return template.HTML(`<bdi dir="ltr">` + b.String() + "</bdi>")
-}
-
-// short is text for lists and sentences.
-func short(length int, s string) template.HTML {
-	if runes := []rune(s); len(runes) > length {
-		s = string(runes[:length-1]) + "…"
+	if inside {
+		b.WriteString("</bdi>")
 	}
-	return text(s)
+	return b.String()
 }
 
-// field is one value of the details.
-type field struct {
-	Name, Value string
-	Type        string // empty for text
+// directions counts the characters of a text that have a direction.
+type directions struct {
+	left, right, digits int
+	beginsRight         bool
 }
 
-var plainName = regexp.MustCompile(`^[\pL\pN_-]+$`)
-
-// deepestPath bounds the names of fields, each of which repeats those of its parents. A deeper value is shown as JSON.
-const deepestPath = 100
-
-// fieldsOf returns all values of the details, in their order. Different details never have the same fields.
-func fieldsOf(details string) (fields []field) {
-	var walk func(path string, value jsontext.Value)
-	walk = func(path string, value jsontext.Value) {
-		var names []string
-		var parts []jsontext.Value
-		if len(path) < deepestPath {
-			names, parts = partsOf(value)
-		}
-		for i, part := range parts {
-			if names == nil {
-				walk(fmt.Sprintf("%s[%d]", path, i), part)
-			} else {
-				walk(strings.TrimPrefix(path+"."+memberName(names[i]), "."), part)
-			}
-		}
-		if len(parts) > 0 || path == "" {
-			return
-		}
-		if s, err := jsontext.AppendUnquote(nil, value); err == nil && len(s) > 0 {
-			fields = append(fields, field{Name: path, Value: string(s)})
-		} else {
-			fields = append(fields, field{Name: path, Value: string(value), Type: typeOf(value)})
+func directionsOf(s string) (d directions) {
+	for _, r := range s {
+		switch {
+		case rightToLeft(r):
+			d.beginsRight = d.beginsRight || d.left+d.digits == 0
+			d.right++
+		case unicode.IsLetter(r):
+			d.left++
+		case r >= '0' && r <= '9':
+			d.digits++
 		}
 	}
-	walk("", jsontext.Value(details))
-	return fields
+	return d
 }
 
-// partsOf returns the items of a list, or the names and values of an object. Other values have no parts.
-func partsOf(value jsontext.Value) (names []string, parts []jsontext.Value) {
-	kind := value.Kind()
-	if kind != '{' && kind != '[' {
-		return nil, nil
-	}
-	d := jsontext.NewDecoder(bytes.NewBuffer(value))
-	_, err := d.ReadToken()
-	for err == nil && d.PeekKind() != '}' && d.PeekKind() != ']' {
-		if kind == '{' {
-			var name jsontext.Token
-			name, err = d.ReadToken()
-			if err != nil {
-				break
-			}
-			names = append(names, name.String())
+// rightToLeftWords returns the offsets at which each series of such words begins and ends. Without a boundary, a browser would
+// also reverse the numbers and the punctuation beside them, so that "א 100 200" reads as "200 100 א".
+func rightToLeftWords(s string) (edges []int) {
+	inside := false
+	for i, r := range s {
+		end := i + utf8.RuneLen(r)
+		switch {
+		case inside && (rightToLeft(r) || unicode.IsMark(r)):
+			edges[len(edges)-1] = end
+		case rightToLeft(r):
+			edges = append(edges, i, end)
+			inside = true
+		case r != ' ' && !unicode.Is(unicode.Join_Control, r):
+			inside = false
 		}
-		var part jsontext.Value
-		part, err = d.ReadValue()
-		parts = append(parts, part.Clone())
 	}
-	if err != nil {
-		return nil, nil
-	}
-	return names, parts
+	return edges
 }
 
-// longestInline is the size of the longest value without a line end that stands beside its name.
-const longestInline = 1000
-
-// Lines returns the lines of a string that is long or has line ends. For other values, it returns nil.
-func (f field) Lines() (lines []template.HTML) {
-	if f.Type != "" || len(f.Value) <= longestInline && !strings.Contains(f.Value, "\n") {
-		return nil
-	}
-	for line := range strings.SplitSeq(strings.TrimSuffix(f.Value, "\n"), "\n") {
-		lines = append(lines, lineOfText(line))
-	}
-	return lines
-}
-
-// Scrolls reports whether the value is so long that it would push the other fields out of sight.
-func (f field) Scrolls() bool { return len(f.Value) > 4000 || strings.Count(f.Value, "\n") > 60 }
-
-// Ended reports whether the value has a final line end.
-func (f field) Ended() bool { return strings.HasSuffix(f.Value, "\n") }
-
-// lineOfText is text for one line of a file. Indentation is too common there for its code, and would drown the
-// characters that matter, so spaces stay and tabs get an arrow.
-func lineOfText(line string) template.HTML {
-	rest := strings.TrimLeft(line, " ")
-	if rest == "" {
-		return text(line)
-	}
-	shown := strings.ReplaceAll(string(text(rest)), "<mark>U+0009</mark>", `<span class="tab">`+"\t</span>")
-	return template.HTML(line[:len(line)-len(rest)] + shown)
-}
-
-func memberName(name string) string {
-	if plainName.MatchString(name) {
-		return name
-	}
-	return strconv.Quote(name)
-}
-
-func typeOf(value jsontext.Value) string {
-	switch value[0] {
-	case '"':
-		return "empty text"
-	case '{':
-		return "object"
-	case '[':
-		return "list"
-	case 't', 'f':
-		return "boolean"
-	case 'n':
-		return "no value"
-	}
-	return "number"
-}
-
-var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
-
-// Sentence says what an action is. Values look different from the sentence's own words, and long ones are shortened.
-func (v *visit) Sentence(i driver.Intent) template.HTML {
-	fields, pattern := fieldsOf(i.Details), v.c.options.Sentences[i.Kind]
-	complete := pattern != ""
-	sentence := placeholder.ReplaceAllStringFunc(html.EscapeString(pattern), func(name string) string {
-		at := slices.IndexFunc(fields, func(f field) bool { return "{"+f.Name+"}" == html.UnescapeString(name) })
-		if complete = complete && at >= 0; !complete {
-			return ""
-		}
-		return inSentence(fields[at].Value)
-	})
-	if complete {
-		return template.HTML(sentence)
-	}
-	subject, fields := subjectOf(i.Kind, fields)
-	var parts []string
-	for _, f := range fields[:min(3, len(fields))] {
-		parts = append(parts, string(short(24, f.Name))+" "+inSentence(f.Value))
-	}
-	if len(fields) > 3 {
-		parts = append(parts, fmt.Sprintf("and %d more", len(fields)-3))
-	}
-	return subject + template.HTML(strings.TrimSuffix(" with "+strings.Join(parts, ", "), " with "))
-}
-
-// subjectOf returns how a sentence begins, and the fields that follow. Many tools share a kind, so a tool call names its tool.
-func subjectOf(kind string, fields []field) (template.HTML, []field) {
-	n := len(fields) - 2
-	if !strings.HasPrefix(kind, rules.ToolKinds) || n < 0 || fields[n].Name != "server" || fields[n+1].Name != "tool" {
-		return text(kind), fields
-	}
-	for i := range n {
-		fields[i].Name = strings.TrimPrefix(fields[i].Name, "arguments.")
-	}
-	return template.HTML("Call " + inSentence(fields[n+1].Value) + " of " + inSentence(fields[n].Value)), fields[:n]
-}
-
-// inSentence keeps a short value on one line, and quotes one that could pass for a part of the sentence. Of
-// several lines, it gives only their number.
-func inSentence(value string) string {
-	if lines := strings.Count(strings.TrimSuffix(value, "\n"), "\n") + 1; lines > 1 {
-		return "(" + count(lines, "line", "lines") + ")"
-	}
-	if len(value) <= 16 && !strings.ContainsFunc(value, func(r rune) bool { return unicode.IsSpace(r) || spelling.Hidden(r) }) {
-		return `<b class="v snug">` + string(text(value)) + "</b>"
-	}
-	return `“<b class="v">` + string(short(60, value)) + "</b>”"
+func rightToLeft(r rune) bool {
+	p, _ := bidi.LookupRune(r)
+	return unicode.IsLetter(r) && (p.Class() == bidi.R || p.Class() == bidi.AL)
 }
 
 // capitalize turns the text of an error into a sentence.

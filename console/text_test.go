@@ -3,6 +3,8 @@ package console
 import (
 	"encoding/json"
 	"fmt"
+	"html/template"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,16 +13,63 @@ import (
 
 func TestText(t *testing.T) {
 	for given, want := range map[string]string{
-		"Añá 東京\nb":                 "Añá 東京\nb",
-		`<a href="x">`:              "&lt;a href=&#34;x&#34;&gt;",
-		"1\u202e0\u2066\u00a0\r.":   "1[U+202E]0[U+2066][U+00A0][U+000D].",
-		"a\U000e0041\ufe0f\u3164b":  "a[U+E0041][U+FE0F][U+3164]b",
-		" a b\n":                    "[U+0020]a b[U+000A]",
-		"\xff\ufffd":                "[0xFF]\ufffd",
-		"a\u0301\u0301\u0301\u0301": "a\u0301\u0301\u0301[U+0301]",
+		"Añá 東京\nb":                "Añá 東京\nb",
+		`<a href="x">`:             "&lt;a href=&#34;x&#34;&gt;",
+		"1\u202e0\u2066\u00a0\r.":  "1[U+202E]0[U+2066][U+00A0][U+000D].",
+		"a\U000e0041\ufe0f\u3164b": "a[U+E0041][U+FE0F][U+3164]b",
+		" a b\n":                   "[U+0020]a b[U+000A]",
+		"\xff\ufffd":               "[0xFF]\ufffd",
+		"山田\u3000太郎 ⚠\ufe0f":       "山田\u3000太郎 ⚠\ufe0f",
 	} {
 		if got := strings.NewReplacer("<mark>", "[", "</mark>", "]").Replace(string(text(given))); got != `<bdi dir="ltr">`+want+"</bdi>" {
 			t.Errorf("%+q is %+q, want %+q", given, got, want)
+		}
+	}
+}
+
+func TestDirectionsAndCuts(t *testing.T) {
+	plain := strings.NewReplacer(`<bdi dir="ltr">`, "L(", `<bdi dir="rtl">`, "R(", "</bdi>", ")", "<mark>", "[", "</mark>", "]")
+	for _, c := range []struct {
+		got  template.HTML
+		want string
+	}{
+		{text("می\u200cخواهد."), "R(می\u200cخواهد.)"},
+		{text("א 100 200"), "L(R(א) 100 200)"},
+		{text("/home/שלום עולם/א"), "L(/home/R(שלום עולם)/R(א))"},
+		{text("שלום\u202eעולם"), "R(שלום[U+202E]עולם)"},
+		{short(4, "a שלום"), "L(a R(ש…))"},
+		{short(3, "👩\u200d💻!"), "L(👩\u200d…)"},
+		{prose("OK שלום עולם!\r\nTwice.\u202e "), "R(OK שלום עולם!)\nL(Twice.[U+202E])"},
+		{brief(20, "one\r\ntwo"), "L(one two)"},
+		{field{Value: "a\r\nb\r\n"}.Lines()[0], "L(a)"},
+		{field{Value: "a\r\nb\n"}.Lines()[0], "L(a[U+000D])"},
+	} {
+		if got := plain.Replace(string(c.got)); got != c.want {
+			t.Errorf("got %+q, want %+q", got, c.want)
+		}
+	}
+}
+
+func TestTables(t *testing.T) {
+	for list, want := range map[string]string{
+		`[{"a":1,"c":"x"},{"a":2,"b":{"d":true},"c":3}]`: "a number|b.d boolean|c |1||x|2|true|3|",
+		`[{"a":1,"b":2},{"b":2,"a":1}]`:                  "", // a tool gets them in another order
+		`[{"a":1},2]`:                                    "",
+		`[{"a":"1\n2"}]`:                                 "",
+		`[{"a":[1,2,3,4,5,6,7]}]`:                        "",
+		`[{}]`:                                           "",
+	} {
+		got := ""
+		if table := fieldsAndTables(`{"items":` + list + "}")[0].Table; table != nil {
+			for _, column := range table.Columns {
+				got += column.Name + " " + column.Type + "|"
+			}
+			for _, cell := range slices.Concat(table.Rows...) {
+				got += cell.Value + "|"
+			}
+		}
+		if got != want {
+			t.Errorf("%s is %q, want %q", list, got, want)
 		}
 	}
 }
@@ -30,7 +79,7 @@ func TestFieldsDiffer(t *testing.T) {
 	values := []string{`1`, `"1"`, `9007199254740991`, `9007199254740990`, `""`, `"\"\""`, `null`, `"null"`, `true`, `{}`, `[]`}
 	for range 2 {
 		for _, value := range values {
-			values = append(values, "["+value+"]")
+			values = append(values, "["+value+"]", `{"a":[{"a":1},{"a":`+value+`},{}]}`)
 			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, strings.Repeat("n", deepestPath)} {
 				quoted, _ := json.Marshal(name)
 				values = append(values, fmt.Sprintf("{%s:%s}", quoted, value))
@@ -38,11 +87,16 @@ func TestFieldsDiffer(t *testing.T) {
 		}
 	}
 	seen := map[string]string{}
+	pages := parsePages()
 	for _, details := range values {
 		if details[0] != '{' {
 			continue
 		}
-		shown := fmt.Sprintf("%q", fieldsOf(details))
+		var page strings.Builder
+		if err := pages.ExecuteTemplate(&page, "fields", details); err != nil {
+			t.Fatal(err)
+		}
+		shown := page.String()
 		if other, ok := seen[shown]; ok && other != details {
 			t.Fatalf("%s and %s are both %s", details, other, shown)
 		}

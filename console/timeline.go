@@ -21,6 +21,7 @@ type line struct{ Who, Text, Said, Tone string }
 
 type step struct {
 	line
+	By       named
 	At, Last time.Time
 	Day      string        // if it isn't that of the step before
 	After    time.Duration // since the step before
@@ -35,21 +36,23 @@ type phase struct {
 	X, Width   float64
 }
 
-func timelineOf(s access.Story, zone *time.Location) timeline {
-	t := timeline{Steps: stepsOf(s.Events, zone)}
+func timelineOf(s access.Story, names map[string]string, zone *time.Location) timeline {
+	t := timeline{Steps: stepsOf(s.Events, names, zone)}
 	if s.Status != 0 {
 		t.Phases = phasesOf(s)
 	}
 	return t
 }
 
-func stepsOf(events []admin.Event, zone *time.Location) (steps []step) {
+// stepsOf takes the display names of people, by their principals.
+func stepsOf(events []admin.Event, names map[string]string, zone *time.Location) (steps []step) {
 	day := func(t time.Time) string { return t.In(zone).Format("2 Jan 2006") }
 	for i, e := range events {
 		if i > 0 && (e.What == "approved" && events[i-1].What == "answered" || e.What == "revoked" && lineOf(events[i-1]).Tone == "end") {
 			continue // the same write as the answer
 		}
 		next := step{line: lineOf(e), At: e.At, Last: e.At, Day: day(e.At)}
+		next.By = named{Name: cmp.Or(names[next.Who], next.Who), Principal: next.Who}
 		if len(steps) > 0 {
 			last := &steps[len(steps)-1]
 			if last.line == next.line {
@@ -91,10 +94,12 @@ func lineOf(e admin.Event) line {
 		return line{e.Source, "recorded it as " + e.Outcome, e.Reason, ""}
 	case "report", "observation":
 		return reportLine(e)
-	case "succeeded", "failed":
-		return line{Text: "The outcome is " + e.What, Tone: "end"}
+	case "succeeded":
+		return line{Text: "The outcome is succeeded", Tone: "done"}
+	case "failed":
+		return line{Text: "The outcome is failed", Tone: "end"}
 	case "revoked":
-		return line{e.Source, "revoked the approval", e.Reason, "end"}
+		return line{e.Source, "revoked the grant", e.Reason, "end"}
 	}
 	return line{e.Source, e.What, e.Reason, ""}
 }
@@ -142,7 +147,7 @@ func phaseAfter(e admin.Event) phase {
 	case e.What == "asked":
 		return phase{Name: "Waiting for approval", Tone: "ask"}
 	case e.What == "approved":
-		return phase{Name: "Approved, not started"}
+		return phase{Name: "Approved, not started", Tone: "live"}
 	case e.What == "admitted":
 		return phase{Name: "Started", Tone: "live"}
 	case e.What == "takeover":

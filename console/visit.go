@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/service"
@@ -98,6 +99,19 @@ func (v *visit) Reloadable() bool      { return v.r.Method == http.MethodGet && 
 // DisplayName returns the name that the list of people has for the person, or else the principal.
 func (v *visit) DisplayName() string {
 	return cmp.Or(v.session.DisplayName(), v.User())
+}
+
+// NameOf returns the name that the list of people has for a caller, or else the principal.
+func (v *visit) NameOf(c driver.Caller) named {
+	return named{Name: v.session.NameOf(c), Principal: c.Principal}
+}
+
+// NameBeside is NameOf for a principal of a request's tenant, who needn't have a part in that request.
+func (v *visit) NameBeside(r approvals.Review, principal string) named {
+	if name := r.DisplayNames[principal]; name != "" {
+		return named{Name: name, Principal: principal}
+	}
+	return v.NameOf(driver.Caller{Principal: principal, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})
 }
 
 // Value returns a field of the form or of the query. Browsers send a line break as two characters.

@@ -116,9 +116,6 @@ func trim(s string) string {
 	return s[:len(s)-len(rest)]
 }
 
-// Hidden reports whether a reader can't see a character, or can't tell it from a space. Spaces and line breaks aren't hidden.
-func Hidden(r rune) bool { return r != ' ' && r != '\n' && invisible(r) }
-
 func invisible(r rune) bool {
 	if r < utf8.RuneSelf {
 		return r <= ' ' || r == unicode.MaxASCII

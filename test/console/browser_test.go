@@ -25,9 +25,14 @@ func TestBrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	sites := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s := newSite(t).withStories()
-		if r.URL.Path == "/unruly" {
-			s.withUnruly()
+		s := newSite(t)
+		switch r.URL.Path {
+		case "/busy":
+			s.withBusyDay()
+		case "/unruly":
+			s.withStories().withUnruly()
+		default:
+			s.withStories()
 		}
 		_ = json.NewEncoder(w).Encode(map[string]any{"origin": s.serve(), "prefix": prefix, "ids": s.ids, "link": s.console.SignInLink("bob")})
 	}))
@@ -54,7 +59,7 @@ func TestBrowser(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "signin")
+	scripts(t, "", "pages", "actions", "inbox", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must(exec.LookPath("nginx")), "actions", "signin")

@@ -339,7 +339,7 @@ func TestLateFormKeepsItsText(t *testing.T) {
 		p.idToken["sub"] = "bob"
 		again := p.click(late).says(200, "Not recorded", reason, "Approve this")
 		bob.get("requests/{other}").says(200, "!"+reason)
-		again.submit("decision", "approve", "reason", reason).says(200, "You approved this", "!Not recorded")
+		again.submit("decision", "approve", "reason", reason).says(200, "You approved ticket", "!Not recorded")
 	})
 }
 

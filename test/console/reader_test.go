@@ -85,7 +85,7 @@ func (p page) submit(pairs ...string) page {
 
 func (p page) next() page { return p.reader.get(p.all(`rel="next" href="([^"]*)"`)[0]) }
 
-func (p page) rows() []string { return p.all(`<td class="what"><a href="[^"]*/([^"]*)"`) }
+func (p page) rows() []string { return p.all(`<td class="what"><a href="[^"]*/([^"?]*)`) }
 
 func (p page) text() string {
 	return strings.Join(strings.Fields(html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(p.Body.String(), ""))), " ")

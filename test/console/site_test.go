@@ -82,6 +82,8 @@ func newSite(t *testing.T) *site {
 	gate := must(pawl.New(t.Context(), s.store, &config))
 	desk := must(approvals.New(t.Context(), gate,
 		approvals.Rule{Kind: "credit.create", AnswerWithin: time.Hour, MaxWaiting: 200},
+		approvals.Rule{Kind: "card.refund", UpTo: "50000 eur", Role: "lead", AnswerWithin: 50 * time.Minute},
+		approvals.Rule{Kind: "card.refund", People: 2, Role: "lead", AnswerWithin: 50 * time.Minute},
 		approvals.Rule{Kind: "limit.raise", Role: "finance"},
 		approvals.Rule{Kind: "mcp.call"},
 		approvals.Rule{Kind: "mcp.urgent", AnswerWithin: time.Hour},
@@ -92,13 +94,18 @@ func newSite(t *testing.T) *site {
 	s.api.Stop() // its checks of the store would race with a test that sets the facts
 	t.Cleanup(func() { _ = gate.Close() })
 	s.console = must(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{
-		"credit.create": "Credit {amount} {currency} to account {account}",
+		"credit.create": "Credit {money(amount, currency)} to account {account}",
+		"card.refund":   "Refund {cents(amount, currency)} for order {order}",
 		"refund.create": "Refund {amount} {currency} to account {account}",
 		"payout.send":   "Pay {amount} {currency} to {account}",
 		"tool.call":     "Run {tool} on {server}",
+	}, Links: map[string]string{
+		"credit.create": "https://support.example/tickets/{$id}",
+		"card.refund":   "https://support.example/tickets/{$id}",
 	}}))
 	s.person("bob", "acme", service.Approve, service.Operate, service.Revoke)
 	s.person("carol", "acme", service.Approve)
+	s.person("dana", "acme", service.Approve)
 	s.person("audrey", "acme", service.Audit)
 	s.person("gil", "globex", service.Approve, service.Operate, service.Revoke)
 	s.person("root", "", service.Operate, service.Revoke)

@@ -66,7 +66,12 @@ func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
 		s.ask("alice", name, call, "")
 		want = append(want, s.ids[name])
 	}
-	got := s.signIn("carol").get("").says(200, "103 requests wait for you", "!At least").all(`<li><a href="[^"]*requests/([^"]*)"`)
+	p := s.signIn("carol").get("").says(200, "103 requests wait for you")
+	got := p.rows()
+	for p.all(`(rel="next")`) != nil {
+		p = p.next()
+		got = append(got, p.rows()...)
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the inbox has another order: the oldest call is at %d", slices.Index(got, want[0]))
 	}

@@ -2,32 +2,10 @@
 import assert from "node:assert/strict";
 import { text as read } from "node:stream/consumers";
 import { test } from "node:test";
-import { desktop, listen, open, phone, says } from "./browser.js";
-
-// keyboard uses a page with Tab, Enter, and typing alone.
-function keyboard(page) {
-  async function reach(name) {
-    for (let tabs = 0; tabs < 80; tabs++) {
-      await page.keyboard.press("Tab");
-      const [label, outline] = await page.evaluate(() => {
-        const e = document.activeElement;
-        return [e === document.body ? "" : e.ariaLabel ?? (e.labels?.[0] ?? e).textContent, getComputedStyle(e).outlineStyle];
-      });
-      if (label.trim().startsWith(name)) return assert.notEqual(outline, "none", `the focus on ${name} is invisible`);
-    }
-    assert.fail(`Tab doesn't reach ${name} at ${page.url()}`);
-  }
-  return {
-    async type(name, text) { await reach(name); await page.keyboard.type(text); },
-    async use(name, event = "load") {
-      await reach(name);
-      return (await Promise.all([page.waitForEvent(event), page.keyboard.press("Enter")]))[0];
-    },
-  };
-}
+import { desktop, keyboard, listen, long, open, phone, says } from "./browser.js";
 
 // sample returns all conditions. They don't concern a proxy, so behind nginx, only make long has more than the first.
-const sample = conditions => process.env.NGINX && process.env.PAWL_LONG !== "1" ? conditions.slice(0, 1) : conditions;
+const sample = conditions => process.env.NGINX && !long ? conditions.slice(0, 1) : conditions;
 
 // Each two of the three conditions meet in all combinations.
 const conditions = [[true, phone, "dark"], [true, desktop, "light"], [false, phone, "light"], [false, desktop, "dark"]];
@@ -40,13 +18,14 @@ for (const [javaScriptEnabled, viewport, colorScheme] of sample(conditions)) {
     await type("Your personal token", "bob");
     await use("Sign in");
     await use("Approve this");
-    await says(page, "You approved this");
-    await use("Inbox");
+    await says(page, "You approved ticket-42");
+    await use("Pawl");
     await use("Run drop_table");
     await type("Your reason", "no");
     await use("Deny");
     assert.deepEqual([await answers("ticket-42"), await answers("tool")], [["bob yes"], ["bob no"]]);
 
+    await use("Pawl");
     await use("Operations");
     await type("Search", "lost");
     await use("Find");
@@ -64,11 +43,11 @@ for (const [javaScriptEnabled, viewport, colorScheme] of sample(conditions)) {
     await use("Record as succeeded");
     assert.equal((await operation("lost")).result, "r");
 
-    await use("Approvals");
+    await use("Grants");
     await use("Refund 12.00");
     await use("Revoke");
     await type("Why?", "c");
-    await use("Revoke the approval");
+    await use("Revoke the grant");
     assert.equal((await operation("unused")).status, "revoked");
     await use("Sign out");
     assert.equal((await page.request.get(new URL(".", page.url()).href)).status(), 401);
@@ -91,13 +70,12 @@ for (const javaScriptEnabled of sample([true, false])) {
       return pointerEvents;
     }), "none", "the second click on a link to this page could approve");
     await approve(page).dblclick();
-    await says(page, "You approved this");
+    await says(page, "You approved payout");
     await page.goBack();
-    await page.goForward();
     await says(page, "You approved this");
     assert.equal(await approve(page).count(), 0);
     await approve(stale).press("Enter");
-    await says(stale, "You approved this");
+    await says(stale, "You approved payout");
     assert.deepEqual(await answers("payout"), ["dana yes", "bob yes"]);
 
     await stale.goto(url("requests/{ticket-42}"));

@@ -16,6 +16,7 @@ const browser = await chromium.launch({
 });
 after(() => browser.close());
 
+export const long = process.env.PAWL_LONG === "1";
 export const phone = { width: 390, height: 844 };
 export const desktop = { width: 1440, height: 900 };
 
@@ -36,11 +37,11 @@ export async function open(t, options, stories = "") {
   const site = await (await fetch(`${process.env.SITES}/${stories}`)).json();
   site.origin = await front(t, site.origin);
   const page = await newPage(t, options);
-  const url = address => site.origin + site.prefix + address.replace(/\{(.*)\}/, (_, name) => site.ids[name]);
+  const url = address => site.origin + site.prefix + address.replace(/\{(.*?)\}/g, (_, name) => site.ids[name]);
   const api = async path => (await fetch(`${site.origin}/v1/${path}`, { headers: { Authorization: "Bearer audrey" } })).json();
   await page.request.get(site.origin + site.link);
   return {
-    ...site, page, url,
+    ...site, page, url, api,
     go: address => page.goto(url(address)),
     answers: async name => (await api(`approvals/${site.ids[name]}`)).events.filter(e => e.what === "answered").map(e => `${e.source} ${e.outcome}`),
     operation: async name => (await api(`operations/${site.ids[name]}/history`)).operation,
@@ -48,6 +49,28 @@ export async function open(t, options, stories = "") {
 }
 
 export const says = (page, text) => page.getByText(text).first().waitFor();
+
+// keyboard uses a page with Tab, Enter, and typing alone.
+export function keyboard(page) {
+  async function reach(name) {
+    for (let tabs = 0; tabs < 80; tabs++) {
+      await page.keyboard.press("Tab");
+      const [label, outline] = await page.evaluate(() => {
+        const e = document.activeElement;
+        return [e === document.body ? "" : e.ariaLabel ?? (e.labels?.[0] ?? e).textContent, getComputedStyle(e).outlineStyle];
+      });
+      if (label.trim().startsWith(name)) return assert.notEqual(outline, "none", `the focus on ${name} is invisible`);
+    }
+    assert.fail(`Tab doesn't reach ${name} at ${page.url()}`);
+  }
+  return {
+    async type(name, text) { await reach(name); await page.keyboard.type(text); },
+    async use(name, event = "load") {
+      await reach(name);
+      return (await Promise.all([page.waitForEvent(event), page.keyboard.press("Enter")]))[0];
+    },
+  };
+}
 
 // listen serves on a free port, and returns that port.
 export async function listen(t, handler) {

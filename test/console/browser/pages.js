@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import axe from "axe-core";
-import { desktop, open, phone, says, screenshot } from "./browser.js";
+import { desktop, long, open, phone, says, screenshot } from "./browser.js";
 
 const pages = {
   "": "4 requests wait for you",
@@ -16,11 +16,23 @@ const pages = {
   "operations/{conflict}/succeeded": "What differs",
   "operations/{unruly-key}": "1U+202E00.05U+200B",
   "operations/{unruly-grant}/revoke": "1U+202E00.05U+200B",
-  "approvals": "Unused approvals",
+  "grants": "Unused grants",
   "admin-log": "1U+202E00.05U+200B",
   "health": "Outcomes of the last 24 h",
   "sign-in": "personal token",
   "nothing": "Not found",
+};
+
+const busyPages = {
+  "requests/{SUP-4105}?answered={SUP-4101}": "Monitor arm",
+  "requests/{SUP-4102}": "Take back your yes",
+  ...(long || process.env.PAWL_SCREENSHOTS) && {
+    "": "298 requests wait for you",
+    "requests/{SUP-4110}": "The same action was denied before",
+    "requests/{SUP-4144}": "Check the amount",
+    "requests/{SUP-4107}": "Written by",
+    "requests/{SUP-4107}/revoke": "Nothing runs under this ID",
+  },
 };
 
 // violations runs in the page. A second color scheme can only change what depends on colors.
@@ -30,20 +42,25 @@ async function violations(onlyColors) {
   return found.violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.html} ${n.failureSummary}`));
 }
 
-for (const javaScriptEnabled of [true, false]) test(`pages, JavaScript ${javaScriptEnabled}`, async t => {
-  const { page, go, origin } = await open(t, { javaScriptEnabled }, "unruly");
+const runs = [["unruly", pages, true], ["unruly", pages, false], ["busy", busyPages, true]];
+for (const [stories, list, javaScriptEnabled] of runs) test(`${stories} pages, JavaScript ${javaScriptEnabled}`, async t => {
+  const { page, go, origin } = await open(t, { javaScriptEnabled }, stories);
+  for (const name of stories === "busy" ? ["SUP-4101", "SUP-4102"] : []) {
+    await go(`requests/{${name}}`);
+    await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Approve" }).press("Enter")]);
+  }
   const wrong = [];
   page.on("request", r => r.url().startsWith(origin) || wrong.push(r.url()));
   page.on("console", m => m.text().includes("Content Security Policy") && wrong.push(m.text()));
   await page.addInitScript(`addEventListener("DOMContentLoaded", () => document.getElementById("pause").click());`);
-  for (const [address, text] of Object.entries(pages)) {
+  for (const [address, text] of Object.entries(list)) {
     assert.match((await go(address)).headers()["content-security-policy"], /frame-ancestors 'none'/);
     await says(page, text);
     assert.equal(await page.locator(".injected").count(), 0, address);
     assert.doesNotMatch(await page.content(), /[\u202e\u200b]/, address);
     if (javaScriptEnabled) await page.evaluate(axe.source); // axe itself needs JavaScript
     for (const viewport of [phone, desktop]) for (const colorScheme of ["light", "dark"]) {
-      const name = `${viewport.width} ${colorScheme} ${javaScriptEnabled} ${address}`;
+      const name = `${viewport.width} ${colorScheme} ${javaScriptEnabled} ${stories} ${address}`;
       await Promise.all([page.setViewportSize(viewport), page.emulateMedia({ colorScheme })]);
       if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) wrong.push(`${name}: too wide`);
       if (javaScriptEnabled) wrong.push(...(await page.evaluate(violations, colorScheme === "dark")).map(v => `${name}: ${v}`));
@@ -53,17 +70,28 @@ for (const javaScriptEnabled of [true, false]) test(`pages, JavaScript ${javaScr
   assert.deepEqual(wrong, []);
 });
 
+if (process.env.PAWL_SCREENSHOTS) test("the health of all tenants", async t => {
+  const { page, go, url } = await open(t);
+  await page.request.post(url("sign-in"), { form: { token: "root" } });
+  await go("health");
+  await says(page, "Undelivered notices");
+  for (const viewport of [phone, desktop]) {
+    await page.setViewportSize(viewport);
+    await screenshot(page, `${viewport.width} health of all tenants`);
+  }
+});
+
 if (process.env.PAWL_SCREENSHOTS) test("the picture in the manual", async t => {
-  const { page, go } = await open(t);
+  const { page, go } = await open(t, { deviceScaleFactor: 1.25 }, "busy");
   let html = `<body style="margin: 0; padding: 20px; display: flex; gap: 20px; background: #e3dfd6">`;
-  for (const [address, width, colorScheme] of [["operations/{lost}", 1000, "light"], ["requests/{tool}", 390, "dark"]]) {
-    await page.setViewportSize({ width, height: 940 });
+  for (const [address, width, height, colorScheme] of [["", 1240, 960, "light"], ["requests/{SUP-4110}", 390, 1280, "dark"]]) {
+    await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme });
     await go(address);
-    html += `<img style="border-radius: 14px" height="940" src="data:image/png;base64,${(await page.screenshot()).toString("base64")}">`;
+    html += `<img style="border-radius: 14px" height="960" src="data:image/png;base64,${(await page.screenshot()).toString("base64")}">`;
   }
   await page.goto("about:blank");
-  await page.setViewportSize({ width: 1450, height: 980 });
+  await page.setViewportSize({ width: 1593, height: 1000 });
   await page.setContent(html);
   await screenshot(page, "console", false);
 });

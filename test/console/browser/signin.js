@@ -202,6 +202,7 @@ for (const javaScriptEnabled of [true, false]) {
     await screenshot(page, "late-form");
     await signIn(page);
     assert.equal(await page.getByLabel("Your reason").inputValue(), reason);
+    await page.getByLabel("I have read this request").check();
     await page.getByRole("button", { name: "Approve" }).press("Enter");
     await says(page, "You approved this");
   });

@@ -14,7 +14,8 @@ type Console struct {
 	OpenID    OpenID            `yaml:"openid,omitempty" help:"Let people sign in at an identity provider, with OpenID Connect."`
 	Proxy     Proxy             `yaml:"proxy,omitempty" help:"Accept the people whom a proxy before Pawl has signed in."`
 	Lifetime  time.Duration     `yaml:"lifetime,omitempty" help:"The longest time that a sign-in lasts. The default is 12h."`
-	Sentences map[string]string `yaml:"sentences,omitempty" help:"How pages describe an action, by kind, such as Credit {amount} to {account}."`
+	Sentences map[string]string `yaml:"sentences,omitempty" help:"How pages describe an action, by kind, such as Credit {money(amount, currency)} to {account}."`
+	Links     map[string]string `yaml:"links,omitempty" help:"The link from an action to its ticket, by kind, such as https://tickets.example/browse/{$id}."`
 }
 
 // OpenID is the console's client at an identity provider.

@@ -74,6 +74,7 @@ func (c *consoles) current() (*console.Console, error) {
 	o := console.Options{
 		URL:       p.started.Console.URL,
 		Sentences: p.started.Console.Sentences,
+		Links:     p.started.Console.Links,
 		Tokens:    people.tokens,
 		Lifetime:  people.lifetime,
 	}

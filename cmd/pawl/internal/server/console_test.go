@@ -157,7 +157,7 @@ func TestConsole_AnotherPath(t *testing.T) {
 		d.assembled(d.withProxy("https://pawl.example"+path, ""), func(p *process) {
 			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/console/approvals", nil)
 			r.Header = asBob("")
-			if p.handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), "Unused approvals") {
+			if p.handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), "Unused grants") {
 				t.Errorf("%q: got another page, with the status %d", path, w.Code)
 			}
 		})

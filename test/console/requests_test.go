@@ -1,0 +1,160 @@
+package console_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/console"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/service"
+)
+
+// tickets returns the IDs in a list of requests.
+func (p page) tickets() []string { return p.all(`<td class="ticket"><code><bdi dir="ltr">([^<]*)`) }
+
+func TestInboxOfABusyDay(t *testing.T) {
+	s := newSite(t).withBusyDay()
+	carol := s.signIn("carol") // who can't audit
+	p := carol.get("").says(200, "300 requests wait for you", "25 of 300", "1,250.00 EUR", "Jonas Weber", "1 of 2", "same action denied")
+	if marks := p.all(`<mark>([^<]*)`); marks != nil {
+		t.Errorf("ordinary text has the marks %q", marks)
+	}
+	all := p.tickets()
+	for p.all(`(rel="next")`) != nil {
+		p = p.next()
+		all = append(all, p.tickets()...)
+	}
+	if all[0] != "SUP-4101" || len(all) != 300 || len(slices.Compact(slices.Sorted(slices.Values(all)))) != 300 {
+		t.Errorf("the pages have %d requests, and begin with %v", len(all), all[:3])
+	}
+	for query, want := range map[string]string{
+		"q=sup-4399": "1 of 1 that match", "q=Priya": "15 of 15", "kind=credit.create": "25 of 100", "q=parcel&kind=card.refund": "25 of 34",
+		"for=" + askerID(3): "15 of 15", "q=SUP-3977": "No waiting request matches",
+	} {
+		carol.get("?"+query).says(200, "300 requests wait for you", want)
+	}
+	carol.get("requests?q=SUP-3977").says(200, "denied", "Tomás Ortega")
+	if got := carol.get("requests?view=denied").says(200, "Waiting 300").tickets(); !slices.Equal(got, []string{"SUP-3977"}) {
+		t.Errorf("the denied requests are %v", got)
+	}
+	for query, status := range map[string]int{"view=x": 404, "after=x": 400, "kind=A": 400, "q=" + strings.Repeat("x", 256): 400} {
+		carol.get("requests?" + query).says(status)
+	}
+	s.signIn("dana").get("").says(200, "250 requests wait for you", "50 requests wait for another person")
+	s.signIn("root").get("health").says(200, "Wait for an answer", "300", "Undelivered notices0")
+	s.signIn("bob").get("health").says(200, "!Wait for an answer")
+
+	text := carol.get("requests/{SUP-4105}").says(200, "Refund 1,250.00 EUR", "items 2 items", "Mei Chen at acme "+askerID(5), "!Check the amount").text()
+	above, _, _ := strings.Cut(text, "Approve this")
+	for _, want := range []string{"SUP-4105", "2 people", "Dana Whitfield dana approved", "Matches the return slip", "such as Bob Lindqvist"} {
+		if !strings.Contains(above, want) {
+			t.Errorf("%q isn't above the buttons: %s", want, text)
+		}
+	}
+	carol.get("?q=SUP-4144").says(200, "unclear amount")
+	carol.get("requests/{SUP-4144}").says(200, "Check the amount", "1.250 minor units of eur")
+	carol.get("requests/{SUP-4110}").says(200, "The same action was denied before", "SUP-3977 for Tomás Ortega", "Dana Whitfield denied it: “The card was reported as stolen”")
+}
+
+func TestNextRequest(t *testing.T) {
+	s := newSite(t)
+	for _, name := range []string{"a-1", "a-2", "b-1", "a-3"} {
+		s.ask("alice", name, money("credit.create", "1.00", "for "+name), "")
+	}
+	carol := s.signIn("carol")
+	carol.get("requests/{a-2}?answered="+s.ids["a-1"]).says(200, "!You approved", "!You denied")
+	second := carol.get("requests/{a-1}/skip?q=a-").says(200, "for a-2", "!I have read")
+	third := second.submit("decision", "deny").says(200, "You denied a-2", "Next, alice asks for your approval Credit 1.00 USD to account “for a-3”")
+	third.submit("decision", "approve").says(400, "Confirm that you have read")
+	first := third.submit("decision", "approve", "read", "yes").says(200, "You approved a-3", "for a-1")
+	first.submit("decision", "approve", "read", "yes").says(200, "You approved this", "!Approve this")
+	carol.get("").says(200, "1 request waits for you", "b-1")
+	carol.get("requests/{b-1}/skip").says(200, "1 request waits for you")
+}
+
+func TestTakeBackAYes(t *testing.T) {
+	s := newSite(t)
+	for _, name := range []string{"early", "late"} {
+		s.ask("alice", name, money("payout.send", "9.00", name), "")
+		s.answer("carol", name, true, "")
+	}
+	carol := s.signIn("carol")
+	s.signIn("bob").get("requests/{early}").says(200, "!Take back").submit("seen", s.ids["early"], "decision", "deny").says(410, "Not recorded")
+	form := carol.get("requests/{early}").says(200, "You approved this", "Take back your yes")
+	for range 2 {
+		form.submit("decision", "deny", "reason", "wrong account").says(200, "You denied this", "wrong account", "!Take back")
+	}
+	form = carol.get("requests/{late}")
+	s.answer("dana", "late", true, "")
+	form.submit("decision", "deny").says(409, "Not recorded", "already approved", "!Take back")
+}
+
+func TestWithdrawAndStop(t *testing.T) {
+	for _, c := range []struct{ who, link, page, other string }{
+		{"alice", "Withdraw the request", "withdraw", "bob"},
+		{"bob", "Stop the request", "revoke", "alice"},
+	} {
+		t.Run(c.page, func(t *testing.T) {
+			s := newSite(t)
+			s.person("alice", "acme", service.Execute)
+			s.person("erin", "acme", service.Execute, service.Audit)
+			for _, name := range []string{"waiting", "approved", "started"} {
+				s.ask("alice", name, money("credit.create", "1.00", name), "")
+			}
+			s.answer("dana", "approved", true, "")
+			s.answer("dana", "started", true, "")
+			who := s.signIn(c.who)
+			for _, other := range []string{c.other, "erin", "carol"} {
+				s.signIn(other).get("requests/{waiting}").says(200, "!"+c.link)
+			}
+			s.signIn("gil").get("requests/{waiting}/revoke").says(404)
+			for _, name := range []string{"{waiting}", "{approved}"} {
+				who.get("requests/"+name).says(200, c.link)
+				form := who.get("requests/" + name + "/" + c.page)
+				for range 2 {
+					form.submit("reason", "a mistake").says(200, "Nothing ran, and nothing will", "a mistake", "!Not recorded", "!"+c.link)
+				}
+			}
+			form := who.get("requests/{started}/" + c.page)
+			s.run("grant", "started", money("credit.create", "1.00", "started"), api.Succeeded)
+			form.submit("reason", "too late").says(409, "Not recorded", "The action happened")
+		})
+	}
+}
+
+func TestOnlyThePresentAsking(t *testing.T) {
+	s := newSite(t)
+	payout := money("payout.send", "9.00", "A")
+	s.ask("alice", "payout", payout, "first reason")
+	s.answer("dana", "payout", true, "old yes")
+	s.clock.Advance(25 * time.Hour)
+	s.ask("alice", "payout", payout, "second reason")
+	above, below, _ := strings.Cut(s.signIn("carol").get("requests/{payout}").says(200, "second reason", "0 of 2").text(), "Approve this")
+	if strings.Contains(above, "first reason") || strings.Contains(above, "old yes") || !strings.Contains(below, "old yes") {
+		t.Errorf("the earlier asking belongs only in the history: %s | %s", above, below)
+	}
+}
+
+func TestTicketLink(t *testing.T) {
+	s := newSite(t)
+	s.ask("alice", "a/b?c#d@e f", credit(), "")
+	s.ids["odd"] = s.ids["a/b?c#d@e f"]
+	want := []string{"https://support.example/tickets/a%2Fb%3Fc%23d%40e%20f"}
+	bob := s.signIn("bob")
+	if got := bob.get("requests/{odd}").all(`href="(http[^"]*)"`); !slices.Equal(got, want) {
+		t.Errorf("the request links to %q", got)
+	}
+	s.answer("dana", "a/b?c#d@e f", true, "")
+	if got := bob.get("operations/{odd}").all(`href="(http[^"]*)"`); !slices.Equal(got, want) {
+		t.Errorf("the grant links to %q", got)
+	}
+	if _, err := console.New(s.api, console.Options{URL: prefix, Tokens: true, Links: map[string]string{"a": "https://{host}/"}}); err == nil {
+		t.Error("a link whose host the asker chooses was accepted")
+	}
+	must(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{"a": "Pay {cents(amount)}"}}))
+	if !strings.Contains(s.log.String(), "placeholder={cents(amount)}") {
+		t.Errorf("the log doesn't warn of a wrong sentence: %s", &s.log)
+	}
+}
