@@ -15,7 +15,7 @@ import (
 type requestPage struct {
 	review
 	Follows  followed
-	Answered *review // the request whose answer led to this page
+	Previous *review // the request that the person has just answered or skipped
 	Steps    []step
 }
 
@@ -58,7 +58,7 @@ func request(v *visit) error {
 	if err != nil {
 		return err
 	}
-	p.Answered, err = v.readOther(v.Value("answered")) // the store says what the answer was, so a link can't claim one
+	p.Previous, err = v.readOther(v.Value("previous")) // the store says what the answer was, so a link can't claim one
 	if err != nil {
 		return err
 	}
@@ -86,9 +86,9 @@ func (v *visit) followedBy(later review) (followed, error) {
 	return followed{review: *r, Resolved: api.ResolvedBy(r.Review, later.Review)}, nil
 }
 
-// MustConfirm reports whether an answer led to this page, even one that was refused. The page's buttons then need a check mark
+// MustConfirm reports whether a skip or an answer led to this page, even a refused one. The page's buttons then need a check mark
 // first, so that no repeated click or key can answer what the person hasn't seen.
-func (v *visit) MustConfirm() bool { return v.Value("answered") != "" || v.Problem != "" }
+func (v *visit) MustConfirm() bool { return v.Value("previous") != "" || v.Problem != "" }
 
 func answer(v *visit) error {
 	id := v.r.PathValue("id")
@@ -115,7 +115,7 @@ func answer(v *visit) error {
 	if next == "" {
 		return v.redirectWithFilters("requests/" + id)
 	}
-	return v.redirectWithFilters("requests/"+next, "answered", id)
+	return v.redirectWithFilters("requests/"+next, "previous", id)
 }
 
 // skip leads to the next request without an answer.
@@ -127,7 +127,7 @@ func skip(v *visit) error {
 	if next == "" {
 		return v.redirectWithFilters("")
 	}
-	return v.redirectWithFilters("requests/" + next)
+	return v.redirectWithFilters("requests/"+next, "previous", v.r.PathValue("id"))
 }
 
 // requestAfter returns the request that follows one in the person's inbox, so that a skipped request doesn't come back at once.

@@ -66,6 +66,16 @@ func TestManyGroups(t *testing.T) {
 	s.logs("!too large")
 }
 
+func TestNameFromTheProvider(t *testing.T) {
+	withBothCookies(t, func(s *site, p *provider) {
+		const id = "0b111cce-9659-49d0-9f03-913e8850b6bb"
+		s.ask("alice", "payout", money("payout.send", "9.00", "A"), "")
+		p.idToken["sub"] = id
+		p.idToken["name"] = "Bob Lindqvist"
+		p.signIn().reader.get("requests/{payout}").submit("decision", "approve").says(200, "Bob Lindqvist 0b111cce approved", "!"+id)
+	})
+}
+
 func TestManyGroupsWithoutSecret(t *testing.T) {
 	s := newSite(t)
 	p := s.withProvider("")

@@ -64,9 +64,9 @@ func TestNextRequest(t *testing.T) {
 		s.ask("alice", name, money("credit.create", "1.00", "for "+name), "")
 	}
 	carol := s.signIn("carol")
-	carol.get("requests/{a-2}?answered="+s.ids["a-1"]).says(200, "!You approved", "!You denied")
-	second := carol.get("requests/{a-1}/skip?q=a-").says(200, "for a-2", "!I have read")
-	third := second.submit("decision", "deny").says(200, "You denied a-2", "Next, alice asks for your approval Credit 1.00 USD to account “for a-3”")
+	carol.get("requests/{a-2}?previous="+s.ids["a-1"]).says(200, "!You approved", "!You denied")
+	second := carol.get("requests/{a-1}/skip?q=a-").says(200, "for a-2", "I have read", "!You approved")
+	third := second.submit("decision", "deny", "read", "yes").says(200, "You denied a-2", "Next, alice asks for your approval Credit 1.00 USD to account “for a-3”")
 	third.submit("decision", "approve").says(400, "Confirm that you have read")
 	first := third.submit("decision", "approve", "read", "yes").says(200, "You approved a-3", "for a-1")
 	first.submit("decision", "approve", "read", "yes").says(200, "You approved this", "!Approve this")

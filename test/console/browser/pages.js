@@ -24,7 +24,7 @@ const pages = {
 };
 
 const busyPages = {
-  "requests/{SUP-4105}?answered={SUP-4101}": "Monitor arm",
+  "requests/{SUP-4105}?previous={SUP-4101}": "Monitor arm",
   "requests/{SUP-4102}": "Take back your yes",
   ...(long || process.env.PAWL_SCREENSHOTS) && {
     "": "298 requests wait for you",
