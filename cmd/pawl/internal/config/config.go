@@ -297,8 +297,8 @@ func (c Config) String() string {
 
 // NeedRestart returns the keys that have another value in next, which only a restart applies.
 func (c Config) NeedRestart(next Config) (keys []string) {
-	c.Console = Console{URL: c.Console.URL, Sentences: c.Console.Sentences} // a reload applies the rest
-	next.Console = Console{URL: next.Console.URL, Sentences: next.Console.Sentences}
+	c.Console = Console{URL: c.Console.URL, Sentences: c.Console.Sentences, Links: c.Console.Links} // a reload applies the rest
+	next.Console = Console{URL: next.Console.URL, Sentences: next.Console.Sentences, Links: next.Console.Links}
 	for field, old := range reflect.ValueOf(c).Fields() {
 		now := reflect.ValueOf(next).FieldByIndex(field.Index)
 		if field.IsExported() && field.Tag.Get("reload") == "" && !reflect.DeepEqual(old.Interface(), now.Interface()) {
