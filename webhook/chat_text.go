@@ -176,7 +176,11 @@ func requestText(n *desk.Notice, withReason bool) string {
 	var text string
 	switch e.Type {
 	case rules.EntryExpired:
-		return fmt.Sprintf("The request %s of %s has expired, because %s. %s", request, asker, e.Why, stateText(n))
+		text = fmt.Sprintf("The request %s of %s has expired, because %s.", request, asker, e.Why)
+		if n.Status == rules.RequestExpired {
+			return text
+		}
+		return text + " " + stateText(n)
 	case rules.EntryAsked:
 		text = fmt.Sprintf("%s asks for approval of %s", asker, request)
 	case rules.EntryYes:
