@@ -96,6 +96,10 @@ func TestProvidersGuide(t *testing.T) {
 		t.Errorf("two operations made %d credits", n)
 	}
 
+	tried := func(edit string) string { return "sed '" + edit + "' billing.yaml > other.yaml; " }
+	has(d.run(tried("s/ Idempotency-Key:/ Request-Id:/")+"! pawl provider test other.yaml 2>&1"), "doesn't send {{operation_id}} in headers")
+	has(d.run(tried("/idempotency_key/d")+"pawl provider test other.yaml 2>&1"), "set request.idempotency_key")
+
 	has(d.run("rm billing.key; ! pawl check"), "billing.key")
 	has(d.run("echo '    call_timeout: 5s' >> pawl.yaml; ! pawl check"), "move call_timeout")
 }

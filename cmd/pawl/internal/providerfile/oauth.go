@@ -1,9 +1,12 @@
 package providerfile
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -16,15 +19,16 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// renewBefore is how long before its expiry a token is replaced, so that it doesn't expire on the way.
-const renewBefore = time.Minute
+const (
+	renewBefore = time.Minute // its expiry, so that a token doesn't expire on the way
+	newFor      = time.Minute // if the provider rejects a token this young, another one won't help
+)
 
 // token is an access token of OAuth.
 type token struct {
-	text    string
-	renewAt time.Time // zero if the provider named no expiry
-
-	accepted atomic.Bool
+	text     string
+	gotAt    time.Time
+	renewAt  time.Time // zero if the provider named no expiry
 	rejected atomic.Bool
 }
 
@@ -32,17 +36,11 @@ func (t *token) usable() bool {
 	return t != nil && !t.rejected.Load() && (t.renewAt.IsZero() || time.Now().Before(t.renewAt))
 }
 
-// note records the status of a response to a request with this token. It reports whether the provider rejects a token that it
-// has accepted before. A new token mends that without an operator.
-func (t *token) note(status int) (ended bool) {
-	if status == http.StatusUnauthorized {
-		t.rejected.Store(true)
-		return t.accepted.Load()
-	}
-	if status/100 == 2 {
-		t.accepted.Store(true)
-	}
-	return false
+// reject notes that the provider has responded to this token with 401. It reports whether the token is old enough to have ended
+// early. A new token mends that without an operator.
+func (t *token) reject() (ended bool) {
+	t.rejected.Store(true)
+	return time.Since(t.gotAt) >= newFor
 }
 
 // tokenCache has the one token of a provider file. Providers limit how often a client may ask for one.
@@ -106,7 +104,9 @@ func (p *Provider) fetchToken(ctx context.Context) (*token, error) {
 	for name, value := range settings.Form {
 		client.EndpointParams.Set(name, value)
 	}
-	got, err := client.Token(context.WithValue(ctx, oauth2.HTTPClient, p.client))
+	tolerant := *p.client
+	tolerant.Transport = tokenTransport{p.client.Transport}
+	got, err := client.Token(context.WithValue(ctx, oauth2.HTTPClient, &tolerant))
 	if err != nil {
 		return nil, whyNoToken(err)
 	}
@@ -114,11 +114,29 @@ func (p *Provider) fetchToken(ctx context.Context) (*token, error) {
 	if err != nil {
 		return nil, unclear("the provider's access token isn't one line of printable ASCII")
 	}
-	fresh := &token{text: text}
+	fresh := &token{text: text, gotAt: time.Now()}
 	if !got.Expiry.IsZero() {
 		fresh.renewAt = got.Expiry.Add(-min(renewBefore, time.Until(got.Expiry)/2))
 	}
 	return fresh, nil
+}
+
+// tokenTransport gives the library a response as Pawl reads all others. The library would fail on a byte order mark, and take
+// JSON with the type text/plain for a form.
+type tokenTransport struct{ base http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t tokenTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	r, err := t.base.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	body := readBody(r)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	if json.Valid(body) {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	return r, nil
 }
 
 // whyNoToken replaces the library's error, which can have the whole response [S2].

@@ -14,8 +14,9 @@ import (
 )
 
 func TestCallsShareOneToken(t *testing.T) {
-	tokens := play(respond(200, `{"access_token": "t", "expires_in": "3600"}`)) // some servers write the number as a string
-	p := served(t, copied(t, payPalFile), with(tokens.ServeHTTP, "Content-Type", "application/json"))
+	// Servers write a byte order mark, a number as a string, and the type text/plain.
+	tokens := play(respond(200, "\ufeff"+`{"access_token": "t", "expires_in": "3600"}`))
+	p := served(t, copied(t, payPalFile), with(tokens.ServeHTTP, "Content-Type", "text/plain"))
 	var calls sync.WaitGroup
 	for range 20 {
 		calls.Go(func() {
@@ -32,6 +33,15 @@ func TestCallsShareOneToken(t *testing.T) {
 	got.renewAt = time.Now()
 	if must(p.accessToken(t.Context())); tokens.requests.Load() != 2 {
 		t.Error("a token was used until its expiry")
+	}
+}
+
+// TestTokenNearItsEnd: some providers return the same token until it expires. Pawl must not ask again for each call.
+func TestTokenNearItsEnd(t *testing.T) {
+	p := served(t, copied(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
+	got := must(p.accessToken(t.Context()))
+	if left := got.renewAt.Sub(got.gotAt); left <= 0 || left >= 50*time.Second {
+		t.Errorf("the token is renewed after %v", left)
 	}
 }
 

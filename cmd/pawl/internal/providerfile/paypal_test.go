@@ -217,10 +217,20 @@ func TestTokenEndsEarly(t *testing.T) {
 	r, m := startPayPal(t, payPalState{status: "COMPLETED"})
 	r.execute("first", "")
 	m.change(func(s *payPalState) { s.token = "" })
+	must(r.provider.accessToken(t.Context())).gotAt = time.Now().Add(-time.Hour)
 	r.want(r.execute("second", ""), pawl.StatusAdmitted, "401")
 	r.want(r.after(time.Minute), pawl.StatusSucceeded)
 	if s := m.state(); s.tokens != 2 || len(s.refunds) != 2 || r.alarms() != 0 {
 		t.Errorf("%d tokens, %d refunds, and %d alarms; want 2, 2, and none", s.tokens, len(s.refunds), r.alarms())
+	}
+}
+
+// TestNewTokenIsRejected: the provider gives tokens, but accepts none.
+func TestNewTokenIsRejected(t *testing.T) {
+	r := newRig(t, copied(t, payPalFile), play(respond(200, `{"access_token": "t"}`), respond(401, "{}")).ServeHTTP)
+	r.want(r.execute("k", ""), pawl.StatusAdmitted, "401", "an operator must")
+	if r.alarms() != 1 {
+		t.Errorf("want one alarm in:\n%s", r.log.String())
 	}
 }
 

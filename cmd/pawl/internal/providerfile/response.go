@@ -23,7 +23,7 @@ type response struct {
 	status     uint
 	body       []byte // nil if it was cut off or too large
 	retryAfter time.Duration
-	tokenEnded bool // the provider rejects an access token that has worked before
+	tokenEnded bool // the provider rejects an old access token, and may accept a new one
 }
 
 // asJSON returns a body as JSON in UTF-8, if it can. Servers put a byte order mark before JSON, write it in Latin-1, give it

@@ -70,16 +70,21 @@ func (p *Provider) send(ctx context.Context, f *filler, t config.ProviderRequest
 	default:
 		return response{}, true, unclear("the connection ended without a valid response")
 	}
-	defer r.Body.Close()
-	got := response{status: uint(r.StatusCode), retryAfter: retryAfter(r.Header)}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
-	if err == nil && len(body) <= maxBody { // otherwise, the status can be enough
-		got.body = asJSON(body, r.Header.Get("Content-Type"))
-	}
-	if token != nil {
-		got.tokenEnded = token.note(r.StatusCode)
+	got := response{status: uint(r.StatusCode), body: readBody(r), retryAfter: retryAfter(r.Header)}
+	if token != nil && r.StatusCode == http.StatusUnauthorized {
+		got.tokenEnded = token.reject()
 	}
 	return got, true, nil
+}
+
+// readBody reads and closes a body. It returns nil if the body is cut off or too large, because the status can be enough.
+func readBody(r *http.Response) []byte {
+	defer r.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if err != nil || len(body) > maxBody {
+		return nil
+	}
+	return asJSON(body, r.Header.Get("Content-Type"))
 }
 
 func whyUnconnected(err error) string {

@@ -181,13 +181,16 @@ func (s *standIn) try(ctx context.Context) ([]string, error) {
 	if op.Reason != "" {
 		outcome += ": " + op.Reason
 	}
-	if s.needsWebhook() {
+	if s.needsWebhook() && s.actions > 0 {
 		s.lines = append(s.lines, "webhook  none in this test; the file has no lookup, so only a webhook can tell the outcome")
 	}
 	return append(s.lines, "status   "+outcome, fmt.Sprintf("actions  %d", s.actions)), err
 }
 
-func (s *standIn) needsWebhook() bool { return s.pends && !s.hasLookup() && !s.hasLookupByID() }
+// needsWebhook reports whether an action would be pending, and no lookup could tell its outcome.
+func (s *standIn) needsWebhook() bool {
+	return (s.pends || s.file.Request.Succeeded == nil) && !s.hasLookup() && !s.hasLookupByID()
+}
 
 // execute performs the example, and moves the store's clock from one pass of recovery to the next.
 func (s *standIn) execute(ctx context.Context) (op pawl.Operation, err error) {

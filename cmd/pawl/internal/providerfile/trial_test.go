@@ -23,12 +23,18 @@ func TestTry(t *testing.T) {
 		pending = "; call lookup lookup succeeded 1"
 		byID    = "; call by by succeeded 1"
 	)
+	const unheard = "call webhook needs_reconciliation 1"
+	onlyWebhook := changed(t, "lookup:", "#lookup:", "succeeded: [201]", "pending: [202]", "{result: id,", "{id: id,")
+	inside200 := changed(t, "lookup:", "#lookup:", "refused: [422]", "refused: [422]\n  refused_codes: [closed]",
+		"example:", "code_at: [error]\ntry_later: {codes: [busy], for: 1h, pause: 10m}\nexample:", "[paid]", "[true]")
 	step := regexp.MustCompile(`^(?:status +|actions +)?(\w+).*`)
 	for path, want := range map[string]string{
 		ready + "stripe-refund.yaml":          start + "call lookup call succeeded 1" + lookups + later + pending,
 		ready + "stripe-refund-currency.yaml": start + "call lookup call succeeded 1" + lookups + later + pending + "; check failed 0",
 		ready + "resend-email.yaml":           start + "call call succeeded 1; call call succeeded 1" + later,
 		ready + "github-issue.yaml":           start + "call lookup needs_reconciliation 0" + lookups + later,
+		onlyWebhook:                           unheard + "; call failed 0; call needs_reconciliation 0; " + unheard + "; " + unheard,
+		inside200:                             start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
 		payPalFile:                            start + "call call succeeded 1; call call succeeded 1" + later + byID,
 		twilioFile:                            start + "call lookup needs_reconciliation 0" + lookups + later + byID,
 		changed(t):                            start + "call lookup needs_reconciliation 0" + lookups,
