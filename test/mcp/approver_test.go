@@ -26,7 +26,7 @@ func TestYesOnALaptopResolvesTheEarlierCall(t *testing.T) {
 		w.onLaptop()
 		a := w.agent()
 		earlier, later := w.afterError(a, "by-command")
-		w.has(w.typed(0, "approve", later),
+		w.has(w.typed(0, "approve", later), `"`+earlier+`" may have happened`, // [Q13] and one yes is enough
 			`{"fail":1,"account":"by-command"}`, "pawl approvals "+earlier, `The earlier call "`+earlier+`" is now recorded as failed`)
 		w.has(w.typed(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
 

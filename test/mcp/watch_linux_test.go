@@ -18,6 +18,8 @@ import (
 	"github.com/godbus/dbus/v5"
 	"golang.org/x/sys/unix"
 
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/service"
 )
@@ -148,7 +150,11 @@ func TestWatchOnAServer(t *testing.T) {
 		a.until("succeeded", create, credit)
 
 		r = a.call("waiting", create, `{"account":"last"}`)
-		s.shows(r.id, prompt)
+		w.lacks(s.shows(r.id, prompt), "WARNING")
+		shown := w.review(r.id)
+		other := pawl.Caller{Principal: "another-agent", Tenant: shown.Tenant}
+		_, _ = w.desk.Ask(w.Context(), approvals.Request{ID: "second", For: other, Intent: must(pawl.NewIntent(shown.Kind, shown.Details))})
+		s.shows("has changed since it was shown", "WARNING: the same action", "is waiting too", prompt) // [Q13]
 		s.types("\x04")
 		w.ok(s.command.Wait())
 	})
