@@ -29,7 +29,7 @@ const (
 	adviceNotFound  = "Step 2: A missing call isn't `Failed`, because it can still arrive, and neither is a lookup that fails."
 	adviceTheirs    = "Step 2: Return the refund from the provider's response, not from `c`."
 	advicePromise   = "Step 3: Copy the values from the provider's documentation."
-	adviceNotSent   = "Common mistakes: Return `NotSent` only if no request can have left."
+	adviceNotSent   = "Common mistakes: Return `NotSent` only if no request can have acted."
 	adviceStatus    = "Common mistakes: Return `Failed` only for the statuses or codes that the provider documents as final."
 	adviceRetries   = "Common mistakes: Turn off the retries of your client, unless the provider recognizes them by their key. For `net/http`, set `request.GetBody = nil`."
 )
