@@ -11,5 +11,5 @@ page.setDefaultTimeout(120_000);
 await page.goto(signIn);
 await page.goto(request);
 await page.getByRole("button", { name }).click();
-await page.getByText("You approved this").first().waitFor();
+await page.getByText("You approved").first().waitFor();
 await browser.close();
