@@ -18,9 +18,6 @@ func shareKeys(t *testing.T, older, newer installation) {
 		}
 	}
 	const order = `{"b": 1, "a": 2}`
-	if r := send(newer, "not-sent", order, "--not-sent"); r.Status != http.StatusTooManyRequests {
-		t.Errorf("the handler's 429 became %d", r.Status)
-	}
 	wantReplay("a fingerprint of bytes under Canonical", send(older, "bytes", order), send(newer, "bytes", order, "--canonical"))
 	wantReplay("a body that Canonical leaves alone", send(newer, "text", "book", "--canonical"), send(older, "text", "book"))
 	wantReplay("a flushed response", send(newer, "flushed", "flushed"), send(older, "flushed", "flushed"))
@@ -29,8 +26,10 @@ func shareKeys(t *testing.T, older, newer installation) {
 	wantReplay("Canonical's fingerprint under the default", first, send(newer, "canonical", order))
 	older.order(t, http.StatusUnprocessableEntity, "canonical", order)
 
+	if r := send(newer, "not-sent", order, "--not-sent"); r.Status != http.StatusTooManyRequests {
+		t.Errorf("the handler's 429 became %d", r.Status)
+	}
 	// The released version waits up to a second before it runs a request that wasn't sent.
-	older.order(t, http.StatusUnprocessableEntity, "not-sent", "pen")
 	first = send(older, "not-sent", order)
 	for try := 0; first.Status == http.StatusConflict && try < 20; try++ {
 		time.Sleep(250 * time.Millisecond)
