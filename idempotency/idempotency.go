@@ -97,16 +97,26 @@ func (r *request) outcome(ctx context.Context) (rules.Outcome, *Problem) {
 	notSent := r.running.notSent.Load()
 	switch {
 	case notSent && silent:
-		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the handler did nothing"}, notNow(r.running.id)
+		return didNothing("the handler did nothing", 0), notNow(r.running.id)
 	case notSent && r.response.status >= http.StatusBadRequest: // [B4] a lower status tells the client that something happened
 		r.response.end()
 		reason := fmt.Sprintf("the handler did nothing, and responded with %d", r.response.status)
-		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason}, nil
+		return didNothing(reason, httpclient.RetryAfter(r.response.atStatus)), nil
 	case silent && ctx.Err() != nil:
 		// Handlers take an ended context for a client that is gone, and just return. This client still waits, and would believe a 200.
 		return rules.Outcome{Reason: "the handler's context ended, and it wrote no response"}, unknown(r.running.id)
 	}
 	return r.response.outcome(), nil
+}
+
+// didNothing returns the outcome after NotSent. Only released instances wait for retryAfter before they run the request again.
+func didNothing(reason string, retryAfter time.Duration) rules.Outcome {
+	return rules.Outcome{
+		Type:       rules.OutcomeNotSent,
+		Reason:     reason,
+		RetryAfter: retryAfter,
+		Problem:    driver.Errorf(driver.ErrUnavailable, "%s; its client can repeat the request", reason),
+	}
 }
 
 // InTx is [New] for a handler that only writes to the store's own database. It commits the handler's writes, the key, and the

@@ -204,6 +204,19 @@ func TestNotSentOnMongoDB(t *testing.T) {
 	notSentOn(t, store, store)
 }
 
+// A released instance runs the request again only while its operation is due.
+func TestDueAfterRetryAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memory(t)
+		newRoute(New(activeGate(t, store, &atomic.Int32{}), user, nil), notNowHandler).want(t, notNowResponse, 1)
+		time.Sleep(33*time.Second + time.Millisecond) // the pause varies by a tenth
+		due, err := store.Operations(t.Context(), driver.Filter{StalledFor: time.Microsecond})
+		if err != nil || len(due.Items) != 1 {
+			t.Errorf("%d operations are due: %v", len(due.Items), err)
+		}
+	})
+}
+
 func TestCallWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := memstore.New(&memstore.Options{Timings: timings.Timings{CallWindow: 30 * time.Minute}})
@@ -250,7 +263,7 @@ func TestClientNeverReturns(t *testing.T) {
 				for passed := time.Duration(0); passed < 11*time.Minute; passed += 5 * time.Second {
 					facts, err := store.Check(t.Context())
 					must(t, err)
-					if facts.Waiting > 0 || facts.Stalled > 0 && (!passive || passed > 70*time.Second) {
+					if facts.Waiting > 0 || facts.Stalled > 0 && (!passive || passed > 2*time.Minute) {
 						t.Fatalf("after %v: %+v", passed, facts)
 					}
 					time.Sleep(5 * time.Second)

@@ -37,7 +37,7 @@ type Outcome struct {
 	Result []byte
 	Reason string
 
-	// Only the handlers of provider files set these fields. The HTTP API doesn't carry them.
+	// Only the handlers of provider files and the middleware set these fields. The HTTP API doesn't carry them.
 	ProviderID string        // the provider's own ID for an action that is pending or has failed
 	RetryAfter time.Duration // the least pause before the next call or lookup
 	Problem    error         // what the log says about this outcome; unlike Reason, it has no word of the provider's
