@@ -3,6 +3,7 @@ package released
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	yaml "go.yaml.in/yaml/v4"
@@ -34,6 +35,8 @@ func (f facts) addSchema(name string, schema map[string]any) {
 			if m := statedDefault.FindStringSubmatch(value.(string)); m != nil {
 				f[name+": its default"] = m[1]
 			}
+		case keyword == "pattern": // durations have gained the unit d, and all earlier ones still fit
+			limits[keyword] = strings.Replace(value.(string), "|h|d)", "|h)", 1)
 		default:
 			limits[keyword] = value
 		}
