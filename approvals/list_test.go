@@ -89,7 +89,8 @@ func TestToolCallsKeepTheirOrder(t *testing.T) {
 func TestFiltersAndCounts(t *testing.T) {
 	onAll(t, func(w *world) {
 		w.desk = w.newDesk(approvals.Rule{Kind: "refund", People: 2, Role: "lead"}, approvals.Rule{Kind: "salary", Role: "finance"})
-		w.class("SetPeople", w.desk.SetPeople(approvals.People{List: []approvals.Person{{Name: "eve", DisplayName: "Ève Marsh"}}}), nil)
+		listed := []approvals.Person{{Name: "eve", DisplayName: "Ève Marsh"}}
+		w.class("SetPeople", w.desk.SetPeople(approvals.People{List: listed}), nil)
 		w.asks("a", alice, "refund", `{"ticket":"ZD-4711","path":"C:\\tmp"}`, "Parcel lost")
 		w.asks("b", eve, "refund", `{"ticket":"ZD-4712"}`, "parcel late")
 		w.asks("denied", eve, "refund", `{"ticket":"ZD-4713"}`, "")

@@ -125,7 +125,8 @@ func TestWarningCoversEachRequest(t *testing.T) {
 		_, _ = w.desk.Ask(ctx, approvals.Request{ID: "other tenant", For: elsewhere, Intent: usd("250.00")})
 
 		r := w.get(carol, "new")
-		w.warns(r, "denied denied", "withdrawn withdrawn", "approved approved", "succeeded succeeded", "resolved failed", "waiting waiting")
+		w.warns(r, "denied denied", "withdrawn withdrawn", "approved approved",
+			"succeeded succeeded", "resolved failed", "waiting waiting")
 		for _, part := range []string{`"denied" was denied by "bob"`, `"resolved" was manually resolved as failed (`} {
 			if !strings.Contains(r.Note, part) {
 				w.Errorf("the note %q lacks %q", r.Note, part)

@@ -24,6 +24,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
@@ -96,6 +97,30 @@ func approvalRace(t *testing.T, store string) {
 	list, _, err := servers[0].List(ctx, alice, approvals.Filter{})
 	if err != nil || len(list) != 1 || len(list[0].Events) != 4 || accepted.Load() != 3 || calls.Load() != 1 {
 		t.Errorf("%d answers counted, and the action ran %d times: %+v, error = %v", accepted.Load(), calls.Load(), list, err)
+	}
+}
+
+// TestApprovals_OverHTTP: a client gets the warning, the reason of its refusal, the order, and the counts [Q13].
+func TestApprovals_OverHTTP(t *testing.T) {
+	ctx, bob := t.Context(), pawl.Caller{Principal: "bob"}
+	c := office(t, t.TempDir(), "store: sqlite:pawl.db\napprovals: [{kind: payout}]", nil)
+	_, _ = c.Ask(ctx, approvals.Request{ID: "t-1", For: pawl.Caller{Principal: "alice"}, Intent: payout{}})
+	unwarned, _ := c.Review(ctx, bob, "t-1")
+	_, _ = c.Ask(ctx, approvals.Request{ID: "t-2", For: bob, Intent: payout{}})
+	_, err := c.Approve(ctx, bob, unwarned.Seen, "")
+	if !errors.Is(err, pawl.ErrExpired) || driver.ReasonOf(err) != "same_action" {
+		t.Errorf("a yes without the warning got the error %v, with the reason %q", err, driver.ReasonOf(err))
+	}
+	counts, err := c.Count(ctx, bob, approvals.Filter{Search: "PAYOUT t-"})
+	if err != nil || counts.Waiting != 2 || counts.Answerable != 1 || counts.Kinds["payout"] != 2 {
+		t.Errorf("the counts are %+v, with the error %v", counts, err)
+	}
+	list, next, err := c.List(ctx, bob, approvals.Filter{Order: approvals.ByExpiry, Limit: 1})
+	if err != nil || next == "" || list[0].ID != "t-1" || len(list[0].SameAction) != 1 || list[0].SameAction[0].ID != "t-2" {
+		t.Fatalf("the list is %+v, with the error %v", list, err)
+	}
+	if _, err := c.Approve(ctx, bob, list[0].Seen, ""); err != nil {
+		t.Errorf("a yes from the list got the error %v", err)
 	}
 }
 

@@ -271,6 +271,9 @@ func (w *world) answer(by, order string, yes bool) (err error) {
 		if err = failed; err == nil {
 			_, err = w.people().Answer(w.ctx, api.Answer{Seen: cmp.Or(review.Seen, review.OperationID), Approve: &yes, Why: "checked", From: lead})
 		}
+		if driver.ReasonOf(err) == "same_action" { // many orders have the same details, so the lead reads again
+			continue
+		}
 		if class := driver.ClassOf(err); class != driver.ErrUnavailable && class != driver.ErrNotConfirmed {
 			break
 		}
