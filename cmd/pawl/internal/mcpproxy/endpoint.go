@@ -261,9 +261,9 @@ func (e *endpoint) postTo(ctx context.Context, s *stream) (*http.Response, error
 	if (m.Method == "initialize" || m.Method == "tools/list") && address.Scheme == e.typed.Scheme {
 		address = e.typed
 	}
-	header, body := e.headersOf(m, s.session), m.line()
+	header := e.headersOf(m, s.session)
 	for range mostRedirects + 1 {
-		r, err := e.do(ctx, http.MethodPost, address, header, body)
+		r, err := e.do(ctx, http.MethodPost, address, header, &m)
 		if err != nil {
 			return nil, err
 		}
@@ -286,7 +286,12 @@ func (e *endpoint) postTo(ctx context.Context, s *stream) (*http.Response, error
 	return nil, fmt.Errorf("the MCP server redirects more than %d times; check --url", mostRedirects)
 }
 
-func (e *endpoint) do(ctx context.Context, method string, to *url.URL, h http.Header, body []byte) (*http.Response, error) {
+// do sends one HTTP request. m is its body, and can be nil.
+func (e *endpoint) do(ctx context.Context, method string, to *url.URL, h http.Header, m *message) (*http.Response, error) {
+	var body []byte
+	if m != nil {
+		body = m.line()
+	}
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	request, err := http.NewRequestWithContext(ctx, method, to.String(), bytes.NewReader(body))
@@ -294,6 +299,11 @@ func (e *endpoint) do(ctx context.Context, method string, to *url.URL, h http.He
 		return nil, toolcall.ErrNotSent
 	}
 	request.Header = h.Clone()
+	if m != nil && m.Method == "tools/call" {
+		// [E1] Otherwise, net/http sends the call again after HTTP/2's PROTOCOL_ERROR, or if the operator's headers have an
+		// Idempotency-Key and a used connection breaks.
+		request.GetBody = nil
+	}
 	r, err := e.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok { // the URL can have a secret
 		err = failed.Err
