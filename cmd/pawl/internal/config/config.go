@@ -166,7 +166,7 @@ type Notify struct {
 	Format         Format   `yaml:"format,omitempty" help:"json is for programs. slack and mattermost are a sentence for people, and need no secret_file. The default is json."`
 	Link           string   `yaml:"link,omitempty" help:"Where people read a request for approval, with {id} in place of its operation's ID. The default is the request's page in the console."`
 	SecretFile     string   `yaml:"secret_file,omitempty" help:"The file with the secret of Standard Webhooks, which signs them. While you replace a secret, it can have both, one a line."`
-	Events         []Event  `yaml:"events,omitempty" help:"What the receiver is told. The default is all except request_expiring, and for a chat, all except settled."`
+	Events         []Event  `yaml:"events,omitempty" help:"What the receiver is told. The default is all, with one exception: request_expiring for a program, and settled for a chat."`
 	AllowAddresses []string `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. By default, it needs a public one."`
 	Proxy          string   `yaml:"proxy,omitempty" help:"The URL of a proxy for notices, such as http://proxy.internal:3128. By default, they use none, even if HTTPS_PROXY is set."`
 }
