@@ -73,7 +73,7 @@ func (m *middleware) answerPanic(w http.ResponseWriter, r *request) {
 	_ = http.NewResponseController(w).Flush() // the client may be gone
 }
 
-// Problem is an error of the middleware itself, in the form of RFC 9457. [Options.WriteError] gets it.
+// Problem is an error of the middleware itself, in the form of RFC 9457. [Hooks.WriteError] gets it.
 type Problem struct {
 	// Type is the address of the error's documentation.
 	Type string `json:"type"`
@@ -136,7 +136,7 @@ func (m *middleware) send(w http.ResponseWriter, r *http.Request, p *Problem) {
 	held.send()
 }
 
-// writeProblem is the default of Options.WriteError.
+// writeProblem is the default of Hooks.WriteError.
 func writeProblem(w http.ResponseWriter, _ *http.Request, p Problem) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	body, _ := json.Marshal(p) // it has only strings and numbers

@@ -19,7 +19,7 @@ import (
 
 // The results of the functions in this file are part of stored intents, so they are frozen like format.go.
 
-// Canonical is an [Options.Fingerprint] for clients that encode the body again for each retry, as browsers do with uploads.
+// Canonical is an [Hooks.Fingerprint] for clients that encode the body again for each retry, as browsers do with uploads.
 //
 // Two multipart bodies are the same if their parts have the same headers and bytes, in the same order. The boundary doesn't count.
 // Two JSON bodies of up to 1 MiB are the same if they differ only in white space, the order of fields, or the spelling of strings and

@@ -87,7 +87,7 @@ func TestCanonical(t *testing.T) {
 		"the order of form's pairs": {typed("application/x-www-form-urlencoded", "a=1&b=2"), typed("application/x-www-form-urlencoded", "b=2&a=1"), other},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := newRoute(New(gateOn(t, memory(t)), user, &Options{Fingerprint: Canonical, MaxBody: 2 << 20}), accepted)
+			o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: Canonical}, MaxBody: 2 << 20}), accepted)
 			o.want(t, ran, 1, c.first)
 			o.want(t, c.want, 1, c.second)
 			o.want(t, same, 1, c.first)
@@ -114,9 +114,11 @@ func TestInstancesWithOtherFingerprints(t *testing.T) {
 		return append(sum, r.Header.Get("Account")...), err
 	}
 	plain := func(h http.HandlerFunc) *route { return newRoute(New(gate, user, nil), h) }
-	canonical := func(h http.HandlerFunc) *route { return newRoute(New(gate, user, &Options{Fingerprint: Canonical}), h) }
+	canonical := func(h http.HandlerFunc) *route {
+		return newRoute(New(gate, user, &Options{Hooks: &Hooks{Fingerprint: Canonical}}), h)
+	}
 	custom := func(h http.HandlerFunc) *route {
-		return newRoute(New(gate, user, &Options{Fingerprint: withAccount}), h)
+		return newRoute(New(gate, user, &Options{Hooks: &Hooks{Fingerprint: withAccount}}), h)
 	}
 	sent, again, changed := upload("x", "a.txt", "book"), upload("y", "a.txt", "book"), upload("x", "a.txt", "boot")
 	account := header("Account", "1")
@@ -148,7 +150,7 @@ func TestOwnFingerprint(t *testing.T) {
 		}
 		return order, err
 	}
-	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Fingerprint: withoutTime}), created)
+	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: withoutTime}}), created)
 	o.want(t, "201 book at 1", 1, typed("text/plain", "book at 1"))
 	o.want(t, "201 book at 1, Idempotent-Replayed", 1, typed("text/plain", "book at 2"))
 	o.want(t, other, 1, typed("text/plain", "boot at 1"))

@@ -44,6 +44,12 @@ type Options struct {
 	// KeyOptional lets each request without that header run the handler. By default, such a request gets 400.
 	// [New] then neither checks nor records it. [InTx] gives it a random key, because its handler needs a transaction.
 	KeyOptional bool
+	// Hooks replace parts of the middleware with your functions. Nil has the defaults.
+	Hooks *Hooks
+}
+
+// Hooks are the functions among the [Options]. Each can be nil.
+type Hooks struct {
 	// Fingerprint returns what two requests with one key must have in common, in addition to their method, path, and query. It gets a
 	// copy of the request, and can read the body. After an error, the client gets 400. The default compares the bytes of the bodies.
 	//
@@ -250,6 +256,7 @@ func newMiddleware(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *O
 	if err := t.Validate(); err != nil {
 		panic(misuse("with a Timeout of %v, the timings don't fit together: %v", o.Timeout, err))
 	}
+	hooks := cmp.Or(o.Hooks, &Hooks{})
 	m := &middleware{
 		gate:        core.Unseal(gate),
 		caller:      caller,
@@ -257,8 +264,8 @@ func newMiddleware(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *O
 		timings:     t,
 		header:      http.CanonicalHeaderKey(cmp.Or(o.Header, "Idempotency-Key")),
 		keyOptional: o.KeyOptional,
-		fingerprint: o.Fingerprint,
-		writeError:  o.WriteError,
+		fingerprint: hooks.Fingerprint,
+		writeError:  hooks.WriteError,
 	}
 	if m.fingerprint == nil {
 		m.fingerprint = exact

@@ -38,7 +38,7 @@ func TestWriteError(t *testing.T) {
 		}
 		fmt.Fprint(w, r.Method, ": ", p.Title)
 	}
-	once := New(gateOn(t, memory(t)), user, &Options{WriteError: writeError})
+	once := New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{WriteError: writeError}})
 	second := newRoute(once, created)
 	second.want(t, "403 POST: refused", 0, header("User"))
 	newRoute(once, func(w http.ResponseWriter, r *http.Request) {
@@ -47,7 +47,7 @@ func TestWriteError(t *testing.T) {
 		http.Error(w, "the handler's own", http.StatusConflict)
 	}).want(t, "409 the handler's own\n", 1)
 
-	once = New(gateOn(t, memory(t)), user, &Options{WriteError: writeError})
+	once = New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{WriteError: writeError}})
 	got := wire(t, newRoute(once, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), "first")
 	if !strings.HasPrefix(got, "HTTP/1.1 500") || !strings.HasSuffix(got, "\r\n\r\nPOST: outcome unknown") {
 		t.Errorf("after a panic, the client got %q", got)

@@ -104,9 +104,8 @@ func TestNoFileIsLeft(t *testing.T) {
 	useTempDir(t, folder)
 	large := upload("y", "a.txt", strings.Repeat("x", 2<<20))
 	parse := func(r *http.Request) { must(t, r.ParseMultipartForm(0)) }
-	once := New(gateOn(t, memory(t)), user, &Options{MaxBody: 3 << 20, Fingerprint: func(r *http.Request) ([]byte, error) {
-		return nil, r.ParseMultipartForm(0)
-	}})
+	byForm := func(r *http.Request) ([]byte, error) { return nil, r.ParseMultipartForm(0) }
+	once := New(gateOn(t, memory(t)), user, &Options{MaxBody: 3 << 20, Hooks: &Hooks{Fingerprint: byForm}})
 	parses := newRoute(once, func(w http.ResponseWriter, r *http.Request) {
 		// After a crash, the system removes a file without a name.
 		if named, open := filesIn(t, folder); runtime.GOOS == "linux" && (named != 0 || open != 1) {

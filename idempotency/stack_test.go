@@ -97,7 +97,7 @@ func TestFormWasParsed(t *testing.T) {
 		"bytes left over": {slowly("book"), slowly("boot")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, options := range []*Options{nil, {Fingerprint: Canonical}} {
+			for _, options := range []*Options{nil, {Hooks: &Hooks{Fingerprint: Canonical}}} {
 				o := newRoute(before(parse, New(gateOn(t, memory(t)), user, options)), title)
 				o.want(t, "200 May", 1, c.first)
 				o.want(t, "200 May, Idempotent-Replayed", 1, c.first)

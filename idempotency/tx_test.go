@@ -140,7 +140,7 @@ func commit(t *testing.T, db database) {
 }
 
 func optionsInTx(t *testing.T, db database) {
-	options := &Options{KeyOptional: true, Fingerprint: Canonical}
+	options := &Options{KeyOptional: true, Hooks: &Hooks{Fingerprint: Canonical}}
 	if _, ok := db.store.(*pgstore.Store); ok {
 		db.inTx = InTx[pgx.Tx](gateOn(t, db.store), user, options)
 	} else {

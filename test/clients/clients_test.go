@@ -60,10 +60,9 @@ func newAPI(t *testing.T) *api {
 	gate := pawltest.NewGate(t, &pawl.Config{Logger: slog.New(slog.DiscardHandler)}).Gate
 	caller := func(*http.Request) pawl.Caller { return pawl.Caller{Principal: "alice"} }
 	once := idempotency.New(gate, caller, &idempotency.Options{
-		MaxBody:     64 << 20,
-		Fingerprint: idempotency.Canonical,
-		WriteError:  stripeError,
-		Timeout:     time.Minute,
+		MaxBody: 64 << 20,
+		Timeout: time.Minute,
+		Hooks:   &idempotency.Hooks{Fingerprint: idempotency.Canonical, WriteError: stripeError},
 	})
 	a.protected = once(http.HandlerFunc(a.handle))
 	t.Cleanup(a.background.Wait)

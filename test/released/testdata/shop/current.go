@@ -11,7 +11,7 @@ import (
 func init() {
 	switch os.Args[len(os.Args)-1] {
 	case "--canonical":
-		options = &idempotency.Options{Fingerprint: idempotency.Canonical}
+		options = &idempotency.Options{Hooks: &idempotency.Hooks{Fingerprint: idempotency.Canonical}}
 	case "--not-sent":
 		handler = func(w http.ResponseWriter, r *http.Request) {
 			idempotency.NotSent(r.Context())
