@@ -23,7 +23,7 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench pages fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -136,6 +136,9 @@ fuzz: ## each fuzz target for FUZZTIME (default 1m)
 
 format: ## format the code
 	$(TOOL) gofumpt -w .
+
+pages: ## renew the generated tables of the manual, from the code and from the last make bench
+	PAWL_RENEW=1 go test -p 1 -count=1 -run '^TestPageOf' ./test/reference ./cmd/pawl/internal/config ./cmd/pawl
 
 clean: ## remove fetched test engines
 	rm -rf .cache

@@ -1,8 +1,12 @@
-// Package driver is what the author of a store implements. Application developers don't need it.
+// Package driver has the records that a store keeps, and the interfaces that the author of a store implements.
+//
+// Applications need only a few of its names: [ReasonOf] for the exact reason of an error, [Writer] in the function of a
+// store's InTx, and [SignedGrant] with its parts to sign a grant without a gate.
 //
 // A store decides three things: what is atomic, what time it is, and how long a row is kept. All rules
 // about grants, owners, and outcomes are in Pawl itself, above every store. Test a new store with
-// package storetest.
+// package storetest. https://github.com/pawl-go/pawl/blob/main/docs/reference/write-a-store.md has the steps, and says
+// what is lost without each optional interface.
 package driver
 
 import (

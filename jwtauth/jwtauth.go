@@ -9,7 +9,7 @@
 //	api, err := service.New(ctx, gate, authenticate, nil)
 //
 // A token is a signed JWT (EdDSA, Ed25519, ES256, PS256, or RS256) with the claims iss, aud, and exp. Its user is the
-// caller of the requests. So approve actions for the user's ID in the token, with the issuer as the identity provider.
+// caller of the requests. So issue grants for the user's ID in the token, with the issuer as the identity provider.
 // A token can have up to 256 KiB.
 //
 // If a token has email_verified: false, and its user or one of its scopes is its email address, the person can't answer requests
@@ -19,30 +19,7 @@
 //
 // If a token is refused, the response is 401 without a reason. The log has the reason, in the message "pawl: request failed".
 //
-// # Settings
-//
-// In each identity provider, create an audience and scopes for Pawl, such as pawl:execute. Give the scopes only to
-// those who need these rights.
-//
-//   - Keycloak: Issuer is https://HOST/realms/REALM, and Keys is the same with /protocol/openid-connect/certs. Add the
-//     audience with a mapper in the client scope pawl:execute. Set Generation to sid. To use roles instead, set Scopes to
-//     realm_access.roles or resource_access.CLIENT.roles.
-//   - Auth0: Issuer is https://TENANT.auth0.com/, and Keys is the same with .well-known/jwks.json. Audience is the API's
-//     identifier. If the API adds permissions to its tokens, set Scopes to permissions. For organizations, set Tenant
-//     to org_id.
-//   - Entra ID: Issuer is https://login.microsoftonline.com/TENANT/v2.0, and Keys is
-//     https://login.microsoftonline.com/TENANT/discovery/v2.0/keys. Audience is the API's client ID. Create the scopes
-//     as app roles. Set Scopes to roles, and User to oid, because sub differs between programs. In the API's manifest,
-//     set requestedAccessTokenVersion: 2. Otherwise, its tokens have another issuer.
-//   - Kubernetes: "kubectl get --raw /.well-known/openid-configuration" shows the issuer. Set Scopes to sub, and name each
-//     service account in Rights, such as system:serviceaccount:billing:worker. Mount a projected token with the audience
-//     into its pods.
-//
-// For Kubernetes, set Keys to a URL, because a saved copy stops working when the cluster changes its key. Amazon EKS does so
-// every seven days, and publishes the keys at ISSUER/keys. For another cluster with a public issuer, use the jwks_uri in
-// ISSUER/.well-known/openid-configuration. Otherwise, use https://kubernetes.default.svc/openid/v1/jwks. Pawl sends no
-// credential there, so bind the cluster role system:service-account-issuer-discovery to the group system:unauthenticated. Add the
-// cluster's certificate authority to the file that SSL_CERT_FILE names.
+// https://github.com/pawl-go/pawl/blob/main/docs/reference/identity-providers.md has the settings for each of these products.
 package jwtauth
 
 import (
@@ -69,7 +46,7 @@ const leeway = 30 * time.Second
 const largestToken = 256 << 10
 
 // IdentityProvider signs tokens. Its fields Issuer, Audience, and Keys are required. User, Tenant, Generation, and
-// Scopes are names of claims: a text, or a list of texts. A dot leads into an object, as in realm_access.roles, unless
+// Scopes are names of claims: a string, or a list of strings. A dot leads into an object, as in realm_access.roles, unless
 // the token has a claim with the whole name.
 type IdentityProvider struct {
 	Issuer   string // the claim iss of its tokens, compared byte by byte
@@ -86,7 +63,7 @@ type IdentityProvider struct {
 	Tenant     string // the caller's tenant; optional, but if it is set, each token needs this claim
 	Generation string // the caller's generation, such as sid; optional, and tokens without this claim have none
 
-	// Scopes is the claim that says what a token may do. The default is scope. The texts of the claims scope and scp
+	// Scopes is the claim that says what a token may do. The default is scope. The values of the claims scope and scp
 	// are lists with spaces.
 	Scopes string
 

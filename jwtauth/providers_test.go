@@ -22,7 +22,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// TestProviders has claims as the products issue them, and the settings that the package's comment names.
+// TestProviders has claims as the products issue them, and the settings that the manual names.
 func TestProviders(t *testing.T) {
 	const entra = "https://login.microsoftonline.com/72f988bf-86f1-41af-91ab-2d7cd011db47/v2.0"
 	for name, c := range map[string]struct {

@@ -1,4 +1,4 @@
-// Package timings holds all durations that must fit together, and the rules between them.
+// Package timings holds all durations that must fit together, and the constraints between them.
 //
 // Set the few that your deployment determines, such as the timeout of a provider call. The others
 // follow from these.
@@ -19,38 +19,61 @@ const None time.Duration = -1
 // Timings are the durations of one store and of the gates on it. A field that is zero gets its
 // default, which fits the fields that are set.
 type Timings struct {
-	CallTimeout      time.Duration // of one provider call; the default is 10 s
-	FindTimeout      time.Duration // of one lookup at the provider; the default is CallTimeout
-	StoreCallTimeout time.Duration // how long a caller waits for one response of the store; the default is 2 s
-	LeaseMargin      time.Duration // kept free at the end of a lease; the default is 2 s
-	RecoveryInterval time.Duration // between two searches for stalled operations; the default is 1 s
+	// CallTimeout is how long one call to the provider may take. The default is 10 s.
+	CallTimeout time.Duration
+	// FindTimeout is how long one lookup at the provider may take. By default, it equals CallTimeout.
+	FindTimeout time.Duration
+	// StoreCallTimeout is how long a caller waits for one response of the store. The default is 2 s.
+	StoreCallTimeout time.Duration
+	// LeaseMargin is the time that an owner keeps free at the end of its lease. The default is 2 s.
+	LeaseMargin time.Duration
+	// RecoveryInterval is the pause between two searches for operations whose lease has expired. The default is 1 s.
+	RecoveryInterval time.Duration
 
 	// FirstCallWithin is how soon a gate's first provider call must follow the admission. A gate that is later has the
-	// store confirm that it still owns the operation. The default is 1 s. With None, it asks the store before each call.
+	// store confirm that it still owns the operation. With None, it asks the store before each call. The default is 1 s.
 	FirstCallWithin time.Duration
-	// CallWithin is how soon each provider call must follow the owner's last question to the store. A store that responds
-	// more slowly stops all calls. The default is FirstCallWithin if you set that, and otherwise the part of a lease that
-	// is for the store: 14 s.
+	// CallWithin is how soon each provider call must follow the owner's last query of the store. A store that responds
+	// more slowly stops all calls. By default, it equals FirstCallWithin if you set that, and otherwise AdmissionBound +
+	// ReplicationWaitBound + 2 × StoreCallTimeout.
 	CallWithin time.Duration
 
-	AdmissionBound       time.Duration // the longest admission, enforced by the server; the default is 5 s
-	ReplicationWaitBound time.Duration // declared: the longest wait for a standby at a commit; the default is 5 s
-	ClockStepBound       time.Duration // declared: the largest step of the store's clock, also at a failover; the default is 5 s
+	// AdmissionBound is how long an admission may take. The database enforces it. The default is 5 s.
+	AdmissionBound time.Duration
+	// ReplicationWaitBound is the longest time that a commit waits for a standby. You declare it, and Pawl can't enforce
+	// it. The default is 5 s.
+	ReplicationWaitBound time.Duration
+	// ClockStepBound is the largest step of the store's clock, even at a failover. You declare it, and Pawl can't enforce
+	// it. The default is 5 s.
+	ClockStepBound time.Duration
 
-	ExecutionLease time.Duration // how long the first owner owns an operation; derived
-	RecoveryLease  time.Duration // how long recovery owns an operation; derived
-	CallWindow     time.Duration // no provider call starts later than this after the admission; derived
+	// ExecutionLease is how long the process that starts an operation owns it. By default, it is the shortest time that
+	// the constraints allow.
+	ExecutionLease time.Duration
+	// RecoveryLease is how long a process owns an operation that it took over. By default, it is the shortest time that
+	// the constraints allow.
+	RecoveryLease time.Duration
+	// CallWindow is how long after the admission a call to the provider may start. By default, it is ten minutes, or more
+	// if the leases need that.
+	CallWindow time.Duration
 
-	AdmissionLeeway  time.Duration // how long after its expiry a grant is still admitted; the default is 5 s
-	IssueSkew        time.Duration // how far an issuer's clock may be ahead of the store's; the default is 5 s
-	PurgeMargin      time.Duration // how much longer a row is kept than its grant can be admitted; the default is 30 s
-	MaxGrantLifetime time.Duration // the longest time from issue to expiry; the default is 30 days
-	RetainOperations time.Duration // how long a settled operation is kept; the default is 90 days; see also admin.RetainKeys
+	// AdmissionLeeway is how long after its expiry a grant can still be used. The default is 5 s.
+	AdmissionLeeway time.Duration
+	// IssueSkew is how far the clock of a grant's issuer may be ahead of the store's. The default is 5 s.
+	IssueSkew time.Duration
+	// PurgeMargin is the least time that an operation is kept after its grant could last be used. The default is 30 s.
+	// With longer bounds, it is twice AdmissionBound + ReplicationWaitBound + ClockStepBound.
+	PurgeMargin time.Duration
+	// MaxGrantLifetime is the longest time from a grant's issue to its expiry. The default is 30 days.
+	MaxGrantLifetime time.Duration
+	// RetainOperations is how long an operation is kept after its outcome. The default is 90 days. With admin.RetainKeys,
+	// a kind can forget its idempotency keys earlier.
+	RetainOperations time.Duration
 }
 
 // Kind are the timings of one kind of operation. Its handler returns them.
 type Kind struct {
-	CallTimeout time.Duration // zero is the store's CallTimeout
+	CallTimeout time.Duration // how long one call to the provider may take; the default is the store's CallTimeout
 	Provider    Provider
 }
 
@@ -149,7 +172,7 @@ func (t Timings) lastKeptCall(p Provider) time.Duration {
 	return p.KeepsKeysFor - t.CallTimeout - t.LeaseMargin - p.ClockDifference
 }
 
-// Rule is one rule between durations, with both values.
+// Rule is one constraint between durations, with both values.
 type Rule struct {
 	Text        string // such as "PurgeMargin > AdmissionBound + ReplicationWaitBound + ClockStepBound"
 	Left, Right time.Duration

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/pagetest"
+)
+
+// checkDemoInREADME compares the README's copy of the demo with what it printed, without times and process IDs. It
+// ignores the order of lines, because several processes print them.
+func checkDemoInREADME(t *testing.T, printed string) {
+	t.Helper()
+	varying := regexp.MustCompile(`(?m)^ *\d+\.\d s  |kill -9 \d+`)
+	// On a very slow machine, these lines can be missing, or read differently.
+	optional := regexp.MustCompile(`sees credit cr_2|sees a timeout|is already used`)
+	lines := func(text string) []string {
+		_, story, _ := strings.Cut(text, "1. Each server")
+		story, _, _ = strings.Cut(story, "```")
+		all := strings.Split(varying.ReplaceAllString(story, ""), "\n")
+		all = slices.DeleteFunc(all, optional.MatchString)
+		slices.Sort(all)
+		return slices.Compact(all)
+	}
+	if shown := lines(pagetest.Read(t, "../../README.md")); !slices.Equal(shown, lines(printed)) {
+		t.Errorf("README.md shows another output of the demo; copy this one:\n%s", printed)
+	}
+}
+
+func TestPageOfDurations(t *testing.T) {
+	lines := pagetest.Header("flag", "default", "meaning")
+	for _, command := range newParser(t.Context()).Model.Leaves(true) {
+		for _, flag := range command.Flags {
+			if flag.Target.Type() != reflect.TypeFor[time.Duration]() {
+				continue
+			}
+			initial := cmp.Or(flag.Default, "none")
+			if command.Name == "mcp" { // its zero values stand for the defaults, which the placeholders show
+				initial = flag.PlaceHolder
+			}
+			lines = append(lines, pagetest.Row(fmt.Sprintf("`pawl %s --%s`", command.Path(), flag.Name), initial, flag.Help))
+		}
+	}
+	pagetest.Check(t, "../../docs/reference/durations.md", "flags", lines)
+}

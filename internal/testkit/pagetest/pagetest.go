@@ -1,0 +1,73 @@
+// Package pagetest keeps the generated parts of the manual's pages up to date.
+package pagetest
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Read returns a file with the line ends of Unix.
+func Read(tb testing.TB, path string) string {
+	tb.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return strings.ReplaceAll(string(data), "\r\n", "\n")
+}
+
+// Part returns the lines of a page between <!-- name --> and <!-- end -->.
+func Part(tb testing.TB, path, name string) []string {
+	tb.Helper()
+	_, part, _ := split(tb, path, name)
+	return strings.Split(strings.TrimSuffix(part, "\n"), "\n")
+}
+
+// Check fails the test unless the part of a page has these lines. With PAWL_RENEW=1, it writes them instead.
+func Check(tb testing.TB, path, name string, lines []string) {
+	tb.Helper()
+	before, got, after := split(tb, path, name)
+	want := strings.Join(lines, "\n") + "\n"
+	if got == want {
+		return
+	}
+	if os.Getenv("PAWL_RENEW") != "1" {
+		present := strings.Split(got, "\n")
+		missing := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(present, line) })
+		tb.Errorf("the part %q of %s is stale; run make pages. It lacks %d lines:\n%s",
+			name, path, len(missing), strings.Join(missing, "\n"))
+		return
+	}
+	if err := os.WriteFile(path, []byte(before+want+after), 0o644); err != nil {
+		tb.Fatal(err)
+	}
+}
+
+// split returns a part, and the rest of its page on both sides. The rest has the two comments.
+func split(tb testing.TB, path, name string) (before, part, after string) {
+	tb.Helper()
+	const end = "<!-- end -->\n"
+	begin := "<!-- " + name + " -->\n"
+	before, rest, begun := strings.Cut(Read(tb, path), begin)
+	part, after, ended := strings.Cut(rest, end)
+	if !begun || !ended {
+		tb.Fatalf("%s has no part named %q", path, name)
+	}
+	return before + begin, part, end + after
+}
+
+// Header returns the first two lines of a table.
+func Header(columns ...string) []string {
+	return []string{Row(columns...), strings.Repeat("|---", len(columns)) + "|"}
+}
+
+// Row returns one line of a table.
+func Row(cells ...string) string {
+	line := "|"
+	for _, cell := range cells {
+		line += " " + strings.ReplaceAll(cell, "|", `\|`) + " |"
+	}
+	return line
+}

@@ -1,0 +1,76 @@
+package reference
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/pagetest"
+)
+
+const (
+	summaryPage      = root + "docs/performance.md"
+	measurementsPage = root + "docs/reference/measurements.md"
+)
+
+var (
+	source = regexp.MustCompile(`^\| (.*<!-- (.+) / (.+) -->) \|`)
+	figure = regexp.MustCompile(`<br>(\d+)/s<br>([\d.]+) · `)
+)
+
+// TestPageOfPerformance copies the summary's figures from the tables that one run of "make bench" has written. Each row of
+// the summary names its source in a comment: <!-- HEADING / ROW -->.
+func TestPageOfPerformance(t *testing.T) {
+	lines := pagetest.Header("", "one caller waits", "per second, 16 callers", "per second, 256 callers")
+	for _, line := range pagetest.Part(t, summaryPage, "figures")[2:] {
+		named := source.FindStringSubmatch(line)
+		if named == nil {
+			t.Fatalf("this row must name its source, as in <!-- HEADING / ROW -->: %s", line)
+		}
+		cells := measured(t, named[2], named[3])
+		lines = append(lines, pagetest.Row(named[1], rounded(t, cells[0][2])+" ms", rounded(t, cells[1][1]), rounded(t, cells[3][1])))
+	}
+	pagetest.Check(t, summaryPage, "figures", lines)
+
+	machine, _, _ := strings.Cut(pagetest.Part(t, measurementsPage, "machine")[0], ", github.com")
+	pagetest.Check(t, summaryPage, "machine", []string{sentence(machine)})
+}
+
+// measured returns the rate and the median time of one row, for 1, 16, 64, and 256 callers.
+func measured(t *testing.T, table, row string) [][]string {
+	t.Helper()
+	lines := strings.Split(pagetest.Read(t, measurementsPage), "\n")
+	start := slices.IndexFunc(lines, func(line string) bool { return line == "## "+table || line == "### "+table })
+	if start >= 0 {
+		for _, line := range lines[start+1:] {
+			if strings.HasPrefix(line, "#") {
+				break
+			}
+			if cells := figure.FindAllStringSubmatch(line, -1); strings.HasPrefix(line, "| "+row+" |") && len(cells) == 4 {
+				return cells
+			}
+		}
+	}
+	t.Fatalf("%s has no row %q in the table %q; correct the comment in %s", measurementsPage, row, table, summaryPage)
+	return nil
+}
+
+// rounded keeps two digits, because the next run would have others after them.
+func rounded(t *testing.T, number string) string {
+	t.Helper()
+	exact, err := strconv.ParseFloat(number, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	short, err := strconv.ParseFloat(strconv.FormatFloat(exact, 'g', 2, 64), 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := strconv.FormatFloat(short, 'f', -1, 64)
+	if short >= 1000 {
+		return text[:len(text)-3] + "," + text[len(text)-3:]
+	}
+	return text
+}
