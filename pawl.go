@@ -1,19 +1,22 @@
 // Package pawl lets an approval be used only once, and records the outcome of the approved action.
 //
-// A supervisor approves one refund, or a person approves one tool call of an AI agent. The caller then
-// runs the action under this approval. Whatever happens, such as a double click, a second server, a
-// restart, or a lost response, the action runs at most once under it, and every repeated request gets
-// the recorded operation.
+// A supervisor approves one refund, or a person approves one tool call of an AI agent. That becomes a
+// grant, under which the caller runs the action. The grant is used at most once, even after a double
+// click, a restart, or a lost response, and on any number of servers. Each repeat gets the operation,
+// which is the record of the action.
 //
 // To begin:
 //
-//  1. Open a store: package sqlitestore for one server, or package pgstore or mongostore for several.
+//  1. Open a store: package sqlitestore for one host, or package pgstore or mongostore for several.
 //  2. Write a type for what is approved, with a Kind method, and a type with a Perform method that calls
 //     the provider.
 //  3. Create a gate with [New] and [Handle].
-//  4. Call [Gate.Issue] when somebody approves, and [Gate.Execute] when the action should run.
+//  4. Call [Gate.Issue] when a person approves, and [Gate.Execute] when the action should run.
 //
 // If the error of Execute is nil, the action happened. Otherwise, its class says what to do next.
+//
+// To ask people for the approval, use package approvals. For an action that needs none, use a [Key].
+// https://github.com/pawl-go/pawl/blob/main/docs/concepts.md explains the words.
 package pawl
 
 import "github.com/pawl-go/pawl/driver"

@@ -1,7 +1,7 @@
 // Package mcpgate makes the tool calls of an MCP server wait until people approve them, and runs each approved call once. It is
 // middleware for the official Go SDK of MCP. The command pawl mcp does the same for a server in any language.
 //
-// A call is a request for approval of the kind "mcp.call". Its details have the members server, tool, and arguments. If people
+// A call is a request for approval of the kind "mcp.call". Its details have the fields server, tool, and arguments. If people
 // don't answer soon, the agent is told to call again. An identical call is the same request. An approved call runs also if the
 // agent has left, or after a restart. One caller's approved calls run one after another, in the order of asking.
 //
