@@ -42,6 +42,7 @@ func TestDemo(t *testing.T) {
 	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
 		t.Errorf("the demo left %v, %v", left, err)
 	}
+	checkDemoInREADME(t, string(out))
 }
 
 // TestServe_DevOutput: scripts read the URL and the token by their line and column.

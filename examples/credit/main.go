@@ -1,65 +1,42 @@
-// Command credit is the program of the README: one approval, one credit.
+// Command credit is the program of the README: one grant, one credit.
 package main
 
 import (
 	"context"
 	"fmt"
-	"log"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// Credit is what the supervisor approves and what the handler performs.
-type Credit struct {
-	Account string `json:"account"`
-	Amount  string `json:"amount"` // money is text
-}
+type Credit struct{ Account, Amount string } // what is approved
 
 func (Credit) Kind() string { return "credit.create" }
 
-// Billing performs credits.
-type Billing struct{}
-
-func (Billing) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
-	// Call your provider here, with c.OperationID as the idempotency key.
-	fmt.Printf("billing: credit %s to %s\n", c.Intent.Amount, c.Intent.Account)
-	return pawl.Succeeded("cr_8812"), nil // after an error, the outcome is unknown
+func (Credit) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
+	fmt.Println("billing:", c.Intent) // call your provider here, with c.OperationID as the idempotency key
+	return pawl.Succeeded("cr_8812"), nil
 }
 
 func main() {
-	if err := run(context.Background()); err != nil {
-		log.Fatal(err)
+	ctx := context.Background()
+	store := must(sqlitestore.Open(ctx, "pawl.db", nil)) // creates the store; in production, set MustExist
+	defer store.Close()
+	gate := must(pawl.New(ctx, store, &pawl.Config{StrictNames: true}, pawl.Handle(Credit{})))
+	defer gate.Close()
+
+	alice := pawl.Caller{Principal: "alice"}
+	credit := Credit{Account: "A-1187", Amount: "250.00"}
+	grant := must(gate.Issue(ctx, pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: credit}))
+	for click := 1; click <= 2; click++ { // Bob has approved once, and Alice clicks twice
+		op := must(gate.Execute(ctx, pawl.Request{Under: grant, Caller: alice}))
+		fmt.Printf("click %d: %s, %s\n", click, op.Status, op.Result)
 	}
 }
 
-func run(ctx context.Context) error {
-	store, err := sqlitestore.Open(ctx, "pawl.db", nil) // creates the store; in production, set MustExist
+func must[T any](value T, err error) T {
 	if err != nil {
-		return err
+		panic(err)
 	}
-	defer store.Close()
-	gate, err := pawl.New(ctx, store, &pawl.Config{StrictNames: true}, pawl.Handle(Billing{}))
-	if err != nil {
-		return err
-	}
-	defer gate.Close()
-
-	// Bob, a supervisor, approves one credit for Alice to use.
-	alice := pawl.Caller{Principal: "alice"}
-	credit := Credit{Account: "A-1187", Amount: "250.00"}
-	grant, err := gate.Issue(ctx, pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: credit})
-	if err != nil {
-		return err
-	}
-
-	// Alice clicks "Apply credit" twice.
-	for click := 1; click <= 2; click++ {
-		op, err := gate.Execute(ctx, pawl.Request{Under: grant, Caller: alice})
-		if err != nil {
-			return err
-		}
-		fmt.Printf("click %d: %s, %s\n", click, op.Status, op.Result)
-	}
-	return nil
+	return value
 }

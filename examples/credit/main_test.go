@@ -14,7 +14,7 @@ func TestREADME(t *testing.T) {
 		t.Error("the program in README.md differs from examples/credit/main.go")
 	}
 	t.Chdir(t.TempDir())
-	if first := output(t); !strings.Contains(readme, "```\n"+first+"```") {
+	if first := output(t); !strings.Contains(readme, "```text\n"+first+"```") {
 		t.Errorf("README.md shows another output than this:\n%s", first)
 	}
 	if again := output(t); strings.Contains(again, "billing") || !strings.Contains(again, "click 2: succeeded, cr_8812") {
