@@ -30,15 +30,15 @@ type sealedDesk = core.Sealed[*desk.Desk]
 
 // New returns a desk with the gate's store and limits. Give all instances the same rules.
 //
-// From then on, an action of the rules' kinds runs only under a grant from [Desk.Ask]: on all instances, and also after you delete
+// From then on, an action of the rules' kinds runs only under a grant from [Desk.Ask]: on all instances, and even after you delete
 // its rules, until [Release]. Keys and other grants are refused, also unused ones from before.
 //
-// A store's first rule permanently locks out versions of Pawl without approvals, also while they run. Upgrade all instances first.
+// A store's first rule permanently locks out versions of Pawl without approvals, even while they run. Upgrade all instances first.
 //
 // The error is ErrMisconfigured if a rule is invalid, or if the store lacks the tables for approvals.
 func New(ctx context.Context, gate *pawl.Gate, rules ...Rule) (*Desk, error) {
 	if gate == nil {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "the desk needs a gate")
+		return nil, driver.Errorf(driver.ErrMisconfigured, "approvals.New needs a gate")
 	}
 	var list []desk.Rule
 	for _, r := range rules {
@@ -79,7 +79,7 @@ type Request struct {
 	Wait   time.Duration // how long Ask waits for their answers; the default is not to wait
 }
 
-// Ask asks people to approve an action, and returns its grant if they did, also after the action has run.
+// Ask asks people to approve an action, and returns its grant if they did, even after the action has run.
 //
 // If the request has expired unapproved, or an operator invalidated all grants, Ask asks again. Earlier answers stay in the record,
 // and no longer count. If it was approved and didn't start in time, Ask revokes it, and the action needs a new ID.

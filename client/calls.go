@@ -62,7 +62,7 @@ func (c *Client) Execute(ctx context.Context, r pawl.Request) (pawl.Operation, e
 	return operation(ctx, r, c.server.Execute)
 }
 
-// Status returns the operation of a request, also after the grant expired. If err is nil, the action happened.
+// Status returns the operation of a request, even after the grant expired. If err is nil, the action happened.
 // See [pawl.Gate.Status].
 func (c *Client) Status(ctx context.Context, r pawl.Request) (pawl.Operation, error) {
 	return operation(ctx, r, c.server.Status)

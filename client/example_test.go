@@ -14,7 +14,7 @@ import (
 // Credit is what a supervisor approves and what the handler performs.
 type Credit struct {
 	Account string `json:"account"`
-	Amount  string `json:"amount"` // money is text
+	Amount  string `json:"amount"` // money is a string
 }
 
 func (Credit) Kind() string { return "credit.create" }

@@ -43,7 +43,7 @@ func (c *Client) AdmitTask(ctx context.Context, r pawl.Request, start bool) (Tas
 }
 
 // StartTask asks for permission to call the provider once, now. After an error, don't call it. After
-// ErrUnavailable, the permission can stand, so report pawl.NotSent.
+// ErrUnavailable, the store can have recorded the permission, so report pawl.NotSent.
 func (c *Client) StartTask(ctx context.Context, operationID, token string) (Task, error) {
 	return taskOf(c.server.StartTask(ctx, operationID, api.TaskStart{Token: token}))
 }

@@ -1,6 +1,6 @@
 package driver
 
-// HTTPStatus returns the HTTP status that stands for an error: 200 for nil, and 500 for an internal
+// HTTPStatus returns the HTTP status for an error: 200 for nil, and 500 for an internal
 // error.
 func HTTPStatus(err error) int {
 	status, _ := codes(err)

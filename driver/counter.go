@@ -18,7 +18,7 @@ type Counter interface {
 	// store's clock. Nothing gives a place back: it is free again after Place.Period.
 	//
 	// If the same ID has a place that it took less than a minute ago, TakePlace reports true, and that place's period starts
-	// again. Later, the ID needs another place, because it can stand for another action once its operation is purged.
+	// again. Later, the ID needs another place, because it can name another action once its operation is purged.
 	//
 	// Errors:
 	//   - ErrInvalid: Most or Period is out of range.

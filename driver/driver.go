@@ -291,10 +291,10 @@ type Facts struct {
 	Warnings  []string // what works less well than it could, each with what to change
 
 	Unsettled int           // operations without a final outcome
-	Waiting   int           // of these, operations that wait for a person
+	Waiting   int           // of these, operations that need a person
 	Stalled   int           // open operations that no process took over for ten RecoveryIntervals
 	Oldest    time.Duration // the age of the oldest unsettled operation
 
-	OldestWaiting time.Duration // the age of the oldest operation that waits for a person
+	OldestWaiting time.Duration // the age of the oldest operation that needs a person
 	OldestOpen    time.Duration // the age of the oldest open operation: one that is admitted or unknown; optional
 }

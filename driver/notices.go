@@ -7,7 +7,7 @@ import (
 
 // The events of operations that a receiver can be told.
 const (
-	EventWaiting            = "waiting"             // it waits for a person: the status is NeedsReconciliation or Conflict
+	EventWaiting            = "waiting"             // it needs a person: the status is NeedsReconciliation or Conflict
 	EventDuplicateSuspected = "duplicate_suspected" // it has a mark
 	EventSettled            = "settled"             // it has a final outcome, or its grant was revoked
 )
@@ -58,6 +58,6 @@ type Pacer interface {
 	// ChangePace calls decide with a receiver's state and the store's time, and stores the result, in one atomic write.
 	// The state is empty at first. If decide returns it unchanged, nothing is written.
 	//
-	// ChangePace may call decide more than once, and also after its caller has left. The last call counts. No purge deletes a state.
+	// ChangePace may call decide more than once, and even after its caller has left. The last call counts. No purge deletes a state.
 	ChangePace(ctx context.Context, receiver string, decide func(state string, now time.Time) string) error
 }

@@ -77,7 +77,7 @@ func (i Issuance) At(now time.Time, epoch int64) Grant {
 }
 
 // Position is a row's place in a list. Lists are sorted by time and then by ID, as bytes, the newest
-// first. The zero value stands before the first row.
+// first. The zero value comes before the first row.
 type Position struct {
 	At time.Time // CreatedAt of an operation, IssuedAt of a grant
 	ID OperationID

@@ -50,7 +50,7 @@ const largestToken = 256 << 10
 // the token has a claim with the whole name.
 type IdentityProvider struct {
 	Issuer   string // the claim iss of its tokens, compared byte by byte
-	Audience string // the claim aud has it; use a name that stands only for Pawl, because programs pass on tokens for others
+	Audience string // the claim aud has it; use a name that means only Pawl, because programs pass on tokens for others
 
 	// Keys is where the public keys are, as a JWK set: an https URL, or the path of a file.
 	//

@@ -2,7 +2,7 @@
 // middleware for the official Go SDK of MCP. The command pawl mcp does the same for a server in any language.
 //
 // A call is a request for approval of the kind "mcp.call". Its details have the fields server, tool, and arguments. If people
-// don't answer soon, the agent is told to call again. An identical call is the same request. An approved call runs also if the
+// don't answer soon, the agent is told to call again. An identical call is the same request. An approved call runs even if the
 // agent has left, or after a restart. One caller's approved calls run one after another, in the order of asking.
 //
 // The tool's handler finds the operation's ID in Params.Meta["pawl/operationId"]. Pass it to your provider as the idempotency key.
@@ -72,7 +72,7 @@ type Options struct {
 // The error is ErrMisconfigured if an option is invalid.
 func New(ctx context.Context, server *mcp.Server, gate *pawl.Gate, desk *approvals.Desk, o Options) (io.Closer, error) {
 	if gate == nil || desk == nil {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "mcpgate.New needs a gate and a desk")
+		return nil, driver.Errorf(driver.ErrMisconfigured, "mcpgate.New needs a gate and an approvals.Desk")
 	}
 	backend, err := toolcall.Local(ctx, gate, desk, o.shared())
 	if err != nil {

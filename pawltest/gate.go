@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// Gate is a gate on a new store in memory. The store's clock stands still until the test calls Advance.
+// Gate is a gate on a new store in memory. The store's clock doesn't move until the test calls Advance.
 type Gate struct {
 	*pawl.Gate
 	tb    testing.TB

@@ -31,7 +31,7 @@ type Subject struct {
 // wait for real timeouts.
 //
 // A scenario fails if the provider performed the action twice, or if the handler reported something that the provider's count contradicts.
-// The message quotes the line of the guide that helps. An operation that waits for a person is safe, so it is only logged.
+// The message quotes the line of the guide that helps. An operation that needs a person is safe, so it is only logged.
 //
 // Run makes the provider perform about 35 actions, and more if Perform sends several requests. Never use a production account.
 func Run(t *testing.T, setup func(t *testing.T) Subject) {

@@ -55,7 +55,7 @@ func TestHiddenCatalog(t *testing.T) {
 	mustAdmit(t, s, keyed(s))
 }
 
-// TestPoolerResets is the advice of docs/guides/same-transaction.md for custom settings that Pawl can't see.
+// TestPoolerResets is the advice of docs/reference/handlers.md for custom settings that Pawl can't see.
 func TestPoolerResets(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		s := via.open(t, Options{}, "pool_max_conns=2")
@@ -77,7 +77,7 @@ func TestReloadDuringFunction(t *testing.T) {
 	wantError(t, execute(running("SELECT 1 / (current_setting('work_mem') = '77kB')::int")), "")
 }
 
-// TestTriggerDefersAgain is the advice of docs/guides/same-transaction.md.
+// TestTriggerDefersAgain is the advice of docs/reference/handlers.md.
 func TestTriggerDefersAgain(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	p.exec(t, `CREATE TABLE credits (); CREATE TABLE heads (id int PRIMARY KEY); CREATE TABLE lines (id int REFERENCES heads INITIALLY DEFERRED);

@@ -58,7 +58,7 @@ func read(t *testing.T, path string) string {
 func TestMetricsOfFiles(t *testing.T) {
 	all := append(exported(), named(t, "../cmd/pawl/internal/server/monitor.go")...)
 	slices.Sort(all)
-	for _, path := range []string{monitoring + "dashboard.json", guides + "monitor.md"} {
+	for _, path := range []string{monitoring + "dashboard.json", "../docs/reference/metrics.md"} {
 		if diff := cmp.Diff(all, named(t, path)); diff != "" {
 			t.Errorf("%s doesn't have the metrics of this package (-package +file):\n%s", path, diff)
 		}
@@ -96,6 +96,20 @@ func TestAlertsAreExplained(t *testing.T) {
 			t.Errorf("%s has no heading for #%s", link[1], link[2])
 		}
 	}
+}
+
+func TestGuideConfiguresPrometheus(t *testing.T) {
+	folder := t.TempDir()
+	configuration := regexp.MustCompile("(?s) *rule_files:[^`]*").FindString(read(t, guides+"monitor.md"))
+	if configuration == "" {
+		t.Fatal("the guide has no configuration for Prometheus")
+	}
+	for name, text := range map[string]string{"prometheus.yml": configuration, "alerts.yaml": read(t, monitoring+"alerts.yaml")} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	promtool(t, "check", "config", filepath.Join(folder, "prometheus.yml"))
 }
 
 func promtool(t *testing.T, args ...string) {

@@ -16,9 +16,9 @@ import (
 // of Details are the places of members, such as data.refund.id. In a list, a number selects an item: refunds.0.id is the
 // ID of the first refund.
 type Fields struct {
-	OperationID string            // the idempotency key of the call; without this member, the webhook is ignored
+	OperationID string            // the idempotency key of the call; without this field, the webhook is ignored
 	Kind        string            // the kind of all these operations, such as refund.create
-	Details     map[string]string // each member of the details, and where the provider has it
+	Details     map[string]string // each field of the details, and where the provider has it
 
 	// Optional has the names in Details that an action can be without. If the webhook has no value or null for such a detail,
 	// it reports an action without that detail.
@@ -39,7 +39,7 @@ type Fields struct {
 	For map[string]string
 }
 
-// Read returns the observation. If the status is final and one of the other members is missing, the error is
+// Read returns the observation. If the status is final and one of the other fields is missing, the error is
 // ErrInvalid.
 func (f Fields) Read(body []byte) (pawl.Observation, error) {
 	body = place.Unmarked(body)
@@ -76,7 +76,7 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 		caller[part] = find(at)
 	}
 	if missing != "" {
-		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body has no member %s", missing)
+		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body has no field %s", missing)
 	}
 	raw, err := json.Marshal(details)
 	if err == nil {

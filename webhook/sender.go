@@ -114,7 +114,7 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	if o.Approvals != nil {
 		d := core.Unseal(o.Approvals)
 		if d == nil || d.Notices().StoreID() != store.Identity().StoreID {
-			return nil, misconfigured("Approvals must be a desk that approvals.New has created on the sender's store")
+			return nil, misconfigured("Approvals must be a value that approvals.New has created on the sender's store")
 		}
 		s.requests = d.Notices()
 	}

@@ -30,7 +30,7 @@ type Verifier func(h http.Header, body []byte) error
 //   - svix-signature: the same, with the headers svix-id and svix-timestamp.
 //   - Stripe-Signature: that of Stripe.
 //   - any other, such as GitHub's X-Hub-Signature-256 or Shopify's X-Shopify-Hmac-Sha256: the HMAC-SHA-256 of the body, in
-//     hexadecimal or base64, also after sha256=.
+//     hexadecimal or base64, with or without sha256= before it.
 //
 // While you replace a secret, pass both. If there is none, or if one can't be used, the error is ErrMisconfigured.
 func Signature(header string, secrets ...string) (Verifier, error) {

@@ -7,7 +7,7 @@
 //	http.Handle("POST /webhooks/payments", webhook.New(gate, verify, read, nil))
 //
 // The function read returns what a webhook says, as a [pawl.Observation]. For a program without code of its own for
-// that, [Fields] finds it by the names of JSON members.
+// that, [Fields] finds it by the names of JSON fields.
 //
 // In the other direction, a [Sender] tells your own systems what needs attention.
 package webhook

@@ -46,5 +46,5 @@ func (c *benchCommand) Run(ctx context.Context) error {
 		rows = append(rows, []string{fmt.Sprint(r.Callers), fmt.Sprint(r.Rate), fmt.Sprintf("%.2f ms", r.P50), fmt.Sprintf("%.2f ms", r.P99)})
 	}
 	return c.print(v, append(rows, nil, []string{v.Alone}, []string{v.Together},
-		[]string{fmt.Sprintf("Each of %d operations was performed once, also if all callers sent the same request.", v.Operations)}))
+		[]string{fmt.Sprintf("Each of %d operations was performed once, even if all callers sent the same request.", v.Operations)}))
 }

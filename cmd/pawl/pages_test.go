@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -68,14 +68,18 @@ func TestConfigurePage(t *testing.T) {
 
 // TestDeployPage does what the page says, with two servers on one host.
 func TestDeployPage(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		needtest.Missing(t, "only Linux trusts the certificate in SSL_CERT_FILE")
+	}
 	all := steps(t, "deploy.md")
 	database := pgtest.Start(t, pgtest.Newest(t), nil)
 	first := &deployment{T: t, folder: t.TempDir()}
 	second := &deployment{T: t, folder: first.folder}
 	first.certify()
+	t.Setenv("SSL_CERT_FILE", filepath.Join(first.folder, "tls.crt"))
 	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
 	t.Setenv("PAWL_MONITORING_LISTEN", "127.0.0.1:0")
-	var statuses []string
+	credits := 0
 	for _, step := range all {
 		switch text := step[1]; {
 		case step[0] == "sql":
@@ -90,15 +94,11 @@ func TestDeployPage(t *testing.T) {
 			second.start()
 		case strings.Contains(text, "check --ready"): // start waits, and the port is random
 		default:
-			out := first.run(strings.NewReplacer(
-				"https://pawl-1.example.com:7295", first.url, "https://$host.example.com:7295", "$host",
-				"in pawl-1 pawl-2", "in "+first.url+" "+second.url, "curl ", "curl --insecure ").Replace(text))
-			for _, status := range regexp.MustCompile(`(?m) (\d{3})$`).FindAllStringSubmatch(out, -1) {
-				statuses = append(statuses, status[1])
-			}
+			here := strings.NewReplacer("https://pawl-1.example.com:7295", first.url, "https://pawl-2.example.com:7295", second.url)
+			credits += strings.Count(first.run(here.Replace(text)), "credited\n")
 		}
 	}
-	if want := []string{"201", "201", "409"}; !slices.Equal(statuses, want) {
-		t.Errorf("the statuses are %v, want %v", statuses, want)
+	if credits != 1 {
+		t.Errorf("the action ran %d times, want once", credits)
 	}
 }

@@ -13,7 +13,7 @@ type retainKeysCommand struct {
 	storeFlags
 	actor
 	Kind      string        `arg:"" help:"The kind of action. That of the Idempotency-Key middleware is http.request."`
-	Retention time.Duration `arg:"" help:"How long its operations under keys are kept after their outcome, such as 24h. 0 stands for RetainOperations."`
+	Retention time.Duration `arg:"" help:"How long its operations under keys are kept after their outcome, such as 24h. 0 means RetainOperations."`
 }
 
 // Run sets the retention. Instances can keep running.

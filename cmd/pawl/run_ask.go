@@ -33,7 +33,7 @@ func (c *runCommand) describe() error {
 	intent, err := rules.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
 	var members map[string]json.RawMessage
 	if err != nil || json.Unmarshal([]byte(intent.Details), &members) != nil || members["command"] != nil {
-		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "with --ask, the member command of --details is for the command itself; use another name"))
+		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "with --ask, the field command of --details is for the command itself; use another name"))
 	}
 	members["command"], _ = json.Marshal(c.Command)
 	details, _ := json.Marshal(members)

@@ -9,14 +9,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Operations of the store {{ $labels.realm }} wait for a person ({{ $value }}): find out whether the action happened, and record it."
+          summary: "Operations of the store {{ $labels.realm }} need a person ({{ $value }}): find out whether the action happened, and record it."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/resolve-operations.md
 
       - alert: PawlOperationWaitsTooLong
         expr: max by (realm) (pawl_operations_waiting_oldest_seconds) > 86400
         labels: {severity: critical}
         annotations:
-          summary: "An operation of the store {{ $labels.realm }} still waits for a person, {{ $value | humanizeDuration }} after it was started."
+          summary: "An operation of the store {{ $labels.realm }} still needs a person, {{ $value | humanizeDuration }} after it was started."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/resolve-operations.md
 
       - alert: PawlDuplicateSuspected

@@ -20,7 +20,7 @@ import (
 // Refund is what a supervisor approves.
 type Refund struct {
 	Order  string `json:"order"`
-	Amount string `json:"amount"` // money is text
+	Amount string `json:"amount"` // money is a string
 }
 
 func (Refund) Kind() string { return "refund.create" }

@@ -116,7 +116,7 @@ func (s *Session) caller(right string, named *api.Caller) (driver.Caller, error)
 		return caller, driver.Errorf(driver.ErrRefused, "this credential can't name a caller; leave it out, or use a credential with the right %s", OnBehalf)
 	}
 	if caller.Principal == "" {
-		return caller, invalid("name the user: in the member caller, in the header Pawl-Principal, or on a command line with --by or --for")
+		return caller, invalid("name the user: in the field caller, in the header Pawl-Principal, or on a command line with --by or --for")
 	}
 	return rules.NormalCaller(caller)
 }

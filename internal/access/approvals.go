@@ -199,7 +199,7 @@ func (s *Session) CountReviews(ctx context.Context, f approvals.Filter, named *a
 func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review, error) {
 	d, by, err := s.atDesk(Approve, body.Caller)
 	if err != nil || body.Approve == nil {
-		return approvals.Review{}, cmp.Or(err, invalid("the member approve must be true or false"))
+		return approvals.Review{}, cmp.Or(err, invalid("the field approve must be true or false"))
 	}
 	answered, err := d.Answer(ctx, by, body.Seen, body.Why, *body.Approve)
 	r := s.review(answered, body.Caller)

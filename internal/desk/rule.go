@@ -129,7 +129,7 @@ func (r rule) fits(other rule) error {
 	switch {
 	case r.Kind != other.Kind:
 	case limited && (r.Amount != other.Amount || r.Currency != other.Currency):
-		return fmt.Errorf("the rule %q reads other members; all limits of a kind must name the same amount and currency", other)
+		return fmt.Errorf("the rule %q reads other fields; all limits of a kind must name the same amount and currency", other)
 	case limited && r.unit != other.unit:
 	case r.compare(other) == 0:
 		return fmt.Errorf("the rule %q is for the same actions; keep one", other)
@@ -176,7 +176,7 @@ func (all ruleSet) hint(i driver.Intent) (text string) {
 		case r.amountIn(i.Details) != nil:
 			return ""
 		default:
-			text = fmt.Sprintf("; no limit applies, because the members %q and %q of the details don't have the form and the currency of a limit such as %q", r.Amount, r.Currency, r.UpTo)
+			text = fmt.Sprintf("; no limit applies, because the fields %q and %q of the details don't have the form and the currency of a limit such as %q", r.Amount, r.Currency, r.UpTo)
 		}
 	}
 	return text

@@ -77,5 +77,5 @@ func ExplainTypes(err error, a, ofA, b, ofB string) error {
 	if member == "" {
 		return err
 	}
-	return fmt.Errorf("the member %s is %s in %s, and %s in %s: %w", Quoted(member), inA, ofA, inB, ofB, err)
+	return fmt.Errorf("the field %s is %s in %s, and %s in %s: %w", Quoted(member), inA, ofA, inB, ofB, err)
 }

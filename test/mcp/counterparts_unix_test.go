@@ -173,7 +173,7 @@ func TestRealOAuthBridge(t *testing.T) {
 		w.target = []string{"--url", address}
 		w.has(w.proxy().greet(), "HTTP status 401", "mcp-remote")
 
-		guide := string(must(os.ReadFile("../../docs/guides/agents.md")))
+		guide := string(must(os.ReadFile("../../docs/reference/mcp-proxy.md")))
 		command := regexp.MustCompile(`-- (npx -y mcp-remote\S*) https://`).FindStringSubmatch(guide)[1]
 		w.useNpx(packages, append(strings.Fields(command), address)...)
 		w.env = append(w.env, "MCP_REMOTE_CONFIG_DIR="+w.TempDir(), "BROWSER=true") // the test is the browser

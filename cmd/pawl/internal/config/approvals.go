@@ -13,8 +13,8 @@ import (
 type Rule struct {
 	Kind         string        `yaml:"kind" help:"The kind of action."`
 	UpTo         string        `yaml:"up_to,omitempty" help:"The largest amount, such as 500.00 USD, or 50000 USD in cents. The default is any amount."`
-	Amount       string        `yaml:"amount,omitempty" help:"The member of the details that has the amount, such as refund.cents. The default is amount."`
-	Currency     string        `yaml:"currency,omitempty" help:"The member of the details that has the currency. The default is currency."`
+	Amount       string        `yaml:"amount,omitempty" help:"The field of the details that has the amount, such as refund.cents. The default is amount."`
+	Currency     string        `yaml:"currency,omitempty" help:"The field of the details that has the currency. The default is currency."`
 	Free         bool          `yaml:"free,omitempty" help:"A request is approved immediately, and recorded."`
 	People       uint          `yaml:"people,omitempty" help:"How many different people must approve, at most 10. The default is 1."`
 	Role         string        `yaml:"role,omitempty" help:"The role that each of them needs, as a scope, or from people or roles. By default, each person of the tenant with the right approve can answer."`

@@ -32,7 +32,7 @@ type Config struct {
 	StorePasswordFile string `yaml:"store_password_file,omitempty" help:"The file with the password for PostgreSQL or MongoDB."`
 	Schema            string `yaml:"schema,omitempty" help:"The schema with the store's tables in PostgreSQL, or its collection in MongoDB. The default is pawl."`
 
-	StrictNames bool `yaml:"strict_names,omitempty" help:"Refuse each new key or approval's ID that has something invisible at an end, or isn't in Unicode's form NFC. Recommended. The default is false."`
+	StrictNames bool `yaml:"strict_names,omitempty" help:"Refuse each new idempotency key or grant's ID that has something invisible at an end, or isn't in Unicode's form NFC. Recommended. The default is false."`
 	StrictKinds bool `yaml:"strict_kinds,omitempty" help:"Refuse each kind of action that isn't in kinds or approvals, so that a mistyped kind can't run without its rule. Recommended. The default is false."`
 
 	Listen         string `yaml:"listen" help:"The address of the HTTP API. The default is 127.0.0.1:7295."`
@@ -95,12 +95,12 @@ type Credential struct {
 type Limits struct {
 	Tenants []string `yaml:"tenants,omitempty" help:"The only tenants that the credential can see. The default is all."`
 	Kinds   []string `yaml:"kinds,omitempty" help:"The only kinds of action that the credential can see. The default is all."`
-	Issuers []string `yaml:"issuers,omitempty" help:"The only issuers of grants that the credential can see. An empty text stands for idempotency keys. The default is all."`
+	Issuers []string `yaml:"issuers,omitempty" help:"The only issuers of grants that the credential can see. An empty string means idempotency keys. The default is all."`
 }
 
 // IdentityProvider is an identity provider whose tokens are accepted. See package jwtauth.
 type IdentityProvider struct {
-	Audience   string                     `yaml:"audience" help:"The audience that a token must name. Use one that stands only for Pawl."`
+	Audience   string                     `yaml:"audience" help:"The audience that a token must name. Use one that means only Pawl."`
 	Keys       string                     `yaml:"keys" help:"The https URL or the file of the provider's public keys."`
 	User       string                     `yaml:"user,omitempty" help:"The claim with the user's ID. The default is sub."`
 	Tenant     string                     `yaml:"tenant,omitempty" help:"The claim with the user's tenant. By default, there are no tenants."`
@@ -149,13 +149,13 @@ type Webhook struct {
 	SecretFile      string            `yaml:"secret_file" help:"The file with the secret from the provider's settings. While you replace a secret, it can have both, one a line."`
 	OperationID     string            `yaml:"operation_id" help:"Where the operation's ID is, which was the idempotency key of the call."`
 	Kind            string            `yaml:"kind" help:"The kind of action."`
-	Details         map[string]string `yaml:"details,omitempty" help:"Each member of the action's details, and where it is."`
+	Details         map[string]string `yaml:"details,omitempty" help:"Each field of the action's details, and where it is."`
 	Optional        []string          `yaml:"optional,omitempty" help:"The names in details that an action can be without."`
 	Nested          bool              `yaml:"nested,omitempty" help:"A dot in a name of details leads into an object, as in amount.value."`
 	Status          string            `yaml:"status" help:"Where the status is."`
 	Succeeded       []string          `yaml:"succeeded" help:"The statuses that mean that the action happened."`
 	Failed          []string          `yaml:"failed,omitempty" help:"The statuses that mean that nothing happened and nothing will."`
-	Result          string            `yaml:"result,omitempty" help:"Where the same text is that your program reports as the result."`
+	Result          string            `yaml:"result,omitempty" help:"Where the string is that your program reports as the result."`
 	For             map[string]string `yaml:"for,omitempty" help:"Each part of the caller that the provider sends back, and where it is: principal, tenant, identity_provider, scopes, or generation. A webhook for another caller settles nothing."`
 }
 

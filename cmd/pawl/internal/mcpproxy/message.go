@@ -66,7 +66,7 @@ func parse(b []byte, o json.Options) (m message, err error) {
 	}
 	err = json.Unmarshal(b, &m, o)
 	if wrong, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		text := fmt.Sprintf("pawl: a message must be valid JSON without duplicate members; see byte %d", wrong.ByteOffset)
+		text := fmt.Sprintf("pawl: a message must be valid JSON without duplicate fields; see byte %d", wrong.ByteOffset)
 		return salvage(b), &toolcall.Error{Code: toolcall.CodeParse, Message: text}
 	}
 	if err != nil || m.Version != "2.0" || (m.Method == "") == (m.Result == nil && m.Error == nil) || m.isRequest() && !isID(m.ID) {
@@ -88,7 +88,7 @@ func fromClient(b []byte) (message, error) {
 	}
 	for member := range m.Params {
 		if member != "name" && resembles(member, "name") {
-			return m, invalid("a call must name its tool once, in the member name")
+			return m, invalid("a call must name its tool once, in the field name")
 		}
 	}
 	if name := toolcall.Read[string](m.Params["name"]); m.Method != "tools/call" || m.ID == nil || name == "" {
