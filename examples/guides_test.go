@@ -8,11 +8,16 @@ import (
 	"testing"
 )
 
-// A guide's Go code is from the Go files that the guide links to. Lines between can be left out.
+// A page's Go code is from the Go files that the page links to. Outside the guides, it can also be from snippets_test.go.
+// Lines between can be left out.
 func TestGuides(t *testing.T) {
-	guides, err := filepath.Glob("../docs/guides/*.md")
-	if err != nil || len(guides) == 0 {
-		t.Fatalf("found %d guides, and the error %v", len(guides), err)
+	var guides []string
+	for _, pattern := range []string{"../docs/*.md", "../docs/*/*.md"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("found %d pages, and the error %v", len(found), err)
+		}
+		guides = append(guides, found...)
 	}
 	link := regexp.MustCompile(`\]\((\S+\.go)\)`)
 	snippet := regexp.MustCompile("(?s)```go\n(.*?)```")
@@ -20,6 +25,9 @@ func TestGuides(t *testing.T) {
 	for _, guide := range guides {
 		text := read(t, guide)
 		var program string
+		if filepath.Base(filepath.Dir(guide)) != "guides" {
+			program = read(t, "snippets_test.go")
+		}
 		for _, from := range link.FindAllStringSubmatch(text, -1) {
 			program += read(t, filepath.Join(filepath.Dir(guide), from[1]))
 		}

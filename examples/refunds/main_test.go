@@ -8,13 +8,17 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
@@ -116,15 +120,23 @@ func TestEveryClickIsDoubled(t *testing.T) {
 
 // The program runs as the guide says, and ends when it is interrupted.
 func TestRun(t *testing.T) {
+	needtest.Programs(t, "sh", "curl")
 	free, err := net.Listen("tcp", "localhost:0")
 	if err != nil || free.Close() != nil {
 		t.Fatal(err)
 	}
 	address := free.Addr().String()
 	path := filepath.Join(t.TempDir(), "refunds.db")
-	if err := sqlitestore.Migrate(t.Context(), path, nil); err != nil {
+	guide, err := os.ReadFile("../../docs/guides/getting-started.md")
+	if err != nil {
 		t.Fatal(err)
 	}
+	// The second command has a fixed port, so the test calls its function.
+	start := regexp.MustCompile(`(go run \./cmd/pawl .*)\s+go run \./examples/refunds\n`).FindSubmatch(guide)
+	if start == nil {
+		t.Fatal("the guide doesn't create the store and start the program")
+	}
+	shell(t, strings.ReplaceAll(string(start[1]), "refunds.db", path))
 	ctx, interrupt := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx, address, path) }()
@@ -139,14 +151,33 @@ func TestRun(t *testing.T) {
 			_ = c.Close()
 		}
 	}
-	if status, body := click(t, "bob", "http://"+address+"/approvals/42", `{"agent":"alice","refund":{"order":"1187","amount":"250.00"}}`); status != http.StatusNoContent {
-		t.Errorf("the approval was answered with %d: %s", status, body)
+	var responses []string
+	for _, line := range regexp.MustCompile(`\$ (curl .*)`).FindAllStringSubmatch(string(guide), -1) {
+		if response := shell(t, strings.ReplaceAll(line[1], "localhost:8080", address)); response != "" {
+			responses = append(responses, response)
+		}
 	}
-	if status, body := click(t, "alice", "http://"+address+"/refunds/42", ""); status != http.StatusOK || !strings.Contains(body, `"status":"succeeded"`) {
-		t.Errorf("the refund was answered with %d: %s", status, body)
+	shown := regexp.MustCompile(`\{"id":.*"succeeded".*`).FindString(string(guide))
+	want := regexp.MustCompile(regexp.MustCompile(`6b310d02|…`).ReplaceAllString(regexp.QuoteMeta(shown), ".*"))
+	if len(responses) != 2 || responses[0] != responses[1] || shown == "" || !want.MatchString(responses[0]) {
+		t.Errorf("got the responses %q, want %s twice", responses, shown)
 	}
 	interrupt()
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
+}
+
+// shell runs a line in the root of the repository, and returns its output.
+func shell(t *testing.T, line string) string {
+	t.Helper()
+	var problem strings.Builder
+	command := exec.CommandContext(t.Context(), "sh", "-c", line)
+	command.Dir = "../.."
+	command.Stderr = &problem
+	out, err := command.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", line, err, &problem)
+	}
+	return string(out)
 }

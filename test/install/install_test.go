@@ -60,6 +60,7 @@ func TestREADME(t *testing.T) {
 	if version := user.run(filepath.Join(gopath, "bin", "pawl"), "--version"); !strings.Contains(version, commit) {
 		t.Errorf("pawl --version prints %q, want the version of commit %s", version, commit)
 	}
+	user.follow(repository.read("docs/operating/install.md"), "Binary")
 	if printed, shown := user.follow(readme, "The first program"); printed != shown || shown == "" {
 		t.Errorf("the last step prints\n%s\nbut the README shows\n%s", printed, shown)
 	}

@@ -42,3 +42,18 @@ func manual(files []*file, report report) {
 		}
 	}
 }
+
+// plainWords finds the code's own words on users' pages, and phrases that an American engineer wouldn't use.
+// Code and the targets of links can have them.
+func plainWords(files []*file, report report) {
+	forbidden := regexp.MustCompile(`(?i)\b(doors?|desks?|twins?|stands|capability|capabilities` +
+		`|also\s+(if|after|while|when)|(un)?used\s+approvals?)\b`)
+	for _, f := range files {
+		if !f.forUsers() {
+			continue
+		}
+		for _, found := range forbidden.FindAllString(link.ReplaceAllString(code.ReplaceAllString(f.text, "…"), "]"), -1) {
+			report(f.path, "%q", found)
+		}
+	}
+}
