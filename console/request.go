@@ -14,9 +14,10 @@ import (
 
 type requestPage struct {
 	review
-	Follows  followed
-	Previous *review // the request that the person has just answered or skipped
-	Steps    []step
+	Follows   followed
+	Previous  *review // the request that the person has just answered or skipped
+	Steps     []step
+	StoppedBy string // empty unless the person may know it
 }
 
 // readRequest returns the request that the address names.
@@ -58,6 +59,10 @@ func request(v *visit) error {
 	if err != nil {
 		return err
 	}
+	p.StoppedBy, err = v.whoStopped(r)
+	if err != nil {
+		return err
+	}
 	p.Previous, err = v.readOther(v.Value("previous")) // the store says what the answer was, so a link can't claim one
 	if err != nil {
 		return err
@@ -70,6 +75,26 @@ func request(v *visit) error {
 	tone := r.State().Tone
 	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off"
 	return v.show("request", "Request for approval", p)
+}
+
+// whoStopped returns who revoked a request's ID. Only the operation's history has that, so it needs the right audit.
+func (v *visit) whoStopped(r review) (string, error) {
+	if !r.Stopped() || !v.May(access.Audit) {
+		return "", nil
+	}
+	story, err := v.session.Story(v.ctx, r.OperationID)
+	if errors.Is(err, driver.ErrNotFound) { // a person can answer for a tenant whose operations they can't read
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	for _, e := range story.Events {
+		if e.What == "revoked" {
+			return e.Source, nil
+		}
+	}
+	return "", nil
 }
 
 // followed is the earlier tool call that a request names. It is zero if the person can't read that call.

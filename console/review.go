@@ -59,7 +59,19 @@ func (r review) HasPast() bool { return len(r.Events) > 1+len(r.Answers()) }
 // Urgent reports whether little time is left for an answer.
 func (r review) Urgent(now time.Time) bool { return r.AnswerBy.Sub(now) < 10*time.Minute }
 
-func (r review) State() state { return requestState(r.Status) }
+// Stopped reports whether the request ended by a revocation. Its status is then that of one that the asker withdrew.
+func (r review) Stopped() bool {
+	byAsker := slices.ContainsFunc(r.Events, func(e admin.Event) bool { return e.What == rules.EntryWithdrawn })
+	return r.Status == rules.RequestWithdrawn && len(r.Events) > 0 && !byAsker
+}
+
+func (r review) State() state {
+	s := requestState(r.Status)
+	if r.Stopped() {
+		s.Word = "stopped"
+	}
+	return s
+}
 
 func requestState(status string) state {
 	switch status {

@@ -5,9 +5,11 @@ import (
 	"html"
 	"html/template"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -60,6 +62,36 @@ func (v *visit) Amount(r review) template.HTML {
 		return ""
 	}
 	return amount{Number: r.Amount, Currency: r.Currency}.HTML()
+}
+
+// RuleOf returns a request's rule. If the sentence formats the rule's amount as cents, the limit gets the same format.
+func (v *visit) RuleOf(r approvals.Review) string {
+	start := r.Kind + " up to "
+	rest, limited := strings.CutPrefix(r.Rule, start)
+	limit, needs, complete := strings.Cut(rest, ": ")
+	if !limited || !complete || r.Amount == "" {
+		return r.Rule
+	}
+	// A review doesn't name the field that the rule read. That field is certain only if no other one has its value.
+	fields := fieldsOf(string(r.Details))
+	read := slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return f.Value != r.Amount })
+	if len(read) != 1 {
+		return r.Rule
+	}
+	number, currency, _ := strings.Cut(limit, " ")
+	for _, name := range placeholder.FindAllString(v.c.options.Sentences[r.Kind], -1) {
+		name = strings.Trim(name, "{}")
+		f, ok := parseAmountFormat(name)
+		if !ok || !f.minor || f.amount != read[0].Name {
+			continue
+		}
+		asked, _ := amountOf(name, fields)
+		sameCurrency := strings.EqualFold(currency, asked.Currency) || currency == "" && fixedCurrency.MatchString(f.currency)
+		if most := f.format(number, asked.Currency); asked.Formatted && sameCurrency && most.Formatted {
+			return start + most.Number + " " + most.Currency + ": " + needs
+		}
+	}
+	return r.Rule
 }
 
 // subjectOf returns how a sentence begins, and the fields that follow. Many tools share a kind, so a tool call names its tool.

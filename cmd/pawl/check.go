@@ -125,6 +125,7 @@ func (c *checkCommand) try(ctx context.Context, f *driver.Facts, counted func(ac
 		if _, err := access.CanAdmit(ctx, s); err != nil {
 			return err
 		}
+		warnOfRejections(ctx, s, f)
 		countNames(ctx, s, f)
 		backlog, err := access.CountBacklog(ctx, s, 24*time.Hour)
 		if err != nil {
@@ -134,6 +135,18 @@ func (c *checkCommand) try(ctx context.Context, f *driver.Facts, counted func(ac
 		}
 		return access.DescribeRetentions(ctx, s, f)
 	}), nil
+}
+
+// warnOfRejections adds a warning for each kind whose operations wait for working credentials.
+func warnOfRejections(ctx context.Context, s driver.Store, f *driver.Facts) {
+	rejections, err := access.FindRejections(ctx, s)
+	if err != nil {
+		f.Warnings = append(f.Warnings, "the reasons of unsettled operations can't be read: "+err.Error())
+	}
+	for _, r := range rejections {
+		f.Warnings = append(f.Warnings, fmt.Sprintf("the provider's credentials for %q didn't work at the last attempt of "+
+			"the operation %s; write a valid secret into its file, which needs no restart", r.Kind, r.Operation))
+	}
 }
 
 // countNames adds warnings about keys and approvals' IDs that can look like others.

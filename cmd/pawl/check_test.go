@@ -47,6 +47,23 @@ func TestCheck_OtherSecret(t *testing.T) { // [A2]
 	ends(t, store, "migrate", 78, "the migration is complete", "secret")
 }
 
+func TestCheck_RejectedCredentials(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pawl.db")
+	store := "sqlite:" + path
+	ends(t, store, "migrate", 0)
+	ends(t, store, admitKey, 0)
+	db, err := sql.Open("sqlite", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	const reason = "the HTTP status 401; an operator must correct the credentials, which needs no restart"
+	if _, err := db.ExecContext(t.Context(), "UPDATE pawl_operations SET reason = ?", reason); err != nil {
+		t.Fatal(err)
+	}
+	ends(t, store, "check", 0, "the provider's credentials for", "write a valid secret")
+}
+
 func TestCheck_Postgres(t *testing.T) {
 	t.Parallel()
 	primary := pgtest.Start(t, pgtest.Newest(t), nil)

@@ -13,6 +13,7 @@ type Unsettled struct {
 	NeedPerson, InProgress int
 	Oldest                 time.Duration // the age of the oldest that needs a person
 	Cut                    bool          // there are more than were counted
+	Rejections             []Rejection   // their operations count as in progress, because Pawl keeps trying
 }
 
 // Unsettled counts the operations of the views NeedsPerson and InProgress.
@@ -21,7 +22,9 @@ func (s *Session) Unsettled(ctx context.Context) (u Unsettled, err error) {
 	if err != nil {
 		return u, err
 	}
+	open := openByKind{}
 	end, err := s.scan(ctx, Query{View: NeedsPerson}, func(b driver.Brief) bool {
+		open.add(b)
 		if s.viewOf(b, now) == NeedsPerson {
 			u.NeedPerson, u.Oldest = u.NeedPerson+1, now.Sub(b.At)
 		} else {
@@ -29,7 +32,11 @@ func (s *Session) Unsettled(ctx context.Context) (u Unsettled, err error) {
 		}
 		return true
 	})
+	if err != nil {
+		return u, err
+	}
 	u.Cut = end != nil
+	u.Rejections, err = open.rejections(ctx, s.gates.store)
 	return u, err
 }
 

@@ -15,6 +15,7 @@ import (
 // The states of a row, besides InProgress, the statuses that aren't open, and those of rules.GrantStatus.
 const (
 	Stalled      = "stalled"      // no process takes it over
+	Rejected     = "rejected"     // the provider's credentials don't work; only a Story has this state
 	Twice        = "twice"        // two successes with different results
 	Mismatched   = "mismatched"   // settled, and a success for another intent or caller
 	Reversed     = "reversed"     // the provider reported a failure after its success
@@ -130,6 +131,9 @@ func (s *Session) Story(ctx context.Context, operationID string) (Story, error) 
 	if k.Operation == nil {
 		story.Events, story.Revocation = approvalOf(k), s.revocationOf(*k.Grant)
 		return story, nil
+	}
+	if story.State == InProgress && rules.WaitsForCredentials(*k.Operation) {
+		story.State = Rejected
 	}
 	can := func(outcome rules.OutcomeType) bool {
 		_, refused := s.caller(Operate, nil)

@@ -57,3 +57,6 @@ const beforeProviderID = "; the provider's ID is "
 
 // noOutcomeYet begins the reason of an operation whose provider last said that the action is pending.
 const noOutcomeYet = "the provider has no final outcome yet"
+
+// CredentialsAdvice is in the reason of an operation whose last attempt failed because of the provider's credentials.
+const CredentialsAdvice = "; an operator must correct the credentials, which needs no restart"

@@ -3,6 +3,8 @@ package rules
 import (
 	"regexp"
 	"strings"
+
+	"github.com/pawl-go/pawl/driver"
 )
 
 // This file keeps the provider's own ID for an action that is pending. Released tables have no column for it, so it is at the
@@ -44,6 +46,11 @@ func Pending(note string) string { return joined(noOutcomeYet, note) }
 // isPending reports whether the provider named its ID, and last said that the action is pending.
 func isPending(reason string) bool {
 	return ProviderID(reason) != "" && strings.HasPrefix(reason, noOutcomeYet)
+}
+
+// WaitsForCredentials reports whether an open operation can't go on until an operator corrects the provider's credentials.
+func WaitsForCredentials(o driver.Operation) bool {
+	return o.Status.Open() && strings.Contains(o.Reason, CredentialsAdvice)
 }
 
 // joined returns a reason with its cause, if there is one.

@@ -158,3 +158,27 @@ func TestTicketLink(t *testing.T) {
 		t.Errorf("the log doesn't warn of a wrong sentence: %s", &s.log)
 	}
 }
+
+func TestStoppedIsNotWithdrawn(t *testing.T) {
+	s := newSite(t)
+	s.person("alice", "acme", service.Execute)
+	s.ask("alice", "first", credit(), "")
+	s.ask("alice", "second", credit(), "")
+	alice := s.signIn("alice")
+	s.signIn("bob").get("requests/{first}/revoke").submit("reason", "a mistake").says(200, "bob stopped this request", "!withdrawn")
+	alice.get("requests/{first}").says(200, "An operator stopped this request", "!withdrawn")
+	alice.get("requests/{second}/withdraw").submit("reason", "a mistake").says(200, "withdrawn", "!stopped")
+}
+
+func TestLimitInTheSentencesFormat(t *testing.T) {
+	s := newSite(t)
+	bob := s.signIn("bob")
+	for name, c := range map[string]struct{ details, want string }{
+		"certain":   {details: `{"amount":7200,"currency":"eur","order":"A-1"}`, want: "card.refund up to 500.00 EUR: 1 person"},
+		"uncertain": {details: `{"amount":7200,"currency":"eur","order":7200}`, want: "card.refund up to 50000 eur: 1 person"},
+		"above":     {details: `{"amount":72000,"currency":"eur","order":"A-1"}`, want: "card.refund: 2 people"},
+	} {
+		s.ask("alice", name, api.Intent{Kind: "card.refund", Details: []byte(c.details)}, "")
+		bob.get("requests/"+s.ids[name]).says(200, c.want)
+	}
+}

@@ -37,9 +37,12 @@ func outcomeAfter(is rules.OutcomeType, err error) rules.Outcome {
 	out := rules.Outcome{Type: is, Reason: withCode(t.text, t.code), RetryAfter: t.retryAfter}
 	switch {
 	case t.credentials:
-		const advice = "; an operator must correct the credentials, which needs no restart"
-		out.Reason += advice
-		out.Problem = &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonCredentials, Text: t.text + advice}
+		out.Reason += rules.CredentialsAdvice
+		out.Problem = &driver.Error{
+			Class:  driver.ErrMisconfigured,
+			Reason: rules.ReasonCredentials,
+			Text:   t.text + rules.CredentialsAdvice,
+		}
 	case is != rules.OutcomeFailed: // a refusal is a normal end
 		out.Problem = &driver.Error{Class: driver.ErrUnavailable, Text: t.text}
 	}
