@@ -28,8 +28,8 @@ func proxyTo(app *url.URL) *httputil.ReverseProxy {
 			r.Out.Header.Set("Operation-Id", idempotency.OperationID(r.In.Context())) // for the app's records
 		},
 		ModifyResponse: func(r *http.Response) error {
-			if r.StatusCode == http.StatusTooManyRequests { // only if your app sends it before it acts
-				idempotency.NotSent(r.Request.Context())
+			if r.StatusCode == http.StatusUnauthorized || r.StatusCode == http.StatusTooManyRequests {
+				idempotency.NotSent(r.Request.Context()) // only if your app sends these before it acts
 			}
 			return nil
 		},
@@ -143,6 +143,19 @@ func TestProxyRunsAgainIfNothingHappened(t *testing.T) {
 	up.Store(true)
 	busy.Store(true)
 	f.want("k", "book", http.StatusTooManyRequests, "", 1)
+	f.want("k", "book", http.StatusOK, "", 2)
+	f.want("k", "book", http.StatusOK, "", 2)
+}
+
+func TestProxyRunsAgainAfterA401(t *testing.T) {
+	var signedIn atomic.Bool
+	f := newFront(t, func(w http.ResponseWriter, _ *http.Request) {
+		if !signedIn.Load() {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	})
+	f.want("k", "book", http.StatusUnauthorized, "", 1)
+	signedIn.Store(true)
 	f.want("k", "book", http.StatusOK, "", 2)
 	f.want("k", "book", http.StatusOK, "", 2)
 }
