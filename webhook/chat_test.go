@@ -471,3 +471,20 @@ func TestChat_TextIsInert(t *testing.T) {
 		}
 	})
 }
+
+func TestChat_FailureComesFirst(t *testing.T) {
+	withTeam(t, func(m *team) {
+		events := []string{driver.EventSettled, driver.EventRequestAnswered}
+		stop := m.start(m.store, events...)
+		m.pass(time.Minute)
+		stop()
+		m.deny(m.ask("denied"))
+		for range mostInSummary {
+			operation(m.T, m.store, driver.Succeeded, 0)
+		}
+		failed := operation(m.T, m.store, driver.Failed, 0)
+		m.start(m.store, events...)
+		m.hears(time.Minute, "1 operation has failed. 1 request was answered or withdrawn. 6 operations have ended."+ // with the denied one
+			".*most urgent:\n\nOperation `"+failed+"` of the kind [^ ]* has failed")
+	})
+}

@@ -32,6 +32,7 @@ const (
 	topicNeedsPerson
 	topicExpiring
 	topicWaiting
+	topicFailed
 	topicExpired
 	topicAnswered
 	topicSettled
@@ -44,6 +45,8 @@ func (m message) topic() topic {
 		return topicDuplicate
 	case m.event == driver.EventWaiting:
 		return topicNeedsPerson
+	case m.event == driver.EventSettled && m.data.Status == driver.Failed.String():
+		return topicFailed
 	case m.event == driver.EventSettled:
 		return topicSettled
 	case m.event == driver.EventRequestExpiring:
@@ -62,6 +65,7 @@ func (t topic) count(n int) string {
 		topicNeedsPerson: {"operation needs a person", "operations need a person"},
 		topicExpiring:    {"request expires soon", "requests expire soon"},
 		topicWaiting:     {"request waits for an answer", "requests wait for an answer"},
+		topicFailed:      {"operation has failed", "operations have failed"},
 		topicExpired:     {"request has expired", "requests have expired"},
 		topicAnswered:    {"request was answered or withdrawn", "requests were answered or withdrawn"},
 		topicSettled:     {"operation has ended", "operations have ended"},
@@ -122,7 +126,7 @@ func (l links) summary(messages []message, counts [topics]int) []string {
 	switch {
 	case counts[topicNeedsPerson] > 0:
 		head += "\n" + handle(listNeedsPerson, l.needsPerson)
-	case counts[topicDuplicate]+counts[topicSettled] > 0:
+	case counts[topicDuplicate]+counts[topicFailed]+counts[topicSettled] > 0:
 		head += "\n" + handle(listOperations, l.operations)
 	}
 	parts := []string{head}
@@ -164,6 +168,9 @@ func operationText(m message) string {
 		driver.EventDuplicateSuspected: "may have happened twice",
 		driver.EventSettled:            "has ended",
 	}[m.event]
+	if m.topic() == topicFailed {
+		what = "has failed"
+	}
 	return fmt.Sprintf("Operation `%s` of the kind %s %s. Its status is `%s`.", m.data.ID, inert(m.data.Kind, longestName), what, m.data.Status)
 }
 

@@ -28,8 +28,12 @@ import (
 func clientFor(receiver string, o *SenderOptions) (*http.Client, error) {
 	to, err := url.Parse(receiver)
 	if err != nil || to.Host == "" || to.Scheme != "https" && (to.Scheme != "http" || o.AllowAddresses == nil) {
+		hint := spelling.Hint(receiver)
+		if err == nil && to.Scheme == "http" {
+			hint += loopbackHint(to.Hostname())
+		}
 		return nil, misconfigured("the URL of a webhook's receiver must begin with https://, "+
-			"or with http:// if allow_addresses or AllowAddresses has its private address%s", spelling.Hint(receiver))
+			"or with http:// if allow_addresses or AllowAddresses has its private address%s", hint)
 	}
 	allowed := slices.Clone(o.AllowAddresses)
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { return checkAddress(address, allowed) }}
@@ -100,9 +104,21 @@ func checkAddress(address string, allowed []netip.Prefix) error {
 		"198.18.0.0/15", "224.0.0.0/3", "::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
 	}
 	if slices.ContainsFunc(special, func(p string) bool { return contains(netip.MustParsePrefix(p)) }) {
-		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it", ip)
+		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it%s", ip, loopbackHint(ip.String()))
 	}
 	return nil
+}
+
+// loopbackHint returns the end of an error that says how to allow a receiver on this machine, or "" for another host.
+func loopbackHint(host string) string {
+	if host == "localhost" {
+		host = "127.0.0.1"
+	}
+	ip, err := netip.ParseAddr(host)
+	if err != nil || !ip.IsLoopback() {
+		return ""
+	}
+	return fmt.Sprintf(", as in allow_addresses: [%s]", netip.PrefixFrom(ip, ip.BitLen()))
 }
 
 // receipt is the end of one HTTP request.

@@ -295,6 +295,18 @@ func TestSender_Unreachable(t *testing.T) {
 	}
 }
 
+func TestLoopbackErrorsSayWhatToAllow(t *testing.T) {
+	const hint = "allow_addresses: [127.0.0.1/32]"
+	for receiver, want := range map[string]bool{"http://127.0.0.1:9/a": true, "http://localhost/a": true, "http://chat.example/a": false} {
+		if _, err := clientFor(receiver, &SenderOptions{}); err == nil || strings.Contains(err.Error(), hint) != want {
+			t.Errorf("with %s, the error is %v", receiver, err)
+		}
+	}
+	if err := checkAddress("127.0.0.1:443", nil); err == nil || !strings.Contains(err.Error(), hint) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 func TestCheckAddress(t *testing.T) {
 	allowed := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("fd00::/64")}
 	for address, want := range map[string]bool{
