@@ -81,6 +81,26 @@ func TestRulesNeedTheirAmount(t *testing.T) {
 	}
 }
 
+func TestLimitWithDecimalsNeedsAString(t *testing.T) {
+	for _, c := range []struct {
+		example, kind, limit string
+		warns                bool
+	}{
+		{"{v: {cents: 600}}", "k", "100.00 EUR", true},
+		{"{v: {cents: 600}}", "k", "10000 EUR", false},
+		{"{v: {cents: 600}}", "other", "100.00 EUR", false},
+		{`{v: {cents: "6.00"}}`, "k", "100.00 EUR", false},
+	} {
+		file := config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: changed(t, "{v: x}", c.example)}}}
+		file.Approvals = []config.Rule{{Kind: c.kind, UpTo: c.limit, Amount: "v.cents"}}
+		var warnings string
+		_, err := Handlers(file, func(texts ...string) { warnings += strings.Join(texts, "\n") })
+		if err != nil || strings.Contains(warnings, "up_to: 10000 EUR") != c.warns {
+			t.Errorf("with %+v, the warnings are %q: %v", c, warnings, err)
+		}
+	}
+}
+
 func TestOnlyMoneyMayDifferInForm(t *testing.T) {
 	for _, c := range []struct {
 		name, approved, found string

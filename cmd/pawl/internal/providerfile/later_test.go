@@ -158,7 +158,8 @@ func TestCodes(t *testing.T) {
 		{422, `<html>`, failed, ""},
 	} {
 		out := p.readCall(response{status: c.status, body: []byte(c.body)})
-		_, code, _ := strings.Cut(strings.TrimSuffix(out.Reason, ")"), "(code ")
+		_, code, _ := strings.Cut(out.Reason, "(code ")
+		code, _, _ = strings.Cut(code, ")")
 		if out.Type != c.want || code != c.code {
 			t.Errorf("%d %s is %v: %s", c.status, c.body, out.Type, out.Reason)
 		}

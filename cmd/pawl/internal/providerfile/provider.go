@@ -2,9 +2,11 @@
 package providerfile
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/place"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
 )
@@ -37,6 +40,7 @@ func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, e
 		if err := p.checkLimits(c, kind); err != nil {
 			return nil, err
 		}
+		warn(p.uselessLimits(c, kind)...)
 		for _, path := range p.secretPaths() {
 			text, err := p.secret(path)
 			if err != nil {
@@ -60,6 +64,28 @@ func (p *Provider) checkLimits(c config.Config, kind string) error {
 		}
 	}
 	return nil
+}
+
+// uselessLimits warns of each limit with decimals whose amount is a JSON number in the file's example. Such a limit covers
+// only strings, because a number doesn't say whether it counts cents.
+func (p *Provider) uselessLimits(c config.Config, kind string) (warnings []string) {
+	for _, rule := range c.Approvals {
+		limit, unit, _ := strings.Cut(rule.UpTo, " ")
+		whole, decimals, hasDecimals := strings.Cut(limit, ".")
+		if rule.Kind != kind || !hasDecimals {
+			continue
+		}
+		name := cmp.Or(rule.Amount, "amount")
+		amount := place.Find(encode(p.example), name)
+		if amount == nil || typeOf(amount) != "a number" {
+			continue
+		}
+		inCents := cmp.Or(strings.TrimLeft(whole+decimals, "0"), "0")
+		const text = "the limit %q of the kind %s never applies, because %s is a JSON number in the provider file's example; " +
+			"write a whole number, such as up_to: %s if the field counts cents"
+		warnings = append(warnings, fmt.Sprintf(text, rule.UpTo, kind, name, strings.TrimSpace(inCents+" "+unit)))
+	}
+	return warnings
 }
 
 func (p *Provider) secretPaths() (paths []string) {

@@ -168,6 +168,20 @@ func TestSecrets(t *testing.T) {
 	}
 }
 
+func TestUnlistedCodeSaysWhatToDo(t *testing.T) {
+	path := changed(t, "example:", "code_at: [error]\nexample:")
+	for response, want := range map[string]bool{
+		`{"error":"order_locked"}`:          true,
+		`{"error":"order_locked","id":"R"}`: false, // something has happened
+		`{}`:                                false,
+	} {
+		out, _ := served(t, path, respond(201, response)).perform(t.Context(), callWith("x")) // the error is for the log
+		if out.Type != rules.OutcomeUnknown || strings.Contains(out.Reason, "list it in request.refused_codes") != want {
+			t.Errorf("with %s, the outcome is %+v", response, out)
+		}
+	}
+}
+
 // TestReasons: the operation and the log say why an outcome is unknown, without details, secrets, or the provider's text [S2].
 func TestReasons(t *testing.T) {
 	for want, h := range map[string]http.HandlerFunc{

@@ -148,7 +148,11 @@ func (p *Provider) readCall(r response) rules.Outcome {
 		case !named:
 			t := troubleOf(err)
 			t.code = p.codeOf(r)
-			return outcomeAfter(rules.OutcomeUnknown, t)
+			unknown := outcomeAfter(rules.OutcomeUnknown, t)
+			if t.code != "" && !p.hasAction(r) {
+				unknown.Reason += "; if this code means that nothing happened, list it in request.refused_codes"
+			}
+			return unknown
 		case p.hasAction(r): // such as a partial success
 			const text = "the response has the code of a call that did nothing, but also the record of an action"
 			return outcomeAfter(rules.OutcomeUnknown, trouble{text: text, code: p.codeOf(r)})

@@ -51,9 +51,14 @@ type situation struct {
 const anyCode = "CODE"
 
 func (p *Provider) situations() []situation {
-	refusal := situation{title: "Refusal: the file names no status for it", status: http.StatusBadRequest, code: anyCode, note: "refused"}
+	refusal := situation{
+		title:  "Refusal: the file names no status for it",
+		status: http.StatusBadRequest,
+		code:   anyCode,
+		note:   "refused, but request.refused doesn't list this status, so Pawl goes on",
+	}
 	if named := p.file.Request.Refused; named != nil {
-		refusal.title, refusal.status = "Refusal", named[0]
+		refusal = situation{title: "Refusal", status: named[0], code: anyCode, note: "refused"}
 	}
 	all := []situation{
 		{title: "Success"},

@@ -54,6 +54,14 @@ func TestTry(t *testing.T) {
 	}
 }
 
+func TestTrialSaysThatARefusalIsntListed(t *testing.T) {
+	p := must(Load(changed(t, "refused: [422]", ""), ignore))
+	refusal := must(p.Try(t.Context()))[len(p.requests())+1]
+	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so Pawl goes on") {
+		t.Errorf("the section is %+v", refusal)
+	}
+}
+
 // TestReadyFiles has requests and responses in the form of the providers' documentation. Unlike those of a trial, they don't
 // follow from the files.
 func TestReadyFiles(t *testing.T) {
