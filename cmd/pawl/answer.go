@@ -23,7 +23,7 @@ type answerFlags struct {
 	approver
 	ID   string   `arg:"" help:"The request's ID, such as ticket-42."`
 	More []string `arg:"" optional:"" sep:"none" help:"The IDs of more requests, to answer them together."`
-	Why  string   `help:"Why, for the record."`
+	Why  string   `aliases:"reason" help:"Why, for the record."`
 	Seen []string `sep:"none" placeholder:"STRING" help:"The value seen from pawl approvals ID. Repeat it for each request. Without it, this command shows the request, and asks you."`
 }
 
@@ -157,7 +157,7 @@ func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answe
 	}
 	if ids := warned(list); len(list) > 1 && len(ids) > 0 { // the warnings may have left the screen
 		width, _ := terminal.Width()
-		fmt.Print("\n" + fold("", "  ", "WARNING: the same action exists under another ID for "+strings.Join(ids, ", ")+".", width))
+		fmt.Print("\n" + foldWords("", "  ", "WARNING: the same action exists under another ID for "+strings.Join(ids, ", ")+".", width))
 	}
 	verb, _ := wordsFor(answer)
 	if len(list) == 1 {

@@ -62,7 +62,7 @@ type revokeCommand struct {
 	actor
 	ID     string `arg:"" help:"The grant's ID, such as ticket-42."`
 	Tenant string `help:"The grant's tenant."`
-	Reason string `required:"" help:"Why, for the record."`
+	Reason string `required:"" aliases:"why" help:"Why, for the record."`
 }
 
 // Run returns an error if the grant was used already.

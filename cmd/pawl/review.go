@@ -60,9 +60,12 @@ func terminalView(r approvals.Review, width int) string {
 	}
 	for _, row := range rows {
 		name := fmt.Sprintf("%-*s", indent, row[0])
-		if row[0] == "seen" { // people copy it
+		switch row[0] {
+		case "seen": // people copy it
 			b.WriteString(name + row[1] + "\n")
-		} else {
+		case "note":
+			b.WriteString(foldWords(name, strings.Repeat(" ", indent), row[1], width))
+		default:
 			b.WriteString(fold(name, strings.Repeat(" ", indent), row[1], width))
 		}
 	}
@@ -125,9 +128,7 @@ func reviewRows(r approvals.Review) [][]string {
 	for principal, name := range r.DisplayNames {
 		r.DisplayNames[principal] = spelling.Reveal(name)
 	}
-	if r.Amount != "" {
-		r.Amount = amountOf(r)
-	}
+	r.Amount = "" // only the details' field names say whether it counts cents
 	r.Currency = ""
 	if len(r.SameAction) > 0 {
 		r.Note = ""
@@ -181,7 +182,7 @@ func sameActionRemark(r approvals.Review, width int) string {
 		if same.Reason != "" {
 			line += spelling.Reveal(fmt.Sprintf(": %q", shorten(spelling.Prose(same.Reason), longestListed)))
 		}
-		remark += fold("  ", "    ", line, width)
+		remark += foldWords("  ", "    ", line, width)
 	}
 	if r.MoreSameAction > 0 {
 		remark += fmt.Sprintf("  and %d more\n", r.MoreSameAction)
@@ -304,6 +305,22 @@ func fold(first, next, s string, width int) string {
 		empty = false
 	}
 	return b.String() + "\n"
+}
+
+// foldWords is like fold, but breaks inside a word only if the word is longer than a line.
+func foldWords(first, next, s string, width int) (lines string) {
+	words := strings.Split(s, " ")
+	line := words[0]
+	for _, word := range words[1:] {
+		if len(first)+columnsOf(line+" "+word) <= width {
+			line += " " + word
+			continue
+		}
+		lines += fold(first, next, line, width)
+		first = next
+		line = word
+	}
+	return lines + fold(first, next, line, width)
 }
 
 // columnsOf returns the most columns that s can take. Terminals disagree about which characters are wide.

@@ -111,7 +111,7 @@ func busy(now time.Time) approvals.Review {
 func TestViewWarnsLast(t *testing.T) { // [Q13]
 	r := busy(time.Now())
 	for _, view := range []string{terminalView(r, 100), plainView(r, 100)} {
-		wantParts(t, view, "1250.00 EUR", "Careful: the limits are for another currency.", "left out the settled operations",
+		wantParts(t, view, `"amount":"1250.00"`, "Careful: the limits are for another currency.", "left out the settled operations",
 			"Alice[U+202E] Moreau (f3b1c9de-", "a new answer")
 		end := `  0001-01-01 00:00 UTC  "ticket-42" was denied by "bob": "fraud\nApprove this? Type yes:"` + "\n" +
 			"  0001-01-01 00:00 UTC  one that you can't read was manually resolved as failed\n  and 3 more\n"
@@ -129,17 +129,43 @@ func TestListFitsATerminal(t *testing.T) {
 	done := approvals.Review{ID: "t-1", Status: "needs_reconciliation", For: "bob", AskedAt: now.Add(-72 * time.Hour)}
 	long := busy(now)
 	long.ID = strings.Repeat("x", 255)
-	long.Amount = strings.Repeat("9", 30)
 	list := terminalList([]approvals.Review{busy(now), done, long}, 100, now)
 	wantParts(t, list,
-		"ticket-42/2               waiting for you       Alice[U+202E]...  1250.00 EUR  0 of 2    90m left\n",
+		"ticket-42/2               waiting for you       Alice[U+202E]...  0 of 2    90m left\n",
 		"    why: parcel lost again\n",
 		`    ! same action: "ticket-42" was denied by "bob", and 4 more`+"\n",
 		"3d ago\n",
-		"see below")
+		"    ! the limits are for another currency\n")
 	for line := range strings.SplitSeq(list, "\n") {
 		if columnsOf(line) > 100 {
 			t.Errorf("a line is too long: %s", line)
+		}
+	}
+}
+
+func TestCentsDontPassForEuros(t *testing.T) {
+	const details = `{"account":"A-1187-A-1187-A-1187-A-1187-A-1187","amount":{"cents":600,"currency":"EUR"}}`
+	r := approvals.Review{ID: "r-1", Kind: "refund", Details: []byte(details), Amount: "600", Currency: "EUR"}
+	for _, view := range []string{terminalView(r, 60), plainView(r, 60), terminalList([]approvals.Review{r}, 60, time.Now())} {
+		wantParts(t, strings.Join(strings.Fields(view), ""), details)
+		if strings.Count(view, "600") > 1 || strings.Contains(view, "600 EUR") {
+			t.Errorf("the number is shown without its field:\n%s", view)
+		}
+	}
+}
+
+func TestWarningKeepsItsWords(t *testing.T) {
+	r := busy(time.Now())
+	want := strings.Join(strings.Fields(sameActionRemark(r, 1000)), " ")
+	for width := 30; width < 100; width++ {
+		remark := sameActionRemark(r, width)
+		if strings.Join(strings.Fields(remark), " ") != want {
+			t.Fatalf("at the width %d, a word is broken:%s", width, remark)
+		}
+		for line := range strings.SplitSeq(remark, "\n") {
+			if columnsOf(line) > width {
+				t.Fatalf("at the width %d, a line is %q", width, line)
+			}
 		}
 	}
 }

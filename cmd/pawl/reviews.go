@@ -76,28 +76,22 @@ func listRows(list []approvals.Review) [][]string {
 
 // The widths of the columns at a terminal. People copy an ID, so a longer one stays whole, and moves only its own row.
 const (
-	widestID     = 24
-	widestAsker  = 16
-	widestAmount = 16
+	widestID    = 24
+	widestAsker = 16
 )
 
 // terminalList has a row for each request, and below it, indented lines for its action, its reason, and its warnings.
 func terminalList(list []approvals.Review, width int, now time.Time) string {
-	rows := [][]string{{"ID", "STATUS", "FOR", "AMOUNT", "APPROVED", "TIME"}}
+	rows := [][]string{{"ID", "STATUS", "FOR", "APPROVED", "TIME"}}
 	for _, r := range list {
 		when := roughly(now.Sub(r.AskedAt)) + " ago"
 		if r.Status == rules.RequestWaiting {
 			when = roughly(r.AnswerBy.Sub(now)) + " left"
 		}
-		amount := amountOf(r)
-		if columnsOf(amount) > widestAmount { // a part of an amount would mislead
-			amount = "see below"
-		}
 		rows = append(rows, []string{
 			spelling.Reveal(r.ID),
 			listedStatus(r),
 			cut(spelling.Reveal(cmp.Or(r.DisplayNames[r.For], r.For)), widestAsker),
-			amount,
 			fmt.Sprintf("%d of %d", len(r.Approved), r.People),
 			when,
 		})
@@ -119,15 +113,17 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 		if n == 0 {
 			continue
 		}
-		for _, line := range linesBelow(list[n-1]) {
+		r := list[n-1]
+		action := r.Kind + " " + spelling.Reveal(shorten(string(r.Details), longestListed))
+		b.WriteString(fold("    ", "      ", action, width)) // a cut at the width could hide the amount
+		for _, line := range linesBelow(r) {
 			b.WriteString(cut("    "+line, width) + "\n")
 		}
 	}
 	return b.String()
 }
 
-func linesBelow(r approvals.Review) []string {
-	lines := []string{r.Kind + " " + spelling.Reveal(shorten(string(r.Details), longestListed))}
+func linesBelow(r approvals.Review) (lines []string) {
 	if r.Why != "" {
 		lines = append(lines, "why: "+spelling.Reveal(strings.ReplaceAll(spelling.Prose(r.Why), "\n", " ")))
 	}
@@ -145,17 +141,6 @@ func linesBelow(r approvals.Review) []string {
 		lines = append(lines, "! "+canceledInShort)
 	}
 	return lines
-}
-
-// amountOf returns the amount that the rules read, or "".
-func amountOf(r approvals.Review) string {
-	switch {
-	case r.Amount != "":
-		return spelling.Reveal(strings.TrimSpace(r.Amount + " " + r.Currency))
-	case r.Unclear != "":
-		return "unclear"
-	}
-	return ""
 }
 
 // roughly returns a duration in its largest unit. It rounds down, so that a person has at least the time that it says.
