@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 )
 
@@ -55,9 +57,12 @@ func (a *API) operation(x exchange) error {
 	if err = cmp.Or(err, wrongWait, wrongCaller); err != nil {
 		return err
 	}
-	return x.answer(api.Await(x.Context(), a.open.Done(), min(wait, longestWait), func() (api.Operation, error) {
-		return x.session.Get(x.Context(), x.PathValue("id"), caller)
-	}))
+	return x.answer(x.session.WaitForOperation(x.Context(), x.PathValue("id"), caller, a.patience(wait)))
+}
+
+// patience returns the limits of a long poll.
+func (a *API) patience(wait time.Duration) access.Patience {
+	return access.Patience{Limit: min(wait, longestWait), Stop: a.open.Done()}
 }
 
 func observe(x exchange, body api.Observation) error {

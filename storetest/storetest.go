@@ -78,6 +78,7 @@ func Run(t *testing.T, create New) {
 	for _, group := range []checks{
 		admissionChecks(), raceChecks(), grantChecks(), changeChecks(), recoveryChecks(), listChecks(), retentionChecks(),
 		failureChecks(), noticeChecks(), paceChecks(), backlogChecks(), approvalChecks(), countChecks(), adminLogChecks(), keyChecks(),
+		progressChecks(),
 	} {
 		for name, check := range group {
 			t.Run(name, func(t *testing.T) {

@@ -103,6 +103,8 @@ var wrongStores = []wrong{
 	{"pace: all receivers have one", "next := decide(s.paces[receiver], now)", "receiver = \"\"; next := decide(s.paces[receiver], now)", "each receiver has"},
 	{"pace: the process's clock", "decide(s.paces[receiver], now)", "decide(s.paces[receiver], time.Now().Add(time.Since(now)))", "each receiver has"},
 	{"backlog: a started request expires", "r.request != nil && r.operation == nil", "r.request != nil", "the backlog has"},
+	{"progress: an operation is overlooked", "k := driver.Known{Operation: r.operation, Request: r.request,", "k := driver.Known{Request: r.request,", "the progress of"},
+	{"progress: a request never expires", "Grant: r.grant, Now: now, Epoch: s.epoch}\n\t\t\tfound[id]", "Grant: r.grant, Now: now.AddDate(-1, 0, 0), Epoch: s.epoch}\n\t\t\tfound[id]", "the progress of requests"},
 	{"notices: two senders take the same", "for i := range taken {", pause + "for i := range taken {", "many senders"},
 
 	{"approvals: a key passes the guard", "&& guarded &&", "&& guarded && n.Terms != driver.TermsNone &&", "a guarded kind"},

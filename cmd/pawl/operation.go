@@ -25,7 +25,7 @@ type statusCommand struct {
 // Run returns an error unless the action happened, as the gate's Status does.
 func (c *statusCommand) Run(ctx context.Context) error {
 	return c.open(ctx, func(b backend) error {
-		o, err := api.Await(ctx, nil, c.Wait, func() (api.Operation, error) { return c.status(ctx, b) })
+		o, err := api.Await(ctx, c.Wait, func() (api.Operation, error) { return c.status(ctx, b) })
 		if err != nil {
 			return err
 		}

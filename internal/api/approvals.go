@@ -1,14 +1,11 @@
 package api
 
 import (
-	"context"
 	"strings"
-	"time"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Ask asks people for an approval.
@@ -49,16 +46,6 @@ type Waiting struct {
 type LinkedReview struct {
 	approvals.Review
 	Link string `json:"link,omitempty"`
-}
-
-// AwaitReview reads a request until it no longer waits, the wait is over, ctx ends, or closed is closed.
-func AwaitReview(
-	ctx context.Context, closed <-chan struct{}, patience time.Duration, read func() (approvals.Review, error),
-) (approvals.Review, error) {
-	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: 250 * time.Millisecond} // a person watches the action start
-	return await(ctx, closed, patience, pauses, read, func(r approvals.Review) bool {
-		return r.Status == rules.RequestWaiting
-	})
 }
 
 // ReviewList is one page of the requests that a person sees.

@@ -68,28 +68,16 @@ func StatusError(o pawl.Operation) error {
 	return rules.StatusError(driver.Operation{ID: id, Status: status})
 }
 
-// Await reads an operation until its outcome is known, the wait is over, ctx ends, or closed is closed.
-func Await(ctx context.Context, closed <-chan struct{}, patience time.Duration, read func() (Operation, error)) (Operation, error) {
-	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
-	return await(ctx, closed, patience, pauses, read, func(o Operation) bool {
-		return driver.ClassOf(StatusError(o.Operation)) == driver.ErrPending
-	})
-}
-
-// await reads something until it is no longer pending, a read fails, the wait is over, ctx ends, or closed is closed.
-func await[T any](
-	ctx context.Context, closed <-chan struct{}, patience time.Duration, pauses wait.Backoff,
-	read func() (T, error), pending func(T) bool,
-) (T, error) {
+// Await reads an operation until its outcome is known, a read fails, the wait is over, or ctx ends. It is for a command,
+// which has no other waiter to share its reads with.
+func Await(ctx context.Context, patience time.Duration, read func() (Operation, error)) (Operation, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
 	for {
-		v, err := read()
-		if err != nil || !pending(v) {
-			return v, err
-		}
-		if !pauses.Sleep(ctx, closed) {
-			return v, nil
+		o, err := read()
+		if err != nil || driver.ClassOf(StatusError(o.Operation)) != driver.ErrPending || !pauses.Sleep(ctx, nil) {
+			return o, err
 		}
 	}
 }

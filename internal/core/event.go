@@ -40,10 +40,13 @@ const (
 	EventWithdrawn = "withdrawn"
 )
 
-// event tells the log and OnEvent what happened.
+// event tells OnEvent, the waiters, and the log what happened.
 func (e *engine) event(ctx context.Context, ev Event) {
 	if e.onEvent != nil {
 		e.onEvent(ctx, ev)
+	}
+	if ev.Type == EventReport && ev.Status.Settled() && e.process != nil {
+		e.Announce(ev.Operation, nil)
 	}
 	level := levelOf(ev)
 	if e.quiet || !e.log.Enabled(ctx, level) {

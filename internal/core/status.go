@@ -62,18 +62,26 @@ func (g *Gate) Get(ctx context.Context, id driver.OperationID, c driver.Caller) 
 	return *k.Operation, nil
 }
 
-// The pauses between two reads of Wait.
-const (
-	shortestPoll = 20 * time.Millisecond
-	longestPoll  = time.Second
-)
-
 // Wait is Status, but waits until the outcome is known or ctx ends.
 func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
-	pauses := wait.Backoff{First: shortestPoll, Longest: longestPoll}
+	op, err := g.statusAfterOutage(ctx, r)
+	if driver.ClassOf(err) != driver.ErrPending {
+		return op, err
+	}
+	waiter := g.NewWaiter(op.ID)
+	defer waiter.Close()
+	for driver.ClassOf(err) == driver.ErrPending && waiter.Sleep(ctx, nil, driver.Progress{Status: op.Status}) {
+		op, err = g.statusAfterOutage(ctx, r)
+	}
+	return op, err
+}
+
+// statusAfterOutage is Status, but waits while the store is unavailable.
+func (g *Gate) statusAfterOutage(ctx context.Context, r Request) (driver.Operation, error) {
+	pauses := wait.Backoff{First: firstPoll, Longest: slowestPoll}
 	for {
 		op, err := g.Status(ctx, r)
-		if c := driver.ClassOf(err); c != driver.ErrPending && c != driver.ErrUnavailable || !pauses.Sleep(ctx, g.background.Done()) {
+		if driver.ClassOf(err) != driver.ErrUnavailable || !pauses.Sleep(ctx, g.Closed()) {
 			return op, err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
-	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Request asks for the approval of one action.
@@ -143,22 +142,22 @@ func (d *Desk) ask(q *driver.Request, by Person, k driver.Known, c count) (none 
 
 // await returns the result of a request when it has one, or when the wait is over.
 func (d *Desk) await(ctx context.Context, q *driver.Request, r Request, k driver.Known) error {
+	result := d.result(q, k)
+	if driver.ClassOf(result) != driver.ErrPending || r.Wait <= 0 {
+		return result
+	}
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
-	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
-	for {
-		result := d.result(q, k)
-		if driver.ClassOf(result) != driver.ErrPending {
-			return result
-		}
-		if !pauses.Sleep(ctx, cmp.Or(r.Stop, d.gate.Closed())) {
-			return result
-		}
-		latest, err := d.find(ctx, q.ID)
-		if err == nil { // the request outlasts an outage
-			k = latest
+	waiter := d.gate.NewWaiter(q.ID)
+	defer waiter.Close()
+	for driver.ClassOf(result) == driver.ErrPending && waiter.Sleep(ctx, r.Stop, driver.Progress{Waiting: true}) {
+		if written := waiter.Written(); written != nil {
+			result = d.result(q, *written)
+		} else if latest, err := d.find(ctx, q.ID); err == nil { // the request outlasts an outage
+			result = d.result(q, latest)
 		}
 	}
+	return result
 }
 
 // result returns nil if a request was approved.

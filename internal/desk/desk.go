@@ -149,6 +149,9 @@ func (d *Desk) consider(ctx context.Context, id driver.OperationID, decide func(
 		return k, refused("too_many_requests", "%d requests of this caller are waiting under this rule, which is its limit; "+
 			"nothing was asked; wait for answers, or withdraw a request", step.MaxWaiting)
 	}
+	if !k.Progress().Waiting {
+		d.gate.Announce(id, &k)
+	}
 	event := core.Event{Operation: id, Kind: k.Request.Intent.Kind, Type: map[string]string{
 		rules.EntryAsked:     core.EventAsked,
 		rules.EntryYes:       core.EventApproved,

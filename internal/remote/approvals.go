@@ -70,8 +70,8 @@ func reviewCall(id string, caller *api.Caller) (call, error) {
 
 // The limits on long polls for answers.
 const (
-	longestPoll = 20 * time.Second // many proxies give up after 30 seconds
-	mostPolls   = 32               // at the same time; each holds a connection, and a part of the credential's quota
+	longestPoll = 25 * time.Second // many proxies give up after 30 seconds
+	mostPolls   = 500              // at the same time; a server lets no more requests of one credential wait
 	tryPollsIn  = 5 * time.Minute  // after a server refused one; it can have been upgraded by then
 )
 

@@ -215,14 +215,16 @@ func TestHeldCallLetsTheServerWait(t *testing.T) {
 func TestManyHeldCallsKeepFewRequestsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
+		const most = 32
+		o.client.polls = make(chan struct{}, most)
 		h := o.holder()
 		var calls sync.WaitGroup
-		for amount := range 2 * mostPolls {
+		for amount := range 2 * most {
 			calls.Go(func() { o.callTool(h, amount) })
 		}
 		synctest.Wait()
-		if n := o.open.Load(); n != mostPolls {
-			t.Errorf("%d requests are open, want %d", n, mostPolls)
+		if n := o.open.Load(); n != most {
+			t.Errorf("%d requests are open, want %d", n, most)
 		}
 		calls.Wait()
 		time.Sleep(5 * time.Second)

@@ -130,21 +130,21 @@ func (h *Holder) advance(j *job) bool {
 	return inProgress(j.status().request) && !isNotFound(err)
 }
 
-// awaiter is a [Backend] on a server, where each read is a request.
+// awaiter is a [Backend] that can wait for people, so that all calls that wait share their reads.
 type awaiter interface {
 	AwaitReview(ctx context.Context, id string, c *api.Caller, patience time.Duration) (approvals.Review, error)
 }
 
-// read returns a job's request. While a call waits for people, a server waits for them too. Jobs without a call
+// read returns a job's request. While a call waits for people, the backend waits for them too. Jobs without a call
 // don't make it wait, because there can be many of them, for days.
 func (h *Holder) read(j *job) (approvals.Review, error) {
 	v, s := j.lastVisit(), j.status()
-	server, remote := h.backend.(awaiter)
+	backend, canWait := h.backend.(awaiter)
 	// After a problem, the call must hear soon that it is over.
-	if !remote || !v.waits() || s.request.Status != rules.RequestWaiting || s.problem != nil {
+	if !canWait || !v.waits() || s.request.Status != rules.RequestWaiting || s.problem != nil {
 		return h.backend.Review(h.open, j.operation, j.from.Caller)
 	}
-	return server.AwaitReview(h.open, j.operation, j.from.Caller, v.limit-v.waited.Elapsed())
+	return backend.AwaitReview(h.open, j.operation, j.from.Caller, v.limit-v.waited.Elapsed())
 }
 
 // sameProblem reports whether an agent reads the same of two errors, so that the log needs only the first.

@@ -59,9 +59,20 @@ func Local(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, o Options
 	if err != nil {
 		return nil, err
 	}
-	return gates.WithDesk(desk).As(access.Credential{
-		Name: Agent, Caller: driver.Caller{Principal: Agent}, Rights: []string{access.Execute, access.OnBehalf, access.Audit},
-	}), nil
+	session := gates.WithDesk(desk).As(access.Credential{
+		Name:   Agent,
+		Caller: driver.Caller{Principal: Agent},
+		Rights: []string{access.Execute, access.OnBehalf, access.Audit},
+	})
+	return local{session}, nil
+}
+
+// local is the backend for a gate in this process.
+type local struct{ *access.Session }
+
+// AwaitReview implements awaiter.
+func (l local) AwaitReview(ctx context.Context, id string, c *api.Caller, patience time.Duration) (approvals.Review, error) {
+	return l.WaitForReview(ctx, id, c, access.Patience{Limit: patience})
 }
 
 // Holder holds the tool calls of one MCP server. Create it with [New].

@@ -1,0 +1,38 @@
+package mongostore
+
+import (
+	"context"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+var _ driver.Watcher = (*Store)(nil)
+
+// Progress implements driver.Watcher.
+func (s *Store) Progress(ctx context.Context, ids []driver.OperationID) (map[driver.OperationID]driver.Progress, error) {
+	if len(ids) == 0 { // among would select all rows
+		return nil, nil
+	}
+	type brief struct {
+		ID     driver.OperationID `bson:"_id"`
+		Status driver.Status
+	}
+	return viewed(ctx, s, func(ctx context.Context, v view) (map[driver.OperationID]driver.Progress, error) {
+		waitingOrStarted := doc("$or", []any{v.atStage(driver.StageWaiting), doc("status", doc("$gt", 0))})
+		rows, err := all[brief](ctx, s.db, doc(
+			"find", s.options.Collection,
+			"filter", append(among("_id", ids), waitingOrStarted...),
+			"projection", doc("status", 1),
+			"hint", idIndex,
+			"batchSize", len(ids)+1,
+			"readConcern", doc("level", local)))
+		if err != nil {
+			return nil, err
+		}
+		found := make(map[driver.OperationID]driver.Progress, len(rows))
+		for _, r := range rows {
+			found[r.ID] = driver.Progress{Waiting: r.Status == 0, Status: r.Status}
+		}
+		return found, nil
+	})
+}

@@ -1,0 +1,5 @@
+-- Those of the requests with the IDs $1 that wait, unless they have an operation.
+SELECT r.id
+  FROM pawl.requests AS r
+ WHERE r.id = ANY ($1::uuid[]) AND r.stage = 1 AND r.stage_until > statement_timestamp()
+   AND r.epoch = (SELECT m.epoch FROM pawl.meta AS m WHERE m.one AND @session) -- [A1, A11]

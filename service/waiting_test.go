@@ -1,0 +1,363 @@
+package service_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/toolcall"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/service"
+)
+
+// watchedStore counts reads, and can fail, hang, or lie. It isn't a driver.Watcher.
+type watchedStore struct {
+	driver.Store
+	driver.Approver
+	reads, polls         atomic.Int64
+	failing, hangs, lies atomic.Bool
+}
+
+func (s *watchedStore) trouble(ctx context.Context) error {
+	if s.hangs.Load() {
+		<-ctx.Done()
+	}
+	if s.hangs.Load() || s.failing.Load() {
+		return driver.Errorf(driver.ErrUnavailable, "the store is down")
+	}
+	return nil
+}
+
+func (s *watchedStore) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+	s.reads.Add(1)
+	if err := s.trouble(ctx); err != nil {
+		return driver.Known{}, err
+	}
+	return s.Store.Find(ctx, id)
+}
+
+type watchingStore struct{ *watchedStore }
+
+func (s watchingStore) Progress(ctx context.Context, ids []driver.OperationID) (map[driver.OperationID]driver.Progress, error) {
+	s.polls.Add(1)
+	if err := s.trouble(ctx); err != nil || s.lies.Load() {
+		return nil, err
+	}
+	return s.Store.(driver.Watcher).Progress(ctx, ids)
+}
+
+type shipment struct{ Number int }
+
+func (shipment) Kind() string { return "shipment" }
+
+// carrier never knows an outcome.
+type carrier struct{}
+
+func (carrier) Perform(context.Context, pawl.Call[shipment]) (pawl.Outcome, error) {
+	return pawl.Outcome{}, errors.New("no response")
+}
+
+// waitingRoom is an instance on which callers wait, and another one that only shares its store.
+type waitingRoom struct {
+	*testing.T
+	store           *watchedStore
+	gate, otherGate *pawl.Gate
+	desk, otherDesk *approvals.Desk
+	server          *service.API
+	tools           toolcall.Backend
+}
+
+var (
+	asker    = pawl.Caller{Principal: "alice"}
+	answerer = pawl.Caller{Principal: "bob"}
+)
+
+func newWaitingRoom(t *testing.T, watcher bool, people int) *waitingRoom {
+	quiet := slog.New(slog.DiscardHandler)
+	memory, err := memstore.New(nil)
+	w := &waitingRoom{T: t, store: &watchedStore{Store: memory, Approver: memory}}
+	w.must(err)
+	open := func(s driver.Store) (*pawl.Gate, *approvals.Desk) {
+		gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true, Logger: quiet}, pawl.Handle(carrier{}))
+		w.must(err)
+		t.Cleanup(func() { w.must(gate.Close()) })
+		desk, err := approvals.New(t.Context(), gate, approvals.Rule{Kind: "shipment", People: people, MaxWaiting: 1000})
+		w.must(err)
+		return gate, desk
+	}
+	var store driver.Store = w.store
+	if watcher {
+		store = watchingStore{w.store}
+	}
+	w.gate, w.desk = open(store)
+	w.otherGate, w.otherDesk = open(memory)
+	w.tools, err = toolcall.Local(t.Context(), w.gate, w.desk, toolcall.Options{Name: "tools", Logger: quiet})
+	w.must(err)
+	authenticate := func(context.Context, string) (service.Credential, error) {
+		return service.Credential{Caller: asker, Rights: []service.Right{service.Execute}}, nil
+	}
+	w.server, err = service.New(t.Context(), w.gate, authenticate, &service.Options{Approvals: w.desk, Logger: quiet})
+	w.must(err)
+	t.Cleanup(w.server.Stop)
+	return w
+}
+
+func (w *waitingRoom) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func requestFor(n int, wait time.Duration) approvals.Request {
+	return approvals.Request{ID: fmt.Sprint("s-", n), For: asker, Intent: shipment{n}, Wait: wait}
+}
+
+func runOf(n int) pawl.Request {
+	return pawl.Request{Under: pawl.Grant{ID: requestFor(n, 0).ID}, Caller: asker}
+}
+
+func (w *waitingRoom) ask(n int) string {
+	_, _ = w.otherDesk.Ask(w.Context(), requestFor(n, 0))
+	return requestFor(n, 0).ID
+}
+
+func (w *waitingRoom) approve(at *approvals.Desk, n int) {
+	r, err := at.Get(w.Context(), answerer, requestFor(n, 0).ID)
+	w.must(err)
+	_, err = at.Approve(w.Context(), answerer, r.Seen, "")
+	w.must(err)
+}
+
+// start leaves an operation without an outcome.
+func (w *waitingRoom) start(n int) string {
+	w.ask(n)
+	w.approve(w.otherDesk, n)
+	op, _ := w.otherGate.Execute(w.Context(), runOf(n))
+	return op.ID
+}
+
+func (w *waitingRoom) settle(n int) {
+	op, _ := w.otherGate.Status(w.Context(), runOf(n))
+	err := w.otherGate.Observe(w.Context(), pawl.Observation{
+		OperationID: op.ID, Intent: shipment{n}, Outcome: pawl.Succeeded("sent"), Source: "carrier",
+	})
+	w.must(err)
+}
+
+func (w *waitingRoom) get(path string, wait time.Duration) (body approvals.Review) {
+	r := httptest.NewRequest("GET", fmt.Sprint("/v1/", path, "?wait=", wait.Seconds(), "s"), nil)
+	r.Header.Set("Authorization", "Bearer token-0123456789abcdef")
+	response := httptest.NewRecorder()
+	w.server.ServeHTTP(response, r)
+	_ = json.Unmarshal(response.Body.Bytes(), &body) // an error has no status of a request
+	return body
+}
+
+// wayToWait waits for the action n, and reports whether it saw the end.
+type wayToWait struct {
+	prepare func(w *waitingRoom, n int) string
+	wait    func(w *waitingRoom, n int, id string, limit time.Duration) bool
+	end     func(w *waitingRoom, n int)
+}
+
+func eachWayToWait(t *testing.T, test func(t *testing.T, way wayToWait)) {
+	approve := func(w *waitingRoom, n int) { w.approve(w.otherDesk, n) }
+	for name, way := range map[string]wayToWait{
+		"Ask": {prepare: (*waitingRoom).ask, end: approve, wait: func(w *waitingRoom, n int, _ string, limit time.Duration) bool {
+			_, err := w.desk.Ask(w.Context(), requestFor(n, limit))
+			return err == nil
+		}},
+		"GET of a request": {prepare: (*waitingRoom).ask, end: approve, wait: func(w *waitingRoom, _ int, id string, limit time.Duration) bool {
+			return w.get("approvals/"+id, limit).Status == "approved"
+		}},
+		"a held tool call": {prepare: (*waitingRoom).ask, end: approve, wait: func(w *waitingRoom, _ int, id string, limit time.Duration) bool {
+			r, _ := w.tools.(interface {
+				AwaitReview(context.Context, string, *api.Caller, time.Duration) (approvals.Review, error)
+			}).AwaitReview(w.Context(), id, nil, limit)
+			return r.Status == "approved"
+		}},
+		"Wait": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(w *waitingRoom, n int, _ string, limit time.Duration) bool {
+			ctx, cancel := context.WithTimeout(w.Context(), limit)
+			defer cancel()
+			_, err := w.gate.Wait(ctx, runOf(n))
+			return err == nil
+		}},
+		"GET of an operation": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(w *waitingRoom, _ int, id string, limit time.Duration) bool {
+			return w.get("operations/"+id, limit).Status == "succeeded"
+		}},
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, way) }) })
+	}
+}
+
+// crowd is callers that wait for a minute.
+type crowd struct {
+	sync.WaitGroup
+	left, heard atomic.Int64
+}
+
+func (w *waitingRoom) fill(way wayToWait, callers int) *crowd {
+	c := &crowd{}
+	for n := range callers {
+		id := way.prepare(w, n)
+		c.Go(func() {
+			if way.wait(w, n, id, time.Minute) {
+				c.heard.Add(1)
+			}
+			c.left.Add(1)
+		})
+	}
+	synctest.Wait()
+	return c
+}
+
+// during returns the number of reads and polls in a period.
+func (w *waitingRoom) during(d time.Duration) (reads, polls int64) {
+	w.store.reads.Store(0)
+	w.store.polls.Store(0)
+	time.Sleep(d)
+	synctest.Wait()
+	return w.store.reads.Load(), w.store.polls.Load()
+}
+
+func TestWaitersShareTheirReads(t *testing.T) {
+	eachWayToWait(t, func(t *testing.T, way wayToWait) {
+		w := newWaitingRoom(t, true, 1)
+		c := w.fill(way, 50)
+		if reads, polls := w.during(10 * time.Second); reads > 0 || polls > 45 {
+			t.Errorf("%d reads and %d polls in 10 s", reads, polls)
+		}
+		way.end(w, 7)
+		if reads, _ := w.during(250 * time.Millisecond); reads != 1 || c.heard.Load() != 1 || c.left.Load() != 1 {
+			t.Errorf("after one end, %d reads, and %d of the %d callers that left heard of it", reads, c.heard.Load(), c.left.Load())
+		}
+		c.Wait()
+		if reads, polls := w.during(10 * time.Second); reads+polls > 0 {
+			t.Errorf("%d reads and %d polls without a waiter", reads, polls)
+		}
+	})
+}
+
+func TestWaitersOnAStoreThatIsNoWatcher(t *testing.T) {
+	eachWayToWait(t, func(t *testing.T, way wayToWait) {
+		w := newWaitingRoom(t, false, 1)
+		c := w.fill(way, 1)
+		if reads, _ := w.during(10 * time.Second); reads > 15 {
+			t.Errorf("%d reads in 10 s", reads)
+		}
+		way.end(w, 0)
+		if w.during(time.Second); c.heard.Load() != 1 {
+			t.Error("the caller heard nothing within a second")
+		}
+		c.Wait()
+	})
+}
+
+// TestWaitersOnABrokenStore: only a waiter's own read ends its wait [A13], and no trouble makes it spin or stay.
+func TestWaitersOnABrokenStore(t *testing.T) {
+	for _, trouble := range []string{"fails", "hangs", "lies"} {
+		t.Run(trouble, func(t *testing.T) {
+			eachWayToWait(t, func(t *testing.T, way wayToWait) {
+				const callers = 3
+				w := newWaitingRoom(t, true, 1)
+				c := w.fill(way, callers)
+				w.store.failing.Store(trouble == "fails")
+				w.store.hangs.Store(trouble == "hangs")
+				w.store.lies.Store(trouble == "lies")
+				most := int64(70)
+				if trouble == "lies" {
+					most = 250
+				}
+				if reads, polls := w.during(time.Minute); reads > callers*most || polls > most {
+					t.Errorf("%d reads and %d polls in a minute", reads, polls)
+				}
+				if c.left.Load() != callers || c.heard.Load() != 0 {
+					t.Errorf("at the deadline, %d callers have left, and %d saw an end", c.left.Load(), c.heard.Load())
+				}
+				c.Wait()
+			})
+		})
+	}
+}
+
+func TestAskerOutlastsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWaitingRoom(t, true, 1)
+		var err error
+		var asking sync.WaitGroup
+		asking.Go(func() { _, err = w.desk.Ask(t.Context(), requestFor(1, time.Minute)) })
+		synctest.Wait()
+		w.store.failing.Store(true)
+		w.approve(w.otherDesk, 1)
+		time.Sleep(10 * time.Second)
+		w.store.failing.Store(false)
+		asking.Wait()
+		w.must(err)
+	})
+}
+
+func TestYesOfTheSameProcessNeedsNoPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWaitingRoom(t, true, 1)
+		var asking sync.WaitGroup
+		for range 2 {
+			asking.Go(func() {
+				if _, err := w.desk.Ask(t.Context(), requestFor(1, time.Minute)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		w.approve(w.desk, 1)
+		asking.Wait()
+		if polls := w.store.polls.Load(); polls != 0 {
+			t.Errorf("%d polls", polls)
+		}
+	})
+}
+
+func TestLongPollEndsWithTheAnswersSoFar(t *testing.T) {
+	for _, wait := range []time.Duration{time.Second, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWaitingRoom(t, true, 2)
+			id := w.ask(1)
+			var r approvals.Review
+			var polling sync.WaitGroup
+			polling.Go(func() { r = w.get("approvals/"+id, wait) })
+			synctest.Wait()
+			w.approve(w.otherDesk, 1)
+			polling.Wait()
+			if r.Status != "waiting" || len(r.Approved) != 1 {
+				t.Errorf("after %v, the request is %s, and approved by %v", wait, r.Status, r.Approved)
+			}
+		})
+	}
+}
+
+func TestCloseEndsEachWait(t *testing.T) {
+	eachWayToWait(t, func(t *testing.T, way wayToWait) {
+		w := newWaitingRoom(t, true, 1)
+		c := w.fill(way, 2)
+		w.store.hangs.Store(true)
+		time.Sleep(time.Second)
+		w.must(w.gate.Close())
+		synctest.Wait()
+		if c.left.Load() != 2 {
+			t.Errorf("%d of 2 callers have left", c.left.Load())
+		}
+		c.Wait()
+	})
+}
