@@ -17,6 +17,18 @@ type Matcher interface {
 	Match(ctx context.Context, p Pattern) (found []Match, end time.Time, err error)
 }
 
+// Screener is a Store that can rule out the same action faster than it can find it. Most actions are asked for only once,
+// and Pawl searches only for the others.
+type Screener interface {
+	// Screen reports for each request whether it is certain that no row under another ID has its tenant and its intent.
+	// It can always return false. These rows count, if they were visible when the call began:
+	//
+	//   - all requests and all unsettled operations, including those that older versions of Pawl wrote;
+	//   - all operations that were created after end. If end is zero, these are all operations. Otherwise, at least
+	//     limit operations have been created at that time or later.
+	Screen(ctx context.Context, requests []*Request, limit int) (unique []bool, end time.Time, err error)
+}
+
 // AllRequests names the requests for approval, whatever their status. Only a [Matcher] reads these rows.
 const AllRequests Rows = "requests"
 

@@ -26,6 +26,7 @@ func approvalChecks() checks {
 		"requests are found by their intents":             matchedRequests,
 		"operations are found by their intents":           matchedOperations,
 		"a search for intents reads a limited period":     matchedPeriods,
+		"the same action is never ruled out":              screened,
 		"the largest tool call is kept whole":             largestToolCall,
 	}
 }

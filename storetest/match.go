@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -161,4 +162,37 @@ func matchedPeriods(w *world) {
 	check(driver.AllRequests, func(name, details string) driver.OperationID {
 		return w.consider(0, name, func(s *driver.Step, _ driver.Known) { s.Request.Intent.Details = details }).Request.ID
 	})
+}
+
+// screened checks that a store never rules out an action that another instance has just written under another ID [Q13].
+func screened(w *world) {
+	screener, ok := w.b.(driver.Screener)
+	if !ok {
+		w.Skipf("%T isn't a driver.Screener", w.b)
+	}
+	unique := func(q *driver.Request) bool {
+		found, end, err := screener.Screen(w.Context(), []*driver.Request{q}, 100)
+		w.must(err)
+		w.equal("the end of a few operations", end.IsZero(), true)
+		return found[0]
+	}
+	ask := func(name, details string) *driver.Request {
+		return w.consider(0, name, func(s *driver.Step, _ driver.Known) { s.Request.Intent.Details = details }).Request
+	}
+	w.settled("before the rule")
+	w.guard()
+	ask("early", `"early"`)
+	alone := ask("alone", "{}")
+	for tries := 0; tries < 500 && !unique(alone); tries++ { // a store can need many calls until it rules out anything
+		time.Sleep(time.Millisecond)
+	}
+	w.equal("an action of an earlier request is unique", unique(ask("late", `"early"`)), false)
+	w.equal("an action of an operation is unique", unique(ask("again", credit().Details)), false)
+	for i, details := range awkwardDetails()[1:] {
+		first := ask(fmt.Sprint("first-", i), details)
+		unique(first)
+		second := ask(fmt.Sprint("second-", i), details)
+		w.equal("the first of two requests is unique", unique(first), false)
+		w.equal("the second of two requests is unique", unique(second), false)
+	}
 }

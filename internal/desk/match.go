@@ -62,9 +62,7 @@ func (d *Desk) search(ctx context.Context, actions []action, now time.Time) (mat
 	if err != nil {
 		return found, err
 	}
-	if !end.IsZero() { // rounded, because the last row can be another tenant's [S1]
-		found.since = end.Truncate(time.Second).Add(time.Second)
-	}
+	found.since = searchedSince(end)
 	operations = slices.DeleteFunc(append(operations, newest...), func(m driver.Match) bool {
 		return m.Status == driver.Revoked || m.Status.Settled() && now.Sub(m.SettledAt) > lately
 	})
@@ -76,6 +74,41 @@ func (d *Desk) search(ctx context.Context, actions []action, now time.Time) (mat
 		}
 	}
 	return found, nil
+}
+
+// searchedSince rounds the time of the last operation that was read, because it can be another tenant's [S1].
+func searchedSince(end time.Time) time.Time {
+	if !end.IsZero() {
+		end = end.Truncate(time.Second).Add(time.Second)
+	}
+	return end
+}
+
+// screen sets the empty warning of each request whose action is certainly under no other ID. It returns the others.
+func (d *Desk) screen(ctx context.Context, list []driver.Known, warnings map[driver.OperationID]*warning) ([]driver.Known, error) {
+	screener, ok := d.store.(driver.Screener)
+	if !ok || len(list) == 0 {
+		return list, nil
+	}
+	requests := make([]*driver.Request, len(list))
+	for i, k := range list {
+		requests[i] = k.Request
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
+	defer cancel()
+	unique, end, err := screener.Screen(ctx, requests, operationsRead)
+	if err != nil {
+		return nil, err
+	}
+	var others []driver.Known
+	for i, k := range list {
+		if i < len(unique) && unique[i] {
+			warnings[k.Request.ID] = &warning{since: searchedSince(end)}
+		} else {
+			others = append(others, k)
+		}
+	}
+	return others, nil
 }
 
 func with(set []string, s string) []string {

@@ -33,8 +33,10 @@ type warning struct {
 
 // warnings returns the warning of each request, by its ID. It needs one search for all.
 func (d *Desk) warnings(ctx context.Context, list []driver.Known) (map[driver.OperationID]*warning, error) {
-	if len(list) == 0 {
-		return nil, nil
+	all := map[driver.OperationID]*warning{}
+	list, err := d.screen(ctx, list, all)
+	if err != nil || len(list) == 0 {
+		return all, err
 	}
 	var actions []action
 	for _, k := range list {
@@ -44,7 +46,6 @@ func (d *Desk) warnings(ctx context.Context, list []driver.Known) (map[driver.Op
 	if err != nil {
 		return nil, err
 	}
-	all := map[driver.OperationID]*warning{}
 	read := map[driver.OperationID]driver.Known{}
 	for _, k := range list {
 		q := k.Request
