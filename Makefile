@@ -128,7 +128,7 @@ torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stor
 	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
 bench: setup ## compare Pawl with other ways, and write docs/reference/measurements.md; with BENCH=Growth, measure large stores
-	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison)' -benchtime 1x .
+	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison|Distance|Pooler|AskAnswerRun|Waiters)' -benchtime 1x .
 
 fuzz: ## each fuzz target for FUZZTIME (default 1m)
 	git grep -oE '^func Fuzz\w+' '*_test.go' | sed -E 's,^(.*/)?[^/]*:func ,./\1 ,' | while read -r dir name; do \

@@ -1,0 +1,291 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dbos-inc/dbos-transact-golang/dbos"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/pgstore"
+	"github.com/pawl-go/pawl/service"
+)
+
+// office is one instance that takes requests and answers, and runs what was approved.
+type office struct {
+	gate *pawl.Gate
+	desk *approvals.Desk
+}
+
+type billing struct{}
+
+func (billing) Perform(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome, error) {
+	return pawl.Succeeded(callProvider()), nil
+}
+
+// askedKey names the function in a context that is called when its request is stored.
+type askedKey struct{}
+
+func openStore(tb testing.TB, dsn string) *pgstore.Store {
+	s, err := pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: bench.Warnings()})
+	check(tb, err)
+	tb.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+func newOffice(tb testing.TB, s driver.Store) office {
+	onEvent := func(ctx context.Context, e pawl.Event) {
+		if asked, ok := ctx.Value(askedKey{}).(func()); ok && e.Type == "asked" {
+			asked()
+		}
+	}
+	gate, err := pawl.New(tb.Context(), s, &pawl.Config{Logger: bench.Warnings(), OnEvent: onEvent}, pawl.Handle(billing{}))
+	check(tb, err)
+	tb.Cleanup(func() { _ = gate.Close() })
+	desk, err := approvals.New(tb.Context(), gate, approvals.Rule{Kind: bench.NewCredit().Kind()})
+	check(tb, err)
+	return office{gate: gate, desk: desk}
+}
+
+// creditOf returns the credit number n. Each is another action.
+func creditOf(n int) bench.Credit {
+	return bench.Credit{Account: fmt.Sprint("A-", n), Amount: "250.00"}
+}
+
+// requestOf returns the request number n, from one of a thousand askers.
+func requestOf(n int) approvals.Request {
+	asker := pawl.Caller{Principal: fmt.Sprint("asker-", n%1000)}
+	return approvals.Request{ID: keyOf(n), For: asker, Intent: creditOf(n), Wait: time.Minute}
+}
+
+// approve reads a request, and says yes.
+func (o office) approve(ctx context.Context, n int) error {
+	bob := pawl.Caller{Principal: "bob"}
+	r, err := o.desk.Get(ctx, bob, keyOf(n))
+	if err == nil {
+		_, err = o.desk.Approve(ctx, bob, r.Seen, "")
+	}
+	return err
+}
+
+// askAnswerRun has an asker that waits, and an approver who starts to read when the request is stored.
+func askAnswerRun(tb testing.TB, dsn string) *bench.Subject {
+	o := newOffice(tb, openStore(tb, dsn))
+	return &bench.Subject{Name: "Pawl", Do: func(ctx context.Context, n int) error {
+		var approving sync.WaitGroup
+		var notApproved error
+		asked := func() { approving.Go(func() { notApproved = o.approve(ctx, n) }) }
+		r := requestOf(n)
+		grant, err := o.desk.Ask(context.WithValue(ctx, askedKey{}, asked), r)
+		if err == nil {
+			_, err = o.gate.Execute(ctx, pawl.Request{Under: grant, Caller: r.For, Intent: r.Intent})
+		}
+		approving.Wait()
+		return errors.Join(notApproved, err)
+	}}
+}
+
+// dbosMessages has a workflow that waits for a message, and then runs one step. The approver reads nothing, and sends the
+// message when the workflow is stored.
+func dbosMessages(tb testing.TB, dsn string) *bench.Subject {
+	config := dbos.Config{AppName: "bench", SystemDBPool: connect(tb, dsn), Logger: bench.Warnings()}
+	root, err := dbos.NewContext(context.WithoutCancel(tb.Context()), config)
+	check(tb, err)
+	workflow := func(ctx dbos.Context, _ bench.Credit) (string, error) {
+		answer, err := dbos.Recv[string](ctx, "answer", time.Minute)
+		if err != nil || answer != "yes" {
+			return "", fmt.Errorf("the answer is %q: %w", answer, err)
+		}
+		return dbos.RunAsStep(ctx, func(context.Context) (string, error) { return callProvider(), nil })
+	}
+	dbos.RegisterWorkflow(root, workflow)
+	check(tb, dbos.Launch(root))
+	tb.Cleanup(func() { _ = dbos.Shutdown(root, 10*time.Second) })
+	return &bench.Subject{Name: "DBOS Transact, with a message", Do: func(_ context.Context, n int) error {
+		handle, err := dbos.RunWorkflow(root, workflow, creditOf(n), dbos.WithWorkflowID(keyOf(n)))
+		if err != nil {
+			return err
+		}
+		if err := dbos.Send(root, keyOf(n), "yes", "answer"); err != nil {
+			return err
+		}
+		_, err = handle.GetResult()
+		return err
+	}}
+}
+
+func askingGroup(tb testing.TB, server *pgtest.Server) *group {
+	return &group{subjects: []*bench.Subject{dbosMessages(tb, database(tb, server)), askAnswerRun(tb, database(tb, server))}}
+}
+
+// BenchmarkAskAnswerRun compares the whole way from a request to its outcome. With -short, it only prints the table.
+func BenchmarkAskAnswerRun(b *testing.B) {
+	const passes = 7
+	g := askingGroup(b, start(b))
+	for _, s := range g.subjects { // as in a server that has run for a while, with its connections
+		check(b, bench.Each(b.Context(), -1000, 0, s.Do))
+	}
+	for _, n := range callers() {
+		progress("ask, answer, run, callers: %d", n)
+		slice := 200*time.Millisecond + time.Duration(n)*2*time.Millisecond // longer than most operations take
+		results := make([]bench.Result, len(g.subjects))
+		for range passes {
+			check(b, bench.Pass(b.Context(), g.subjects, results, n, slice))
+		}
+		g.results = append(g.results, results)
+	}
+	publish(b, "ask, answer, run", g.table())
+}
+
+func publish(b *testing.B, name string, lines []string) {
+	fmt.Println(strings.Join(lines, "\n"))
+	if !testing.Short() {
+		write(b, name, lines...)
+	}
+}
+
+// asker is how a program asks an instance.
+type asker func(context.Context, approvals.Request) (pawl.Grant, error)
+
+// wayToAsk is a row of BenchmarkWaiters.
+type wayToAsk struct {
+	name   string
+	pooled bool
+	period time.Duration // in which transactions are counted
+	open   func(tb testing.TB, s *pgstore.Store) asker
+}
+
+// onlyApprover hides that a store is a driver.Watcher.
+type onlyApprover struct {
+	driver.Store
+	driver.Approver
+}
+
+func waysToAsk() []wayToAsk {
+	library := func(tb testing.TB, s *pgstore.Store) asker { return newOffice(tb, s).desk.Ask }
+	unshared := func(tb testing.TB, s *pgstore.Store) asker {
+		return newOffice(tb, onlyApprover{Store: s, Approver: s}).desk.Ask
+	}
+	return []wayToAsk{
+		{name: "The library", period: 3 * time.Second, open: library},
+		{name: "The library, behind PgBouncer", pooled: true, period: 3 * time.Second, open: library},
+		{name: "The Go client, over HTTP", period: 25 * time.Second, open: overHTTP}, // so that each long poll is renewed once
+		{name: "The library, if each asker reads by itself", period: 3 * time.Second, open: unshared},
+	}
+}
+
+func overHTTP(tb testing.TB, s *pgstore.Store) asker {
+	const token = "token-0123456789abcdef"
+	o := newOffice(tb, s)
+	tokens := service.Tokens{service.HashToken(token): {Rights: []service.Right{service.Execute, service.OnBehalf}}}
+	api, err := service.New(tb.Context(), o.gate, tokens.Authenticate, &service.Options{Approvals: o.desk, Logger: bench.Warnings()})
+	check(tb, err)
+	server := httptest.NewServer(api)
+	tb.Cleanup(server.Close)
+	tb.Cleanup(api.Stop)
+	c, err := client.Open(server.URL, token, &client.Options{Logger: bench.Warnings()})
+	check(tb, err)
+	tb.Cleanup(func() { _ = c.Close() })
+	return c.Ask
+}
+
+// measure lets askers arrive at two instances within arrival, counts the transactions of both while all askers wait, and
+// then has a third instance approve some requests.
+func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answers int, arrival time.Duration) string {
+	dsn := server.Database(tb)
+	third := newOffice(tb, openStore(tb, dsn))
+	if way.pooled {
+		dsn = server.Pooler(tb, dsn)
+	}
+	config, err := pgx.ParseConfig(dsn)
+	check(tb, err)
+	w := newWire(tb, config.Host)
+	dsn = pgtest.With(dsn, "", "host="+w.dir)
+	instances := []asker{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
+
+	perSecond := func(period time.Duration) float64 {
+		time.Sleep(time.Second) // the first pauses are shorter
+		before := w.trips.Load()
+		time.Sleep(period)
+		return float64(w.trips.Load()-before) / period.Seconds()
+	}
+	idle := perSecond(2 * time.Second)
+
+	ctx, cancel := context.WithCancel(tb.Context())
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	defer cancel()
+	results := make([]chan error, askers)
+	for n := range askers {
+		results[n] = make(chan error, 1)
+		asking.Go(func() {
+			_, err := instances[n%2](ctx, requestOf(n))
+			results[n] <- err
+		})
+		time.Sleep(arrival / time.Duration(askers))
+	}
+	for waiting := 0; waiting < askers; time.Sleep(10 * time.Millisecond) {
+		for _, result := range results {
+			if len(result) > 0 {
+				tb.Fatalf("an asker has stopped waiting: %v", <-result)
+			}
+		}
+		waiting, _, err = third.gate.Store().(driver.Approver).CountWaiting(ctx)
+		check(tb, err)
+	}
+	added := perSecond(way.period) - idle
+
+	heard := make([]time.Duration, answers)
+	failures := make([]error, answers)
+	var hearing sync.WaitGroup
+	for n := range answers {
+		time.Sleep(rand.N(50 * time.Millisecond))
+		check(tb, third.approve(ctx, n))
+		approved := time.Now()
+		hearing.Go(func() {
+			failures[n] = <-results[n]
+			heard[n] = time.Since(approved)
+		})
+	}
+	hearing.Wait()
+	check(tb, errors.Join(failures...))
+	return fmt.Sprintf("| %s | %.0f | %.0f | %.2f s | %.2f s |",
+		way.name, idle, added, bench.Quantile(heard, 0.5).Seconds(), bench.Quantile(heard, 1).Seconds())
+}
+
+// TestAskers runs both ways from a request to its outcome a few times. It checks no times.
+func TestAskers(t *testing.T) {
+	server := start(t)
+	for _, s := range askingGroup(t, server).subjects {
+		check(t, bench.Each(t.Context(), 0, 4, s.Do))
+	}
+}
+
+// BenchmarkWaiters measures what 500 askers cost while they wait, and how soon they hear of a yes. With -short, it only
+// prints the table.
+func BenchmarkWaiters(b *testing.B) {
+	server := start(b)
+	lines := []string{
+		"| | transactions a second, without askers | 500 askers add | a yes is heard after, in the median | at most |",
+		"|---|---|---|---|---|",
+	}
+	for _, way := range waysToAsk() {
+		b.Run(way.name, func(b *testing.B) { // so that its instances end before the next ones start
+			lines = append(lines, way.measure(b, server, 500, 80, time.Second))
+		})
+	}
+	publish(b, "waiters", lines)
+}
