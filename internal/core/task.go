@@ -107,6 +107,9 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 	case !fresh:
 		return x.takeOverTask(ctx, start)
 	}
+	if g.reporter != nil {
+		g.started.add(op)
+	}
 	return g.task(op, x.handler, start, op.OwnedSince), true, nil
 }
 
@@ -246,9 +249,12 @@ func (g *Gate) ReportTask(ctx context.Context, token rules.Token, out rules.Outc
 	}
 	out = out.Bounded()
 	begun := wait.Start()
-	op, _, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return rules.Report(o, by, out, pauseAfter(o, out), now)
-	})
+	op, err := g.reportStarted(ctx, by, out)
+	if err == nil && op.ID != by.ID {
+		op, _, err = g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
+			return rules.Report(o, by, out, pauseAfter(o, out), now)
+		})
+	}
 	g.event(ctx, Event{Type: EventReport, Operation: by.ID, Kind: op.Intent.Kind, Status: op.Status, Elapsed: begun.Elapsed(), Err: err})
 	if err == nil {
 		g.tellWaiting(ctx, op)

@@ -1,0 +1,86 @@
+package core_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+// locking counts the changes that lock their row.
+type locking struct {
+	*memstore.Store
+	changes int
+}
+
+func (s *locking) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+	s.changes++
+	return s.Store.Change(ctx, id, decide)
+}
+
+// TestShortReportOfTask: only the success of a task with a normal life needs no lock, and the response is what the store has then.
+func TestShortReportOfTask(t *testing.T) {
+	success := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9")}
+	failure := rules.Outcome{Type: rules.OutcomeFailed, Reason: "declined"}
+	for _, c := range []struct {
+		name    string
+		details string
+		before  *rules.Outcome // what another instance has heard from the owner
+		outcome rules.Outcome
+		changes int
+	}{
+		{name: "a success", outcome: success, changes: 0},
+		{name: "a success after no call", before: &rules.Outcome{Type: rules.OutcomeNotSent, Reason: "busy"}, outcome: success, changes: 0},
+		{name: "a failure that keeps the provider's ID", before: &rules.Outcome{Type: rules.OutcomeNotSent, ProviderID: "cr_1"}, outcome: failure, changes: 1},
+		{name: "a success after a failure", before: &failure, outcome: success, changes: 1},
+		{name: "large details", details: `{"note":"` + strings.Repeat("x", 4096) + `"}`, outcome: success, changes: 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			o := &office{T: t}
+			memory, err := memstore.New(nil)
+			o.must(err)
+			store := &locking{Store: memory}
+			o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true}, nil)
+			o.must(err)
+			other, err := core.New(t.Context(), memory, core.Config{Passive: true}, nil)
+			o.must(err)
+
+			request := order
+			if c.details != "" {
+				request.Intent.Details = c.details
+			}
+			task, _, err := o.AdmitTask(t.Context(), request, true, "")
+			o.must(err)
+			if c.before != nil {
+				_, err = other.ReportTask(t.Context(), task.Token, *c.before)
+				o.must(err)
+			}
+			got, err := o.ReportTask(t.Context(), task.Token, c.outcome)
+			o.must(err)
+			known, err := memory.Find(t.Context(), task.Operation.ID)
+			o.must(err)
+			want := known.Operation
+			if !want.Status.Settled() || got.Status != want.Status || string(got.Result) != string(want.Result) ||
+				got.Reason != want.Reason || got.Marks != want.Marks || got.Intent != want.Intent {
+				t.Errorf("the response is %+v, and the store has %+v", got, want)
+			}
+			if store.changes != c.changes {
+				t.Errorf("%d changes locked the row, want %d", store.changes, c.changes)
+			}
+		})
+	}
+}
+
+// TestShortReportWithinLimits: a gate that may not see a task can't report its success.
+func TestShortReportWithinLimits(t *testing.T) {
+	o := newOffice(t)
+	task := o.admit(true)
+	_, err := o.Within(rules.Limits{Kinds: []string{"another"}}).ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeSucceeded})
+	if driver.ClassOf(err) != driver.ErrNotFound {
+		t.Errorf("the error is %v, want ErrNotFound", err)
+	}
+}
