@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -26,6 +27,9 @@ func timeOf(b []byte) time.Time {
 // exchange is send for statements whose parameters and rows are in binary form. That saves pgx's work for each value.
 func (on session) exchange(ctx context.Context, parts ...[]step) error {
 	formats, pg := []int16{pgx.BinaryFormatCode}, on.conn.PgConn()
+	if on.named != nil {
+		return on.named.exchange(ctx, pg, slices.Concat(parts...))
+	}
 	var batch pgconn.Batch
 	for _, part := range parts {
 		for _, st := range part {

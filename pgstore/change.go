@@ -82,6 +82,7 @@ func (s *Store) changeGroup(ctx context.Context, on session, group []*request) e
 	if err := s.prepareWrites(ctx, on); err != nil {
 		return err
 	}
+	on = s.withNames(on, s.sql["change"], s.sql["log"])
 	if err := on.exchange(ctx, on.begin, []step{together(s.sql["lock_group"], group)}); err != nil {
 		return err
 	}
@@ -169,6 +170,7 @@ func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
 	report := &request{name: "report", rank: owner, lost: driver.ErrUnavailable, id: r.ID, args: []any{
 		(*[16]byte)(&r.ID), int64(r.Fence), (*moment)(&r.OwnedSince), int16(r.Status), &r.Result, &r.Reason, &r.Pause,
 	}}
+	report.final = r.Status.Settled()
 	err := s.writes.send(ctx, report)
 	return err == nil && report.found, err
 }

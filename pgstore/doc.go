@@ -23,7 +23,9 @@
 // later, the store confirms nothing in that session.
 //
 // A pooler such as PgBouncer can be in between, in the pool mode transaction or session. Each transaction then
-// also sets its settings, which makes it slower.
+// also sets its settings, which makes it slower. The store leaves prepared statements in the pooler's sessions,
+// and prepares them again if they are missing. To turn that off, add default_query_exec_mode=cache_describe to
+// the connection string.
 //
 // # Your own writes
 //

@@ -63,6 +63,8 @@ func classify(err error, lost driver.Class) error {
 		return err
 	case errors.Is(err, errUnreplicated):
 		return &driver.Error{Class: lost, Reason: "not_replicated", Text: "the wait for a standby was canceled, so a failover can lose the request; repeat it"}
+	case errors.Is(err, errForgotten):
+		return &driver.Error{Class: lost, Text: "the pooler's session has lost a prepared statement, and nothing was written; repeat the request", Cause: err}
 	case errors.As(err, &server) && server.Code == "42501" && server.Routine == "check_enable_rls":
 		return misconfigured("row-level security applies to the role: %s; "+endRowSecurity, server.Message)
 	case errors.As(err, &server) && server.Code == "42501":

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,13 +20,15 @@ import (
 
 // queue sends requests, one group at a time. A request that finds none under way is sent at once.
 // What arrives meanwhile waits, and becomes the next group. If there is no response for StoreCallTimeout, the connection may be
-// dead, and the next group is sent on another one.
+// dead, and the next group is sent on another one. To a distant server, it also sends extra groups; see pace.
 type queue struct {
 	store   *Store
 	mu      sync.Mutex
 	busy    bool
 	begun   time.Time // when the last group was sent
 	waiting []*request
+	pace    pace
+	extra   int                          // how many extra groups are under way; busy and begun ignore them
 	alarm   *time.Timer                  // runs look while requests wait; nil until the first one does
 	locked  map[driver.OperationID]*turn // the rows that a transaction has locked
 
@@ -43,6 +46,7 @@ type request struct {
 	since time.Time // when it was made
 
 	decide func(l locked) driver.Change // only of a change
+	final  bool                         // only of a report
 
 	read  func(c columns) // reads the rest of the answer's row; optional
 	found bool            // there was a row
@@ -124,6 +128,9 @@ func (q *queue) join(r *request) (first bool, err error) {
 	case q.busy:
 		r.done = make(chan struct{})
 		q.waiting = append(q.waiting, r)
+		if group := q.nextExtra(); group != nil {
+			q.store.running.Go(func() { q.serveExtra(group) })
+		}
 		if len(q.waiting) == 1 {
 			q.lookAfter(q.store.identity.Timings.StoreCallTimeout)
 		}
@@ -221,14 +228,19 @@ func (q *queue) withdraw(r *request) bool {
 // serve sends groups until no request waits.
 func (q *queue) serve(group []*request) {
 	for ; group != nil; group = q.next() {
-		q.write(group)
-		if sent := group; len(sent) > smallGroup {
-			q.store.running.Go(func() { q.answer(sent) }) // the next group is sent first, so that the server needn't wait
-		} else {
-			q.answer(sent)
-			runtime.Gosched() // their next requests can be in the next group, which costs as much without them
-		}
+		q.deliver(group)
 	}
+}
+
+// deliver sends a group, and answers its members.
+func (q *queue) deliver(group []*request) {
+	q.write(group)
+	if len(group) > smallGroup {
+		q.store.running.Go(func() { q.answer(group) }) // the next group is sent first, so that the server needn't wait
+		return
+	}
+	q.answer(group)
+	runtime.Gosched() // their next requests can be in the next group, which costs as much without them
 }
 
 // parts is the number of smaller groups that a refused one becomes.
@@ -254,11 +266,21 @@ func (q *queue) answer(group []*request) {
 	}
 }
 
-// next returns the requests that wait, sorted, so that two groups never wait for each other. If two want to write under
-// the same ID, one waits for the next group, because the answers name only IDs.
-func (q *queue) next() (group []*request) {
+// next returns the next group. If there is none, the queue is no longer busy.
+func (q *queue) next() []*request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	group := q.form()
+	q.busy, q.begun = group != nil, time.Now()
+	if !q.busy && q.alarm != nil {
+		q.alarm.Stop()
+	}
+	return group
+}
+
+// form takes the requests that wait, and sorts them, so that two groups never wait for each other. If two want to write under
+// the same ID, one waits for the next group, because the answers name only IDs. The caller holds mu.
+func (q *queue) form() (group []*request) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(r *request) bool {
 		locked := q.locked[r.id] != nil
 		if locked { // it would hold up its group
@@ -280,9 +302,9 @@ func (q *queue) next() (group []*request) {
 			group = append(group, r)
 		}
 	}
-	q.waiting, q.busy, q.begun = rest, group != nil, time.Now()
-	if !q.busy && q.alarm != nil {
-		q.alarm.Stop()
+	q.waiting = rest
+	if group != nil {
+		q.pace.formed = time.Now()
 	}
 	return group
 }
@@ -301,6 +323,7 @@ func (q *queue) write(group []*request) {
 	if len(group) == 0 {
 		return
 	}
+	sent := time.Now()
 	err = q.store.finish(conn.Conn(), func(ctx context.Context) error {
 		on := q.store.session(conn.Conn())
 		err := q.store.exec(ctx, on, group)
@@ -315,11 +338,21 @@ func (q *queue) write(group []*request) {
 		}
 		return err
 	})
-	for _, r := range group {
-		if err != nil {
-			r.found, r.err = false, classify(err, r.lost)
-		}
+	if err == nil {
+		q.noteTime(sent)
+		return
 	}
+	for _, r := range group {
+		r.found, r.err = false, classify(err, r.lost)
+	}
+}
+
+// noteTime notes that a group has its response.
+func (q *queue) noteTime(sent time.Time) {
+	took := time.Since(sent)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pace.note(took)
 }
 
 // connect waits for a connection as long as any member of a group may.
@@ -352,23 +385,48 @@ func (s *Store) exec(ctx context.Context, on session, group []*request) error {
 	if group[0].decide != nil {
 		return s.changeGroup(ctx, on, group)
 	}
-	steps := make([]step, 0, 4)
+	steps := s.statements(group)
+	if on.single {
+		return on.exchange(ctx, steps)
+	}
+	return s.withNames(on).exchange(ctx, on.begin, steps, on.commit)
+}
+
+// mostStatements is the number of statements in a group that find_notices.sql counts on, also in released instances.
+const mostStatements = 4
+
+// statements returns one statement for the requests of each name.
+func (s *Store) statements(group []*request) []step {
+	steps := make([]step, 0, mostStatements)
 	for rest := group; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].name == rest[0].name {
 			n++
 		}
-		if r := rest[0]; n == 1 {
-			steps = append(steps, step{sql: s.sql[r.name+"_one"], values: encode(r.args), take: r.take})
-		} else {
-			steps = append(steps, together(s.sql[r.name+"_many"], rest[:n]))
-		}
+		steps = append(steps, s.statement(rest[:n]))
 		rest = rest[n:]
 	}
-	if on.single {
-		return on.exchange(ctx, steps)
+	return steps
+}
+
+// statement returns the shortest statement for requests with the same name.
+func (s *Store) statement(members []*request) step {
+	first := members[0]
+	name, parameters := first.name, len(first.args)
+	switch {
+	case name == "report" && !slices.ContainsFunc(members, func(r *request) bool { return !r.final }):
+		name, parameters = "settle", parameters-1 // without the pause
+	case strings.HasPrefix(name, "admit_") && !s.ruled.Load():
+		name += unruled
 	}
-	return on.exchange(ctx, on.begin, steps, on.commit)
+	var st step
+	if len(members) == 1 {
+		st = step{sql: s.sql[name+"_one"], values: encode(first.args), take: first.take}
+	} else {
+		st = together(s.sql[name+"_many"], members)
+	}
+	st.values = st.values[:parameters]
+	return st
 }
 
 // together returns one statement for several requests, which are sorted by ID.

@@ -87,6 +87,10 @@ type watcher struct{}
 func (watcher) see(ctx context.Context, conn *pgx.Conn, sql string) context.Context {
 	pg := conn.PgConn()
 	t, ok := pg.CustomData()[watched].(*transaction)
+	if ok && t.s.names != nil && strings.Contains(strings.ToLower(sql), "deallocate") { // it can remove Pawl's statements too
+		t.on.named = nil
+		delete(pg.CustomData(), introduced)
+	}
 	switch {
 	case !ok:
 	case pg.TxStatus() == 'I' || endsTransaction(sql, pg.ParameterStatus("standard_conforming_strings") == "off"):

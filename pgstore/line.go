@@ -23,6 +23,10 @@ func (l line) tryEnter() bool {
 	}
 }
 
+// halfFree reports whether half of the places stay free if a queue with so many extra groups sends another one. Its groups may
+// not have entered yet.
+func (l line) halfFree(extra int) bool { return max(len(l.taken), 1+extra) < cap(l.taken)/2 }
+
 // enter waits for a place. Unless it returns an error, call leave.
 func (l line) enter(ctx context.Context, urgent bool) error {
 	var handedOver chan struct{}

@@ -25,6 +25,7 @@ type session struct {
 	begin  []step
 	commit []step
 	cancel []step
+	named  *named // nil unless exchange uses names behind a pooler
 }
 
 // direct returns a session on a connection that only Pawl uses and whose settings are right.

@@ -18,10 +18,15 @@ func in(schema, sql string) string {
 	return strings.NewReplacer("pawl.", `"`+schema+`".`, "SCHEMA pawl", `SCHEMA "`+schema+`"`, "'pawl'", "'"+schema+"'").Replace(sql)
 }
 
+// unruled ends the name of an admission that doesn't read the guarded kinds. The first rule raises the store's version in the same
+// commit. From then on, the server refuses this statement, and fault notes that in Store.ruled.
+const unruled = "_unruled"
+
 // load builds all statements, by the names of their files. Where one says @name, it contains
 // part_name.sql. @session is the condition that each statement checks, and @settings what it reads there.
 //
-// A statement that a queue sends has two more forms: name_one and name_many. An admission also has name_tx, for PerformTx.
+// A statement that a queue sends has two more forms: name_one and name_many. An admission also has name_tx, for PerformTx, and
+// the two forms of name_unruled.
 func (s *Store) load() {
 	settings, session := s.conditions()
 	parts := []string{"@settings", settings}
@@ -44,7 +49,10 @@ func (s *Store) load() {
 	}
 	// Others wait for a request in the queue. So the server refuses it if it must wait long for a lock. It also does so
 	// if the condition is false, which saves finding out why nothing was written.
-	hasty := "1 / (" + session + ")::integer = 1 AND set_config('lock_timeout', '100ms', m.one) <> ''"
+	orRefuse := func(condition string) string {
+		return "1 / (" + condition + ")::integer = 1 AND set_config('lock_timeout', '100ms', m.one) <> ''"
+	}
+	hasty := orRefuse(session)
 	build := func(sql, session string, many bool) string {
 		replace := strings.NewReplacer(append(parts, "@session", session, "@hasty", hasty)...)
 		for strings.Contains(sql, "@") { // a part can contain another one
@@ -64,6 +72,10 @@ func (s *Store) load() {
 		}
 		if rest, ok := strings.CutPrefix(text, "@admission"); ok {
 			s.sql[name+"_tx"] = build("@success"+rest, session, false) + ", now(), " + s.lending.usual
+			short := strings.ReplaceAll(text, "n.kind <> ALL (@guarded)", "true")
+			withoutRules := orRefuse(session + " AND m.version = 1") // [Q5, Q6]
+			s.sql[name+unruled+"_one"] = build(short, withoutRules, false)
+			s.sql[name+unruled+"_many"] = build(short, withoutRules, true)
 		}
 	}
 }

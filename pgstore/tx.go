@@ -30,10 +30,10 @@ func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx pgx.Tx
 func (s *Store) inTx(ctx context.Context, from source, do func(context.Context, pgx.Tx, driver.Writer) error) error {
 	t := &transaction{s: s, from: from}
 	frozen := true
-	first := step{sql: "SELECT now(), " + readOnlySetting + ", " + s.lending.usual, row: read(func(c columns) {
+	first := step{sql: "SELECT now(), " + readOnlySetting + ", " + s.lending.usual, take: func(c columns) {
 		t.begun = c.bytes()
 		frozen = c.text() != "off"
-	})}
+	}}
 	return t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]step, error) {
 		if frozen {
 			_ = tx.Conn().Close(ctx) // only a new connection looks for the primary
@@ -73,10 +73,10 @@ func (s *Store) performTx(
 	}
 	defer end()
 	t := &transaction{s: s, from: from}
-	first := step{sql: s.sql[a.name+"_tx"], args: a.args, row: read(func(c columns) {
+	first := step{sql: s.sql[a.name+"_tx"], args: a.args, take: func(c columns) {
 		a.take(c)
 		t.begun = slices.Clone(c[3])
-	})}
+	}}
 	var settled time.Time
 	err = t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]step, error) {
 		if !a.found {
@@ -102,6 +102,7 @@ type transaction struct {
 	s       *Store
 	from    source
 	conn    borrowed
+	on      session
 	begun   []byte   // the server's now(), which tells this transaction from one that the function began
 	saved   [][]byte // the parameters of lending.restore
 	changed bool     // see watcher
@@ -127,6 +128,7 @@ func (t *transaction) run(ctx context.Context, first step, do func(context.Conte
 	if err != nil {
 		return t.s.suspectStandby(err)
 	}
+	t.on = t.s.withNames(t.s.session(t.conn.Conn()), t.s.lending.confirm, t.s.sql["succeed"])
 	committing := false
 	defer func() {
 		if !committing { // also after a panic
@@ -170,31 +172,47 @@ func endedByFunction() error {
 
 // begin is the round trip before the function.
 func (t *transaction) begin(ctx context.Context, level pgx.TxIsoLevel, first step) (pgx.Tx, error) {
-	s, batch := t.s, &pgx.Batch{}
+	s, conn := t.s, t.conn.Conn()
 	if level == "" {
-		level, _ = t.conn.Conn().PgConn().CustomData()[usualIsolation].(pgx.TxIsoLevel)
+		level, _ = conn.PgConn().CustomData()[usualIsolation].(pgx.TxIsoLevel)
 	}
+	batch := &pgx.Batch{}
 	batch.BeginTx(pgx.TxOptions{IsoLevel: level, AccessMode: pgx.ReadWrite}) // [A14]
+	steps := make([]step, 0, 6)
 	if level != pgx.ReadCommitted {
-		batch.Queue(s.sql["lock_before_snapshot"])
+		steps = append(steps, step{sql: s.sql["lock_before_snapshot"]})
 	}
 	if s.lending.save != "" {
-		batch.Queue(s.lending.save).Query(step{row: read(func(c columns) { t.saved = [][]byte{c.bytes()} })}.read)
+		steps = append(steps, step{sql: s.lending.save, take: func(c columns) { t.saved = [][]byte{c.bytes()} }})
 	}
 	if s.server.pooled {
-		batch.Queue(s.ours.sql)
-	} else if _, err := t.conn.Conn().Prepare(ctx, s.sql["succeed"], s.sql["succeed"]); err != nil { // the function's role may not be allowed to
+		steps = append(steps, s.ours)
+	} else if _, err := conn.Prepare(ctx, s.sql["succeed"], s.sql["succeed"]); err != nil { // the function's role may not be allowed to
 		return nil, err
 	}
-	batch.Queue(noCommit)
-	batch.Queue(first.sql, first.args...).Query(first.read)
-	results := t.conn.Conn().SendBatch(ctx, batch)
+	steps = append(steps, step{sql: noCommit}, first)
+
+	if t.on.named != nil {
+		steps[len(steps)-1].values = encode(first.args)
+		if err := t.on.exchange(ctx, []step{{sql: batch.QueuedQueries[0].SQL}}, steps); err != nil {
+			return nil, err
+		}
+		// pgx can't send these names, and makes a pgx.Tx only for a transaction of its own. An empty batch needs no round trip.
+		steps, batch.QueuedQueries = nil, nil
+	}
+	for _, st := range steps {
+		queued := batch.Queue(st.sql, st.args...)
+		if st.take != nil {
+			queued.Query(step{row: read(st.take)}.read)
+		}
+	}
+	results := conn.SendBatch(ctx, batch)
 	return results.Tx(), results.Close()
 }
 
 // commit is the round trip after the function.
 func (t *transaction) commit(ctx context.Context, last []step) error {
-	s, on := t.s, t.s.session(t.conn.Conn())
+	s, on := t.s, t.on
 	back := []step{
 		{sql: "SET CONSTRAINTS ALL IMMEDIATE"}, // deferred triggers are the caller's code too: they need its settings, and can change them
 		{sql: "CLOSE ALL"},

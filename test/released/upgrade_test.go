@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
@@ -22,6 +23,12 @@ const (
 func (v versions) testSideBySide(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { v.upgrade(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) { v.upgrade(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t)) })
+	if needtest.Long() {
+		t.Run("pgbouncer", func(t *testing.T) {
+			server := pgtest.Start(t, pgtest.Newest(t), nil)
+			v.upgrade(t, server.Pooler(t, server.Database(t), "default_pool_size = 3"))
+		})
+	}
 	if v.release != releasedtest.First {
 		t.Run("mongodb", func(t *testing.T) { v.upgrade(t, mongoStore(t)) })
 	}

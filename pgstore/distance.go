@@ -1,0 +1,90 @@
+package pgstore
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// While a group is on its way to a distant server and back, the server has nothing to do, and the requests that wait gain nothing.
+// So a queue then sends extra groups. If the time goes into the server's work or into its commits, fewer and larger groups are faster.
+
+const (
+	nearby    = 500 * time.Microsecond // up to this round trip, there are no extra groups
+	mostExtra = 7
+	eagerness = 5 // more than 1, because the work includes waits, as for the disk, which groups can share
+)
+
+// measureDistance returns the time of a round trip in which the server does nothing. A busy machine makes some of them longer.
+func measureDistance(ctx context.Context, conn *pgx.Conn) time.Duration {
+	const fewestTries, enough = 3, 30 * time.Millisecond
+	shortest := time.Hour
+	begun := time.Now()
+	for try := 0; shortest > nearby && (try < fewestTries || time.Since(begun) < enough); try++ {
+		sent := time.Now()
+		if err := conn.Ping(ctx); err != nil {
+			return 0 // the store is open by now, and works without extra groups
+		}
+		shortest = min(shortest, time.Since(sent))
+	}
+	return shortest
+}
+
+// pace is what a queue knows about the time of its groups. With the zero value, it sends no extra ones.
+type pace struct {
+	distance time.Duration // the shortest round trip
+	work     time.Duration // how much longer groups have taken lately
+	formed   time.Time     // of the last group
+}
+
+// note adds the time of a group.
+func (p *pace) note(took time.Duration) {
+	p.distance = min(p.distance, took)
+	p.work += (took - p.distance - p.work) / 8
+}
+
+// extra returns how many extra groups keep the server busy.
+func (p *pace) extra() int {
+	if p.distance <= nearby {
+		return 0
+	}
+	return int(min(mostExtra, eagerness*p.distance/max(1, p.work)))
+}
+
+// allows reports whether another extra group may be sent now, if so many are under way. Groups that leave together also return
+// together, and requests would wait for a whole round trip in between. So from the second one on, they keep a gap.
+func (p *pace) allows(underWay int) bool {
+	extra := p.extra()
+	if underWay >= extra {
+		return false
+	}
+	even := (p.distance + p.work) / time.Duration(1+extra)
+	return underWay == 0 || time.Since(p.formed) >= even*7/10
+}
+
+// nextExtra returns the requests that wait, if they may be sent as an extra group. The caller holds mu.
+//
+// An extra group leaves half of the pool free. So it delays no owner [G2], and if the server vanishes, there is still room for
+// connections to the next one.
+func (q *queue) nextExtra() []*request {
+	if len(q.waiting) == 0 || !q.pace.allows(q.extra) || !q.store.line.halfFree(q.extra) {
+		return nil
+	}
+	group := q.form()
+	if group != nil {
+		q.extra++
+	}
+	return group
+}
+
+// serveExtra sends extra groups, for as long as there is room for them.
+func (q *queue) serveExtra(group []*request) {
+	for group != nil {
+		q.deliver(group)
+		q.mu.Lock()
+		q.extra--
+		group = q.nextExtra()
+		q.mu.Unlock()
+	}
+}

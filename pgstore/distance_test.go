@@ -1,0 +1,123 @@
+package pgstore
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+func TestPace(t *testing.T) {
+	const us, ms = time.Microsecond, time.Millisecond
+	for _, c := range []struct {
+		name           string
+		distance, took time.Duration
+		want           int
+	}{
+		{name: "the same host", distance: 50 * us, took: 60 * us, want: 0},
+		{name: "a distant server", distance: 2 * ms, took: 2100 * us, want: mostExtra},
+		{name: "a distant server with much work, or slow commits", distance: 2 * ms, took: 20 * ms, want: 0},
+		{name: "the same host, which was busy at the start", distance: 5 * ms, took: 400 * us, want: 0},
+	} {
+		p := pace{distance: c.distance}
+		for range 50 {
+			p.note(c.took)
+		}
+		if got := p.extra(); got != c.want {
+			t.Errorf("%s: %d extra groups, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+// TestPaceKeepsAGap: only the first extra group can follow another group immediately.
+func TestPaceKeepsAGap(t *testing.T) {
+	p := pace{distance: time.Hour, formed: time.Now()}
+	if !p.allows(0) || p.allows(1) {
+		t.Error("immediately after a group, the first extra one must be allowed, and no other")
+	}
+	p.formed = p.formed.Add(-time.Hour)
+	if !p.allows(mostExtra-1) || p.allows(mostExtra) {
+		t.Errorf("after the gap, %d extra groups must be allowed, and no more", mostExtra)
+	}
+}
+
+// distantStore is a store whose requests take a millisecond longer.
+func distantStore(t *testing.T, network *pgtest.Network, p *place) *Store {
+	network.Disturb(func([]byte) error { time.Sleep(time.Millisecond); return nil }, nil)
+	tm := timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 20 * time.Second}
+	s := p.open(t, Options{Timings: tm, dial: network.Dial}, "pool_max_conns=6")
+	if s.distance < time.Millisecond {
+		t.Fatalf("the store has measured a round trip of %v", s.distance)
+	}
+	s.writes.pace.distance = time.Second
+	return s
+}
+
+// TestExtraGroups: while no response arrives, requests use half of the pool, and the others wait [G2].
+func TestExtraGroups(t *testing.T) {
+	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
+	g.s = distantStore(t, &g.network, g.place)
+	owned := mustAdmit(t, g.s, keyed(g.s))
+	g.s.writes.pace = pace{distance: time.Second}
+
+	held, release := make(chan struct{}), make(chan struct{})
+	g.network.Disturb(func([]byte) error {
+		held <- struct{}{}
+		<-release
+		return nil
+	}, nil)
+	var all sync.WaitGroup
+	for range 3 {
+		all.Go(g.admits(t, keyed(g.s), true, ""))
+		<-held
+		g.s.writes.mu.Lock()
+		g.s.writes.pace.formed = time.Time{} // the gap is over
+		g.s.writes.mu.Unlock()
+	}
+	for i := range 5 {
+		all.Go(g.admits(t, keyed(g.s), true, ""))
+		awaitQueue(&g.s.writes, i+1, true)
+	}
+	g.network.Disturb(nil, nil)
+	wantError(t, g.s.Change(t.Context(), owned.ID, addTakeover), "")
+	close(release)
+	all.Wait()
+	awaitQueue(&g.s.writes, 0, false)
+	for extra := 1; extra != 0; runtime.Gosched() {
+		g.s.writes.mu.Lock()
+		extra = g.s.writes.extra
+		g.s.writes.mu.Unlock()
+	}
+}
+
+// TestRaceInExtraGroups: requests under one ID meet in groups that are under way at the same time. One is admitted [A2].
+func TestRaceInExtraGroups(t *testing.T) {
+	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
+		var network pgtest.Network
+		s := distantStore(t, &network, via)
+		var all sync.WaitGroup
+		won := make([]atomic.Int32, 40)
+		for i := range won {
+			n := keyed(s)
+			for range 4 {
+				all.Go(func() {
+					_, ok, err := s.Admit(t.Context(), n)
+					wantError(t, err, "")
+					if ok {
+						won[i].Add(1)
+					}
+				})
+			}
+		}
+		all.Wait()
+		for i := range won {
+			if n := won[i].Load(); n != 1 {
+				t.Errorf("%d requests under one ID were admitted, want 1", n)
+			}
+		}
+	})
+}

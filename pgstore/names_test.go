@@ -1,0 +1,203 @@
+package pgstore
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// behindPooler returns a schema, and the same one behind PgBouncer.
+func behindPooler(t *testing.T, settings ...string) (p, via *place) {
+	server := pgtest.Shared(t, pgtest.Newest(t))
+	p = newPlace(t, server.Database(t))
+	return p, &place{dsn: server.Pooler(t, p.dsn, settings...), schema: p.schema}
+}
+
+// inSession returns a number from the only session of a store's pooler.
+func inSession(t *testing.T, s *Store, sql string) (n int) {
+	t.Helper()
+	if err := s.pool.QueryRow(t.Context(), sql).Scan(&n); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// poolerTracks reports whether the installed PgBouncer tracks prepared statements, as it does from version 1.24 on.
+func poolerTracks(t *testing.T) bool {
+	_, via := behindPooler(t, "default_pool_size = 1")
+	s := via.open(t, Options{})
+	mustAdmit(t, s, keyed(s))
+	return inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE name ILIKE 'pgbouncer%'") > 0
+}
+
+// wholeLife sends each kind of transaction that uses names. It leaves two successes, one of them with a takeover.
+func wholeLife(t *testing.T, s *Store) {
+	o, ok, err := s.Admit(t.Context(), keyed(s))
+	if !ok || err != nil {
+		t.Errorf("admitted = %v, error = %v", ok, err)
+		return
+	}
+	if ok, err := s.Report(t.Context(), succeeded(o)); !ok || err != nil {
+		t.Errorf("reported = %v, error = %v", ok, err)
+	}
+	wantError(t, s.Change(t.Context(), o.ID, addTakeover), "")
+	if k, err := s.Find(t.Context(), o.ID); err != nil || k.Operation == nil || k.Operation.Takeovers != 1 {
+		t.Errorf("found %+v, error = %v", k.Operation, err)
+	}
+	wantError(t, perform(t.Context(), s, keyed(s), running("SELECT")), "")
+}
+
+// TestNames: the sessions of a pooler can lack or lose the statements at any time, and have those of another store.
+func TestNames(t *testing.T) {
+	settings := []string{"server_round_robin = 1", "server_reset_query_always = 1", "pool_mode = session\ndefault_pool_size = 30"}
+	if poolerTracks(t) {
+		settings = append(settings, "max_prepared_statements = 0", "max_prepared_statements = 2")
+	}
+	for _, setting := range settings {
+		t.Run(setting, func(t *testing.T) {
+			p, via := behindPooler(t, "default_pool_size = 3", setting)
+			other := newPlace(t, p.dsn)
+			patient := Options{Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: 20 * time.Second}}
+			stores := []*Store{
+				via.open(t, patient, "pool_max_conns=4"),
+				via.open(t, patient, "pool_max_conns=4", "default_query_exec_mode=cache_describe"), // as a released version
+				(&place{dsn: via.dsn, schema: other.schema}).open(t, patient, "pool_max_conns=4"),
+			}
+			var all sync.WaitGroup
+			for i := range 9 {
+				all.Go(func() {
+					for range 4 {
+						wholeLife(t, stores[i%3])
+					}
+				})
+			}
+			all.Wait()
+			const written = "SELECT count(*) + sum(takeovers) FROM @@.operations WHERE status = 60"
+			if here, there := p.count(t, written), other.count(t, written); here != 72 || there != 36 {
+				t.Errorf("the stores have %d and %d successes and takeovers, want 72 and 36", here, there)
+			}
+		})
+	}
+}
+
+// TestNamesAreUsed: a session reads each statement once, unless the connection string forbids prepared statements.
+func TestNamesAreUsed(t *testing.T) {
+	const reused = "SELECT count(*) FROM pg_prepared_statements WHERE generic_plans + custom_plans >= 3"
+	_, via := behindPooler(t, "default_pool_size = 1")
+	for _, c := range []struct {
+		mode string
+		want int
+	}{{mode: "cache_describe", want: 0}, {mode: "cache_statement", want: 12}} {
+		s := via.open(t, Options{}, "pool_max_conns=1", "default_query_exec_mode="+c.mode)
+		for range 3 {
+			wholeLife(t, s)
+		}
+		if n := inSession(t, s, reused); n < c.want || c.want == 0 && n > 0 {
+			t.Errorf("with %s, the session has used %d statements again, want %d", c.mode, n, c.want)
+		}
+	}
+}
+
+// TestMissInTheMiddle: a group's admission succeeds, and its next statement is missing. Before the group is sent again, a rival
+// takes the ID. The first answer must not count [A2].
+func TestMissInTheMiddle(t *testing.T) {
+	settings := []string{"default_pool_size = 1"}
+	if poolerTracks(t) {
+		settings = append(settings, "max_prepared_statements = 0")
+	}
+	p, via := behindPooler(t, settings...)
+	g := &grouping{place: p}
+	g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial}, "pool_max_conns=1")
+	wholeLife(t, g.s)
+	o, n := mustAdmit(t, g.s, keyed(g.s)), keyed(g.s)
+	if _, err := g.s.pool.Exec(t.Context(), "DEALLOCATE "+g.s.names.of("", g.s.sql["settle_one"])); err != nil {
+		t.Fatal(err)
+	}
+	repeats := 0
+	rival := func(request []byte) error {
+		if bytes.Contains(request, []byte("ROLLBACK")) {
+			repeats++
+			p.exec(t, rowOf, n.ID)
+		}
+		return nil
+	}
+	g.together(t, func() { g.network.Disturb(rival, nil) }, g.admits(t, n, false, ""), func() {
+		if ok, err := g.s.Report(t.Context(), succeeded(o)); !ok || err != nil {
+			t.Errorf("reported = %v, error = %v", ok, err)
+		}
+	})
+	if repeats != 1 {
+		t.Errorf("the group was sent again %d times, want once", repeats)
+	}
+}
+
+// TestNamesWithoutResponse: a transaction whose response is lost isn't sent again [A6].
+func TestNamesWithoutResponse(t *testing.T) {
+	var network pgtest.Network
+	p, via := behindPooler(t)
+	s := via.open(t, Options{dial: network.Dial})
+	mustAdmit(t, s, keyed(s))
+	loseNextCommit(&network)
+	refuses(t, s, keyed(s), driver.ErrNotConfirmed)
+	p.await(t, "SELECT (count(*) = 2)::integer FROM @@.operations")
+}
+
+// TestFunctionDeallocates: a function that removes all statements commits. If Pawl can't see that, only its repeat does.
+func TestFunctionDeallocates(t *testing.T) {
+	p, via := behindPooler(t, "default_pool_size = 1")
+	s := via.open(t, Options{})
+	p.exec(t, "CREATE TABLE credits ()")
+	const sql = "INSERT INTO credits DEFAULT VALUES; DEALLOCATE ALL"
+	for range 2 {
+		wantError(t, perform(t.Context(), s, keyed(s), running(sql)), "")
+		wholeLife(t, s)
+	}
+	if !s.names.inUse() {
+		t.Error("the store has stopped using names")
+	}
+	n, calls := keyed(s), 0
+	hidden := func(ctx context.Context, tx pgx.Tx) error {
+		calls++
+		return unwatched(sql)(ctx, tx)
+	}
+	wantError(t, perform(t.Context(), s, n, hidden), driver.ErrNotConfirmed, "nothing was written")
+	wantError(t, perform(t.Context(), s, n, hidden), "")
+	if credits := p.count(t, "SELECT count(*) FROM credits"); credits != 3 || calls != 2 {
+		t.Errorf("there are %d credits after %d hidden calls, want 3 after 2", credits, calls)
+	}
+}
+
+// TestOutdatedName: a statement whose columns have changed doesn't stay in a session, where it would fail each time.
+func TestOutdatedName(t *testing.T) {
+	p, via := behindPooler(t, "default_pool_size = 1")
+	s := via.open(t, Options{}, "pool_max_conns=1")
+	wholeLife(t, s)
+	p.exec(t, "ALTER TABLE @@.operations ALTER settled_by TYPE varchar")
+	wholeLife(t, s)
+}
+
+// TestNamesPause: names aren't used for a while if most transactions miss one.
+func TestNamesPause(t *testing.T) {
+	var n names
+	for range 10 * mostMisses {
+		n.count(1)
+		n.count(-1)
+	}
+	if !n.inUse() {
+		t.Error("there is a pause, although only half of the transactions have missed a statement")
+	}
+	for range mostMisses {
+		n.count(1)
+	}
+	if n.inUse() {
+		t.Error("there is no pause")
+	}
+}

@@ -1,0 +1,83 @@
+package pgstore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// TestStatementsOfAGroup: a group with each kind of write has no more statements than find_notices.sql waits for. Otherwise, an
+// operation could appear behind the search, and get no notice.
+func TestStatementsOfAGroup(t *testing.T) {
+	g := startGrouping(t)
+	if !strings.Contains(g.s.sql["find_notices"], fmt.Sprintf("(%d * m.admission_bound", mostStatements)) {
+		t.Errorf("find_notices.sql doesn't count on %d statements; released instances do", mostStatements)
+	}
+	g.exec(t, "UPDATE @@.meta SET epoch_since = now() - interval '1 hour'") // a new store refuses signed grants at first
+	var calls []func()
+	var reported []driver.OperationID
+	for _, status := range []driver.Status{driver.Succeeded, driver.Unknown, driver.Failed} {
+		signed := keyed(g.s)
+		signed.Terms, signed.Use.Issuer = driver.TermsSigned, "another"
+		signed.IssuedAt = time.Now()
+		signed.ExpiresAt = signed.IssuedAt.Add(time.Minute)
+		report := succeeded(mustAdmit(t, g.s, keyed(g.s)))
+		report.Status = status
+		reported = append(reported, report.ID)
+		calls = append(calls, g.admits(t, keyed(g.s), true, ""), g.admits(t, issued(t, g.s), true, ""), g.admits(t, signed, true, ""), func() {
+			if ok, err := g.s.Report(t.Context(), report); !ok || err != nil {
+				t.Errorf("reported = %v, error = %v", ok, err)
+			}
+		})
+	}
+	covered := map[string]bool{"find": true, "settle": true} // a read, and a form of report
+	g.together(t, func() {
+		g.s.writes.mu.Lock()
+		defer g.s.writes.mu.Unlock()
+		group := slices.SortedFunc(slices.Values(g.s.writes.waiting), compare)
+		if n := len(g.s.statements(group)); n > mostStatements {
+			t.Errorf("the group has %d statements, want at most %d", n, mostStatements)
+		}
+		for _, r := range group {
+			covered[r.name], covered[r.name+unruled] = true, true
+		}
+	}, calls...)
+	for name := range g.s.sql {
+		if name, ok := strings.CutSuffix(name, "_many"); ok && !covered[name] {
+			t.Errorf("a group can have the statement %s; add its request to this test", name)
+		}
+	}
+	const right = "SELECT count(*) FROM @@.operations WHERE id = ANY ($1) AND status > 10 AND (status < 50) = (settled_at IS NULL AND recover_at IS NOT NULL)"
+	if n := g.count(t, right, reported); n != len(reported) {
+		t.Errorf("%d outcomes were written as their status needs, want %d", n, len(reported))
+	}
+}
+
+// TestFirstRuleEndsShortAdmissions: an instance that started before the first rule obeys it, alone and in a group [Q5, Q6].
+func TestFirstRuleEndsShortAdmissions(t *testing.T) {
+	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+		g := &grouping{place: p}
+		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
+		alone, other := via.open(t, Options{}), p.open(t, Options{})
+		mustAdmit(t, alone, keyed(alone))
+		guarded, free := keyed(g.s), keyed(g.s)
+		guarded.Intent.Kind = "guarded"
+		first := func() { // a report notices no rule
+			_, err := g.s.Report(t.Context(), succeeded(driver.Operation{OwnedSince: time.Now()}))
+			wantError(t, err, "")
+		}
+		guard := func() { wantError(t, other.Guard(t.Context(), []string{"guarded"}), "") }
+		g.behind(&g.s.writes, first, guard, g.admits(t, guarded, false, ""), g.admits(t, free, true, ""))
+		refuses(t, alone, guarded, "")
+		refuses(t, via.open(t, Options{}), guarded, "")
+		if !alone.ruled.Load() || !g.s.ruled.Load() {
+			t.Error("an instance still sends the statement that the server refuses")
+		}
+	})
+}
