@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,6 +101,11 @@ func check(tb testing.TB, err error) {
 func inTransaction(tb testing.TB, dsn string) *bench.Subject {
 	p := onPostgres(tb, dsn, pgstore.Options{})
 	connect(tb, dsn, createCredits)
+	return crediting(p)
+}
+
+// crediting inserts a credit in the operation's transaction.
+func crediting(p *bench.Pawl) *bench.Subject {
 	return &bench.Subject{Do: func(ctx context.Context, n int) error {
 		r := pawl.Request{Under: pawl.Key(keyOf(n)), Caller: bench.Alice(), Intent: bench.NewCredit()}
 		_, err := pawl.ExecuteTx(ctx, p.Gate, r, func(ctx context.Context, tx pgx.Tx, c pawl.Call[bench.Credit]) (any, error) {
@@ -189,9 +195,20 @@ func TestEachSubject(t *testing.T) {
 	stalled(t, server, 100)
 }
 
+// BenchmarkTable prints one table of the comparison, such as Table/SQLite.
+func BenchmarkTable(b *testing.B) {
+	names := []string{"PostgreSQL", "Transaction", "Repeats", "Ways", "SQLite", "Memory"}
+	for i, g := range groups(b, start(b)) {
+		b.Run(names[i], func(b *testing.B) {
+			g.measure(b, 7, 200*time.Millisecond)
+			fmt.Println(strings.Join(g.section(), "\n"))
+		})
+	}
+}
+
 // BenchmarkComparison measures everything in three rounds, so that a bad minute of the machine affects all.
 func BenchmarkComparison(b *testing.B) {
-	const rounds, passes, slice = 3, 5, 200 * time.Millisecond
+	const rounds, passes, slice = 3, 3, 200 * time.Millisecond
 	server := start(b)
 	all := groups(b, server)
 	for round := range rounds {
@@ -202,6 +219,6 @@ func BenchmarkComparison(b *testing.B) {
 	}
 	report(b, server, all[:len(all)-1]) // so that a later failure doesn't lose these results
 	write(b, "stalled", stalled(b, server, 100_000)...)
-	all[len(all)-1].measure(b, rounds*passes, slice) // the memory store comes last, because collecting its heap disturbs the others
+	all[len(all)-1].measure(b, rounds*passes, slice/2) // the memory store comes last, because collecting its heap disturbs the others
 	writeTables(b, all)
 }

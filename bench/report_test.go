@@ -77,16 +77,20 @@ func (g *group) table() []string {
 		line := "| " + s.Name + " |"
 		for _, results := range g.results {
 			r := results[i]
-			ratio, low, high := against(r, results[0])
-			compared := fmt.Sprintf("**%.2f** (%.2f–%.2f)", ratio, low, high)
-			if i == 0 {
-				compared = "**1**"
-			}
-			line += fmt.Sprintf(" %s<br>%.0f/s<br>%.2f · %.2f ms |", compared, bench.Quantile(r.Rates, 0.5), milliseconds(r, 0.5), milliseconds(r, 0.99))
+			line += fmt.Sprintf(" %s<br>%.0f/s<br>%.2f · %.2f ms |", compared(results, i), bench.Quantile(r.Rates, 0.5), milliseconds(r, 0.5), milliseconds(r, 0.99))
 		}
 		lines = append(lines, fmt.Sprintf("%s %.0f |", line, bench.Quantile(g.results[0][i].Allocs, 0.5)))
 	}
 	return lines
+}
+
+// compared says how one of the results compares with the first.
+func compared(results []bench.Result, i int) string {
+	if i == 0 {
+		return "**1**"
+	}
+	ratio, low, high := against(results[i], results[0])
+	return fmt.Sprintf("**%.2f** (%.2f–%.2f)", ratio, low, high)
 }
 
 func milliseconds(r bench.Result, share float64) float64 {

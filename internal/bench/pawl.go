@@ -43,8 +43,13 @@ func (p *provider) Perform(context.Context, pawl.Call[Credit]) (pawl.Outcome, er
 
 // New returns a gate on a store, with recovery and purge as in any program.
 func New(ctx context.Context, s driver.Store) (*Pawl, error) {
+	return NewWith(ctx, s, &pawl.Config{Logger: Warnings()})
+}
+
+// NewWith is New with another configuration.
+func NewWith(ctx context.Context, s driver.Store, c *pawl.Config) (*Pawl, error) {
 	p := &provider{}
-	g, err := pawl.New(ctx, s, &pawl.Config{Logger: Warnings()}, pawl.Handle(p))
+	g, err := pawl.New(ctx, s, c, pawl.Handle(p))
 	return &Pawl{g, p}, err
 }
 

@@ -20,6 +20,7 @@ type Server struct {
 	major   int
 	dir     string // its data, its log, and its socket
 	process *process
+	under   []string // a program and its arguments, which runs the server; optional
 }
 
 // Start runs a server that belongs to the test alone. config holds settings of postgresql.conf.
@@ -107,7 +108,8 @@ func (s *Server) configure(config map[string]string) error {
 
 // start starts the server on its data, and waits until it answers.
 func (s *Server) start() (err error) {
-	s.process, err = run(s.dir, s.program("postgres"), "-D", s.data())
+	command := append(slices.Clone(s.under), s.program("postgres"), "-D", s.data())
+	s.process, err = run(s.dir, command[0], command[1:]...)
 	if err != nil {
 		return err
 	}
@@ -128,6 +130,13 @@ func (s *Server) Restart(tb testing.TB) {
 	if err := s.start(); err != nil {
 		tb.Fatal(err)
 	}
+}
+
+// RestartUnder is Restart, but from now on a command such as valgrind runs the server, in the folder of the server's socket.
+func (s *Server) RestartUnder(tb testing.TB, command ...string) {
+	tb.Helper()
+	s.under = command
+	s.Restart(tb)
 }
 
 // Stop shuts the server down: it ends all sessions, and sends everything to its standbys.

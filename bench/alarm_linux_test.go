@@ -1,0 +1,31 @@
+package bench
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// newAlarm returns a function that sleeps until a time, for one goroutine. In an idle process, time.Sleep is up to a millisecond late.
+func newAlarm(tb testing.TB) func(until time.Time) {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	check(tb, err)
+	timer := os.NewFile(uintptr(fd), "timer")
+	tb.Cleanup(func() { _ = timer.Close() })
+	expirations := make([]byte, 8)
+	return func(until time.Time) {
+		left := time.Until(until)
+		if left <= 0 {
+			return
+		}
+		err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}, nil)
+		if err == nil {
+			_, err = timer.Read(expirations)
+		}
+		if err != nil {
+			tb.Error(err)
+		}
+	}
+}
