@@ -164,7 +164,7 @@ type asker func(context.Context, approvals.Request) (pawl.Grant, error)
 type wayToAsk struct {
 	name   string
 	pooled bool
-	period time.Duration // in which transactions are counted
+	period time.Duration // in which round trips are counted
 	open   func(tb testing.TB, s *pgstore.Store) asker
 }
 
@@ -202,7 +202,7 @@ func overHTTP(tb testing.TB, s *pgstore.Store) asker {
 	return c.Ask
 }
 
-// measure lets askers arrive at two instances within arrival, counts the transactions of both while all askers wait, and
+// measure lets askers arrive at two instances within arrival, counts the round trips of both while all askers wait, and
 // then has a third instance approve some requests.
 func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answers int, arrival time.Duration) string {
 	dsn := server.Database(tb)
@@ -237,16 +237,16 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 		})
 		time.Sleep(arrival / time.Duration(askers))
 	}
-	for waiting := 0; waiting < askers; time.Sleep(10 * time.Millisecond) {
+	for stored := 0; stored < askers; time.Sleep(10 * time.Millisecond) {
 		for _, result := range results {
 			if len(result) > 0 {
 				tb.Fatalf("an asker has stopped waiting: %v", <-result)
 			}
 		}
-		waiting, _, err = third.gate.Store().(driver.Approver).CountWaiting(ctx)
+		stored, _, err = third.gate.Store().(driver.Approver).CountWaiting(ctx)
 		check(tb, err)
 	}
-	added := perSecond(way.period) - idle
+	waiting := perSecond(way.period)
 
 	heard := make([]time.Duration, answers)
 	failures := make([]error, answers)
@@ -258,12 +258,15 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 		hearing.Go(func() {
 			failures[n] = <-results[n]
 			heard[n] = time.Since(approved)
+			if failures[n] == nil { // otherwise, the instances would start it while they close
+				_, failures[n] = third.gate.Execute(ctx, pawl.Request{Under: pawl.Grant{ID: keyOf(n)}, Caller: requestOf(n).For})
+			}
 		})
 	}
 	hearing.Wait()
 	check(tb, errors.Join(failures...))
 	return fmt.Sprintf("| %s | %.0f | %.0f | %.2f s | %.2f s |",
-		way.name, idle, added, bench.Quantile(heard, 0.5).Seconds(), bench.Quantile(heard, 1).Seconds())
+		way.name, idle, waiting, bench.Quantile(heard, 0.5).Seconds(), bench.Quantile(heard, 1).Seconds())
 }
 
 // TestAskers runs both ways from a request to its outcome a few times. It checks no times.
@@ -279,7 +282,7 @@ func TestAskers(t *testing.T) {
 func BenchmarkWaiters(b *testing.B) {
 	server := start(b)
 	lines := []string{
-		"| | transactions a second, without askers | 500 askers add | a yes is heard after, in the median | at most |",
+		"| | round trips a second, without askers | with 500 askers | a yes is heard after, in the median | at most |",
 		"|---|---|---|---|---|",
 	}
 	for _, way := range waysToAsk() {
