@@ -133,6 +133,8 @@ type group struct {
 	subjects []*bench.Subject
 	results  [][]bench.Result // for each number of callers
 	note     func() string    // stands below the table; optional
+
+	perCaller time.Duration // makes the slices longer, if an operation of many callers could outlast one
 }
 
 func callers() []int { return []int{1, 16, 64, 256} }
@@ -177,7 +179,7 @@ func (g *group) measure(tb testing.TB, passes int, slice time.Duration) {
 			g.results = append(g.results, make([]bench.Result, len(g.subjects)))
 		}
 		for range passes {
-			check(tb, bench.Pass(tb.Context(), g.subjects, g.results[i], n, slice))
+			check(tb, bench.Pass(tb.Context(), g.subjects, g.results[i], n, slice+time.Duration(n)*g.perCaller))
 		}
 	}
 }

@@ -211,7 +211,8 @@ func independent(tb testing.TB, g *group, passes int, slice time.Duration) []str
 // BenchmarkDistance measures a database that is 2 ms away.
 func BenchmarkDistance(b *testing.B) {
 	g := distant(b, start(b))
-	g.measure(b, 7, 200*time.Millisecond)
+	g.perCaller = 2 * time.Millisecond
+	g.measure(b, 5, 150*time.Millisecond)
 	write(b, "distance", slices.Concat(g.table(), []string{"", g.note()})...)
 	write(b, "arrivals", independent(b, g, 9, 600*time.Millisecond)...)
 }
