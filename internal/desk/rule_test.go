@@ -80,7 +80,7 @@ func TestRulesThatCantBeUsed(t *testing.T) {
 		"that can wait":         {{Kind: "k", MaxWaiting: -1}},
 		"its role has":          {{Kind: "k", Role: "lead "}},
 		"for the same actions":  {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "5.00"}},
-		"reads other fields":   {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "9", Amount: "cents"}},
+		"reads other fields":    {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "9", Amount: "cents"}},
 		"at least as strict":    {{Kind: "k", UpTo: "5", People: 2}, {Kind: "k"}},
 		"(the asker counts)\" ": {{Kind: "k", SelfApproval: true}, {Kind: "k", UpTo: "5"}},
 		"give it a role too":    {{Kind: "k", UpTo: "5", Role: "lead"}, {Kind: "k", People: 2}},
