@@ -40,7 +40,6 @@ func TestBusyInstanceSearchesOnlyForRepeatedActions(t *testing.T) {
 		}
 	}
 
-	busy.class("a yes to the other action", busy.approve(bob, "alone"), nil)
 	other.pending("second")
 	busy.class("a yes without the warning", second(busy.desk.Approve(t.Context(), bob, seen, "")), pawl.ErrExpired)
 	for id, r := range busy.list(bob) {

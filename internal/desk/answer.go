@@ -50,13 +50,6 @@ func (d *Desk) Answer(ctx context.Context, by Person, seen, why string, yes bool
 //
 // The search needs no lock. A request that it misses was asked for later, so its own search finds this one [Q13].
 func (d *Desk) warningFor(ctx context.Context, by Person, id driver.OperationID) (*warning, error) {
-	defer d.searches.forgetUnique(id)
-	if q := d.searches.lastUnique(id); q != nil {
-		empty := map[driver.OperationID]*warning{}
-		if _, err := d.screen(ctx, []driver.Known{{Request: q}}, empty); err != nil || empty[id] != nil {
-			return empty[id], err
-		}
-	}
 	k, err := d.find(ctx, id)
 	if err != nil || !d.within(k.Request) || !d.wantsAnswer(by, k) {
 		return nil, err
@@ -90,9 +83,6 @@ func (d *Desk) answer(k driver.Known, by Person, whole string, e driver.RequestE
 	if before == "" && !hmac.Equal([]byte(seen), []byte(d.seen(q, r, by))) { // [Q2] an earlier yes has shown it already
 		return none, driver.Errorf(driver.ErrExpired,
 			"%q hasn't seen %q as it is now, so nothing was answered; read the request again", by.Principal, q.Use.Name)
-	}
-	if w != nil && w.of != actionOf(q) { // the ID was purged and used again since the search
-		w = nil
 	}
 	if e.Type == rules.EntryYes && !d.hasRead(by, whole, w) { // [Q13]
 		return none, unread(by, q)

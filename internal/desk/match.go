@@ -103,8 +103,7 @@ func (d *Desk) screen(ctx context.Context, list []driver.Known, warnings map[dri
 	var others []driver.Known
 	for i, k := range list {
 		if i < len(unique) && unique[i] {
-			warnings[k.Request.ID] = &warning{of: actionOf(k.Request), since: searchedSince(end)}
-			d.searches.noteUnique(k.Request)
+			warnings[k.Request.ID] = &warning{since: searchedSince(end)}
 		} else {
 			others = append(others, k)
 		}
@@ -214,9 +213,6 @@ const (
 	lateWrites = time.Hour
 
 	mostSearches = 20_000 // about 2 MB
-
-	mostUnique    = 1000 // about 2 MB too
-	longestUnique = 2048 // bytes of details
 )
 
 // searches remembers for each action a time before which no request has it. That stays true, because a request's intent
@@ -224,38 +220,6 @@ const (
 type searches struct {
 	mu    sync.Mutex
 	first map[[sha256.Size]byte]time.Time
-
-	// unique has the actions of requests that were shown without a warning, so that a yes can be screened without a read.
-	unique map[driver.OperationID]action
-}
-
-func (s *searches) noteUnique(q *driver.Request) {
-	if len(q.Intent.Details) > longestUnique {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.unique == nil || len(s.unique) >= mostUnique {
-		s.unique = map[driver.OperationID]action{}
-	}
-	s.unique[q.ID] = actionOf(q)
-}
-
-// lastUnique returns enough of a request to screen it again, or nil. The ID can have been purged and used again since.
-func (s *searches) lastUnique(id driver.OperationID) *driver.Request {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	a, ok := s.unique[id]
-	if !ok {
-		return nil
-	}
-	return &driver.Request{ID: id, For: driver.Caller{Tenant: a.tenant}, Intent: a.intent}
-}
-
-func (s *searches) forgetUnique(id driver.OperationID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.unique, id)
 }
 
 func (a action) key() [sha256.Size]byte {

@@ -26,7 +26,6 @@ const mostShown = 10
 
 // warning is the result of a search for one request. It can be empty.
 type warning struct {
-	of    action
 	shown []driver.Known // the gravest first; Request is nil unless it has the action
 	more  int
 	since time.Time // see matches
@@ -53,7 +52,7 @@ func (d *Desk) warnings(ctx context.Context, list []driver.Known) (map[driver.Op
 		rows := maps.Clone(found.rows[actionOf(q)])
 		delete(rows, q.ID)
 		chosen := choose(slices.Collect(maps.Values(rows)))
-		w := &warning{of: actionOf(q), more: len(rows) - len(chosen), since: found.since}
+		w := &warning{more: len(rows) - len(chosen), since: found.since}
 		for _, id := range chosen {
 			other, ok := read[id]
 			if !ok {
