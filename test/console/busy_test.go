@@ -11,7 +11,7 @@ import (
 
 // askerID returns the principal of one of the busy day's askers, as an identity provider would have it.
 func askerID(n int) string {
-	return fmt.Sprintf("%08x-51c4-4e0b-9a77-%012x", 0x3f2a91c7+n*0x5b1e03d, n*0x9e3779b97f)
+	return fmt.Sprintf("%08x-51c4-4e0b-9a77-%012x", 0x3f2a91c7+int64(n)*0x5b1e03d, int64(n)*0x9e3779b97f)
 }
 
 func cardRefund(cents any, currency, order string) api.Intent {
