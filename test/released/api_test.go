@@ -27,6 +27,12 @@ func TestGoAPI(t *testing.T) {
 		for path := range strings.FieldsSeq(output(t, onlyTests, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
 			changes = strings.Replace(changes, "- package "+path+": removed\n", "", 1)
 		}
+		// Neither can it import a main package, such as an example.
+		programs := command(t, source, "go", "list", "-find", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
+		for path := range strings.FieldsSeq(output(t, programs, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
+			folder := "." + strings.TrimPrefix(path, "github.com/pawl-go/pawl")
+			changes = regexp.MustCompile(`(?m)^- `+regexp.QuoteMeta(folder)+`\.\w.*\n`).ReplaceAllString(changes, "")
+		}
 		if changes != "" {
 			t.Errorf("programs that use the released API no longer compile:\n%s", changes)
 		}
