@@ -56,7 +56,7 @@ func systems() []system {
 func transactions() []system {
 	return []system{
 		{"One transaction by hand", oneTransaction, false, "The action is a write to the same database. It and the record are one commit."},
-		{"Pawl, ExecuteTx", inTransaction, false, "The same, with the result, and also if the action changes settings or commits by itself."},
+		{"Pawl, ExecuteTx", inTransaction, false, "The same, with the result, and even if the action changes settings or commits by itself."},
 	}
 }
 
