@@ -171,7 +171,10 @@ func (s *Session) Review(ctx context.Context, id string, named *api.Caller) (app
 		return approvals.Review{}, err
 	}
 	r, err := d.Get(ctx, by, id)
-	return s.review(r, named), err
+	if err != nil {
+		return approvals.Review{}, err
+	}
+	return s.review(r, named), nil
 }
 
 // Reviews lists the requests that Review returns: first those that wait, and then the others.
@@ -181,7 +184,10 @@ func (s *Session) Reviews(ctx context.Context, f approvals.Filter, named *api.Ca
 		return api.ReviewList{}, err
 	}
 	page, err := d.List(ctx, by, desk.Filter(f))
-	return s.reviewList(page, named), err
+	if err != nil {
+		return api.ReviewList{}, err
+	}
+	return s.reviewList(page, named), nil
 }
 
 // CountReviews counts the waiting requests on all pages of Reviews.
@@ -202,9 +208,12 @@ func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review
 		return approvals.Review{}, cmp.Or(err, invalid("the field approve must be true or false"))
 	}
 	answered, err := d.Answer(ctx, by, body.Seen, body.Why, *body.Approve)
+	if err != nil {
+		return approvals.Review{}, err
+	}
 	r := s.review(answered, body.Caller)
-	if err != nil || r.After == "" || r.Status != rules.RequestApproved || s.Need(Operate) != nil {
-		return r, err
+	if r.After == "" || r.Status != rules.RequestApproved || s.Need(Operate) != nil {
+		return r, nil
 	}
 	if err := s.resolveEarlier(ctx, r, body.From); err != nil { // the yes counts all the same
 		s.gates.gate.Logger().WarnContext(ctx, "pawl: the earlier tool call stays open", "request", r.After, "error", err)
@@ -225,7 +234,10 @@ func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.
 		return approvals.Review{}, err
 	}
 	r, err := d.Withdraw(ctx, by, body.ID, body.Why)
-	return s.review(r, body.Caller), err
+	if err != nil {
+		return approvals.Review{}, err
+	}
+	return s.review(r, body.Caller), nil
 }
 
 // Stop revokes the ID of a request that the credential's own caller can read, so that nothing runs under it. It needs
