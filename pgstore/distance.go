@@ -52,25 +52,49 @@ func (p *pace) extra() int {
 	return int(min(mostExtra, eagerness*p.distance/max(1, p.work)))
 }
 
-// allows reports whether another extra group may be sent now, if so many are under way. Groups that leave together also return
+// gapLeft returns how long another extra group must wait, if so many are under way. Groups that leave together also return
 // together, and requests would wait for a whole round trip in between. So from the second one on, they keep a gap.
-func (p *pace) allows(underWay int) bool {
-	extra := p.extra()
-	if underWay >= extra {
-		return false
+func (p *pace) gapLeft(underWay int) time.Duration {
+	if underWay == 0 {
+		return 0
 	}
-	even := (p.distance + p.work) / time.Duration(1+extra)
-	return underWay == 0 || time.Since(p.formed) >= even*7/10
+	even := (p.distance + p.work) / time.Duration(1+p.extra())
+	return even*7/10 - time.Since(p.formed)
 }
 
-// nextExtra returns the requests that wait, if they may be sent as an extra group. The caller holds mu.
+// isDistant reports whether the queue sends extra groups at present.
+func (q *queue) isDistant() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.pace.extra() > 0
+}
+
+// hasRoom reports whether requests wait, and another extra group can be under way. The caller holds mu.
 //
 // An extra group leaves half of the pool free. So it delays no owner [G2], and if the server vanishes, there is still room for
 // connections to the next one.
-func (q *queue) nextExtra() []*request {
-	if len(q.waiting) == 0 || !q.pace.allows(q.extra) || !q.store.line.halfFree(q.extra) {
-		return nil
+func (q *queue) hasRoom() bool {
+	return len(q.waiting) > 0 && q.extra < q.pace.extra() && q.store.line.halfFree(q.extra)
+}
+
+// startExtra sends the requests that wait as an extra group, if it may. It returns when to call it again, at the latest after
+// StoreCallTimeout. The caller holds mu.
+func (q *queue) startExtra() (again time.Duration) {
+	again = q.store.identity.Timings.StoreCallTimeout
+	if !q.hasRoom() || q.answering.Load() > 0 { // that sender takes them in a moment, along with those that follow
+		return again
 	}
+	if left := q.pace.gapLeft(q.extra); left > 0 {
+		return min(left, again)
+	}
+	if group := q.formExtra(); group != nil {
+		q.store.running.Go(func() { q.serveExtra(group) })
+	}
+	return again
+}
+
+// formExtra is form for an extra group.
+func (q *queue) formExtra() []*request {
 	group := q.form()
 	if group != nil {
 		q.extra++
@@ -78,13 +102,16 @@ func (q *queue) nextExtra() []*request {
 	return group
 }
 
-// serveExtra sends extra groups, for as long as there is room for them.
+// serveExtra sends extra groups, for as long as there is room for them. Each takes the place of the last one, and so needs no gap.
 func (q *queue) serveExtra(group []*request) {
 	for group != nil {
 		q.deliver(group)
+		group = nil
 		q.mu.Lock()
 		q.extra--
-		group = q.nextExtra()
+		if q.hasRoom() {
+			group = q.formExtra()
+		}
 		q.mu.Unlock()
 	}
 }

@@ -36,12 +36,12 @@ func TestPace(t *testing.T) {
 // TestPaceKeepsAGap: only the first extra group can follow another group immediately.
 func TestPaceKeepsAGap(t *testing.T) {
 	p := pace{distance: time.Hour, formed: time.Now()}
-	if !p.allows(0) || p.allows(1) {
+	if p.gapLeft(0) > 0 || p.gapLeft(1) <= 0 {
 		t.Error("immediately after a group, the first extra one must be allowed, and no other")
 	}
 	p.formed = p.formed.Add(-time.Hour)
-	if !p.allows(mostExtra-1) || p.allows(mostExtra) {
-		t.Errorf("after the gap, %d extra groups must be allowed, and no more", mostExtra)
+	if left := p.gapLeft(mostExtra - 1); left > 0 {
+		t.Errorf("after a whole round trip, %v of the gap are left", left)
 	}
 }
 
@@ -92,6 +92,34 @@ func TestExtraGroups(t *testing.T) {
 		extra = g.s.writes.extra
 		g.s.writes.mu.Unlock()
 	}
+}
+
+// TestExtraGroupAfterTheGap: a request that arrives within the gap is sent at its end, even if nothing else happens.
+func TestExtraGroupAfterTheGap(t *testing.T) {
+	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
+	g.s = distantStore(t, &g.network, g.place)
+	mustAdmit(t, g.s, keyed(g.s))
+	g.s.writes.pace = pace{distance: time.Second}
+
+	held, release := make(chan struct{}), make(chan struct{})
+	g.network.Disturb(func([]byte) error {
+		held <- struct{}{}
+		<-release
+		return nil
+	}, nil)
+	var all sync.WaitGroup
+	for range 3 {
+		all.Go(g.admits(t, keyed(g.s), true, ""))
+		<-held
+	}
+	g.s.writes.mu.Lock()
+	if extra := g.s.writes.extra; extra != 2 {
+		t.Errorf("%d extra groups are under way, want 2", extra) // the third request has waited until the queue was relieved
+	}
+	g.s.writes.mu.Unlock()
+	g.network.Disturb(nil, nil)
+	close(release)
+	all.Wait()
 }
 
 // TestRaceInExtraGroups: requests under one ID meet in groups that are under way at the same time. One is admitted [A2].

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -31,6 +32,8 @@ type queue struct {
 	extra   int                          // how many extra groups are under way; busy and begun ignore them
 	alarm   *time.Timer                  // runs look while requests wait; nil until the first one does
 	locked  map[driver.OperationID]*turn // the rows that a transaction has locked
+
+	answering atomic.Int32 // how many senders are answering a group, and send the next one after that
 
 	// These have room for the requests that wait at the server. Admissions can't take the places of owners.
 	slow, slowOwners chan struct{}
@@ -128,11 +131,9 @@ func (q *queue) join(r *request) (first bool, err error) {
 	case q.busy:
 		r.done = make(chan struct{})
 		q.waiting = append(q.waiting, r)
-		if group := q.nextExtra(); group != nil {
-			q.store.running.Go(func() { q.serveExtra(group) })
-		}
+		again := q.startExtra()
 		if len(q.waiting) == 1 {
-			q.lookAfter(q.store.identity.Timings.StoreCallTimeout)
+			q.lookAfter(again)
 		}
 		q.relieve(r.since)
 		return false, nil
@@ -183,8 +184,8 @@ func (q *queue) lookAfter(d time.Duration) {
 	q.alarm.Reset(d)
 }
 
-// look refuses the requests that have waited too long, and relieves the queue, because perhaps no other request arrives
-// that would do so. It runs again when the next of these is due.
+// look refuses the requests that have waited too long, starts an extra group, and relieves the queue, because perhaps no other
+// request arrives that would do so. It runs again when the next of these is due.
 func (q *queue) look() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -197,6 +198,7 @@ func (q *queue) look() {
 		}
 		return late
 	})
+	again := q.startExtra()
 	if len(q.waiting) == 0 {
 		return
 	}
@@ -207,7 +209,7 @@ func (q *queue) look() {
 			due = deadline
 		}
 	}
-	q.lookAfter(due.Sub(now))
+	q.lookAfter(min(again, due.Sub(now)))
 }
 
 // deadline returns when it is too late to send a request.
@@ -235,10 +237,12 @@ func (q *queue) serve(group []*request) {
 // deliver sends a group, and answers its members.
 func (q *queue) deliver(group []*request) {
 	q.write(group)
-	if len(group) > smallGroup {
+	if len(group) > smallGroup && !q.isDistant() {
 		q.store.running.Go(func() { q.answer(group) }) // the next group is sent first, so that the server needn't wait
 		return
 	}
+	q.answering.Add(1)
+	defer q.answering.Add(-1)
 	q.answer(group)
 	runtime.Gosched() // their next requests can be in the next group, which costs as much without them
 }
