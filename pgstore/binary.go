@@ -1,6 +1,7 @@
 package pgstore
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -78,10 +79,15 @@ func encode(args []any) [][]byte {
 	return values
 }
 
+const (
+	arrayHeader = 20        // bytes
+	nullSize    = 1<<32 - 1 // marks an element that is null
+)
+
 // encodeArrays returns an array in binary form for each column of the rows.
 func encodeArrays(rows [][]any) [][]byte {
 	values := make([][]byte, len(rows[0]))
-	b := make([]byte, 0, (20+16*len(rows))*len(values))
+	b := make([]byte, 0, (arrayHeader+16*len(rows))*len(values))
 	for i := range values {
 		from := len(b)
 		for _, n := range []uint32{1, 1, typeOf(rows[0][i]), uint32(len(rows)), 1} { // dimensions, nulls, type, length, first index
@@ -92,7 +98,7 @@ func encodeArrays(rows [][]any) [][]byte {
 			value, null := appendValue(append(b, 0, 0, 0, 0), row[i])
 			size := uint32(len(value) - at - 4)
 			if null {
-				size = 1<<32 - 1
+				size = nullSize
 			}
 			binary.BigEndian.PutUint32(value[at:], size)
 			b = value
@@ -100,6 +106,18 @@ func encodeArrays(rows [][]any) [][]byte {
 		values[i] = b[from:]
 	}
 	return values
+}
+
+// soleValue returns the value that all elements of an array from encodeArrays have. Null is nil.
+func soleValue(array []byte) (value []byte, ok bool) {
+	elements := array[arrayHeader:]
+	width := 4 // of an element, which begins with its size
+	if size := binary.BigEndian.Uint32(elements); size != nullSize {
+		width += int(size)
+		value = elements[4:width]
+	}
+	// If the bytes repeat after the first element, each next element has the same size, and so the same value.
+	return value, bytes.HasPrefix(elements, elements[width:])
 }
 
 // typeOf returns the server's number of an argument's type.

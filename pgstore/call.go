@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -80,7 +81,7 @@ func (s *Store) change(ctx context.Context, r rank, lock step, next func() []ste
 	limited, cancel := context.WithTimeout(ctx, s.patience())
 	defer cancel()
 	on := s.session(conn.Conn())
-	on.begin = append(on.begin, settings...)
+	on.begin = slices.Concat(on.begin, settings)
 	if r == owner {
 		if err := s.prepareWrites(limited, on); err != nil {
 			s.release(conn, r)

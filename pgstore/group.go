@@ -7,7 +7,6 @@ import (
 	"errors"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -394,55 +393,4 @@ func (s *Store) exec(ctx context.Context, on session, group []*request) error {
 		return on.exchange(ctx, steps)
 	}
 	return s.withNames(on).exchange(ctx, on.begin, steps, on.commit)
-}
-
-// mostStatements is the number of statements in a group that find_notices.sql counts on, also in released instances.
-const mostStatements = 4
-
-// statements returns one statement for the requests of each name.
-func (s *Store) statements(group []*request) []step {
-	steps := make([]step, 0, mostStatements)
-	for rest := group; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n].name == rest[0].name {
-			n++
-		}
-		steps = append(steps, s.statement(rest[:n]))
-		rest = rest[n:]
-	}
-	return steps
-}
-
-// statement returns the shortest statement for requests with the same name.
-func (s *Store) statement(members []*request) step {
-	first := members[0]
-	name, parameters := first.name, len(first.args)
-	switch {
-	case name == "report" && !slices.ContainsFunc(members, func(r *request) bool { return !r.final }):
-		name, parameters = "settle", parameters-1 // without the pause
-	case strings.HasPrefix(name, "admit_") && !s.ruled.Load():
-		name += unruled
-	}
-	var st step
-	if len(members) == 1 {
-		st = step{sql: s.sql[name+"_one"], values: encode(first.args), take: first.take}
-	} else {
-		st = together(s.sql[name+"_many"], members)
-	}
-	st.values = st.values[:parameters]
-	return st
-}
-
-// together returns one statement for several requests, which are sorted by ID.
-func together(sql string, members []*request) step {
-	rows := make([][]any, len(members))
-	for i, r := range members {
-		rows[i] = r.args
-	}
-	return step{sql: sql, values: encodeArrays(rows), take: func(row columns) {
-		at, _ := slices.BinarySearchFunc(members, row[0], func(r *request, id []byte) int { return bytes.Compare(r.id[:], id) })
-		for ; at < len(members) && !members[at].found && bytes.Equal(members[at].id[:], row[0]); at++ {
-			members[at].take(row) // several can read the same ID
-		}
-	}}
 }

@@ -38,13 +38,21 @@ func direct(conn *pgx.Conn) session {
 	}
 }
 
-// session returns a session for one call. Behind a pooler, each transaction can run in another session of
+// newFrame returns what all sessions of a store share. Behind a pooler, each transaction can run in another session of
 // the server, so it sets what it needs.
-func (s *Store) session(conn *pgx.Conn) session {
-	on := direct(conn)
+func (s *Store) newFrame() session {
+	on := direct(nil)
 	if s.server.pooled {
-		on.single, on.begin = false, append(on.begin, s.ours)
+		on.single = false
+		on.begin = append(on.begin, s.ours)
 	}
+	return on
+}
+
+// session returns a session for one call. Don't change the elements of its slices, and don't append to them.
+func (s *Store) session(conn *pgx.Conn) session {
+	on := s.frame
+	on.conn = conn
 	return on
 }
 

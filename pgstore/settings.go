@@ -121,6 +121,7 @@ func (s *Store) prepare(ctx context.Context, on session) error {
 	shared := s.server.pooled || triggered || s.options.AfterConnect != nil
 	s.ours = step{sql: "SELECT " + assign(s.settings, "true")}
 	s.usual, s.lending = step{sql: "SELECT " + assign(usual, "true")}, s.newLending(usual, shared, given, others)
+	s.frame = s.newFrame()
 	s.load()
 	s.pin = s.set(s.settings, false)
 	return nil

@@ -49,7 +49,7 @@ func TestStatementsOfAGroup(t *testing.T) {
 		}
 	}, calls...)
 	for name := range g.s.sql {
-		if name, ok := strings.CutSuffix(name, "_many"); ok && !covered[name] {
+		if name, ok := strings.CutSuffix(name, formMany); ok && !covered[name] {
 			t.Errorf("a group can have the statement %s; add its request to this test", name)
 		}
 	}

@@ -1,0 +1,129 @@
+package pgstore
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// TestSoleValue uses values that look like the sizes between them.
+func TestSoleValue(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	values := [][]byte{nil, {}, {0}, {0, 0, 0, 0}, {0, 0, 0, 4}, {0, 0, 0, 0, 0, 0, 0, 0}, {255, 255, 255, 255}}
+	for range 2000 {
+		var rows [][]any
+		var chosen []int
+		for range 2 + random.IntN(3) {
+			i := random.IntN(len(values))
+			if len(chosen) > 0 && random.IntN(3) > 0 {
+				i = chosen[0]
+			}
+			chosen = append(chosen, i)
+			rows = append(rows, []any{&values[i]})
+		}
+		got, ok := soleValue(encodeArrays(rows)[0])
+		want := slices.Min(chosen) == slices.Max(chosen)
+		if ok != want || ok && !reflect.DeepEqual(got, values[chosen[0]]) {
+			t.Fatalf("the values %v: got %#v, alike = %v", chosen, got, ok)
+		}
+	}
+}
+
+// difference makes one member of a group differ from the others.
+type difference struct {
+	admission func(*driver.NewOperation)
+	report    func(*driver.Report)
+}
+
+// TestMembersKeepTheirValues: a row has the values of its own request, whichever of them the others in its group share [A9].
+func TestMembersKeepTheirValues(t *testing.T) {
+	differences := map[string]difference{
+		"nothing":           {},
+		"identity provider": {admission: func(n *driver.NewOperation) { n.Caller.IdentityProvider = "other" }},
+		"scopes":            {admission: func(n *driver.NewOperation) { n.Caller.Scopes = []string{"a", "b"} }},
+		"generation":        {admission: func(n *driver.NewOperation) { n.Caller.Generation = "2" }},
+		"lease":             {admission: func(n *driver.NewOperation) { n.Lease += time.Second }},
+		"call window":       {admission: func(n *driver.NewOperation) { n.CallWindow += time.Second }},
+		"permission":        {admission: func(n *driver.NewOperation) { n.Permission = false }},
+		"fence":             {admission: func(n *driver.NewOperation) { n.Fence = 7 }},
+		"reason":            {report: func(r *driver.Report) { r.Reason = "other" }},
+		"status":            {report: func(r *driver.Report) { r.Status = driver.Failed }},
+	}
+	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+		g := &grouping{place: p}
+		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
+		for name, d := range differences {
+			admitted := g.admitAlike(t, name, d.admission)
+			g.reportAlike(t, name, admitted, d.report)
+		}
+	})
+}
+
+// wantForm returns a function that checks the statement of the group that waits.
+func (g *grouping) wantForm(t *testing.T, what, name string, alike bool) func() {
+	return func() {
+		g.s.writes.mu.Lock()
+		defer g.s.writes.mu.Unlock()
+		if got := g.s.statement(g.s.writes.waiting).sql == g.s.sql[name+formAlike]; got != alike {
+			t.Errorf("another %s: %s has the short form = %v, want %v", what, name, got, alike)
+		}
+	}
+}
+
+func (g *grouping) stored(t *testing.T, id driver.OperationID) driver.Operation {
+	t.Helper()
+	k, err := g.s.Find(t.Context(), id)
+	if err != nil || k.Operation == nil {
+		t.Fatalf("the operation is %v, error = %v", k.Operation, err)
+	}
+	return *k.Operation
+}
+
+// admitAlike admits three operations in one group. differ changes one of them, and can be nil.
+func (g *grouping) admitAlike(t *testing.T, what string, differ func(*driver.NewOperation)) (admitted []driver.Operation) {
+	members := []driver.NewOperation{keyed(g.s), keyed(g.s), keyed(g.s)}
+	if differ != nil {
+		differ(&members[1])
+	}
+	var calls []func()
+	for _, n := range members {
+		calls = append(calls, g.admits(t, n, true, ""))
+	}
+	g.together(t, g.wantForm(t, what, "admit_key"+unruled, differ == nil), calls...)
+	for _, n := range members {
+		got := g.stored(t, n.ID)
+		if want := n.At(got.CreatedAt, time.Time{}); !reflect.DeepEqual(got, want) {
+			t.Errorf("another %s: the row is %+v, want %+v", what, got, want)
+		}
+		admitted = append(admitted, got)
+	}
+	return admitted
+}
+
+// reportAlike reports the outcomes of three operations in one group. differ changes one of them, and can be nil.
+func (g *grouping) reportAlike(t *testing.T, what string, admitted []driver.Operation, differ func(*driver.Report)) {
+	reports := []driver.Report{succeeded(admitted[0]), succeeded(admitted[1]), succeeded(admitted[2])}
+	if differ != nil {
+		differ(&reports[1])
+	}
+	var calls []func()
+	for _, r := range reports {
+		calls = append(calls, func() {
+			if ok, err := g.s.Report(t.Context(), r); !ok || err != nil {
+				t.Errorf("another %s: reported = %v, error = %v", what, ok, err)
+			}
+		})
+	}
+	g.together(t, g.wantForm(t, what, "settle", differ == nil && reports[0].Fence == reports[1].Fence), calls...)
+	for _, r := range reports {
+		if got := g.stored(t, r.ID); got.Status != r.Status || got.Reason != r.Reason {
+			t.Errorf("another %s: the row is %s with the reason %q, want %s with %q", what, got.Status, got.Reason, r.Status, r.Reason)
+		}
+	}
+}
