@@ -68,7 +68,7 @@ func creditOf(n int) bench.Credit {
 // requestOf returns the request number n, from one of a thousand askers.
 func requestOf(n int) approvals.Request {
 	asker := pawl.Caller{Principal: fmt.Sprint("asker-", n%1000)}
-	return approvals.Request{ID: keyOf(n), For: asker, Intent: creditOf(n), Wait: time.Minute}
+	return approvals.Request{ID: keyOf(n), For: asker, Intent: creditOf(n), Wait: 5 * time.Minute}
 }
 
 // approve reads a request, and says yes.
@@ -164,7 +164,7 @@ type asker func(context.Context, approvals.Request) (pawl.Grant, error)
 type wayToAsk struct {
 	name   string
 	pooled bool
-	period time.Duration // in which round trips are counted
+	period time.Duration // in which the askers arrive, and after that, in which round trips are counted
 	open   func(tb testing.TB, s *pgstore.Store) asker
 }
 
@@ -202,9 +202,9 @@ func overHTTP(tb testing.TB, s *pgstore.Store) asker {
 	return c.Ask
 }
 
-// measure lets askers arrive at two instances within arrival, counts the round trips of both while all askers wait, and
+// measure lets askers arrive at two instances, counts the round trips of both while all askers wait, and
 // then has a third instance approve some requests.
-func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answers int, arrival time.Duration) string {
+func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answers int) string {
 	dsn := server.Database(tb)
 	third := newOffice(tb, openStore(tb, dsn))
 	if way.pooled {
@@ -217,12 +217,12 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 	instances := []asker{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
 
 	perSecond := func(period time.Duration) float64 {
-		time.Sleep(time.Second) // the first pauses are shorter
+		time.Sleep(2 * time.Second) // the first pauses are shorter
 		before := w.trips.Load()
 		time.Sleep(period)
 		return float64(w.trips.Load()-before) / period.Seconds()
 	}
-	idle := perSecond(2 * time.Second)
+	idle := perSecond(4 * time.Second)
 
 	ctx, cancel := context.WithCancel(tb.Context())
 	var asking sync.WaitGroup
@@ -235,7 +235,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 			_, err := instances[n%2](ctx, requestOf(n))
 			results[n] <- err
 		})
-		time.Sleep(arrival / time.Duration(askers))
+		time.Sleep(way.period / time.Duration(askers))
 	}
 	for stored := 0; stored < askers; time.Sleep(10 * time.Millisecond) {
 		for _, result := range results {
@@ -287,7 +287,7 @@ func BenchmarkWaiters(b *testing.B) {
 	}
 	for _, way := range waysToAsk() {
 		b.Run(way.name, func(b *testing.B) { // so that its instances end before the next ones start
-			lines = append(lines, way.measure(b, server, 500, 80, time.Second))
+			lines = append(lines, way.measure(b, server, 500, 80))
 		})
 	}
 	publish(b, "waiters", lines)

@@ -29,7 +29,11 @@ func (c *Server) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	pauses := wait.Backoff{First: ShortestPause, Longest: time.Second}
 	for driver.ClassOf(err) == driver.ErrPending && pauses.Sleep(polling, c.closed) {
 		// A repeated question would renew an expired request.
+		held := wait.Start()
 		r, failed := c.AwaitReview(polling, waiting.OperationID, body.Caller, longestPoll)
+		if held.Elapsed() >= longestPoll-pollsEndAt { // the server has set the pace, and a yes during a pause is heard late
+			pauses.Reset()
+		}
 		switch {
 		case driver.ClassOf(failed) == driver.ErrUnavailable || r.Status == rules.RequestWaiting:
 		case driver.ReasonOf(failed) == reasonNotPawl: // a proxy can have no route while the server restarts
@@ -71,9 +75,14 @@ func reviewCall(id string, caller *api.Caller) (call, error) {
 // The limits on long polls for answers.
 const (
 	longestPoll = 25 * time.Second // many proxies give up after 30 seconds
+	pollsEndAt  = 5 * time.Second  // see alignedPoll
 	mostPolls   = 500              // at the same time; a server lets no more requests of one credential wait
 	tryPollsIn  = 5 * time.Minute  // after a server refused one; it can have been upgraded by then
 )
+
+// alignedPoll returns the length of a long poll that begins when the client has a certain age. The polls of one client end at the
+// same few moments, and so do their successors. A server can then read for them in a few groups.
+func alignedPoll(age time.Duration) time.Duration { return longestPoll - age%pollsEndAt }
 
 // AwaitReview is Review, but lets the server wait up to patience while the request waits for people. It can return
 // earlier, also immediately, so pause before you repeat it.
@@ -87,7 +96,7 @@ func (c *Server) AwaitReview(ctx context.Context, id string, caller *api.Caller,
 	default:
 		return c.Review(ctx, id, caller)
 	}
-	r, failed := c.pollReview(ctx, id, caller, min(patience, longestPoll))
+	r, failed := c.pollReview(ctx, id, caller, min(patience, alignedPoll(c.opened.Elapsed())))
 	<-c.polls
 	if failed == nil {
 		return r, nil

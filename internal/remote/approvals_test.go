@@ -257,3 +257,33 @@ func TestWaitingLeavesHalfOfTheQuota(t *testing.T) {
 		polls.Wait()
 	})
 }
+
+// TestLongPollsEndTogether: however the askers of one client arrive, their next polls begin at a few moments.
+func TestLongPollsEndTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		var askers sync.WaitGroup
+		for range 100 {
+			askers.Go(func() {
+				if err := o.ask("110s"); !errors.Is(err, pawl.ErrPending) {
+					t.Error(err)
+				}
+			})
+			time.Sleep(99 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		moments := 0
+		for range 95 * time.Second / ShortestPause {
+			before := o.requests.Load()
+			time.Sleep(ShortestPause)
+			synctest.Wait()
+			if o.requests.Load() > before {
+				moments++
+			}
+		}
+		askers.Wait()
+		if moments > 12 { // each of four renewals, for askers that arrived within three periods
+			t.Errorf("the polls were renewed at %d moments", moments)
+		}
+	})
+}

@@ -46,6 +46,7 @@ type Server struct {
 	url, token string
 	closed     <-chan struct{}
 
+	opened      wait.Stopwatch                 // since New
 	polls       chan struct{}                  // has a value for each long poll for an answer
 	pollRefused atomic.Pointer[wait.Stopwatch] // since a server last refused one; nil if none has
 }
@@ -67,6 +68,7 @@ func New(server, token string, h *http.Client, closed <-chan struct{}) (*Server,
 		url:    strings.TrimRight(server, "/"),
 		token:  token,
 		closed: closed,
+		opened: wait.Start(),
 		polls:  make(chan struct{}, mostPolls),
 	}, nil
 }
