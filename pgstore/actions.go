@@ -13,7 +13,8 @@ import (
 // actionIndex has a hash of the action of each request, and of the newer operations. It can have too much, such as a purged
 // row or two actions with one hash. That only costs a search. It must never lack a row [Q13].
 //
-// No table says which rows are new. So each read starts at the horizon of the one before; see screen_horizon.sql.
+// No table says which rows are new. But none is older than the horizon of the last read, minus the largest step of the store's
+// clock; see screen_horizon.sql.
 type actionIndex struct {
 	turn chan struct{} // has a value during a read, which owns all other fields
 
@@ -22,14 +23,20 @@ type actionIndex struct {
 	stale  bool // it can lack rows, and must be loaded again
 
 	kinds []string  // of the operations that it has
+	rules string    // of those kinds, when it last read operations; see screen_check.sql
 	limit int       // of the operations in one read
 	end   time.Time // it can lack settled operations from this time and before
 
-	last     reading        // the latest one
-	horizon  time.Time      // it has all rows from before this time
-	advanced wait.Stopwatch // since the horizon was read
-	checked  time.Time      // the horizon after the last thorough read
-	thorough wait.Stopwatch // since that read
+	last     reading         // the latest one
+	horizon  time.Time       // it has all rows from before this time, unless the clock steps back
+	advanced wait.Stopwatch  // since the horizon was read
+	recent   []recentRequest // those that it has read from the period in which a row can be new, by time
+}
+
+// recentRequest is what an index needs to find out whether it has all requests of a period.
+type recentRequest struct {
+	driver.Position
+	checksum int64
 }
 
 // soleID is the first half of the ID that all rows with one hash have. IDs are keyed hashes, so no caller can choose it.
@@ -45,6 +52,10 @@ type reading struct {
 	now, horizon time.Time
 	epoch        int64
 	received     wait.Stopwatch
+
+	// These are from screen_check.sql.
+	checksum int64
+	rules    string
 }
 
 // The limits of an index, which needs up to 40 bytes for each hash.
@@ -52,15 +63,16 @@ const (
 	mostLoaded    = 1_000_000 // requests
 	mostAdded     = 500_000   // hashes
 	loadedAtOnce  = 5000
-	mostNewAtOnce = 50_000 // requests
+	mostNewAtOnce = 50_000  // requests
+	mostRecent    = 100_000 // requests
 )
 
-// Each read begins before the horizon, because the store's clock can step back. If the clock has stepped back further than
-// smallStep, the index is stale. Not each step can be seen, so once a second, a thorough read allows for ClockStepBound.
 const (
-	smallStep     = 30 * time.Millisecond
-	thoroughEvery = time.Second
-	driftOneIn    = 1000 // how much the clocks of the store and of this process can drift apart
+	horizonEvery   = 15 * time.Millisecond // it costs more than the few requests that are read again without it
+	longestOverlap = time.Second           // of two reads, if a long transaction holds the horizon back
+
+	// If the store's clock has stepped back further than ClockStepBound allows, the index is stale.
+	driftOneIn = 1000 // how much that clock and the one of this process can drift apart
 )
 
 func (x *actionIndex) add(hash int64, id driver.OperationID) {
@@ -94,17 +106,19 @@ func (s *Store) readActions(ctx context.Context, horizon bool, steps ...step) (r
 	return r, err == nil && !r.now.IsZero()
 }
 
-// addRequests returns the step that adds up to limit requests after a position. It moves the position, and counts them.
-func (s *Store) addRequests(x *actionIndex, after *driver.Position, limit int, count *int) step {
+// addRequests returns the step that adds up to limit requests after a position. It also appends them to found.
+func (s *Store) addRequests(x *actionIndex, after driver.Position, limit int, found *[]recentRequest) step {
 	return step{
 		sql:  s.sql["screen_requests"],
 		args: []any{moment(after.At), [16]byte(after.ID), limit},
 		row: read(func(c columns) {
 			hash := c.number()
-			after.ID = c.id()
-			after.At = c.time()
-			x.add(hash, after.ID)
-			*count++
+			var r recentRequest
+			r.ID = c.id()
+			r.At = c.time()
+			r.checksum = c.number()
+			x.add(hash, r.ID)
+			*found = append(*found, r)
 		}),
 	}
 }
@@ -114,20 +128,19 @@ func (s *Store) loadActions(ctx context.Context) *actionIndex {
 	x := &actionIndex{turn: make(chan struct{}, 1), byHash: map[int64]soleID{}}
 	var after driver.Position
 	for loaded := 0; loaded < mostLoaded; loaded += loadedAtOnce {
-		count := 0
-		r, ok := s.readActions(ctx, loaded == 0, s.addRequests(x, &after, loadedAtOnce, &count))
+		var page []recentRequest
+		r, ok := s.readActions(ctx, loaded == 0, s.addRequests(x, after, loadedAtOnce, &page))
 		if !ok {
 			return nil
 		}
 		if loaded == 0 { // later pages don't return to what was invisible to the first
-			x.last = r
-			x.horizon = r.horizon
-			x.checked = r.horizon
+			x.advance(r)
 		}
-		if count < loadedAtOnce {
+		if len(page) < loadedAtOnce {
 			x.most = len(x.byHash) + mostAdded
 			return x
 		}
+		after = page[len(page)-1].Position
 	}
 	return nil
 }
@@ -164,23 +177,34 @@ func (s *Store) screenWith(ctx context.Context, x *actionIndex, requests []*driv
 	return unique
 }
 
-// catchUp adds the new requests and the new operations of some kinds to an index, and then runs some steps. It reports
-// whether the index had all rows by then.
+// catchUp adds the new rows to an index, and then runs some steps. It reports whether the index had all rows by then.
+//
+// Mostly, it only reads the newest requests, and checks that no other row is new. A kind with a rule gets no operation without
+// a request [Q5], so its operations needn't be read.
 func (s *Store) catchUp(ctx context.Context, x *actionIndex, kinds []string, limit int, then ...step) bool {
-	idle := x.last.received.Elapsed()
-	drift := idle / driftOneIn
-	from := x.horizon.Add(-smallStep - drift)
-	thorough := x.thorough.Elapsed() >= thoroughEvery
-	if thorough {
-		from = x.checked.Add(-smallStep - drift - s.identity.Timings.ClockStepBound)
-	}
-	operationsFrom, end := from, x.end
-	if len(kinds) > len(x.kinds) || limit > x.limit {
-		operationsFrom, end = time.Time{}, time.Time{}
+	earliest := x.horizon.Add(-s.identity.Timings.ClockStepBound)
+	x.recent = x.recent[x.firstFrom(earliest):]
+
+	wider := len(kinds) > len(x.kinds) || limit > x.limit
+	if !wider && x.rules != "" {
+		from := x.last.now.Add(-longestOverlap)
+		if x.horizon.After(from) {
+			from = x.horizon
+		}
+		r, ok := s.readNew(ctx, x, kinds, earliest, from, then)
+		if !ok {
+			return false
+		}
+		if r.checksum == x.checksumBefore(from) && r.rules == x.rules {
+			x.advance(r)
+			return true
+		}
 	}
 
-	count := 0
-	newRequests := s.addRequests(x, &driver.Position{At: from}, mostNewAtOnce, &count)
+	operationsFrom, end := earliest, x.end
+	if wider {
+		operationsFrom, end = time.Time{}, time.Time{}
+	}
 	newOperations := step{sql: s.sql["screen_operations"], args: []any{moment(operationsFrom), limit, kinds}, row: read(func(c columns) {
 		hash := c.number()
 		x.add(hash, c.id())
@@ -188,28 +212,69 @@ func (s *Store) catchUp(ctx context.Context, x *actionIndex, kinds []string, lim
 			end = last
 		}
 	})}
-	horizon := x.advanced.Elapsed() >= smallStep/2 // it costs more than the few rows that are read again without it
-	r, ok := s.readActions(ctx, horizon, append([]step{newRequests, newOperations}, then...)...)
+	r, ok := s.readNew(ctx, x, kinds, earliest, earliest, append([]step{newOperations}, then...))
 	if !ok {
 		return false
 	}
-
-	steppedBack := r.now.Sub(x.last.now) < idle-drift-smallStep
-	restored := r.epoch != x.last.epoch // a backup can bring back purged rows
-	x.stale = steppedBack || restored || count == mostNewAtOnce || len(x.byHash) > x.most
-	x.last = r
+	x.advance(r)
 	x.kinds = kinds
 	x.limit = limit
+	x.rules = r.rules
 	x.end = end
-	if horizon {
+	return true
+}
+
+// readNew reads the checksum of the requests from earliest until before from, adds the later ones to an index, and then runs some
+// steps. It reports false if that fails, or if the index is stale.
+func (s *Store) readNew(ctx context.Context, x *actionIndex, kinds []string, earliest, from time.Time, then []step) (reading, bool) {
+	var checksum int64
+	var rules string
+	check := step{sql: s.sql["screen_check"], args: []any{moment(earliest), moment(from), kinds}, row: read(func(c columns) {
+		checksum = c.number()
+		rules = c.text()
+	})}
+	var found []recentRequest
+	newRequests := s.addRequests(x, driver.Position{At: from}, mostNewAtOnce, &found)
+
+	idle := x.last.received.Elapsed()
+	horizon := x.advanced.Elapsed() >= horizonEvery
+	// The check comes first, because a request that is asked again moves to a later time.
+	r, ok := s.readActions(ctx, horizon, append([]step{check, newRequests}, then...)...)
+	if !ok {
+		return r, false
+	}
+	r.checksum = checksum
+	r.rules = rules
+	x.recent = append(x.recent[:x.firstFrom(from)], found...)
+
+	steppedBack := r.now.Sub(x.last.now) < idle-idle/driftOneIn-s.identity.Timings.ClockStepBound
+	restored := r.epoch != x.last.epoch // a backup can bring back purged rows
+	tooLarge := len(found) == mostNewAtOnce || len(x.recent) > mostRecent || len(x.byHash) > x.most
+	x.stale = steppedBack || restored || tooLarge
+	return r, !x.stale
+}
+
+// advance notes a read after which the index has all rows.
+func (x *actionIndex) advance(r reading) {
+	x.last = r
+	if !r.horizon.IsZero() {
 		x.advanced = wait.Start()
 	}
 	if r.horizon.After(x.horizon) { // a session that the server hides can't have begun before an earlier horizon
 		x.horizon = r.horizon
 	}
-	if thorough {
-		x.checked = x.horizon
-		x.thorough = wait.Start()
+}
+
+// firstFrom returns the place of the first recent request that isn't before a time.
+func (x *actionIndex) firstFrom(at time.Time) int {
+	first, _ := slices.BinarySearchFunc(x.recent, at, func(r recentRequest, at time.Time) int { return r.At.Compare(at) })
+	return first
+}
+
+// checksumBefore returns the checksum of the recent requests before a time, as in screen_check.sql.
+func (x *actionIndex) checksumBefore(at time.Time) (checksum int64) {
+	for _, r := range x.recent[:x.firstFrom(at)] {
+		checksum ^= r.checksum
 	}
-	return !x.stale
+	return checksum
 }

@@ -23,8 +23,11 @@ type screened struct {
 	reader, writer *Store
 }
 
-func newScreened(t *testing.T, p *place) *screened {
-	o := Options{Timings: timings.Timings{ClockStepBound: time.Millisecond, StoreCallTimeout: 20 * time.Second}}
+func newScreened(t *testing.T, p *place) *screened { return newScreenedWithin(t, p, time.Millisecond) }
+
+// newScreenedWithin is newScreened with the largest step of the store's clock.
+func newScreenedWithin(t *testing.T, p *place, step time.Duration) *screened {
+	o := Options{Timings: timings.Timings{ClockStepBound: step, StoreCallTimeout: 20 * time.Second}}
 	w := &screened{T: t, place: p, reader: p.open(t, o), writer: p.open(t, o)}
 	w.must(w.writer.Guard(t.Context(), []string{"guarded"}))
 	return w
@@ -74,9 +77,9 @@ func (w *screened) want(what string, q *driver.Request, unique bool) {
 	}
 }
 
-// outlastSmallStep returns when the store's clock is well past what each read repeats anyway.
-func (w *screened) outlastSmallStep() {
-	_, err := w.reader.pool.Exec(w.Context(), "SELECT pg_sleep($1)", 2*smallStep.Seconds())
+// outlastClockStep returns when the store's clock is well past the largest step that the store allows for.
+func (w *screened) outlastClockStep() {
+	_, err := w.reader.pool.Exec(w.Context(), "SELECT pg_sleep($1)", (2 * horizonEvery).Seconds())
 	if err != nil {
 		w.Error(err)
 	}
@@ -90,7 +93,7 @@ func TestScreenFindsALateCommit(t *testing.T) {
 			w := newScreened(t, p)
 			first := w.asked(1)
 			w.ask(first.Intent, "", func() {
-				w.outlastSmallStep()
+				w.outlastClockStep()
 				w.reader.loadScreen()
 				w.want("before the commit", first, true)
 			})
@@ -118,15 +121,18 @@ func TestScreenFindsALateCommit(t *testing.T) {
 // TestScreenBesideOtherRoles: the server hides their transactions [Q13].
 func TestScreenBesideOtherRoles(t *testing.T) {
 	each(t, func(t *testing.T, major int, dsn string) {
-		w := newScreened(t, newPlace(t, dsn))
+		server := pgtest.Shared(t, major)
+		own := server.Role(t) // a superuser would see all transactions
+		server.Exec(t, "GRANT CREATE ON DATABASE "+parsed(t, dsn).Database+" TO "+own)
+		w := newScreened(t, newPlace(t, pgtest.With(dsn, own)))
 		connect := func(role string) *pgx.Conn {
 			conn, err := pgx.Connect(t.Context(), pgtest.With(dsn, role))
 			w.must(err)
 			t.Cleanup(func() { conn.Close(t.Context()) })
 			return conn
 		}
-		connect(pgtest.Shared(t, major).Role(t))
-		if r, ok := w.reader.readActions(t.Context(), true); !ok || r.now.Sub(r.horizon) >= time.Hour {
+		connect(server.Role(t))
+		if r, ok := w.reader.readActions(t.Context(), true); !ok || r.now.Sub(r.horizon) >= time.Hour/2 {
 			t.Errorf("beside a role that can't write, the horizon is %v at %v", r.horizon, r.now)
 		}
 
@@ -137,11 +143,19 @@ func TestScreenBesideOtherRoles(t *testing.T) {
 			SELECT gen_random_uuid(), kind, identity_provider, tenant, principal, now(), answer_by, approved_at, epoch, stage,
 			       stage_until, notice_at, notice_failed, record FROM @@.requests`, "@@", w.schema))
 		w.must(err)
-		w.outlastSmallStep()
+		w.outlastClockStep()
 		w.reader.loadScreen()
+		if r, ok := w.reader.readActions(t.Context(), true); !ok || r.now.Sub(r.horizon) < time.Hour/2 {
+			t.Errorf("beside a superuser, the horizon is %v at %v", r.horizon, r.now)
+		}
 		w.want("before the commit", first, true)
 		w.must(tx.Commit(t.Context()))
 		w.want("after the commit", first, false)
+
+		server.Exec(t, "GRANT pg_read_all_stats TO "+own) // the advice of docs/stores/postgres.md
+		if r, ok := w.reader.readActions(t.Context(), true); !ok || r.now.Sub(r.horizon) >= time.Hour/2 {
+			t.Errorf("with pg_read_all_stats, the horizon is %v at %v", r.horizon, r.now)
+		}
 	})
 }
 
@@ -159,7 +173,7 @@ func TestScreenFindsOperations(t *testing.T) {
 		n.Intent.Details = numbered(i).Details
 		all = append(all, mustAdmit(t, w.writer, n))
 	}
-	w.outlastSmallStep()
+	w.outlastClockStep()
 	w.reader.loadScreen()
 	w.want("of another kind", w.asked(4), true)
 	w.exec(t, "UPDATE @@.operations SET status = $1", int16(driver.Succeeded))
@@ -193,6 +207,67 @@ func TestScreenRulesOutNothingIfInDoubt(t *testing.T) {
 		cause(x)
 		<-x.turn
 		w.want("after "+doubt, q, false)
+	}
+}
+
+// TestScreenAfterAStepOfTheClock: the store's clock steps back and forward again between two reads, which neither of them can see.
+// The next read still finds a row that was written in between, and a wrong store without a checksum doesn't [Q13].
+func TestScreenAfterAStepOfTheClock(t *testing.T) {
+	dsn := pgtest.Shared(t, pgtest.Newest(t)).Database(t)
+	found := func(edit func(string) string, write func(w *screened, intent driver.Intent)) bool {
+		p := newPlace(t, dsn)
+		p.edit = edit
+		w := newScreenedWithin(t, p, time.Hour)
+		first := w.asked(1)
+		w.reader.loadScreen()
+		w.want("at the first read", first, true)
+		w.want("at the second read", first, true)
+		write(w, first.Intent)
+		return !w.unique(first)
+	}
+	request := func(w *screened, intent driver.Intent) {
+		q := w.ask(intent, "", func() {})
+		w.exec(t, "UPDATE @@.requests SET asked_at = asked_at - interval '50 minutes' WHERE id = $1", [16]byte(q.ID))
+	}
+	operation := func(w *screened, intent driver.Intent) { // while the kind has no rule for a moment
+		w.must(w.writer.Release(t.Context(), intent.Kind))
+		n := keyed(w.writer)
+		n.Intent = intent
+		n.Caller.Tenant = ""
+		mustAdmit(t, w.writer, n)
+		w.must(w.writer.Guard(t.Context(), []string{intent.Kind}))
+		w.exec(t, "UPDATE @@.operations SET status = $1, created_at = created_at - interval '50 minutes'", int16(driver.Succeeded))
+	}
+	if !found(nil, request) {
+		t.Error("the request was missed")
+	}
+	if !found(nil, operation) {
+		t.Error("the operation was missed")
+	}
+	if found(strings.NewReplacer("uuid_hash_extended(r.id, 0)", "0::bigint").Replace, request) {
+		t.Error("the test doesn't catch a store without a checksum")
+	}
+	if found(strings.NewReplacer("k.xmin::text", "k.kind").Replace, operation) {
+		t.Error("the test doesn't catch a store that ignores a gap between two rules")
+	}
+}
+
+// TestScreenReadsOnce: if no older row is new, one round trip is enough. A request that is asked again or deleted costs a second
+// one only once.
+func TestScreenReadsOnce(t *testing.T) {
+	var network pgtest.Network
+	w := newScreenedWithin(t, newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)), time.Hour)
+	w.reader = w.open(t, Options{Timings: w.writer.identity.Timings, dial: network.Dial})
+	first := w.asked(0)
+	w.reader.loadScreen()
+	for i, change := range []string{"SELECT", "UPDATE @@.requests SET asked_at = now()", "DELETE FROM @@.requests"} {
+		w.asked(1 + i)
+		w.outlastClockStep()
+		w.want("before "+change, first, true)
+		w.exec(t, change)
+		if trips := roundTrips(&network, func() { w.want("after "+change, first, true) }); trips != 1 {
+			t.Errorf("after %s, a read needs %d round trips, want 1", change, trips)
+		}
 	}
 }
 
