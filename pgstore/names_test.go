@@ -3,7 +3,9 @@ package pgstore
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,6 +85,73 @@ func TestNames(t *testing.T) {
 			const written = "SELECT count(*) + sum(takeovers) FROM @@.operations WHERE status = 60"
 			if here, there := p.count(t, written), other.count(t, written); here != 72 || there != 36 {
 				t.Errorf("the stores have %d and %d successes and takeovers, want 72 and 36", here, there)
+			}
+		})
+	}
+}
+
+// neighbor is another program behind the same pooler. It runs do again and again, until stop is called.
+func neighbor(t *testing.T, dsn string, do func(conn *pgx.Conn, n int) error) (stop func()) {
+	conn, err := pgx.Connect(t.Context(), dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stopped atomic.Bool
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer conn.Close(context.Background())
+		for n := 0; !stopped.Load(); n++ {
+			if err := do(conn, n); err != nil {
+				t.Errorf("the other program: %v", err)
+				return
+			}
+		}
+	})
+	return func() {
+		stopped.Store(true)
+		running.Wait()
+	}
+}
+
+// TestNamesBesideOtherPrograms: some programs remove all statements of a session, and others fill the pooler's list of them. Each
+// call of Pawl succeeds, and the programs get their own responses.
+func TestNamesBesideOtherPrograms(t *testing.T) {
+	sending := func(sql string) func(*pgx.Conn, int) error {
+		return func(conn *pgx.Conn, _ int) error { return conn.PgConn().Exec(t.Context(), sql).Close() }
+	}
+	settings := []string{"default_pool_size = 2"}
+	mode := pgx.QueryExecModeExec
+	if poolerTracks(t) {
+		settings = append(settings, "max_prepared_statements = 5")
+		mode = pgx.QueryExecModeCacheStatement
+	}
+	for name, do := range map[string]func(*pgx.Conn, int) error{
+		"DEALLOCATE ALL": sending("BEGIN; DEALLOCATE ALL; COMMIT"),
+		"DISCARD ALL":    sending("DISCARD ALL"),
+		"many statements": func(conn *pgx.Conn, n int) error {
+			var got int
+			err := conn.QueryRow(t.Context(), fmt.Sprint("SELECT ", n%50), mode).Scan(&got)
+			if err == nil && got != n%50 {
+				return fmt.Errorf("got %d, want %d", got, n%50)
+			}
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, via := behindPooler(t, settings...)
+			s := via.open(t, patient(), "pool_max_conns=4")
+			defer neighbor(t, via.dsn, do)()
+			var all sync.WaitGroup
+			for range 4 {
+				all.Go(func() {
+					for range 10 {
+						wholeLife(t, s)
+					}
+				})
+			}
+			all.Wait()
+			if n := p.count(t, "SELECT count(*) FROM @@.operations WHERE status = 60"); n != 80 {
+				t.Errorf("the store has %d successes, want 80", n)
 			}
 		})
 	}

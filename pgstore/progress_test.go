@@ -1,0 +1,85 @@
+package pgstore
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	asking "github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+)
+
+type refund struct{ Order string }
+
+func (refund) Kind() string { return "refund" }
+
+func deskOn(t *testing.T, s *Store) *asking.Desk {
+	gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { wantError(t, gate.Close(), "") })
+	desk, err := asking.New(t.Context(), gate, asking.Rule{Kind: refund{}.Kind()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return desk
+}
+
+// firstPoll returns a channel that is closed when a store begins to poll for its waiters.
+func firstPoll(network *pgtest.Network, s *Store) <-chan struct{} {
+	polled := make(chan struct{})
+	tell := sync.OnceFunc(func() { close(polled) })
+	network.Disturb(func(request []byte) error {
+		if bytes.Contains(request, []byte(s.sql["progress_requests"])) {
+			tell()
+		}
+		return nil
+	}, nil)
+	return polled
+}
+
+// TestAskerHearsAfterTrouble: whatever happens to the connections of an asker that waits, it hears of another instance's yes.
+func TestAskerHearsAfterTrouble(t *testing.T) {
+	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	for name, trouble := range map[string]func(*testing.T, *pgtest.Network){
+		"the server crashes": func(t *testing.T, _ *pgtest.Network) {
+			server.Kill(t)
+			server.Restart(t)
+		},
+		"a firewall forgets the connections": func(_ *testing.T, network *pgtest.Network) { network.Silence() },
+	} {
+		for _, pooled := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", pooled=", pooled), func(t *testing.T) {
+				p := &place{dsn: server.Database(t), schema: "pawl"}
+				via := p
+				if pooled {
+					via = &place{dsn: server.Pooler(t, p.dsn, "server_login_retry = 0"), schema: p.schema}
+				}
+				var network pgtest.Network
+				s := via.open(t, Options{dial: network.Dial})
+				asker := deskOn(t, s)
+				defer network.SetDown(true) // Close would wait for the statements that were lost
+				r := asking.Request{ID: "r", For: pawl.Caller{Principal: "ana"}, Intent: refund{Order: "17"}, Wait: time.Minute}
+				polled := firstPoll(&network, s)
+				heard := make(chan error, 1)
+				go func() {
+					_, err := asker.Ask(t.Context(), r)
+					heard <- err
+				}()
+				<-polled
+				trouble(t, &network)
+
+				approver, bob := deskOn(t, p.open(t, Options{})), pawl.Caller{Principal: "bob"}
+				review, err := approver.Get(t.Context(), bob, r.ID)
+				wantError(t, err, "")
+				_, err = approver.Approve(t.Context(), bob, review.Seen, "")
+				wantError(t, err, "")
+				wantError(t, <-heard, "")
+			})
+		}
+	}
+}
