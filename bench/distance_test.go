@@ -212,9 +212,9 @@ func independent(tb testing.TB, g *group, passes int, slice time.Duration) []str
 func BenchmarkDistance(b *testing.B) {
 	g := distant(b, start(b))
 	g.perCaller = 2 * time.Millisecond
-	g.measure(b, 5, 150*time.Millisecond)
+	g.measure(b, 15, 150*time.Millisecond)
 	write(b, "distance", slices.Concat(g.table(), []string{"", g.note()})...)
-	write(b, "arrivals", independent(b, g, 9, 600*time.Millisecond)...)
+	write(b, "arrivals", independent(b, g, 15, 600*time.Millisecond)...)
 }
 
 // TestDistance runs each subject for a moment. It checks no times.

@@ -3,6 +3,7 @@ package pgstore
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 
@@ -91,16 +92,16 @@ func (x *actionIndex) onlyUnder(id driver.OperationID, hash int64) bool {
 
 // readActions reads the clock, and the horizon if that is wanted, and then runs some steps. It reports false if that fails.
 func (s *Store) readActions(ctx context.Context, horizon bool, steps ...step) (r reading, ok bool) {
-	first := []step{{sql: s.sql["screen_clock"], row: read(func(c columns) {
+	first := []step{s.frequent("screen_clock", func(c columns) {
 		r.now = c.time()
 		r.epoch = c.number()
-	})}}
+	})}
 	if horizon {
-		first = append(first, step{sql: s.sql["screen_horizon"], row: read(func(c columns) { r.horizon = c.time() })})
+		first = append(first, s.frequent("screen_horizon", func(c columns) { r.horizon = c.time() }))
 	}
 	// ctx never ends, so the steps are over when call returns.
 	_, err := call(ctx, s, driver.ErrUnavailable, func(ctx context.Context, on session) (struct{}, error) {
-		return struct{}{}, on.run(ctx, append(first, steps...)...)
+		return struct{}{}, s.runFrequent(ctx, on, append(first, steps...)...)
 	})
 	r.received = wait.Start()
 	return r, err == nil && !r.now.IsZero()
@@ -108,19 +109,16 @@ func (s *Store) readActions(ctx context.Context, horizon bool, steps ...step) (r
 
 // addRequests returns the step that adds up to limit requests after a position. It also appends them to found.
 func (s *Store) addRequests(x *actionIndex, after driver.Position, limit int, found *[]recentRequest) step {
-	return step{
-		sql:  s.sql["screen_requests"],
-		args: []any{moment(after.At), [16]byte(after.ID), limit},
-		row: read(func(c columns) {
-			hash := c.number()
-			var r recentRequest
-			r.ID = c.id()
-			r.At = c.time()
-			r.checksum = c.number()
-			x.add(hash, r.ID)
-			*found = append(*found, r)
-		}),
+	add := func(c columns) {
+		hash := c.number()
+		var r recentRequest
+		r.ID = c.id()
+		r.At = c.time()
+		r.checksum = c.number()
+		x.add(hash, r.ID)
+		*found = append(*found, r)
 	}
+	return s.frequent("screen_requests", add, (*moment)(&after.At), (*[16]byte)(&after.ID), int32(limit))
 }
 
 // loadActions returns an index with all requests, or nil.
@@ -161,17 +159,19 @@ func (s *Store) screenWith(ctx context.Context, x *actionIndex, requests []*driv
 		}
 	}
 	unique := make([]bool, len(requests))
-	unsettled := step{sql: s.sql["screen_unsettled"], args: []any{indexed, details}, row: read(func(c columns) {
+	add := func(c columns) {
 		hash := c.number()
 		x.add(hash, c.id())
-	})}
-	compare := step{sql: s.sql["screen_hashes"], args: []any{tenants, kinds, details, asInRecords(details)}, row: read(func(c columns) {
+	}
+	compare := func(c columns) {
 		i := c.number()
 		inOperation := c.number()
 		inRequest := c.number()
 		unique[i] = x.onlyUnder(requests[i].ID, inOperation) && x.onlyUnder(requests[i].ID, inRequest)
-	})}
-	if !s.catchUp(ctx, x, indexed, max(limit, x.limit), unsettled, compare) {
+	}
+	unsettled := s.frequent("screen_unsettled", add, indexed, details)
+	hashes := s.frequent("screen_hashes", compare, tenants, kinds, details, asInRecords(details))
+	if !s.catchUp(ctx, x, indexed, max(limit, x.limit), unsettled, hashes) {
 		return nil
 	}
 	return unique
@@ -205,13 +205,14 @@ func (s *Store) catchUp(ctx context.Context, x *actionIndex, kinds []string, lim
 	if wider {
 		operationsFrom, end = time.Time{}, time.Time{}
 	}
-	newOperations := step{sql: s.sql["screen_operations"], args: []any{moment(operationsFrom), limit, kinds}, row: read(func(c columns) {
+	add := func(c columns) {
 		hash := c.number()
 		x.add(hash, c.id())
 		if last := c.time(); last.After(end) {
 			end = last
 		}
-	})}
+	}
+	newOperations := s.frequent("screen_operations", add, (*moment)(&operationsFrom), int32(min(limit, math.MaxInt32)), kinds)
 	r, ok := s.readNew(ctx, x, kinds, earliest, earliest, append([]step{newOperations}, then...))
 	if !ok {
 		return false
@@ -229,10 +230,11 @@ func (s *Store) catchUp(ctx context.Context, x *actionIndex, kinds []string, lim
 func (s *Store) readNew(ctx context.Context, x *actionIndex, kinds []string, earliest, from time.Time, then []step) (reading, bool) {
 	var checksum int64
 	var rules string
-	check := step{sql: s.sql["screen_check"], args: []any{moment(earliest), moment(from), kinds}, row: read(func(c columns) {
+	note := func(c columns) {
 		checksum = c.number()
 		rules = c.text()
-	})}
+	}
+	check := s.frequent("screen_check", note, (*moment)(&earliest), (*moment)(&from), kinds)
 	var found []recentRequest
 	newRequests := s.addRequests(x, driver.Position{At: from}, mostNewAtOnce, &found)
 

@@ -71,7 +71,7 @@ func requestArgs(id *driver.OperationID, u *driver.Use, i *driver.Intent, c *dri
 }
 
 func revocationArgs(r *driver.Revocation) []any {
-	return append(requestArgs(&r.ID, &r.Use, &r.Intent, &r.For), moment(r.ExpiresAt), r.By, r.Reason)
+	return append(requestArgs(&r.ID, &r.Use, &r.Intent, &r.For), (*moment)(&r.ExpiresAt), r.By, r.Reason)
 }
 
 // Revoke implements driver.Store.
@@ -94,10 +94,10 @@ func (s *Store) Issue(ctx context.Context, i driver.Issuance) (k driver.Known, e
 	}
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context, on session) (driver.Known, error) {
 		find, k := s.find(&i.ID)
-		err := on.run(ctx, step{sql: s.sql["issue"], args: []any{
-			[16]byte(i.ID), i.Use.Issuer, i.Use.Namespace, i.Use.Name, i.By, i.For.IdentityProvider, i.For.Tenant, i.For.Principal,
-			i.Intent.Kind, i.Intent.Details, i.Lifetime,
-		}}, s.step(find))
+		issue := s.frequent("issue", nil,
+			(*[16]byte)(&i.ID), i.Use.Issuer, i.Use.Namespace, i.Use.Name, i.By, i.For.IdentityProvider, i.For.Tenant, i.For.Principal,
+			i.Intent.Kind, i.Intent.Details, &i.Lifetime)
+		err := s.runFrequent(ctx, on, issue, s.frequent(find.name, find.take, find.args...))
 		if err == nil && !find.found {
 			err = s.fault(ctx, on)
 		}

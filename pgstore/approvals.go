@@ -89,10 +89,16 @@ func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func
 
 // consider is one transaction: it locks and reads, writes, and commits if all rows were written [Q4].
 func (s *Store) consider(ctx context.Context, on session, id driver.OperationID, decide func(driver.Known) driver.Step) (none driver.Known, err error) {
+	usual := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_asker"], s.sql["waiting_of_asker"]}
+	if err := on.prepareWrites(ctx, usual); err != nil {
+		return none, err
+	}
+	on = s.withNames(on, usual...)
 	locked := false
-	lock := step{sql: s.sql["lock_request"], args: []any{[16]byte(id)}, row: func(pgx.Rows) error { locked = true; return nil }}
+	lock := s.frequent("lock_request", func(columns) { locked = true }, (*[16]byte)(&id))
 	find, known := s.find(&id)
-	if err := on.send(ctx, on.begin, []step{lock, s.step(find)}); err != nil {
+	look := s.frequent(find.name, find.take, find.args...)
+	if err := on.exchange(ctx, on.begin, []step{lock, look}); err != nil {
 		return none, err
 	}
 	if !find.found {
@@ -101,7 +107,7 @@ func (s *Store) consider(ctx context.Context, on session, id driver.OperationID,
 	before := *known
 	next := decide(before)
 	if next.Request == nil {
-		return before, on.send(ctx, on.commit) // [A13]
+		return before, on.exchange(ctx, on.commit) // [A13]
 	}
 	steps, missing, err := s.writeRequest(before, next, locked)
 	if err != nil {
@@ -111,7 +117,7 @@ func (s *Store) consider(ctx context.Context, on session, id driver.OperationID,
 	if next.MaxWaiting > 0 {
 		steps = append(steps, s.countAsked(next, &waiting)...)
 	}
-	switch err := on.send(ctx, steps, []step{s.step(find)}); {
+	switch err := on.exchange(ctx, steps, []step{look}); {
 	case err != nil:
 		return none, err
 	case *missing > 0 || next.Revocation == nil && before.Operation == nil && known.Operation != nil:
@@ -119,21 +125,22 @@ func (s *Store) consider(ctx context.Context, on session, id driver.OperationID,
 	case next.MaxWaiting > 0 && waiting >= next.MaxWaiting:
 		return before, on.send(ctx, on.cancel)
 	}
-	return *known, on.send(ctx, on.commit)
+	return *known, on.exchange(ctx, on.commit)
 }
 
 // countAsked returns the statements that count the asker's other requests under the step's rule, if they can be at the limit.
 func (s *Store) countAsked(next driver.Step, waiting *int) []step {
 	q, by := next.Request, next.Request.For
-	return []step{{sql: s.sql["lock_asker"], args: []any{by.Tenant, by.Principal}}, {
-		sql:  s.sql["waiting_of_asker"],
-		args: []any{[16]byte(q.ID), by.IdentityProvider, by.Tenant, by.Principal, q.Intent.Kind, next.MaxWaiting},
-		row: read(func(c columns) {
-			if rules.MayShareRule(c.text(), q) {
-				*waiting++
-			}
-		}),
-	}}
+	count := func(c columns) {
+		if rules.MayShareRule(c.text(), q) {
+			*waiting++
+		}
+	}
+	return []step{
+		s.frequent("lock_asker", nil, by.Tenant, by.Principal),
+		s.frequent("waiting_of_asker", count,
+			(*[16]byte)(&q.ID), by.IdentityProvider, by.Tenant, by.Principal, q.Intent.Kind, int64(next.MaxWaiting)),
+	}
 }
 
 // writeRequest returns the statements of a step, and where the number of rows appears that they couldn't insert.
@@ -141,27 +148,31 @@ func (s *Store) writeRequest(before driver.Known, next driver.Step, locked bool)
 	missing = new(int)
 	insert := func(name string, args ...any) {
 		*missing++
-		steps = append(steps, step{sql: s.sql[name], args: args, row: func(pgx.Rows) error { *missing--; return nil }})
+		steps = append(steps, s.frequent(name, func(columns) { *missing-- }, args...))
 	}
-	q, id := next.Request, [16]byte(next.Request.ID)
+	q, id := next.Request, (*[16]byte)(&next.Request.ID)
 	stage, until := before.After(next).Stage()
 	record, err := json.Marshal(q)
-	insert("put_request", id, q.Intent.Kind, q.For.IdentityProvider, q.For.Tenant, q.For.Principal, moment(q.AskedAt), moment(q.AnswerBy),
-		moment(q.ApprovedAt), q.Epoch, int16(stage), moment(until), moment(q.NoticeAt), q.Problem != "", string(record), locked)
+	if err != nil {
+		return nil, nil, err
+	}
+	insert("put_request", id, q.Intent.Kind, q.For.IdentityProvider, q.For.Tenant, q.For.Principal,
+		(*moment)(&q.AskedAt), (*moment)(&q.AnswerBy), (*moment)(&q.ApprovedAt), q.Epoch,
+		int16(stage), (*moment)(&until), (*moment)(&q.NoticeAt), q.Problem != "", string(record), locked)
 	if g := next.Grant; !reflect.DeepEqual(g, before.Grant) {
 		if before.Grant != nil {
-			steps = append(steps, step{sql: s.sql["delete_grant"], args: []any{id}})
+			steps = append(steps, s.frequent("delete_grant", nil, id))
 		}
 		if g != nil {
 			insert("put_grant", id, g.Use.Issuer, g.Use.Namespace, g.Use.Name, g.By, g.For.IdentityProvider, g.For.Tenant, g.For.Principal,
-				g.Intent.Kind, g.Intent.Details, moment(g.IssuedAt), moment(g.ExpiresAt), g.Epoch)
+				g.Intent.Kind, g.Intent.Details, (*moment)(&g.IssuedAt), (*moment)(&g.ExpiresAt), g.Epoch)
 		}
 	}
 	if r := next.Revocation; r != nil && before.Operation == nil {
 		insert("revoke", revocationArgs(r)...)
-		steps = append(steps, step{sql: s.sql["revoked_now"], args: []any{id}})
+		steps = append(steps, s.frequent("revoked_now", nil, id))
 	}
-	return steps, missing, err
+	return steps, missing, nil
 }
 
 // Requests implements driver.Approver.

@@ -11,6 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/pawl-go/pawl/driver"
 )
 
 // This file has the binary forms of values, for the statements that are sent most often.
@@ -23,6 +25,19 @@ func timeOf(b []byte) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMicro(int64(binary.BigEndian.Uint64(b)) + epoch).UTC()
+}
+
+// frequent returns a step in binary form. Each argument must have the type of its parameter; see appendValue. take can be nil.
+func (s *Store) frequent(name string, take func(columns), args ...any) step {
+	return step{sql: s.sql[name], values: encode(args), take: take}
+}
+
+// runFrequent is session.run for steps in binary form.
+func (s *Store) runFrequent(ctx context.Context, on session, steps ...step) error {
+	if on.single {
+		return on.exchange(ctx, steps)
+	}
+	return s.withNames(on).exchange(ctx, on.begin, steps, on.commit)
 }
 
 // exchange is send for statements whose parameters and rows are in binary form. That saves pgx's work for each value.
@@ -90,22 +105,28 @@ func encodeArrays(rows [][]any) [][]byte {
 	b := make([]byte, 0, (arrayHeader+16*len(rows))*len(values))
 	for i := range values {
 		from := len(b)
-		for _, n := range []uint32{1, 1, typeOf(rows[0][i]), uint32(len(rows)), 1} { // dimensions, nulls, type, length, first index
-			b = binary.BigEndian.AppendUint32(b, n)
-		}
-		for _, row := range rows {
-			at := len(b)
-			value, null := appendValue(append(b, 0, 0, 0, 0), row[i])
-			size := uint32(len(value) - at - 4)
-			if null {
-				size = nullSize
-			}
-			binary.BigEndian.PutUint32(value[at:], size)
-			b = value
-		}
+		b = appendArray(b, typeOf(rows[0][i]), len(rows), func(row int) any { return rows[row][i] })
 		values[i] = b[from:]
 	}
 	return values
+}
+
+// appendArray appends an array whose elements have a type of the server.
+func appendArray(b []byte, kind uint32, length int, element func(i int) any) []byte {
+	for _, n := range []uint32{1, 1, kind, uint32(length), 1} { // dimensions, nulls, type, length, first index
+		b = binary.BigEndian.AppendUint32(b, n)
+	}
+	for i := range length {
+		at := len(b)
+		value, null := appendValue(append(b, 0, 0, 0, 0), element(i))
+		size := uint32(len(value) - at - 4)
+		if null {
+			size = nullSize
+		}
+		binary.BigEndian.PutUint32(value[at:], size)
+		b = value
+	}
+	return b
 }
 
 // soleValue returns the value that all elements of an array from encodeArrays have. Null is nil.
@@ -161,6 +182,8 @@ func appendValue(b []byte, arg any) (_ []byte, null bool) {
 		return append(b, 0), false
 	case int16:
 		return binary.BigEndian.AppendUint16(b, uint16(v)), false
+	case int32:
+		return binary.BigEndian.AppendUint32(b, uint32(v)), false
 	case int64:
 		return binary.BigEndian.AppendUint64(b, uint64(v)), false
 	case *time.Duration: // days and months follow
@@ -170,6 +193,10 @@ func appendValue(b []byte, arg any) (_ []byte, null bool) {
 			return b, true
 		}
 		return binary.BigEndian.AppendUint64(b, uint64(time.Time(*v).UnixMicro()-epoch)), false
+	case []string:
+		return appendArray(b, pgtype.TextOID, len(v), func(i int) any { return &v[i] }), false
+	case []driver.OperationID:
+		return appendArray(b, pgtype.UUIDOID, len(v), func(i int) any { return (*[16]byte)(&v[i]) }), false
 	}
 	panic(fmt.Sprintf("pgstore: an argument has the type %T", arg))
 }

@@ -83,7 +83,7 @@ func (s *Store) change(ctx context.Context, r rank, lock step, next func() []ste
 	on := s.session(conn.Conn())
 	on.begin = slices.Concat(on.begin, settings)
 	if r == owner {
-		if err := s.prepareWrites(limited, on); err != nil {
+		if err := on.prepareWrites(limited, s.changeWrites()); err != nil {
 			s.release(conn, r)
 			return classify(err, lost)
 		}

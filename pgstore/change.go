@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,10 +80,10 @@ func (s *Store) changeGroup(ctx context.Context, on session, group []*request) e
 	for i, r := range group {
 		r.read = func(c columns) { now, changes[i].Next = c.time(), c.operation() }
 	}
-	if err := s.prepareWrites(ctx, on); err != nil {
+	if err := on.prepareWrites(ctx, s.changeWrites()); err != nil {
 		return err
 	}
-	on = s.withNames(on, s.sql["change"], s.sql["log"])
+	on = s.withNames(on, s.changeWrites()...)
 	if err := on.exchange(ctx, on.begin, []step{together(s.sql["lock_group"], group)}); err != nil {
 		return err
 	}
@@ -100,14 +101,17 @@ func (s *Store) changeGroup(ctx context.Context, on session, group []*request) e
 	return s.fault(ctx, on)
 }
 
-// prepareWrites prepares the second half of a change before its transaction begins. On a new connection, that takes three
-// round trips. If they made the transaction too long, the server would end the connection, and the next attempt would
+// changeWrites returns the statements of the second half of a change.
+func (s *Store) changeWrites() []string { return []string{s.sql["change"], s.sql["log"]} }
+
+// prepareWrites prepares the second half of a transaction before it begins. On a new connection, each statement takes a
+// round trip. If they made the transaction too long, the server would end the connection, and the next attempt would
 // have a new one again [G1].
-func (s *Store) prepareWrites(ctx context.Context, on session) error {
+func (on session) prepareWrites(ctx context.Context, writes []string) error {
 	if !on.single {
 		return nil
 	}
-	for _, sql := range []string{s.sql["change"], s.sql["log"], on.commit[0].sql} {
+	for _, sql := range append(slices.Clip(writes), on.commit[0].sql) {
 		if _, err := on.conn.Prepare(ctx, sql, sql); err != nil {
 			return err
 		}

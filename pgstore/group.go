@@ -388,9 +388,5 @@ func (s *Store) exec(ctx context.Context, on session, group []*request) error {
 	if group[0].decide != nil {
 		return s.changeGroup(ctx, on, group)
 	}
-	steps := s.statements(group)
-	if on.single {
-		return on.exchange(ctx, steps)
-	}
-	return s.withNames(on).exchange(ctx, on.begin, steps, on.commit)
+	return s.runFrequent(ctx, on, s.statements(group)...)
 }

@@ -30,7 +30,7 @@ type names struct {
 }
 
 const (
-	longestUnnamed = 64 // bytes; a statement such as COMMIT costs no more with its text
+	longestUnnamed = 56 // bytes; a statement such as COMMIT costs no more with its text
 
 	// If a pooler resets its sessions, names only cost a round trip, and a line in the server's log.
 	mostMisses = 256

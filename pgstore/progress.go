@@ -10,10 +10,6 @@ var _ driver.Watcher = (*Store)(nil)
 
 // Progress implements driver.Watcher.
 func (s *Store) Progress(ctx context.Context, ids []driver.OperationID) (map[driver.OperationID]driver.Progress, error) {
-	keys := make([][16]byte, len(ids))
-	for i, id := range ids {
-		keys[i] = id
-	}
 	found := make(map[driver.OperationID]driver.Progress, len(ids))
 	waiting := func(c columns) { found[c.id()] = driver.Progress{Waiting: true} }
 	started := func(c columns) {
@@ -22,11 +18,11 @@ func (s *Store) Progress(ctx context.Context, ids []driver.OperationID) (map[dri
 	}
 	var steps []step
 	if s.hasRequests() {
-		steps = append(steps, step{sql: s.sql["progress_requests"], args: []any{keys}, row: read(waiting)})
+		steps = append(steps, s.frequent("progress_requests", waiting, ids))
 	}
-	steps = append(steps, step{sql: s.sql["progress_operations"], args: []any{keys}, row: read(started)})
+	steps = append(steps, s.frequent("progress_operations", started, ids))
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context, on session) (map[driver.OperationID]driver.Progress, error) {
-		err := on.run(ctx, steps...)
+		err := s.runFrequent(ctx, on, steps...)
 		if err == nil && len(found) == 0 {
 			err = s.fault(ctx, on)
 		}

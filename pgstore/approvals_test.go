@@ -83,3 +83,46 @@ func TestAskerHearsAfterTrouble(t *testing.T) {
 		}
 	}
 }
+
+// TestApprovalsBehindAPooler: requests, answers, and grants use names too, whether or not the sessions keep them.
+func TestApprovalsBehindAPooler(t *testing.T) {
+	for _, setting := range []string{"default_pool_size = 1", "server_round_robin = 1", "server_reset_query_always = 1"} {
+		t.Run(setting, func(t *testing.T) {
+			p, via := behindPooler(t, setting)
+			s := via.open(t, patient(), "pool_max_conns=4")
+			desk := deskOn(t, s)
+			s.loadScreen()
+			var all sync.WaitGroup
+			for n := range 12 {
+				all.Go(func() { askAndAnswer(t, desk, fmt.Sprint(n), n%2 == 0) })
+			}
+			all.Wait()
+			issued(t, s)
+			if grants, denied := p.count(t, "SELECT count(*) FROM @@.grants"), p.count(t, "SELECT count(*) FROM @@.operations"); grants != 7 || denied != 6 {
+				t.Errorf("the store has %d grants and %d denials, want 7 and 6", grants, denied)
+			}
+			if setting != "default_pool_size = 1" {
+				return
+			}
+			for _, name := range []string{"lock_request", "put_request", "put_grant", "screen_check", "issue"} {
+				if inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE statement = "+literal(s.sql[name])) == 0 {
+					t.Errorf("the session hasn't kept %s", name)
+				}
+			}
+		})
+	}
+}
+
+func askAndAnswer(t *testing.T, desk *asking.Desk, id string, yes bool) {
+	bob := pawl.Caller{Principal: "bob"}
+	_, err := desk.Ask(t.Context(), asking.Request{ID: id, For: pawl.Caller{Principal: "ana"}, Intent: refund{Order: id}})
+	wantError(t, err, pawl.ErrPending)
+	review, err := desk.Get(t.Context(), bob, id)
+	wantError(t, err, "")
+	answer := desk.Deny
+	if yes {
+		answer = desk.Approve
+	}
+	_, err = answer(t.Context(), bob, review.Seen, "")
+	wantError(t, err, "")
+}
