@@ -84,7 +84,7 @@ func (o office) approve(ctx context.Context, n int) error {
 // askAnswerRun has an asker that waits, and an approver who starts to read when the request is stored.
 func askAnswerRun(tb testing.TB, dsn string) *bench.Subject {
 	o := newOffice(tb, openStore(tb, dsn))
-	return &bench.Subject{Name: "Pawl", Do: func(ctx context.Context, n int) error {
+	return &bench.Subject{Do: func(ctx context.Context, n int) error {
 		var approving sync.WaitGroup
 		var notApproved error
 		asked := func() { approving.Go(func() { notApproved = o.approve(ctx, n) }) }
@@ -128,12 +128,17 @@ func dbosMessages(tb testing.TB, dsn string) *bench.Subject {
 }
 
 func askingGroup(tb testing.TB, server *pgtest.Server) *group {
-	return &group{subjects: []*bench.Subject{dbosMessages(tb, database(tb, server)), askAnswerRun(tb, database(tb, server))}}
+	pooled := server.Pooler(tb, server.Database(tb), "default_pool_size = 64") + "&pool_max_conns=64"
+	return &group{subjects: []*bench.Subject{
+		dbosMessages(tb, database(tb, server)),
+		named("Pawl", askAnswerRun(tb, database(tb, server))),
+		named("Pawl, behind PgBouncer", askAnswerRun(tb, pooled)),
+	}}
 }
 
 // BenchmarkAskAnswerRun compares the whole way from a request to its outcome. With -short, it only prints the table.
 func BenchmarkAskAnswerRun(b *testing.B) {
-	const passes = 7
+	const passes = 15
 	g := askingGroup(b, start(b))
 	for _, s := range g.subjects { // as in a server that has run for a while, with its connections
 		check(b, bench.Each(b.Context(), -1000, 0, s.Do))
@@ -269,7 +274,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 		way.name, idle, waiting, bench.Quantile(heard, 0.5).Seconds(), bench.Quantile(heard, 1).Seconds())
 }
 
-// TestAskers runs both ways from a request to its outcome a few times. It checks no times.
+// TestAskers runs each way from a request to its outcome a few times. It checks no times.
 func TestAskers(t *testing.T) {
 	server := start(t)
 	for _, s := range askingGroup(t, server).subjects {
