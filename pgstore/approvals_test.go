@@ -98,7 +98,9 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 			}
 			all.Wait()
 			issued(t, s)
-			if grants, denied := p.count(t, "SELECT count(*) FROM @@.grants"), p.count(t, "SELECT count(*) FROM @@.operations"); grants != 7 || denied != 6 {
+			grants := p.count(t, "SELECT count(*) FROM @@.grants")
+			denied := p.count(t, "SELECT count(*) FROM @@.operations")
+			if grants != 7 || denied != 6 {
 				t.Errorf("the store has %d grants and %d denials, want 7 and 6", grants, denied)
 			}
 			if setting != "default_pool_size = 1" {

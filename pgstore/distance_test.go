@@ -57,19 +57,30 @@ func distantStore(t *testing.T, network *pgtest.Network, p *place) *Store {
 	return s
 }
 
-// TestExtraGroups: while no response arrives, requests use half of the pool, and the others wait [G2].
-func TestExtraGroups(t *testing.T) {
+func startDistant(t *testing.T) *grouping {
 	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
 	g.s = distantStore(t, &g.network, g.place)
-	owned := mustAdmit(t, g.s, keyed(g.s))
-	g.s.writes.pace = pace{distance: time.Second}
+	return g
+}
 
-	held, release := make(chan struct{}), make(chan struct{})
+// holdRequests makes the server seem a second away. Each request then sends a value on held, and waits until release is closed.
+func (g *grouping) holdRequests() (held, release chan struct{}) {
+	g.s.writes.pace = pace{distance: time.Second}
+	held, release = make(chan struct{}), make(chan struct{})
 	g.network.Disturb(func([]byte) error {
 		held <- struct{}{}
 		<-release
 		return nil
 	}, nil)
+	return held, release
+}
+
+// TestExtraGroups: while no response arrives, requests use half of the pool, and the others wait [G2].
+func TestExtraGroups(t *testing.T) {
+	g := startDistant(t)
+	owned := mustAdmit(t, g.s, keyed(g.s))
+
+	held, release := g.holdRequests()
 	var all sync.WaitGroup
 	for range 3 {
 		all.Go(g.admits(t, keyed(g.s), true, ""))
@@ -96,17 +107,10 @@ func TestExtraGroups(t *testing.T) {
 
 // TestExtraGroupAfterTheGap: a request that arrives within the gap is sent at its end, even if nothing else happens.
 func TestExtraGroupAfterTheGap(t *testing.T) {
-	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
-	g.s = distantStore(t, &g.network, g.place)
+	g := startDistant(t)
 	mustAdmit(t, g.s, keyed(g.s))
-	g.s.writes.pace = pace{distance: time.Second}
 
-	held, release := make(chan struct{}), make(chan struct{})
-	g.network.Disturb(func([]byte) error {
-		held <- struct{}{}
-		<-release
-		return nil
-	}, nil)
+	held, release := g.holdRequests()
 	var all sync.WaitGroup
 	for range 3 {
 		all.Go(g.admits(t, keyed(g.s), true, ""))

@@ -72,7 +72,8 @@ func (s *Store) load() {
 			continue
 		}
 		forms := []string{formOne, formMany}
-		if s.alike[name] = alikePlaces(whole); s.alike[name] != nil {
+		s.alike[name] = alikePlaces(whole)
+		if s.alike[name] != nil {
 			forms = append(forms, formAlike)
 		}
 		for _, form := range forms {
