@@ -197,9 +197,6 @@ func (s *Store) fault(ctx context.Context, on session) error {
 	err := on.run(ctx, step{sql: s.sql["session"], row: func(rows pgx.Rows) error {
 		return rows.Scan((*[16]byte)(&id), &version, &revision, &standbys, &values)
 	}})
-	if version > 1 {
-		s.ruled.Store(true)
-	}
 	switch {
 	case err != nil:
 		return err

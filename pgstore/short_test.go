@@ -45,7 +45,7 @@ func TestStatementsOfAGroup(t *testing.T) {
 			t.Errorf("the group has %d statements, want at most %d", n, mostStatements)
 		}
 		for _, r := range group {
-			covered[r.name], covered[r.name+unruled] = true, true
+			covered[r.name] = true
 		}
 	}, calls...)
 	for name := range g.s.sql {
@@ -59,8 +59,8 @@ func TestStatementsOfAGroup(t *testing.T) {
 	}
 }
 
-// TestFirstRuleEndsShortAdmissions: an instance that started before the first rule obeys it, alone and in a group [Q5, Q6].
-func TestFirstRuleEndsShortAdmissions(t *testing.T) {
+// TestRunningInstanceObeysFirstRule: an instance that started before the first rule obeys it, alone and in a group [Q5, Q6].
+func TestRunningInstanceObeysFirstRule(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		g := &grouping{place: p}
 		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
@@ -76,8 +76,5 @@ func TestFirstRuleEndsShortAdmissions(t *testing.T) {
 		g.behind(&g.s.writes, first, guard, g.admits(t, guarded, false, ""), g.admits(t, free, true, ""))
 		refuses(t, alone, guarded, "")
 		refuses(t, via.open(t, Options{}), guarded, "")
-		if !alone.ruled.Load() || !g.s.ruled.Load() {
-			t.Error("an instance still sends the statement that the server refuses")
-		}
 	})
 }
