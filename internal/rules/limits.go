@@ -12,8 +12,12 @@ type Limits struct{ Tenants, Kinds, Issuers []string }
 // Allow reports whether something is within the limits. A key has no issuer, so a limit on issuers excludes it,
 // unless the list contains "".
 func (l Limits) Allow(tenant, kind, issuer string) bool {
-	in := func(list []string, s string) bool { return list == nil || slices.Contains(list, s) }
-	return in(l.Tenants, tenant) && in(l.Kinds, kind) && in(l.Issuers, issuer)
+	return Includes(l.Tenants, tenant) && Includes(l.Kinds, kind) && Includes(l.Issuers, issuer)
+}
+
+// AllowsNothing reports whether one of the lists is empty without being nil.
+func (l Limits) AllowsNothing() bool {
+	return slices.ContainsFunc([][]string{l.Tenants, l.Kinds, l.Issuers}, func(list []string) bool { return list != nil && len(list) == 0 })
 }
 
 // Within returns the limits that both allow.
