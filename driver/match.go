@@ -17,8 +17,9 @@ type Matcher interface {
 	Match(ctx context.Context, p Pattern) (found []Match, end time.Time, err error)
 }
 
-// Screener is a Store that can rule out the same action faster than it can find it. Most actions are asked for only once,
-// and Pawl searches only for the others.
+// Screener is a Store that can rule out the same action faster than it can find it.
+//
+// Deprecated: Pawl no longer calls Screen. Implement [Matcher] with an index instead; see [Pattern.UseIndex].
 type Screener interface {
 	// Screen reports for each request whether it is certain that no row under another ID has its tenant and its intent.
 	// It can always return false. These rows count, if they were visible when the call began:
@@ -46,6 +47,10 @@ type Pattern struct {
 	Since  time.Time // the first time in the period
 	Before time.Time // the first time after it
 	Limit  int
+
+	// UseIndex allows a store that has an index of intents to ignore Limit. It then returns every row of the period that
+	// fits, and a zero end. Other stores ignore this field.
+	UseIndex bool
 }
 
 // Match is a row that fits a [Pattern].

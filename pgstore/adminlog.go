@@ -18,7 +18,8 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	if err := s.need(ctx, adminLog); err != nil {
 		return driver.Page[driver.AdminEntry]{}, err
 	}
-	rows, err := list(ctx, s, func(c columns) driver.AdminEntry {
+	args := []any{f.Kinds, f.TenantHashes, moment(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1}
+	rows, err := list(ctx, s, query{name: "admin_log", args: args, rank: lister}, func(c columns) driver.AdminEntry {
 		return driver.AdminEntry{
 			Position:   driver.Position{At: c.time(), ID: c.id()},
 			Type:       c.text(),
@@ -28,7 +29,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 			TenantHash: c.text(),
 			Change:     c.text(),
 		}
-	}, "admin_log", f.Kinds, f.TenantHashes, moment(after.At), [16]byte(after.ID), driver.PageSize(f.Limit)+1)
+	})
 	return driver.PageOf(rows, f.Limit, func(e driver.AdminEntry) driver.Position { return e.Position }), err
 }
 

@@ -93,7 +93,6 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 			options.Timings.StoreCallTimeout = 20 * time.Second // for a busy machine; retries would hide the pooler's errors
 			s := via.open(t, options, "pool_max_conns=4")
 			desk := deskOn(t, s)
-			s.loadScreen()
 			var all sync.WaitGroup
 			for n := range 12 {
 				all.Go(func() { askAndAnswer(t, desk, fmt.Sprint(n), n%2 == 0) })
@@ -108,7 +107,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 			if setting != "default_pool_size = 1" {
 				return
 			}
-			for _, name := range []string{"lock_request", "put_request", "put_grant", "screen_check", "issue"} {
+			for _, name := range []string{"lock_request", "put_request", "swap_request_many", "issue"} {
 				if inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE statement = "+literal(s.sql[name])) == 0 {
 					t.Errorf("the session hasn't kept %s", name)
 				}

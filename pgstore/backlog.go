@@ -16,7 +16,7 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.
 	if err != nil {
 		return driver.Backlog{}, err
 	}
-	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context, on session) (b driver.Backlog, err error) {
+	return callAs(ctx, s, lister, driver.ErrUnavailable, func(ctx context.Context, on session) (b driver.Backlog, err error) {
 		steps := []step{{sql: "SELECT set_config('enable_sort', 'off', true)"}} // a plan for an empty table would sort all
 		if v.lacks(approvals) == nil {
 			steps = append(steps, step{

@@ -55,8 +55,9 @@ func capabilities() []capability {
 		name: notices, tables: []string{"notices"}, schema: noticesSchema,
 		purge: "DELETE FROM pawl.notices WHERE operation_id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
-		name: approvals, tables: []string{"guarded_kinds", "requests"}, schema: approvalsSchema, rule: approvalsRule,
-		purge: "DELETE FROM pawl.requests WHERE id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
+		name: approvals, tables: []string{"guarded_kinds", "requests"}, rule: approvalsRule,
+		schema: approvalsSchema + indexesOf("requests"),
+		purge:  "DELETE FROM pawl.requests WHERE id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
 		name: counts, tables: []string{"places"}, schema: countsSchema, rule: countsRule,
 	}, {
@@ -164,5 +165,5 @@ func (s *Store) turnOn(ctx context.Context, rule int, rows ...step) error {
 		return misconfigured("the rule's tables were missing or forbidden when this instance started; do what pawl check says, and restart")
 	}
 	raise := step{sql: s.sql["raise_version"], args: []any{rule}, row: func(pgx.Rows) error { return nil }}
-	return s.change(ctx, ordinary, raise, func() []step { return append(rows, step{sql: s.sql["lock_operations"]}) })
+	return s.change(ctx, ordinary, raise, func() []step { return append([]step{{sql: s.sql["lock_operations"]}}, rows...) })
 }

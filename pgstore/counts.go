@@ -11,7 +11,7 @@ var _ driver.Counter = (*Store)(nil)
 
 // RequireCounting implements driver.Counter. If the store is older than counts, run [Migrate] first.
 func (s *Store) RequireCounting(ctx context.Context) error {
-	versions, err := list(ctx, s, func(c columns) int64 { return c.number() }, "version")
+	versions, err := list(ctx, s, query{name: "version"}, func(c columns) int64 { return c.number() })
 	if err != nil {
 		return err
 	}

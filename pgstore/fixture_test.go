@@ -121,7 +121,7 @@ func (p *place) try(t *testing.T, o Options, parameters ...string) (*Store, erro
 	}
 	s, err := Open(t.Context(), pgtest.With(p.dsn, "", parameters...), &o)
 	if err == nil {
-		s.writes.pace, s.reads.pace = pace{}, pace{} // on a busy machine, the server can seem to be distant
+		s.writes.pace, s.reads.pace, s.requestWrites.pace = pace{}, pace{}, pace{} // on a busy machine, the server can seem to be distant
 		t.Cleanup(func() { s.Close() })
 	}
 	return s, err

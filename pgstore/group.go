@@ -47,8 +47,9 @@ type request struct {
 	args  []any
 	since time.Time // when it was made
 
-	decide func(l locked) driver.Change // only of a change
-	final  bool                         // only of a report
+	decide        func(l locked) driver.Change // only of a change
+	final         bool                         // only of a report
+	consideration *consideration               // only of a call of Consider
 
 	read  func(c columns) // reads the rest of the answer's row; optional
 	found bool            // there was a row
@@ -80,17 +81,23 @@ const (
 
 // send sends a request, and waits for its answer as long as the caller does.
 func (q *queue) send(ctx context.Context, r *request) error {
-	first, err := q.join(r)
-	switch {
-	case first:
-		err = await(ctx, r.lost, func() error { return q.lead(r) })
-	case err == nil:
-		err = q.follow(ctx, r)
-	}
+	err := q.submit(ctx, r)
 	if err == errRefused {
 		err = q.linger(ctx, r)
 	}
 	return q.store.suspectStandby(err)
+}
+
+// submit is send for a caller that handles errRefused itself.
+func (q *queue) submit(ctx context.Context, r *request) error {
+	first, err := q.join(r)
+	switch {
+	case err != nil:
+		return err
+	case first:
+		return await(ctx, r.lost, func() error { return q.lead(r) })
+	}
+	return q.follow(ctx, r)
 }
 
 // single sends a request by itself, on a connection of the pool.
@@ -383,10 +390,13 @@ func (q *queue) inTime(group []*request) []*request {
 	})
 }
 
-// exec sends a group in one round trip. Its statements are one transaction.
+// exec sends a group as one transaction.
 func (s *Store) exec(ctx context.Context, on session, group []*request) error {
 	if group[0].decide != nil {
 		return s.changeGroup(ctx, on, group)
+	}
+	if group[0].consideration != nil {
+		return s.considerBatch(ctx, on, group)
 	}
 	return s.runFrequent(ctx, on, s.statements(group)...)
 }

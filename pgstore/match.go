@@ -15,26 +15,45 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 	if err := p.Validate(); err != nil {
 		return nil, end, err
 	}
-	args := []any{p.Tenants, p.Kinds, p.Details}
+	details, index := p.Details, operationsByAction
 	if p.Of == driver.AllRequests {
 		if !s.hasRequests() {
 			return nil, end, nil
 		}
-		args[2] = asInRecords(p.Details)
+		details, index = asInRecords(p.Details), requestsByAction
 	}
-	if p.Of != driver.UnsettledOperations {
-		last, err := list(ctx, s, func(c columns) time.Time { return c.time() }, "skip_"+string(p.Of),
-			moment(p.Since), moment(p.Before), p.Limit-1)
-		if err != nil {
-			return nil, end, err
-		}
-		if end = last[0]; !end.IsZero() {
-			p.Since = end
-		}
-		args = append(args, moment(p.Since), moment(p.Before))
+	match := func(name string, as rank, more ...any) ([]driver.Match, error) {
+		q := query{name: name + string(p.Of), args: append([]any{p.Tenants, p.Kinds, details}, more...), rank: as, without: bitmapScans}
+		return list(ctx, s, q, func(c columns) driver.Match { return c.match() })
 	}
-	found, err = list(ctx, s, func(c columns) driver.Match { return c.match() }, "match_"+string(p.Of), args...)
+	if p.Of == driver.UnsettledOperations {
+		found, err = match("match_", ordinary)
+		return found, end, err
+	}
+	if p.UseIndex && s.hasIndex(index) {
+		found, err = match("match_indexed_", ordinary, moment(p.Since), moment(p.Before), p.Limit)
+		if err != nil || len(found) < p.Limit {
+			return found, end, err
+		}
+		// The action has too many duplicates for one call, and the index doesn't order them by time.
+	}
+	skip := query{name: "skip_" + string(p.Of), args: []any{moment(p.Since), moment(p.Before), p.Limit - 1}, rank: lister}
+	last, err := list(ctx, s, skip, func(c columns) time.Time { return c.time() })
+	if err != nil {
+		return nil, end, err
+	}
+	if end = last[0]; !end.IsZero() {
+		p.Since = end
+	}
+	found, err = match("match_", lister, moment(p.Since), moment(p.Before))
 	return found, end, err
+}
+
+// Screen implements driver.Screener, and rules out nothing.
+//
+// Deprecated: Use [Store.Match], which has an index.
+func (s *Store) Screen(_ context.Context, requests []*driver.Request, _ int) (unique []bool, end time.Time, _ error) {
+	return make([]bool, len(requests)), end, nil
 }
 
 // asInRecords returns details as the JSON of a request has them, so that the server needn't parse each record.

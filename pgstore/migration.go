@@ -30,7 +30,10 @@ COMMIT;
 -- If your program connects as another role, such as app, that one needs these rights, also after tables were added:
 --   GRANT USAGE ON SCHEMA pawl TO app;
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA pawl TO app;
-`)
+
+-- A store that has approval rules also needs these indexes. pawl migrate builds the missing ones, as the owner of the tables.
+-- To build them yourself, run each statement outside a transaction. If one is interrupted, drop its index, and run it again.
+`+indexComments())
 }
 
 // Each block ends early if its tables exist, because even CREATE INDEX IF NOT EXISTS would make all writes wait. The

@@ -90,7 +90,7 @@ func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error)
 		return nil, err
 	}
 	lock, found, _ := s.lockNotices(nil, false, limit)
-	err := s.change(ctx, ordinary, lock, func() []step { return nil })
+	err := s.change(ctx, lister, lock, func() []step { return nil })
 	return *found, err
 }
 
@@ -120,7 +120,8 @@ func (s *Store) swapPace(ctx context.Context, receiver string, decide func(strin
 		state string
 	}
 	for {
-		rows, err := list(ctx, s, func(c columns) reading { return reading{now: c.time(), state: c.text()} }, "find_pace", receiver)
+		find := query{name: "find_pace", args: []any{receiver}}
+		rows, err := list(ctx, s, find, func(c columns) reading { return reading{now: c.time(), state: c.text()} })
 		if err != nil {
 			return err
 		}

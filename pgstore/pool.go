@@ -19,6 +19,7 @@ const (
 	ordinary rank = iota
 	owner         // continues an operation that was admitted
 	borrower      // runs a caller's function, or waits at the server for one
+	lister        // reads a list, which can be slow, and which no action waits for
 )
 
 // longestWait returns how long a call may wait until it is sent.
@@ -31,12 +32,15 @@ func (s *Store) longestWait(r rank) time.Duration {
 
 // openPools creates the pool. Borrowers never get all of its connections, so that the store's own writes needn't wait for a
 // caller's function. If the pool has only one connection, they get a pool of their own.
+//
+// Lists get at most half of the connections, out of the borrowers' share.
 func (s *Store) openPools(ctx context.Context, config *pgxpool.Config) (err error) {
 	s.pool, err = pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return err
 	}
 	s.line = newLine(config.MaxConns)
+	s.lists = newLine(max(1, config.MaxConns/2))
 	if config.MaxConns > 1 {
 		s.lent = s.pool
 		s.loans = newLine(config.MaxConns - max(1, config.MaxConns/4))
@@ -83,9 +87,12 @@ func (s *Store) acquireFrom(ctx context.Context, lent source, r rank, lost drive
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.longestWait(r))
 	defer cancel()
-	if r == borrower {
+	switch r {
+	case borrower:
 		conn, err = s.borrow(ctx, lent)
-	} else {
+	case lister:
+		conn, err = s.takeForList(ctx)
+	default:
 		conn, err = s.take(ctx, r == owner)
 	}
 	if err != nil {
@@ -97,10 +104,14 @@ func (s *Store) acquireFrom(ctx context.Context, lent source, r rank, lost drive
 
 // release gives back a connection that acquire returned for the same rank.
 func (s *Store) release(conn borrowed, r rank) {
-	if r == borrower {
+	switch r {
+	case borrower:
 		conn.Release()
 		s.endLoan()
-	} else {
+	case lister:
+		s.giveBack(conn)
+		s.endList()
+	default:
 		s.giveBack(conn)
 	}
 	s.running.Done()
@@ -128,6 +139,33 @@ func (s *Store) endLoan() {
 		s.line.leave()
 	}
 	s.loans.leave()
+}
+
+// takeForList waits for a connection that actions can spare. A list also counts as a loan, so that lists and borrowers
+// together leave connections for admissions and outcomes. It gets the next loan that ends, however many borrowers wait.
+func (s *Store) takeForList(ctx context.Context) (borrowed, error) {
+	if err := s.waitIn(ctx, s.lists, false); err != nil {
+		return nil, err
+	}
+	if s.lent == s.pool {
+		if err := s.waitIn(ctx, s.loans, true); err != nil {
+			s.lists.leave()
+			return nil, err
+		}
+	}
+	conn, err := s.take(ctx, false)
+	if err != nil {
+		s.endList()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (s *Store) endList() {
+	if s.lent == s.pool {
+		s.loans.leave()
+	}
+	s.lists.leave()
 }
 
 // take waits for a connection for the store's own statements. Unless it returns an error, call giveBack.

@@ -12,12 +12,15 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) ([]driver.Brief, err
 	if err != nil {
 		return nil, err
 	}
-	return list(ctx, s, func(c columns) driver.Brief {
+	q := query{name: "scan_" + string(scan.Of), rank: lister, without: bitmapScans, args: []any{
+		moment(start.At), [16]byte(start.ID), scan.Kinds, scan.Tenants, scan.Issuers, scan.Limit, driver.BriefDetails,
+	}}
+	return list(ctx, s, q, func(c columns) driver.Brief {
 		return driver.Brief{
 			Position: driver.Position{At: c.time(), ID: c.id()}, Issuer: c.text(), Name: c.text(),
 			Intent: driver.Intent{Kind: c.text(), Details: c.text()},
 			Caller: driver.Caller{IdentityProvider: c.text(), Tenant: c.text(), Principal: c.text()},
 			Used:   c.number() == 1, Status: driver.Status(c.number()), Marks: driver.Marks(c.number()), RecoverAt: c.time(),
 		}
-	}, "scan_"+string(scan.Of), moment(start.At), [16]byte(start.ID), scan.Kinds, scan.Tenants, scan.Issuers, scan.Limit, driver.BriefDetails)
+	})
 }

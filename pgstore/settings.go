@@ -71,6 +71,15 @@ func needed(version int, bound time.Duration) []setting {
 	return list
 }
 
+// withoutTimeouts returns the settings for an operator's statement that can take longer than an admission may.
+func (s *Store) withoutTimeouts() []setting {
+	list := []setting{{name: "statement_timeout", value: "0"}, {name: "lock_timeout", value: "0"}}
+	if s.server.version >= 170000 {
+		list = append(list, setting{name: "transaction_timeout", value: "0"})
+	}
+	return list
+}
+
 // shown returns the name of the setting for Pawl's transactions, which isn't always their default.
 func (p setting) shown() string { return strings.TrimPrefix(p.name, "default_") }
 

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // unusual returns unusual values of all settings that a session can have, as the server lists them.
@@ -188,12 +190,36 @@ func TestFsyncOffWhileRunning(t *testing.T) { // [A3]
 // TestCheckWrites: a store that can be read but not written isn't ready.
 func TestCheckWrites(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
-	s := p.open(t, Options{})
+	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second}})
+	var before string
+	p.query(t, &before, "SELECT xmax::text FROM @@.meta")
 	if f, err := s.Check(t.Context()); err != nil || len(f.Problems) > 0 {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	p.exec(t, `CREATE FUNCTION @@.full() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE disk_full; END$$;
-CREATE TRIGGER full_disk BEFORE UPDATE ON @@.meta FOR EACH ROW EXECUTE FUNCTION @@.full()`)
+	const committed = "SELECT count(*) FROM @@.meta WHERE xmax::text <> $1 AND pg_xact_status(xmax::text::xid8) = 'committed'"
+	if p.count(t, committed, before) != 1 {
+		t.Error("Check committed no write")
+	}
+	p.hold(t, "LOCK TABLE @@.meta IN EXCLUSIVE MODE") // allows only reads
 	_, err := s.Check(t.Context())
-	wantError(t, err, driver.ErrUnavailable, "53100")
+	wantError(t, err, driver.ErrUnavailable)
+}
+
+// TestCheckLeavesNoRowVersions: while a long transaction is open, every admission would have to read past each of them.
+func TestCheckLeavesNoRowVersions(t *testing.T) {
+	each(t, func(t *testing.T, _ int, dsn string) {
+		p := newPlace(t, dsn)
+		s := p.open(t, Options{})
+		p.hold(t, "SELECT pg_current_xact_id()") // no vacuum can remove what is deleted from now on
+		const position = "SELECT ctid::text FROM @@.meta"
+		var before, after string
+		p.query(t, &before, position)
+		for range 20 {
+			wantError(t, errorOf(s.Check(t.Context())), "")
+		}
+		p.query(t, &after, position)
+		if after != before {
+			t.Errorf("the row of meta has moved from %s to %s", before, after)
+		}
+	})
 }

@@ -36,7 +36,7 @@ func TestStatementsOfAGroup(t *testing.T) {
 			}
 		})
 	}
-	covered := map[string]bool{"find": true, "settle": true} // a read, and a form of report
+	covered := map[string]bool{"find": true, "swap_request": true, "settle": true} // of other queues, and a form of report
 	g.together(t, func() {
 		g.s.writes.mu.Lock()
 		defer g.s.writes.mu.Unlock()

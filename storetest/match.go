@@ -166,6 +166,7 @@ func matchedPeriods(w *world) {
 
 // screened checks that a store never rules out an action that another instance has just written under another ID [Q13].
 func screened(w *world) {
+	//lint:ignore SA1019 a store that still implements the interface must do so correctly
 	screener, ok := w.b.(driver.Screener)
 	if !ok {
 		w.Skipf("%T isn't a driver.Screener", w.b)

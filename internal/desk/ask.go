@@ -67,14 +67,16 @@ func (d *Desk) Ask(ctx context.Context, by Person, r Request) (driver.OperationI
 
 // write records what a request changes, and returns what is known then.
 func (d *Desk) write(ctx context.Context, q *driver.Request, by Person, c count) (driver.Known, error) {
-	k, err := d.find(ctx, q.ID)
-	if err != nil {
-		return k, err
-	}
 	decide := func(k driver.Known) (driver.Step, error) { return d.ask(q, by, k, c) }
-	step, err := decide(k)
-	if step.Request == nil { // most calls repeat a request, and need no lock
-		return k, err
+	if r, _ := d.rules.of(q.Intent); r.PerDay > 0 && c == uncounted {
+		// A new request needs its quota slot before it can be written, and a read is the cheapest way to learn that it is new.
+		k, err := d.find(ctx, q.ID)
+		if err != nil {
+			return k, err
+		}
+		if step, err := decide(k); step.Request == nil {
+			return k, err
+		}
 	}
 	return d.consider(ctx, q.ID, decide)
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file finds the rows that have the same action as a request [Q13]. No table has an index of intents, so the store
-// reads the rows, and returns only those that fit.
+// This file finds the rows that have the same action as a request [Q13]. A store that has an index of intents reads only those.
+// Any other store reads the rows of a period, and returns those that fit.
 
 const (
 	requestsAtOnce = 20_000 // so that no call to the store takes long
-	operationsRead = 10_000 // the newest, of all tenants
+	operationsRead = 10_000 // the newest, of all tenants, if the store has no index for them
 
 	// lately is how long a settled operation without a request still counts.
 	lately = 24 * time.Hour
@@ -40,7 +40,7 @@ type matches struct {
 // now is the store's time before the call.
 func (d *Desk) search(ctx context.Context, actions []action, now time.Time) (matches, error) {
 	found := matches{rows: map[action]map[driver.OperationID]driver.Match{}}
-	var p driver.Pattern
+	p := driver.Pattern{UseIndex: true}
 	for _, a := range actions {
 		found.rows[a] = map[driver.OperationID]driver.Match{}
 		p.Tenants = with(p.Tenants, a.tenant)
@@ -51,19 +51,12 @@ func (d *Desk) search(ctx context.Context, actions []action, now time.Time) (mat
 	if err != nil {
 		return found, err
 	}
-	p.Limit = operationsRead
-	p.Of = driver.UnsettledOperations // first, so that one that settles in between is among the others
-	operations, _, err := d.match(ctx, p)
-	if err != nil {
-		return found, err
-	}
-	p.Of = driver.AllOperations
-	newest, end, err := d.match(ctx, p)
+	operations, end, err := d.matchOperations(ctx, p)
 	if err != nil {
 		return found, err
 	}
 	found.since = searchedSince(end)
-	operations = slices.DeleteFunc(append(operations, newest...), func(m driver.Match) bool {
+	operations = slices.DeleteFunc(operations, func(m driver.Match) bool {
 		return m.Status == driver.Revoked || m.Status.Settled() && now.Sub(m.SettledAt) > lately
 	})
 	limits := d.gate.Limits()
@@ -84,31 +77,17 @@ func searchedSince(end time.Time) time.Time {
 	return end
 }
 
-// screen sets the empty warning of each request whose action is certainly under no other ID. It returns the others.
-func (d *Desk) screen(ctx context.Context, list []driver.Known, warnings map[driver.OperationID]*warning) ([]driver.Known, error) {
-	screener, ok := d.store.(driver.Screener)
-	if !ok || len(list) == 0 {
-		return list, nil
+// matchOperations finds all unsettled operations, and the settled ones that were created at end or later.
+func (d *Desk) matchOperations(ctx context.Context, p driver.Pattern) (found []driver.Match, end time.Time, _ error) {
+	p.Of = driver.AllOperations
+	p.Limit = operationsRead
+	found, end, err := d.match(ctx, p)
+	if err != nil || end.IsZero() { // without an end, the store has searched all operations
+		return found, end, err
 	}
-	requests := make([]*driver.Request, len(list))
-	for i, k := range list {
-		requests[i] = k.Request
-	}
-	ctx, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
-	defer cancel()
-	unique, end, err := screener.Screen(ctx, requests, operationsRead)
-	if err != nil {
-		return nil, err
-	}
-	var others []driver.Known
-	for i, k := range list {
-		if i < len(unique) && unique[i] {
-			warnings[k.Request.ID] = &warning{since: searchedSince(end)}
-		} else {
-			others = append(others, k)
-		}
-	}
-	return others, nil
+	p.Of = driver.UnsettledOperations
+	unsettled, _, err := d.match(ctx, p)
+	return append(unsettled, found...), end, err
 }
 
 func with(set []string, s string) []string {
@@ -216,7 +195,8 @@ const (
 )
 
 // searches remembers for each action a time before which no request has it. That stays true, because a request's intent
-// never changes, and each version of Pawl gives it the store's present time. It saves work, and changes no result.
+// never changes, and each version of Pawl gives it the store's present time. It changes no result, and saves work
+// on a store without an index.
 type searches struct {
 	mu    sync.Mutex
 	first map[[sha256.Size]byte]time.Time

@@ -34,9 +34,8 @@ type warning struct {
 // warnings returns the warning of each request, by its ID. It needs one search for all.
 func (d *Desk) warnings(ctx context.Context, list []driver.Known) (map[driver.OperationID]*warning, error) {
 	all := map[driver.OperationID]*warning{}
-	list, err := d.screen(ctx, list, all)
-	if err != nil || len(list) == 0 {
-		return all, err
+	if len(list) == 0 {
+		return all, nil
 	}
 	var actions []action
 	for _, k := range list {

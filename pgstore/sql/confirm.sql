@@ -1,4 +1,5 @@
--- Writes a row, and changes nothing. It succeeds if an admission would.
-UPDATE pawl.meta AS m SET revision = m.revision
+-- Succeeds if an admission would. The row lock is written to the WAL, so the commit waits for the disk and for any standby.
+-- An UPDATE would leave a dead row version, and while any long transaction is open, every admission would have to read past it.
+SELECT m.one FROM pawl.meta AS m
  WHERE m.one AND @session                                                -- [A1, A3, A11]
-RETURNING m.one
+   FOR KEY SHARE

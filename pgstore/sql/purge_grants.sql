@@ -1,11 +1,11 @@
 -- Deletes grants that expired long ago and have no operation [I1]. It returns how many, and for how long the next one has
 -- been due.
 --
--- $1 the greatest number of rows
+-- $1 the greatest number of rows  $2 the minimum time for which they must have been due
 WITH due AS MATERIALIZED (
     SELECT g.id, g.expires_at
       FROM pawl.grants AS g
-     WHERE g.expires_at > '-infinity' AND g.expires_at <= statement_timestamp() - (
+     WHERE g.expires_at > '-infinity' AND g.expires_at <= statement_timestamp() - $2::interval - (
                SELECT m.retain_operations FROM pawl.meta AS m
                 WHERE m.one AND @session)                                -- [A11]
        AND (SELECT o.id FROM pawl.operations AS o WHERE o.id = g.id) IS NULL

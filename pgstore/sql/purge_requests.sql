@@ -4,7 +4,8 @@ WITH kept AS MATERIALIZED (
 ), due AS MATERIALIZED (
     SELECT r.id, r.answer_by
       FROM pawl.requests AS r
-     WHERE r.asked_at > '-infinity' AND r.asked_at <= (SELECT since FROM kept) AND r.answer_by <= (SELECT since FROM kept)
+     WHERE r.asked_at > '-infinity' AND r.asked_at <= (SELECT since - $2::interval FROM kept)
+       AND r.answer_by <= (SELECT since FROM kept)
        AND (SELECT o.id FROM pawl.operations AS o WHERE o.id = r.id) IS NULL
        AND (SELECT g.id FROM pawl.grants AS g WHERE g.id = r.id) IS NULL
      ORDER BY r.asked_at
