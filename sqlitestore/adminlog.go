@@ -18,7 +18,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 		return driver.Page[driver.AdminEntry]{}, err
 	}
 	var found []driver.AdminEntry
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		if err := t.need(adminLog()); err != nil {
 			return err
 		}

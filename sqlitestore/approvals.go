@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -89,8 +88,15 @@ func (t *txn) request(id driver.OperationID) (q *driver.Request, err error) {
 
 // Consider implements driver.Approver. decide must not call the store.
 func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
-	var refused error
-	k, err := write(ctx, s, driver.ErrUnavailable, func(t *txn) (driver.Known, error) {
+	k, err := s.Find(ctx, id)
+	if err != nil {
+		return k, err
+	}
+	step, refused := decide(k)
+	if refused != nil || step.Request == nil { // most calls retry a request, and needn't wait for the write lock
+		return k, refused
+	}
+	k, err = write(ctx, s, driver.ErrUnavailable, func(t *txn) (driver.Known, error) {
 		k, err := t.known(id)
 		if err != nil {
 			return k, err
@@ -143,60 +149,15 @@ func (t *txn) writeRequest(before, k driver.Known) error {
 	if err == nil && k.Operation != before.Operation {
 		_, err = t.insert(*k.Operation)
 	}
-	return err
-}
-
-// Requests implements driver.Approver.
-func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driver.Page[driver.Known], err error) {
-	at, id, err := after(f.Cursor)
 	if err != nil {
-		return page, err
-	}
-	err = s.read(ctx, func(t *txn) error {
-		name, args := "list_requests", []any{at, id, list(f.Kinds), list(f.Tenants), list(f.Principals), int64(driver.PageSize(f.Limit) + 1)}
-		if f.Stage != 0 {
-			name, args = "list_open_requests", append(args, int64(f.Stage), micros(t.now), t.epoch.Number)
-		}
-		page.Items, err = t.requests(name, args...)
 		return err
-	})
-	return driver.PageOf(page.Items, f.Limit, func(k driver.Known) driver.Position {
-		return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
-	}), err
-}
-
-// requests returns what is known under the IDs that a statement reads.
-func (t *txn) requests(name string, args ...any) (found []driver.Known, err error) {
-	var ids []driver.OperationID
-	if t.hasRequests() {
-		err = t.each(name, func(r *row) { ids = append(ids, driver.OperationID(r.blob())) }, args...)
 	}
-	for _, id := range ids {
-		k, err := t.known(id)
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, k)
-	}
-	return found, err
-}
-
-// RequestNotices implements driver.Approver.
-func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) (found []driver.Known, err error) {
-	err = s.read(ctx, func(t *txn) error {
-		due := t.now.UnixMicro()
-		if failed {
-			due = math.MaxInt64
-		}
-		found, err = t.requests("list_request_notices", due, failed, int64(limit))
-		return err
-	})
-	return found, err
+	return t.catchUpSometimes(q.ID)
 }
 
 // CountWaiting implements driver.Approver.
 func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, err error) {
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		if !t.hasRequests() {
 			return nil
 		}
@@ -205,16 +166,23 @@ func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, 
 	return n, oldest, err
 }
 
-// closeRequests keeps the indexes of open requests small, because an admission doesn't write to its request.
-func (s *Store) closeRequests(ctx context.Context) error {
+// maintainRequests keeps the indexes of open requests small, because an admission doesn't write to its request. It also updates
+// pawl_request_index.
+func (s *Store) maintainRequests(ctx context.Context) error {
 	const chunk int64 = 1000
 	more := false
 	err := s.read(ctx, func(t *txn) error { more = t.hasRequests(); return nil })
-	for more && err == nil {
+	if err != nil || !more {
+		return err
+	}
+	for more {
 		more, err = write(ctx, s, driver.ErrUnavailable, func(t *txn) (bool, error) {
 			n, err := t.write("close_requests", micros(t.now), chunk)
 			return n == chunk, err
 		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return s.updateIndex(ctx)
 }

@@ -12,7 +12,7 @@ var _ driver.BacklogCounter = (*Store)(nil)
 
 // CountBacklog implements driver.BacklogCounter.
 func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b driver.Backlog, err error) {
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		abandoned := micros(t.now.Add(-rules.AbandonedAfter))
 		if t.hasRequests() {
 			scan := func(r *row) {

@@ -64,9 +64,19 @@ func retentions() capability {
 	return capability{name: "retentions", tables: []string{"pawl_retentions"}, schema: retentionsSchema}
 }
 
+//go:embed capabilities/request_index.sql
+var requestIndexSchema string
+
+func requestIndex() capability {
+	return capability{
+		name: "indexed searches of approval requests", tables: []string{"pawl_request_index", "pawl_request_index_progress"},
+		schema: requestIndexSchema, purge: "purge_used_index_rows",
+	}
+}
+
 // capabilities returns all capabilities, the oldest first.
 func capabilities() []capability {
-	return []capability{notices(), approvals(), counts(), adminLog(), retentions()}
+	return []capability{notices(), approvals(), counts(), adminLog(), retentions(), requestIndex()}
 }
 
 func (h hooks) capabilities() []capability { return append(capabilities(), h.later...) }

@@ -15,24 +15,46 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 	if err := p.Validate(); err != nil {
 		return nil, end, err
 	}
-	err = s.read(ctx, func(t *txn) error {
-		if p.Of == driver.AllRequests && !t.hasRequests() {
-			return nil
-		}
-		args := []any{list(p.Tenants), list(p.Kinds), list(p.Details)}
-		if p.Of != driver.UnsettledOperations {
-			since, before := p.Since.UnixMicro(), int64(math.MaxInt64)
-			if !p.Before.IsZero() {
-				before = p.Before.UnixMicro()
-			}
-			err := t.each("skip_"+string(p.Of), func(r *row) { end = r.time() }, since, before, int64(p.Limit-1))
-			if err != nil {
-				return err
-			}
-			args = append(args, max(since, end.UnixMicro()), before)
-		}
-		return t.each("match_"+string(p.Of), func(r *row) { found = append(found, r.match()) }, args...)
+	err = s.readList(ctx, func(t *txn) (err error) {
+		found, end, err = t.match(p)
+		return err
 	})
+	return found, end, err
+}
+
+func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err error) {
+	match := func(name string, more ...any) error {
+		args := append([]any{list(p.Tenants), list(p.Kinds), list(p.Details)}, more...)
+		return t.each(name, func(r *row) { found = append(found, r.match()) }, args...)
+	}
+	switch {
+	case p.Of == driver.AllRequests && !t.hasRequests():
+		return nil, end, nil
+	case p.Of == driver.UnsettledOperations:
+		err = match("match_unsettled")
+		return found, end, err
+	}
+	since, before := p.Since.UnixMicro(), int64(math.MaxInt64)
+	if !p.Before.IsZero() {
+		before = p.Before.UnixMicro()
+	}
+	scanFrom := since // the index has the earlier rows
+	if p.UseIndex && p.Of == driver.AllRequests {
+		progress, err := t.indexProgress()
+		if err != nil {
+			return nil, end, err
+		}
+		scanFrom = max(since, progress.indexedUntil)
+	}
+	if err := t.each("skip_"+string(p.Of), func(r *row) { end = r.time() }, scanFrom, before, int64(p.Limit-1)); err != nil {
+		return nil, end, err
+	}
+	if err := match("match_"+string(p.Of), max(scanFrom, end.UnixMicro()), before); err != nil {
+		return nil, end, err
+	}
+	if end.IsZero() && scanFrom > since { // with an end, the caller continues from there
+		err = match("match_indexed_requests", since, min(scanFrom, before), list(t.actionHashes(p.Tenants, p.Kinds, p.Details)))
+	}
 	return found, end, err
 }
 

@@ -87,7 +87,7 @@ func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem strin
 
 // Notices implements driver.Notifier.
 func (s *Store) Notices(ctx context.Context, limit int) (found []driver.Notice, err error) {
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		if err := t.need(notices()); err != nil {
 			return err
 		}

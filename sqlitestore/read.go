@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // read runs f in a snapshot. Nothing is ever performed because of what it returns [A3].
@@ -16,6 +16,17 @@ func (s *Store) read(ctx context.Context, f func(*txn) error) error {
 	}
 	defer s.calls.Done()
 	return answer(s.snapshot(ctx, f), driver.ErrUnavailable)
+}
+
+// readList is read for a list, which can be slow, and so must not take the connections that actions need.
+func (s *Store) readList(ctx context.Context, f func(*txn) error) error {
+	select {
+	case s.lists <- struct{}{}:
+		defer func() { <-s.lists }()
+	case <-ctx.Done():
+		return answer(ctx.Err(), driver.ErrUnavailable)
+	}
+	return s.read(ctx, f)
 }
 
 func (s *Store) snapshot(ctx context.Context, f func(*txn) error) error {
@@ -88,12 +99,11 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (page driver.Pa
 		return page, err
 	}
 	name := "list_operations"
-	settled := func(s driver.Status) bool { return s.Settled() }
-	if f.StalledFor > 0 || len(f.Statuses) > 0 && !slices.ContainsFunc(f.Statuses, settled) {
+	if rules.SelectsOnlyUnsettled(f) {
 		name = "list_unsettled"
 	}
 	var rows []driver.Operation
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		var dueBy any
 		if f.StalledFor > 0 {
 			dueBy = micros(t.now.Add(-f.StalledFor))
@@ -113,7 +123,7 @@ func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (page driver.P
 		return page, err
 	}
 	var rows []driver.Known
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		err := t.each("list_grants", func(r *row) {
 			g := r.grant()
 			rows = append(rows, driver.Known{Grant: &g, Now: t.now, Epoch: t.epoch})

@@ -12,7 +12,7 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 		return nil, err
 	}
 	at, id, _ := after(scan.Cursor)
-	err = s.read(ctx, func(t *txn) error {
+	err = s.readList(ctx, func(t *txn) error {
 		return t.each("scan_"+string(scan.Of), func(r *row) {
 			rows = append(rows, driver.Brief{
 				Position: driver.Position{At: r.time(), ID: driver.OperationID(r.blob())}, Issuer: r.text(), Name: r.text(),

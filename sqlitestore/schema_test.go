@@ -24,7 +24,7 @@ func TestPlans(t *testing.T) {
 	if err != nil || len(files) < 20 {
 		t.Fatalf("there are %d statements, and the error is %v", len(files), err)
 	}
-	harmless := regexp.MustCompile(`^SCAN (pawl_meta|pawl_guarded_kinds|pawl_retentions|sqlite_schema|json_each|others|CONSTANT ROW|\(subquery)`)
+	harmless := regexp.MustCompile(`^SCAN (pawl_meta|pawl_guarded_kinds|pawl_retentions|sqlite_schema|json_each|others|CONSTANT ROW|4-ROW VALUES|\(subquery)`)
 	for _, f := range files {
 		text, err := statements.ReadFile("sql/" + f.Name())
 		if err != nil {

@@ -1,5 +1,5 @@
 -- As list_requests.sql, of the requests at the stage ?7, at the time ?8 in the epoch ?9.
-SELECT id
+SELECT asked_at, id
 FROM pawl_requests AS r INDEXED BY pawl_requests_open
 WHERE (asked_at, id) < (?1, ?2)
   AND stage > 0 AND stage = ?7 AND stage_until > ?8 AND epoch = ?9

@@ -1,0 +1,127 @@
+package sqlitestore
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Requests implements driver.Approver.
+func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driver.Page[driver.Known], err error) {
+	at, id, err := after(f.Cursor)
+	if err != nil {
+		return page, err
+	}
+	read := s.readList
+	if f.Stage == driver.StageApproved { // these actions wait to be started [Q9]
+		read = s.read
+	}
+	err = read(ctx, func(t *txn) error {
+		found, err := t.listRequests(f, at, id)
+		if err != nil {
+			return err
+		}
+		page.Items, err = t.knownAt(found)
+		return err
+	})
+	return driver.PageOf(page.Items, f.Limit, func(k driver.Known) driver.Position {
+		return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
+	}), err
+}
+
+// listRequests returns the positions of a page's requests and of the one after it. The page starts after the time at and the ID id.
+func (t *txn) listRequests(f driver.RequestFilter, at int64, id []byte) ([]driver.Position, error) {
+	limit := driver.PageSize(f.Limit) + 1
+	page := func(name string, at int64, id []byte, more ...any) ([]driver.Position, error) {
+		return t.positions(name, append([]any{at, id, list(f.Kinds), list(f.Tenants), list(f.Principals), int64(limit)}, more...)...)
+	}
+	if f.Stage != 0 {
+		return page("list_open_requests", at, id, int64(f.Stage), micros(t.now), t.epoch.Number)
+	}
+	field, values := indexedField(f)
+	if field == "" {
+		return page("list_requests", at, id, int64(math.MinInt64))
+	}
+	progress, err := t.indexProgress()
+	if err != nil {
+		return nil, err
+	}
+	found, err := page("list_requests", at, id, progress.indexedUntil)
+	if err != nil || len(found) == limit || !progress.started() {
+		return found, err
+	}
+	if at >= progress.indexedUntil { // the scan has covered everything from that time on
+		at, id = progress.indexedUntil, []byte{}
+	}
+	for _, value := range slices.Compact(slices.Sorted(slices.Values(values))) {
+		indexed, err := page("list_indexed_requests", at, id, t.indexHash(field, value))
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, indexed...)
+	}
+	slices.SortFunc(found, rules.NewestFirst)
+	return found[:min(len(found), limit)], nil
+}
+
+// indexedField returns the field by which the index finds a filter's requests, and its values. The field is empty for all requests.
+func indexedField(f driver.RequestFilter) (field string, values []string) {
+	switch {
+	case f.Principals != nil:
+		return byPrincipal, f.Principals
+	case f.Tenants != nil:
+		return byTenant, f.Tenants
+	case f.Kinds != nil:
+		return byKind, f.Kinds
+	}
+	return "", nil
+}
+
+// positions runs a statement that returns a time and an ID for each of some requests.
+func (t *txn) positions(name string, args ...any) (found []driver.Position, err error) {
+	if !t.hasRequests() {
+		return nil, nil
+	}
+	err = t.each(name, func(r *row) { found = append(found, driver.Position{At: r.time(), ID: driver.OperationID(r.blob())}) }, args...)
+	return found, err
+}
+
+// knownAt returns what is known under the ID of each position.
+func (t *txn) knownAt(positions []driver.Position) (found []driver.Known, _ error) {
+	for _, p := range positions {
+		k, err := t.known(p.ID)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, k)
+	}
+	return found, nil
+}
+
+// RequestNotices implements driver.Approver.
+func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) (found []driver.Known, err error) {
+	read := s.read
+	if failed {
+		read = s.readList
+	}
+	err = read(ctx, func(t *txn) error {
+		from, until := int64(math.MinInt64), t.now.UnixMicro()
+		if failed {
+			progress, err := t.indexProgress()
+			if err != nil {
+				return err
+			}
+			from, until = progress.failedFrom, math.MaxInt64
+		}
+		positions, err := t.positions("list_request_notices", until, failed, int64(limit), from)
+		if err != nil {
+			return err
+		}
+		found, err = t.knownAt(positions)
+		return err
+	})
+	return found, err
+}

@@ -1,0 +1,1 @@
+DELETE FROM pawl_request_index WHERE id = ?1

@@ -1,0 +1,2 @@
+-- The next ?3 notices of requests from the time ?1 until before ?2, and whether they failed.
+SELECT notice_at, notice_failed FROM pawl_requests WHERE notice_at >= ?1 AND notice_at < ?2 ORDER BY notice_at LIMIT ?3
