@@ -35,7 +35,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	filter := append(adminEntriesBefore(before), among("admin.kind", f.Kinds)...)
 	filter = append(filter, among("admin.tenanthash", f.TenantHashes)...)
 	limit := driver.PageSize(f.Limit) + 1
-	entries, err := viewed(ctx, s, func(ctx context.Context, _ view) (entries []driver.AdminEntry, _ error) {
+	entries, err := viewedList(ctx, s, func(ctx context.Context, _ view) (entries []driver.AdminEntry, _ error) {
 		found, err := all[adminEntry](ctx, s.db, doc("find", s.options.Collection, "filter", filter, "sort", doc("_id", -1),
 			"hint", idIndex, "limit", limit, "batchSize", limit+1, "readConcern", doc("level", local)))
 		for _, e := range found {

@@ -91,7 +91,7 @@ func (s *Store) claim(ctx context.Context, asker driver.Caller, mine claim, v vi
 
 // CountWaiting implements driver.Approver.
 func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, err error) {
-	n, err = viewed(ctx, s, func(ctx context.Context, v view) (n int, err error) {
+	n, err = viewedList(ctx, s, func(ctx context.Context, v view) (n int, err error) {
 		n, oldest, err = s.tally(ctx, local, v, askedAt, v.atStage(driver.StageWaiting))
 		return n, err
 	})
@@ -100,10 +100,14 @@ func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, 
 
 // RequestNotices implements driver.Approver.
 func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
-	return viewed(ctx, s, func(ctx context.Context, v view) (found []driver.Known, _ error) {
+	read := viewed[[]driver.Known]
+	if failed {
+		read = viewedList
+	}
+	return read(ctx, s, func(ctx context.Context, v view) (found []driver.Known, _ error) {
 		filter := doc("request.noticeat", doc("$gt", 0, "$lte", v.now))
 		if failed {
-			filter = doc("request.noticeat", doc("$gt", 0), "request.problem", doc("$ne", ""))
+			filter = append(doc("request.noticeat", doc("$gt", 0)), noticeFailed()...)
 		}
 		rows, err := s.search(ctx, filter, doc("request.noticeat", 1), limit)
 		for _, r := range rows {

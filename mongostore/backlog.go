@@ -14,7 +14,7 @@ var _ driver.BacklogCounter = (*Store)(nil)
 
 // CountBacklog implements driver.BacklogCounter.
 func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.Backlog, error) {
-	return viewed(ctx, s, func(ctx context.Context, v view) (b driver.Backlog, err error) {
+	return viewedList(ctx, s, func(ctx context.Context, v view) (b driver.Backlog, err error) {
 		b.Expiring, err = s.countResults(ctx, doc("$match", append(v.atStage(driver.StageWaiting), expiring(v)...)))
 		if err != nil {
 			return b, err
@@ -44,7 +44,7 @@ func expiring(v view) bson.D {
 
 func (s *Store) countUndelivered(ctx context.Context, v view) (int, error) {
 	recent := doc("$gt", v.now.Add(-rules.AbandonedAfter))
-	ofRequests, err := s.countResults(ctx, doc("$match", doc("request.noticeat", recent, "request.problem", doc("$ne", ""))))
+	ofRequests, err := s.countResults(ctx, doc("$match", append(doc("request.noticeat", recent), noticeFailed()...)))
 	if err != nil {
 		return 0, err
 	}

@@ -77,6 +77,19 @@ func viewed[T any](ctx context.Context, s *Store, do func(context.Context, view)
 	})
 }
 
+// viewedList is viewed for a list, which can be slow, and so must not take the connections that actions need. A list also counts
+// as a loan, so that lists and transactions together leave the store's own share of the pool free.
+func viewedList[T any](ctx context.Context, s *Store, do func(context.Context, view) (T, error)) (none T, _ error) {
+	for _, places := range []chan struct{}{s.lists, s.loans} {
+		leave, err := s.occupy(ctx, places)
+		if err != nil {
+			return none, classify(err, driver.ErrUnavailable)
+		}
+		defer leave()
+	}
+	return viewed(ctx, s, do)
+}
+
 // do is a call without a result.
 func (s *Store) do(ctx context.Context, do func(context.Context) error) error {
 	_, err := call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (any, error) { return nil, do(ctx) })

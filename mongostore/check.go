@@ -24,6 +24,8 @@ type deployment struct {
 	frozen                  bool        // an operator has blocked writes
 	majority                int         // so many members have each confirmed write, at least
 	concern                 any         // the operator's w, if a majority doesn't meet it already; otherwise nil
+
+	indexes map[string]bool // those that exist, by name
 }
 
 type hello struct {
@@ -202,14 +204,14 @@ func (s *Store) examineIndexes(ctx context.Context, d *deployment) error {
 		Unique  bool
 		Expires any `bson:"expireAfterSeconds"`
 	}](ctx, s.db, doc("listIndexes", s.options.Collection))
-	has := map[string]bool{}
+	d.indexes = map[string]bool{}
 	for _, i := range found {
-		has[i.Name] = true
+		d.indexes[i.Name] = true
 		note(&d.Problems, i.Expires != nil, "%s is a TTL index, and only Pawl may delete rows; remove it with dropIndex", i.Name) // [P1]
 		note(&d.Problems, i.Unique && i.Name != "_id_", "%s is a unique index, which can refuse valid rows; remove it with dropIndex", i.Name)
 	}
 	for _, i := range indexes() {
-		note(&d.Warnings, !has[i.Name], "the index %s is missing, so some queries read all rows; run pawl migrate", i.Name)
+		note(&d.Warnings, !d.indexes[i.Name], "the index %s is missing, so some queries read all rows; run pawl migrate", i.Name)
 	}
 	return err
 }

@@ -16,9 +16,16 @@ type index struct {
 	Partial bson.D `bson:"partialFilterExpression,omitempty"`
 }
 
+// actionIndex is the name of the index that finds requests by their intents.
+const actionIndex = "request_actions"
+
+// noticeFailed selects the requests whose notice failed. A partial index can't have the condition $ne.
+func noticeFailed() bson.D { return doc("request.problem", doc("$gt", "")) }
+
 // indexes returns the collection's indexes. An operation under a key is normally only in the first two.
 func indexes() []index {
 	partial := func(name string, key ...any) index { return index{name, doc(key...), doc(key[0], doc("$gt", 0))} }
+	ofRequests := func(name string, key ...any) index { return index{name, doc(key...), doc(askedAt, doc("$gt", 0))} }
 	return []index{
 		{Name: "phases", Key: doc("phase", 1, "since", 1)},
 		partial("operations", createdAt, 1, "_id", 1),
@@ -28,6 +35,11 @@ func indexes() []index {
 		partial("marks", "operation.marks", 1),
 		partial("notices", "noticeat", 1),
 		partial("request_notices", "request.noticeat", 1),
+		ofRequests(actionIndex, "request.for.tenant", 1, "request.intent.kind", 1, "request.intent.details", "hashed"),
+		ofRequests("request_principals", "request.for.principal", 1, askedAt, 1, "_id", 1),
+		ofRequests("request_tenants", "request.for.tenant", 1, askedAt, 1, "_id", 1),
+		ofRequests("request_kinds", "request.intent.kind", 1, askedAt, 1, "_id", 1),
+		{Name: "failed_notices", Key: doc("request.noticeat", 1, "_id", 1), Partial: noticeFailed()},
 	}
 }
 

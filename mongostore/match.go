@@ -21,9 +21,12 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, ti
 		found []driver.Match
 		end   time.Time
 	}
-	r, err := viewed(ctx, s, func(ctx context.Context, _ view) (r result, err error) {
+	r, err := viewedList(ctx, s, func(ctx context.Context, _ view) (r result, err error) {
 		rows := unsettled()
-		if p.Of != driver.UnsettledOperations {
+		switch {
+		case p.UseIndex && p.Of == driver.AllRequests && s.examined.Load().indexes[actionIndex]:
+			rows = period(askedAt, p.Since, p.Before)
+		case p.Of != driver.UnsettledOperations:
 			if rows, r.end, err = s.newest(ctx, p); err != nil {
 				return r, err
 			}
@@ -34,32 +37,34 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, ti
 	return r.found, r.end, err
 }
 
+// period selects the rows whose field has a time from since until before before. A zero time is no bound.
+func period(field string, since, before time.Time) bson.D {
+	bounds := doc("$gt", 0) // as in the partial indexes
+	if !since.IsZero() {
+		bounds = append(bounds, doc("$gte", since)...)
+	}
+	if !before.IsZero() {
+		bounds = append(bounds, doc("$lt", before)...)
+	}
+	return doc(field, bounds)
+}
+
 // newest selects the rows of a period that a pattern's limit allows. end is the time of the last one, if there can be more.
 func (s *Store) newest(ctx context.Context, p driver.Pattern) (_ bson.D, end time.Time, _ error) {
 	by := createdAt
 	if p.Of == driver.AllRequests {
 		by = askedAt
 	}
-	period := func(since time.Time) bson.D {
-		bounds := doc("$gt", 0) // as in the partial index
-		if !since.IsZero() {
-			bounds = append(bounds, doc("$gte", since)...)
-		}
-		if !p.Before.IsZero() {
-			bounds = append(bounds, doc("$lt", p.Before)...)
-		}
-		return doc(by, bounds)
-	}
 	last, err := aggregate[struct{ At time.Time }](ctx, s, local,
-		doc("$match", period(p.Since)),
+		doc("$match", period(by, p.Since, p.Before)),
 		doc("$sort", doc(by, -1)),
 		doc("$skip", p.Limit-1),
 		doc("$limit", 1),
 		doc("$project", doc("_id", 0, "at", "$"+by)))
 	if len(last) == 0 {
-		return period(p.Since), end, err
+		return period(by, p.Since, p.Before), end, err
 	}
-	return period(last[0].At), last[0].At, err
+	return period(by, last[0].At, p.Before), last[0].At, err
 }
 
 // matches returns those of some rows that fit a pattern.

@@ -131,7 +131,7 @@ func (s *Store) AnswerNotice(ctx context.Context, taken driver.Notice, problem s
 
 // Notices implements driver.Notifier.
 func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error) {
-	return viewed(ctx, s, func(ctx context.Context, _ view) (found []driver.Notice, _ error) {
+	return viewedList(ctx, s, func(ctx context.Context, _ view) (found []driver.Notice, _ error) {
 		rows, err := s.search(ctx, doc("noticeat", doc("$gt", 0)), doc("noticeat", 1), limit)
 		for _, r := range rows {
 			for _, n := range r.Notices {

@@ -76,6 +76,7 @@ type Store struct {
 	examined atomic.Pointer[deployment]
 	seats    chan bson.ObjectID // those without a transaction
 	loans    chan struct{}      // has room for the transactions that may run; nil if the pool has no limit
+	lists    chan struct{}      // the same for lists
 
 	mu      sync.Mutex
 	life    context.Context // ends when Close begins
@@ -219,6 +220,9 @@ func connect(uri string, o *Options) (*Store, error) {
 	config.SetReadConcern(readconcern.Majority()).SetReadPreference(readpref.Primary())
 	config.Timeout = nil
 	s.loans = sharePool(config)
+	if s.loans != nil {
+		s.lists = make(chan struct{}, max(1, cap(s.loans)/2))
+	}
 	if s.client, err = mongo.Connect(config, o.client); err != nil { // its text can quote the password
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
 			return nil, classify(dns, driver.ErrUnavailable)

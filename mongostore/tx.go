@@ -92,7 +92,7 @@ func isConflict(err error) bool {
 
 func (s *Store) transact(ctx context.Context, do func(context.Context, *transaction) error) error {
 	_, err := call(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (any, error) {
-		giveBack, err := s.borrow(ctx)
+		giveBack, err := s.occupy(ctx, s.loans)
 		if err != nil {
 			return nil, nothingBefore(err, driver.ErrNotConfirmed)
 		}
@@ -113,14 +113,14 @@ func (s *Store) transact(ctx context.Context, do func(context.Context, *transact
 	return err
 }
 
-// borrow waits until another transaction may run.
-func (s *Store) borrow(ctx context.Context) (giveBack func(), _ error) {
-	if s.loans == nil {
+// occupy waits for room in a channel that limits the use of the pool. A nil channel has no limit.
+func (s *Store) occupy(ctx context.Context, places chan struct{}) (leave func(), _ error) {
+	if places == nil {
 		return func() {}, nil
 	}
 	select {
-	case s.loans <- struct{}{}:
-		return func() { <-s.loans }, nil
+	case places <- struct{}{}:
+		return func() { <-places }, nil
 	case <-time.After(s.identity.Timings.StoreCallTimeout):
 		return nil, errNoTurn
 	case <-ctx.Done():
