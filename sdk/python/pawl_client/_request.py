@@ -84,7 +84,8 @@ class Request:
             if problem.reason != "revoked" and problem.type != "expired":
                 raise
             return self._end(Ending(_result.refused(str(problem))))
-        self._execute({"under": {"grant": self._id}, **self._who})
+        # With the intent, the server needn't read it from the grant.
+        self._execute({"under": {"grant": self._id}, "intent": intent, **self._who})
 
     def once(self, details: JSON) -> None:
         intent = {"kind": self._handler.kind, "details": details}

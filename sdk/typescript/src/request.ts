@@ -113,7 +113,8 @@ export class Request {
       if (problem.reason !== "revoked" && !problem.is("expired")) throw problem;
       return this.#resolve(refused(problem.message));
     }
-    await this.#execute({ under: { grant: this.#id }, caller: this.#caller });
+    // With the intent, the server needn't read it from the grant.
+    await this.#execute({ under: { grant: this.#id }, intent: question.intent, caller: this.#caller });
   }
 
   once(details: Details): Promise<void> {
