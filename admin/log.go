@@ -49,21 +49,21 @@ func Log(ctx context.Context, s driver.Store, f LogFilter) (entries []LogEntry, 
 	if err != nil {
 		return nil, "", err
 	}
-	filter := driver.AdminFilter{Kinds: f.Kinds, Cursor: checked.Cursor, Limit: f.Limit}
+	var tenantHashes []string
 	if f.Tenants != nil {
-		filter.TenantHashes = []string{}
+		tenantHashes = []string{}
 	}
 	for _, tenant := range f.Tenants {
-		filter.TenantHashes = append(filter.TenantHashes, s.Identity().HashTenant(tenant))
+		tenantHashes = append(tenantHashes, s.Identity().HashTenant(tenant))
 	}
-	page, err := log.AdminLog(ctx, filter)
+	found, err := scanLog(ctx, log, checked.Cursor, f, func(e driver.AdminEntry) bool {
+		return rules.Includes(f.Kinds, e.Kind) && rules.Includes(tenantHashes, e.TenantHash)
+	})
 	if err != nil {
 		return nil, "", err
 	}
+	page := driver.PageOf(found, f.Limit, func(e driver.AdminEntry) driver.Position { return e.Position })
 	for _, e := range page.Items {
-		if e.At.Before(f.Since) {
-			return entries, "", nil
-		}
 		entry := LogEntry{At: e.At, What: e.Type, By: e.By, Kind: e.Kind, Change: e.Change}
 		if e.Operation != (driver.OperationID{}) {
 			entry.OperationID = e.Operation.String()
@@ -71,4 +71,29 @@ func Log(ctx context.Context, s driver.Store, f LogFilter) (entries []LogEntry, 
 		entries = append(entries, entry)
 	}
 	return entries, page.Next, nil
+}
+
+// scanLog returns the matching entries of a page, and the first one after it. The log has no index for a filter, so it is read in
+// steps of a fixed size.
+func scanLog(
+	ctx context.Context, log driver.AdminLogger, cursor string, f LogFilter, matches func(driver.AdminEntry) bool,
+) (found []driver.AdminEntry, _ error) {
+	for {
+		step, err := log.AdminLog(ctx, driver.AdminFilter{Cursor: cursor, Limit: 1000})
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range step.Items {
+			if e.At.Before(f.Since) || len(found) > driver.PageSize(f.Limit) {
+				return found, nil
+			}
+			if matches(e) {
+				found = append(found, e)
+			}
+		}
+		if step.Next == "" {
+			return found, nil
+		}
+		cursor = step.Next
+	}
 }

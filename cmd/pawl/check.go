@@ -151,14 +151,14 @@ func warnOfRejections(ctx context.Context, s driver.Store, f *driver.Facts) {
 
 // countNames adds warnings about keys and approvals' IDs that can look like others.
 func countNames(ctx context.Context, s driver.Store, f *driver.Facts) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // a large store would take minutes
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	all, unclean, unread := access.CountNames(ctx, s)
-	if unclean > 0 {
-		f.Warnings = append(f.Warnings, fmt.Sprintf("%d of %d keys and approvals' IDs have something invisible at an end, or aren't in Unicode's form NFC; they keep working; repair the program that sends them", unclean, all))
+	n, err := access.CountNames(ctx, s)
+	if n.Unclean > 0 {
+		f.Warnings = append(f.Warnings, fmt.Sprintf("%d of %d keys and approvals' IDs have something invisible at an end, or aren't in Unicode's form NFC; they keep working; repair the program that sends them", n.Unclean, n.All))
 	}
-	if unread != nil {
-		f.Settings = append(f.Settings, fmt.Sprintf("only the newest %d keys and approvals' IDs could be read, and %d of them aren't clean", all, unclean))
+	if n.Partial || err != nil {
+		f.Settings = append(f.Settings, fmt.Sprintf("only the newest %d keys and approvals' IDs could be read, and %d of them aren't clean", n.All, n.Unclean))
 	}
 }
 

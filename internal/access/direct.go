@@ -106,28 +106,34 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 	return nil, rules.Refused(rules.ReasonGrant, "there is no grant %s in this store; check the ID, and add --tenant if the grant has one", rules.Named(grant))
 }
 
-// CountNames counts the keys and approvals' IDs of a store, and those of them that aren't clean. It reads the newest first. After an
-// error, such as the end of ctx, the numbers are those so far.
-func CountNames(ctx context.Context, s driver.Store) (all, unclean int, err error) {
-	count := func(u driver.Use) {
-		if all++; spelling.Flaw(u.Name) != "" {
-			unclean++
-		}
-	}
-	operations, grants := driver.Page[driver.Operation]{}, driver.Page[driver.Known]{}
-	for first := true; err == nil && (first || operations.Next != ""); first = false {
-		operations, err = s.Operations(ctx, driver.Filter{Issuers: []string{"", Realm(s)}, Cursor: operations.Next, Limit: 200})
-		for _, o := range operations.Items {
-			count(o.Use)
-		}
-	}
-	for first := true; err == nil && (first || grants.Next != ""); first = false {
-		grants, err = s.Grants(ctx, driver.GrantFilter{Cursor: grants.Next, Limit: 200})
-		for _, k := range grants.Items {
-			if k.Operation == nil {
-				count(k.Grant.Use)
+// NameCounts counts idempotency keys and approval IDs.
+type NameCounts struct {
+	All, Unclean int  // Unclean counts those that aren't normalized
+	Partial      bool // the store has older ones, which weren't read
+}
+
+// CountNames counts the names of a store's newest operations, and of the unused ones among its newest grants. After an error,
+// such as the end of ctx, the numbers are those so far.
+func CountNames(ctx context.Context, s driver.Store) (n NameCounts, _ error) {
+	for _, rows := range []driver.Rows{driver.AllOperations, driver.AllGrants} {
+		read := 0
+		err := core.Scan(ctx, s.(driver.Scanner), driver.Scan{Of: rows}, func(b driver.Brief) bool {
+			if read == rowsRead {
+				n.Partial = true
+				return false
 			}
+			read++
+			if !b.Used && (b.Issuer == "" || b.Issuer == Realm(s)) {
+				n.All++
+				if spelling.Flaw(b.Name) != "" {
+					n.Unclean++
+				}
+			}
+			return true
+		})
+		if err != nil {
+			return n, err
 		}
 	}
-	return all, unclean, err
+	return n, nil
 }

@@ -1,9 +1,7 @@
 package access
 
 import (
-	"cmp"
 	"context"
-	"slices"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -60,71 +58,4 @@ func (s *Session) Revoke(ctx context.Context, body api.Revocation) error {
 		return invalid("say in reason why the grant is revoked")
 	}
 	return s.gates.gate.Revoke(ctx, under, by.Principal, body.Reason)
-}
-
-// The limits of one page of unused grants.
-const (
-	grantsAtOnce = 100 // each can have 128 KiB of details, and so can its operation
-	grantReads   = 10
-	grantsShown  = 30
-)
-
-// UnusedGrants lists the grants that weren't used or revoked, the newest first.
-func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.GrantList, error) {
-	limits, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: []string{Realm(s.gates.store)}})
-	for _, status := range f.Statuses {
-		if all := []string{rules.GrantOpen, rules.GrantExpired, rules.GrantInvalidated}; !slices.Contains(all, status) {
-			err = cmp.Or(err, invalid("the status is %q; it must be one of %v", status, all))
-		}
-	}
-	unwanted := func(k driver.Known) bool {
-		return k.Grant == nil || k.Operation != nil || f.Statuses != nil && !slices.Contains(f.Statuses, s.viewGrant(k).Status)
-	}
-	var page driver.Page[driver.Known]
-	switch {
-	case err != nil || len(limits.Issuers) == 0:
-	case f.ID == "":
-		page, err = s.grantsExcept(ctx, driver.GrantFilter{Tenants: limits.Tenants, Kinds: limits.Kinds, Cursor: f.Cursor}, unwanted)
-	case len(f.Tenants) > 1 || f.Kinds != nil || f.Cursor != "":
-		err = invalid("with grant, the only other parameters are status and one tenant")
-	default:
-		page.Items = make([]driver.Known, 1)
-		page.Items[0], err = s.findGrant(ctx, cmp.Or(f.Tenants...), f.ID)
-	}
-	unused := slices.DeleteFunc(page.Items, unwanted)
-	shown := driver.PageOf(unused, grantsShown, func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} })
-	list := api.GrantList{Grants: []api.Grant{}, Next: cmp.Or(shown.Next, page.Next)}
-	for _, k := range shown.Items {
-		list.Grants = append(list.Grants, s.viewGrant(k))
-	}
-	return list, err
-}
-
-// grantsExcept reads grants until it has more than a page that are wanted, or has read enough.
-func (s *Session) grantsExcept(
-	ctx context.Context, f driver.GrantFilter, unwanted func(driver.Known) bool,
-) (found driver.Page[driver.Known], _ error) {
-	f.Limit = grantsAtOnce
-	for range grantReads {
-		page, err := s.gates.store.Grants(ctx, f)
-		if err != nil {
-			return driver.Page[driver.Known]{}, err
-		}
-		found.Items = append(found.Items, slices.DeleteFunc(page.Items, unwanted)...)
-		found.Next = page.Next
-		if page.Next == "" || len(found.Items) > grantsShown {
-			break
-		}
-		f.Cursor = page.Next
-	}
-	return found, nil
-}
-
-func (s *Session) viewGrant(k driver.Known) api.Grant {
-	g := k.Grant
-	return api.Grant{
-		ID: g.Use.Name, Status: rules.GrantStatus(s.gates.store.Identity(), k), Kind: g.Intent.Kind, Details: []byte(g.Intent.Details),
-		Principal: g.For.Principal, Tenant: g.For.Tenant, IdentityProvider: g.For.IdentityProvider,
-		ApprovedBy: g.By, ApprovedAt: g.IssuedAt, ExpiresAt: g.ExpiresAt,
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -95,7 +96,7 @@ func (s *Session) scan(ctx context.Context, q Query, visit func(driver.Brief) bo
 	if q.Further {
 		left = rowsFurther
 	}
-	scan := driver.Scan{Of: driver.AllOperations, Cursor: q.Cursor, Limit: 100}
+	scan := driver.Scan{Of: driver.AllOperations, Cursor: q.Cursor}
 	if q.Cursor == "" && !q.Until.IsZero() {
 		scan.Cursor = driver.Position{At: q.Until}.Cursor()
 	}
@@ -111,22 +112,18 @@ func (s *Session) scan(ctx context.Context, q Query, visit func(driver.Brief) bo
 		// These rows are few. Among the others, a store could read its whole table to find those of a small tenant.
 		scan.Tenants, scan.Kinds, scan.Issuers = limits.Tenants, limits.Kinds, limits.Issuers
 	}
-	for {
-		briefs, err := s.gates.store.(driver.Scanner).Scan(ctx, scan)
-		for _, b := range briefs {
-			if b.At.Before(q.Since) || limits.Allow(b.Caller.Tenant, b.Intent.Kind, b.Issuer) && !visit(b) {
-				return nil, err
-			}
+	var end *driver.Position
+	err := core.Scan(ctx, s.gates.store.(driver.Scanner), scan, func(b driver.Brief) bool {
+		if b.At.Before(q.Since) || limits.Allow(b.Caller.Tenant, b.Intent.Kind, b.Issuer) && !visit(b) {
+			return false
 		}
-		if err != nil || len(briefs) < scan.Limit {
-			return nil, err
+		left--
+		if left == 0 {
+			end = &b.Position
 		}
-		last := briefs[len(briefs)-1].Position
-		if left -= len(briefs); left == 0 {
-			return &last, nil
-		}
-		scan.Cursor, scan.Limit = last.Cursor(), min(left, max(scan.Limit, 2000))
-	}
+		return end == nil
+	})
+	return end, err
 }
 
 // cutAt returns the time since which a scan read all rows. It is rounded, because the last row can be another tenant's.

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -27,7 +28,7 @@ func (g *Gate) AwaitClients() {
 	})
 }
 
-// unsentBatch is how many operations one query reads. Those that wait for an operator stay due, and take some of the places.
+// unsentBatch is how many new operations one query reads.
 const unsentBatch = 1000
 
 // recoverUnsent applies rules.WithoutClient to all operations that are due.
@@ -36,16 +37,22 @@ func (g *Gate) recoverUnsent(ctx context.Context) error {
 		return nil
 	}
 	due := driver.Stalled{Kinds: []string{rules.KindHTTPRequest}, Limit: unsentBatch}
-	decide := func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return rules.WithoutClient(o, g.identity.Timings, now), nil
-	}
 	for {
+		var mu sync.Mutex // the store can go on after the call has returned
+		read := map[driver.OperationID]bool{}
 		writing, cancel := context.WithTimeout(ctx, g.writeBound())
-		changed, err := g.store.TakeOver(writing, due, decide)
+		changed, err := g.store.TakeOver(writing, due, func(o driver.Operation, now time.Time) (driver.Change, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			read[o.ID] = true
+			return rules.WithoutClient(o, g.identity.Timings, now), nil
+		})
 		cancel()
-		if err != nil || len(changed) < unsentBatch/2 {
+		if err != nil || len(read) < due.Limit {
 			return err
 		}
+		// Those that wait for an operator stay due, at the front of the queue. The next query must reach past them.
+		due.Limit = len(read) - len(changed) + unsentBatch
 	}
 }
 

@@ -47,7 +47,9 @@ const (
 	usualPage   = 50
 	largestPage = 100
 	storePage   = 200 // if all requests are read; each can have 128 KiB of details
-	mostReads   = 20  // of the store's pages, if the person sees few of their requests
+
+	// mostRead ends a page early, if the person sees few of the requests that were read.
+	mostRead = 2000
 
 	// mostDetails ends a page of large tool calls early. Clients read 64 MiB, and JSON can need six bytes for one.
 	mostDetails = 2 << 20
@@ -188,24 +190,38 @@ func (d *Desk) List(ctx context.Context, by Person, f Filter) (Page, error) {
 
 // fillNewestFirst reads a limited number of requests, so it can leave a page short.
 func (d *Desk) fillNewestFirst(ctx context.Context, s selection, p *page) error {
-	for range mostReads {
-		filter := d.selecting(s)
-		filter.Limit = largestPage + 1
-		filter.Cursor = strings.TrimPrefix(p.next, others)
-		prefix := strings.TrimSuffix(p.next, filter.Cursor)
-		if prefix == "" {
+	wanted := d.selecting(s)
+	if (rules.Limits{Tenants: wanted.Tenants, Kinds: wanted.Kinds}).AllowsNothing() {
+		_, err := driver.ParseCursor(strings.TrimPrefix(p.next, others))
+		p.next = ""
+		return err
+	}
+	budget := rules.ScanBudget{Rows: mostRead}
+	for {
+		filter, prefix := indexedPart(wanted), others
+		if !strings.HasPrefix(p.next, others) {
+			filter, prefix = wanted, ""
 			filter.Stage = driver.StageWaiting
 		}
+		filter.Limit = largestPage + 1
+		filter.Cursor = strings.TrimPrefix(p.next, others)
 		read, err := d.store.Requests(ctx, filter)
 		if err != nil {
 			return err
 		}
 		for _, k := range read.Items {
+			position := driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
+			fits := fitsFilter(wanted, k.Request)
+			if cursor := budget.Spend(position, fits); cursor != "" {
+				p.next = prefix + cursor
+				return nil
+			}
 			stage, _ := k.Stage()
-			if prefix == others && stage == driver.StageWaiting || !d.selects(s, k) || s.Answerable && !d.wantsAnswer(s.by, k) {
+			listed := prefix == others && stage == driver.StageWaiting // among the waiting ones
+			if listed || !fits || !d.selects(s, k) || s.Answerable && !d.wantsAnswer(s.by, k) {
 				continue
 			}
-			if !p.add(k, prefix+driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}.Cursor()) {
+			if !p.add(k, prefix+position.Cursor()) {
 				return nil
 			}
 		}
@@ -217,9 +233,27 @@ func (d *Desk) fillNewestFirst(ctx context.Context, s selection, p *page) error 
 			return nil
 		default:
 			p.next = others
+			budget = rules.ScanBudget{Rows: max(1, budget.Rows)} // its last position is from another list
 		}
 	}
-	return nil
+}
+
+// indexedPart returns the most selective field of a filter. Each field has its own index. With a second one, the store could read
+// any number of requests that it doesn't return.
+func indexedPart(f driver.RequestFilter) driver.RequestFilter {
+	onlyDefaultTenant := slices.Equal(f.Tenants, []string{""}) // which often has all requests
+	switch {
+	case f.Principals != nil:
+		return driver.RequestFilter{Principals: f.Principals}
+	case f.Kinds != nil && (f.Tenants == nil || onlyDefaultTenant):
+		return driver.RequestFilter{Kinds: f.Kinds}
+	}
+	return driver.RequestFilter{Tenants: f.Tenants}
+}
+
+func fitsFilter(f driver.RequestFilter, q *driver.Request) bool {
+	return rules.Includes(f.Principals, q.For.Principal) && rules.Includes(f.Tenants, q.For.Tenant) &&
+		rules.Includes(f.Kinds, q.Intent.Kind)
 }
 
 // place is where a waiting request is in the order by expiry.

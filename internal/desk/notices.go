@@ -14,7 +14,8 @@ import (
 // Notices are the entries of requests that a receiver must still be told. A request counts how many were told, so an entry and its
 // notice are one write, and a request's notices arrive in order.
 type Notices struct {
-	desk *Desk // its store is nil if it keeps no requests
+	desk    *Desk // its store is nil if it keeps no requests
+	pending *pendingNotices
 }
 
 // NoticesOf returns the notices of a store. They count approvals by the rules that the requests have recorded.
@@ -22,11 +23,11 @@ func NoticesOf(s driver.Store) Notices {
 	d := &Desk{identity: s.Identity(), people: new(atomic.Pointer[People])}
 	d.store, _ = s.(driver.Approver)
 	d.SetPeople(&People{})
-	return Notices{desk: d}
+	return d.Notices()
 }
 
 // Notices returns the notices of the desk's store. They count approvals by the desk's rules, and use its list of people.
-func (d *Desk) Notices() Notices { return Notices{desk: d} }
+func (d *Desk) Notices() Notices { return Notices{desk: d, pending: &pendingNotices{}} }
 
 // StoreID returns the ID of the store that has the notices.
 func (n Notices) StoreID() [16]byte { return n.desk.identity.StoreID }
@@ -89,14 +90,14 @@ const forgotten = 7 * 24 * time.Hour
 // Take returns the next notices of up to limit requests, and makes these due again after lease. It drops the notices that the
 // audience doesn't get. skipped counts the requests that had nothing to tell.
 func (n Notices) Take(ctx context.Context, a Audience, limit int, lease time.Duration) (taken []Notice, skipped int, _ error) {
-	due, err := n.list(ctx, false, limit)
+	due, err := n.nextDue(ctx, limit)
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, listed := range due {
+	for _, id := range due {
 		mine := false
-		k, err := n.desk.store.Consider(ctx, listed.Request.ID, func(k driver.Known) (s driver.Step, _ error) {
-			if q := k.Request; q != nil && !q.NoticeAt.IsZero() && !k.Now.Before(q.NoticeAt) {
+		k, err := n.desk.store.Consider(ctx, id, func(k driver.Known) (s driver.Step, _ error) {
+			if hasDueNotice(k) {
 				s = n.take(k, a, lease)
 			}
 			mine = s.Request != nil && s.Request.Attempts > 0

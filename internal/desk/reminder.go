@@ -43,25 +43,12 @@ func (n Notices) PlanReminders(ctx context.Context) error {
 	if n.desk.store == nil {
 		return nil
 	}
-	filter := driver.RequestFilter{Stage: driver.StageWaiting}
-	for {
-		page, err := n.desk.store.Requests(ctx, filter)
-		if err != nil {
-			return err
+	return n.eachWaiting(ctx, func(k driver.Known) (err error) {
+		if lacksReminder(k) {
+			_, err = n.desk.store.Consider(ctx, k.Request.ID, n.planReminder)
 		}
-		for _, k := range page.Items {
-			if !lacksReminder(k) {
-				continue
-			}
-			if _, err := n.desk.store.Consider(ctx, k.Request.ID, n.planReminder); err != nil {
-				return err
-			}
-		}
-		if page.Next == "" {
-			return nil
-		}
-		filter.Cursor = page.Next
-	}
+		return err
+	})
 }
 
 func (n Notices) planReminder(k driver.Known) (none driver.Step, _ error) {

@@ -1,0 +1,111 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// The limits of one page of unused grants.
+const (
+	grantsAtOnce = 100 // each can have 128 KiB of details, and so can its operation
+	grantReads   = 10
+	grantsShown  = 30
+)
+
+// UnusedGrants lists the grants that weren't used or revoked, the newest first. It reads a limited number of grants, so a
+// page can be short or empty although there is a next one.
+func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.GrantList, error) {
+	limits, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: []string{Realm(s.gates.store)}})
+	for _, status := range f.Statuses {
+		if all := []string{rules.GrantOpen, rules.GrantExpired, rules.GrantInvalidated}; !slices.Contains(all, status) {
+			err = cmp.Or(err, invalid("the status is %q; it must be one of %v", status, all))
+		}
+	}
+	unwanted := func(k driver.Known) bool {
+		return k.Grant == nil || k.Operation != nil || f.Statuses != nil && !slices.Contains(f.Statuses, s.viewGrant(k).Status)
+	}
+	var page driver.Page[driver.Known]
+	switch {
+	case err != nil || len(limits.Issuers) == 0:
+	case f.ID == "":
+		page, err = s.grantsExcept(ctx, limits, f.Cursor, unwanted)
+	case len(f.Tenants) > 1 || f.Kinds != nil || f.Cursor != "":
+		err = invalid("with grant, the only other parameters are status and one tenant")
+	default:
+		page.Items = make([]driver.Known, 1)
+		page.Items[0], err = s.findGrant(ctx, cmp.Or(f.Tenants...), f.ID)
+	}
+	unused := slices.DeleteFunc(page.Items, unwanted)
+	shown := driver.PageOf(unused, grantsShown, func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} })
+	list := api.GrantList{Grants: []api.Grant{}, Next: cmp.Or(shown.Next, page.Next)}
+	for _, k := range shown.Items {
+		list.Grants = append(list.Grants, s.viewGrant(k))
+	}
+	return list, err
+}
+
+// grantsExcept reads grants until it has more than a page that are wanted, or has read enough.
+func (s *Session) grantsExcept(
+	ctx context.Context, limits rules.Limits, cursor string, unwanted func(driver.Known) bool,
+) (found driver.Page[driver.Known], _ error) {
+	budget := &rules.ScanBudget{Rows: rowsRead}
+	for range grantReads {
+		page, err := s.nextGrants(ctx, limits, cursor, budget)
+		if err != nil {
+			return driver.Page[driver.Known]{}, err
+		}
+		found.Items = append(found.Items, slices.DeleteFunc(page.Items, unwanted)...)
+		found.Next = page.Next
+		if page.Next == "" || len(found.Items) > grantsShown || budget.Rows <= 0 {
+			break
+		}
+		cursor = page.Next
+	}
+	return found, nil
+}
+
+// nextGrants returns up to grantsAtOnce grants within some limits. If the store can scan, it leaves out the used ones.
+func (s *Session) nextGrants(
+	ctx context.Context, limits rules.Limits, cursor string, budget *rules.ScanBudget,
+) (page driver.Page[driver.Known], _ error) {
+	scanner, ok := s.gates.store.(driver.Scanner)
+	switch {
+	case limits.AllowsNothing():
+		return page, nil
+	case !ok:
+		return s.gates.store.Grants(ctx, driver.GrantFilter{Tenants: limits.Tenants, Kinds: limits.Kinds, Cursor: cursor, Limit: grantsAtOnce})
+	}
+	var unused []driver.Position
+	err := core.Scan(ctx, scanner, driver.Scan{Of: driver.AllGrants, Cursor: cursor}, func(b driver.Brief) bool {
+		if len(unused) == grantsAtOnce {
+			page.Next = unused[len(unused)-1].Cursor()
+			return false
+		}
+		allowed := rules.Includes(limits.Tenants, b.Caller.Tenant) && rules.Includes(limits.Kinds, b.Intent.Kind)
+		page.Next = budget.Spend(b.Position, allowed)
+		if page.Next == "" && allowed && !b.Used {
+			unused = append(unused, b.Position)
+		}
+		return page.Next == ""
+	})
+	if err != nil {
+		return page, err
+	}
+	page.Items, err = core.FindAll(ctx, s.gates.store, rules.IDsOf(unused))
+	return page, err
+}
+
+func (s *Session) viewGrant(k driver.Known) api.Grant {
+	g := k.Grant
+	return api.Grant{
+		ID: g.Use.Name, Status: rules.GrantStatus(s.gates.store.Identity(), k), Kind: g.Intent.Kind, Details: []byte(g.Intent.Details),
+		Principal: g.For.Principal, Tenant: g.For.Tenant, IdentityProvider: g.For.IdentityProvider,
+		ApprovedBy: g.By, ApprovedAt: g.IssuedAt, ExpiresAt: g.ExpiresAt,
+	}
+}
