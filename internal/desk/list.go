@@ -197,14 +197,15 @@ func (d *Desk) fillNewestFirst(ctx context.Context, s selection, p *page) error 
 		return err
 	}
 	budget := rules.ScanBudget{Rows: mostRead}
+	from := p.next // the store's cursor can name another tenant's request, so it must not become the page's [S1]
 	for {
 		filter, prefix := indexedPart(wanted), others
-		if !strings.HasPrefix(p.next, others) {
+		if !strings.HasPrefix(from, others) {
 			filter, prefix = wanted, ""
 			filter.Stage = driver.StageWaiting
 		}
 		filter.Limit = largestPage + 1
-		filter.Cursor = strings.TrimPrefix(p.next, others)
+		filter.Cursor = strings.TrimPrefix(from, others)
 		read, err := d.store.Requests(ctx, filter)
 		if err != nil {
 			return err
@@ -227,12 +228,12 @@ func (d *Desk) fillNewestFirst(ctx context.Context, s selection, p *page) error 
 		}
 		switch {
 		case read.Next != "":
-			p.next = prefix + read.Next
+			from = prefix + read.Next
 		case prefix == others || s.Waiting:
 			p.next = ""
 			return nil
 		default:
-			p.next = others
+			p.next, from = others, others
 			budget = rules.ScanBudget{Rows: max(1, budget.Rows)} // its last position is from another list
 		}
 	}

@@ -38,10 +38,7 @@ func (n Notices) nextDue(ctx context.Context, limit int) (ids []driver.Operation
 	}
 	ended := func(k driver.Known) bool { return !k.Progress().Waiting }
 	if len(due) == limit && slices.ContainsFunc(due, ended) { // a pending request can be further back in the queue
-		ids, err = n.takePending(ctx, limit)
-		if err != nil {
-			return nil, err
-		}
+		ids, _ = n.takePending(ctx, limit) // if the scan fails, the queue must still advance, and the next round tries again
 	}
 	for _, k := range due {
 		if len(ids) < limit && !slices.Contains(ids, k.Request.ID) {

@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// SelectsOnlyUnsettled reports whether a filter can't select a settled operation. Every store has an index for the others.
+// SelectsOnlyUnsettled reports whether a filter can't select a settled operation. Every store has an index of the unsettled ones.
 func SelectsOnlyUnsettled(f driver.Filter) bool {
 	return f.StalledFor > 0 || f.Statuses != nil && !slices.ContainsFunc(f.Statuses, driver.Status.Settled)
 }
