@@ -165,5 +165,10 @@ func (s *Store) turnOn(ctx context.Context, rule int, rows ...step) error {
 		return misconfigured("the rule's tables were missing or forbidden when this instance started; do what pawl check says, and restart")
 	}
 	raise := step{sql: s.sql["raise_version"], args: []any{rule}, row: func(pgx.Rows) error { return nil }}
-	return s.change(ctx, ordinary, raise, func() []step { return append([]step{{sql: s.sql["lock_operations"]}}, rows...) })
+	return s.change(ctx, ordinary, raise, func() []step { return append(s.lockOperations(), rows...) })
+}
+
+// lockOperations returns the statements that wait for the admissions in flight, and block later ones until the transaction ends.
+func (s *Store) lockOperations() []step {
+	return []step{{sql: s.sql["await_index_build"]}, {sql: s.sql["lock_operations"]}}
 }

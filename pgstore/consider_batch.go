@@ -46,6 +46,8 @@ func (s *Store) considerBatch(ctx context.Context, on session, batch []*request)
 			writes.decide(r.consideration, s.identity.StoreID)
 		}
 	}
+	// The read has set a short lock_timeout for the transaction. So a lock that another instance holds rejects the batch, and
+	// delays only the request that needs it.
 	var steps []step
 	if writes.limited != nil {
 		steps = append(steps, s.lockAskers(writes.limited...))

@@ -13,6 +13,10 @@ type query struct {
 	args    []any
 	rank    rank
 	without string // a planner setting to turn off; optional
+
+	// A statement returns no rows if the session is unsafe, so an empty result needs a second check. With oftenEmpty, that check
+	// is part of the same round trip.
+	oftenEmpty bool
 }
 
 // The planner settings that some queries turn off.
@@ -32,8 +36,12 @@ func list[T any](ctx context.Context, s *Store, q query, scan func(c columns) T)
 			steps = append(steps, step{sql: "SELECT set_config('" + q.without + "', 'off', true)"})
 		}
 		steps = append(steps, step{sql: s.sql[q.name], args: q.args, row: read(func(c columns) { items = append(items, scan(c)) })})
+		checked := false
+		if q.oftenEmpty {
+			steps = append(steps, step{sql: s.sql["session_holds"], row: read(func(columns) { checked = true })})
+		}
 		err = on.run(ctx, steps...)
-		if err == nil && len(items) == 0 {
+		if err == nil && len(items) == 0 && !checked {
 			err = s.fault(ctx, on)
 		}
 		return items, err

@@ -23,7 +23,8 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 		details, index = asInRecords(p.Details), requestsByAction
 	}
 	match := func(name string, as rank, more ...any) ([]driver.Match, error) {
-		q := query{name: name + string(p.Of), args: append([]any{p.Tenants, p.Kinds, details}, more...), rank: as, without: bitmapScans}
+		args := append([]any{p.Tenants, p.Kinds, details}, more...)
+		q := query{name: name + string(p.Of), args: args, rank: as, without: bitmapScans, oftenEmpty: true}
 		return list(ctx, s, q, func(c columns) driver.Match { return c.match() })
 	}
 	if p.Of == driver.UnsettledOperations {

@@ -33,7 +33,7 @@ func (s *Store) longestWait(r rank) time.Duration {
 // openPools creates the pool. Borrowers never get all of its connections, so that the store's own writes needn't wait for a
 // caller's function. If the pool has only one connection, they get a pool of their own.
 //
-// Lists get at most half of the connections, out of the borrowers' share.
+// Lists get at most half of the connections, out of the borrowers' share. A pool of one connection has nothing to reserve.
 func (s *Store) openPools(ctx context.Context, config *pgxpool.Config) (err error) {
 	s.pool, err = pgxpool.NewWithConfig(ctx, config)
 	if err != nil {

@@ -1,0 +1,152 @@
+package pgstore
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+)
+
+// dropOptionalIndexes makes a store look as an older version left it.
+func (p *place) dropOptionalIndexes(t *testing.T) {
+	for _, i := range optionalIndexes() {
+		p.exec(t, "DROP INDEX @@."+i.name)
+	}
+}
+
+func warnsOfIndexes(t *testing.T, s *Store) bool {
+	f, err := s.Check(t.Context())
+	wantError(t, err, "")
+	return slices.ContainsFunc(f.Warnings, func(w string) bool { return strings.Contains(w, "indexes are missing") })
+}
+
+func TestResultsAreTheSameWithoutIndexes(t *testing.T) { // [Q13]
+	each(t, func(t *testing.T, _ int, dsn string) {
+		p := newPlace(t, dsn)
+		s := p.open(t, Options{})
+		earlier := keyed(s)
+		earlier.Intent = driver.Intent{Kind: "refund", Details: `{"Order":"1"}`}
+		earlier.ID = rules.OperationID(s.identity.Secret, earlier.Use, earlier.Caller)
+		_, err := s.Report(t.Context(), succeeded(mustAdmit(t, s, earlier)))
+		wantError(t, err, "")
+		desk := deskOn(t, s)
+		askAndAnswer(t, desk, "1", false)
+		read := func() (results []any) {
+			for _, of := range []driver.Rows{driver.AllRequests, driver.AllOperations} {
+				found, _, err := s.Match(t.Context(), driver.Pattern{
+					Of: of, Tenants: []string{"", "b"}, Kinds: []string{"refund"}, Details: []string{earlier.Intent.Details},
+					Limit: 100, UseIndex: true,
+				})
+				if len(found) == 0 || err != nil {
+					t.Errorf("no %s match; error = %v", of, err)
+				}
+				slices.SortFunc(found, func(a, b driver.Match) int { return a.At.Compare(b.At) })
+				results = append(results, found)
+			}
+			review, err := desk.Get(t.Context(), pawl.Caller{Principal: "bob"}, "1")
+			wantError(t, err, "")
+			for _, f := range []driver.RequestFilter{{Principals: []string{review.For}}, {Tenants: []string{"", ""}}, {Kinds: []string{"refund"}}} {
+				page, err := s.Requests(t.Context(), f)
+				if len(page.Items) != 1 || err != nil {
+					t.Errorf("%+v selects %d requests; error = %v", f, len(page.Items), err)
+				}
+			}
+			return results
+		}
+		if warnsOfIndexes(t, s) {
+			t.Error("a new store with a rule lacks an index")
+		}
+		indexed := read()
+		p.dropOptionalIndexes(t)
+		if !warnsOfIndexes(t, s) {
+			t.Error("Check doesn't warn about the missing indexes")
+		}
+		if unindexed := read(); !reflect.DeepEqual(unindexed, indexed) {
+			t.Errorf("without indexes: %+v\nwith them: %+v", unindexed, indexed)
+		}
+	})
+}
+
+func TestStoreWithoutRulesHasNoIndexOfOperations(t *testing.T) {
+	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	wantError(t, Migrate(t.Context(), p.dsn, &Options{Schema: p.schema}), "")
+	if s := p.open(t, Options{}); s.hasIndex(operationsByAction) || warnsOfIndexes(t, s) {
+		t.Error("the store has the index, or warns about it")
+	}
+}
+
+// Two migrations run at once, after an interrupted one, while an instance keeps working.
+func TestMigrationBuildsIndexesConcurrently(t *testing.T) {
+	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+		s := p.open(t, Options{})
+		desk := deskOn(t, s)
+		p.dropOptionalIndexes(t)
+		if !warnsOfIndexes(t, s) {
+			t.Error("Check doesn't warn about the missing indexes")
+		}
+		migrate := func() error { return Migrate(t.Context(), via.dsn, &Options{Schema: p.schema}) }
+		const waiting = "FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'CREATE INDEX%' AND wait_event_type = 'Lock'"
+
+		writer := p.hold(t, "LOCK TABLE @@.requests IN ROW EXCLUSIVE MODE") // a build waits for this transaction
+		interrupted := make(chan error)
+		go func() { interrupted <- migrate() }()
+		p.await(t, "SELECT count(pg_cancel_backend(pid)) "+waiting)
+		if err := <-interrupted; err == nil {
+			t.Error("the canceled migration reports no error")
+		}
+		if n := p.count(t, "SELECT count(*) FROM pg_index WHERE NOT indisvalid"); n != 1 {
+			t.Fatalf("the canceled migration left %d invalid indexes, want 1", n)
+		}
+		writer.run(t, "ROLLBACK")
+
+		var migrations sync.WaitGroup
+		for range 2 {
+			migrations.Go(func() { wantError(t, migrate(), "") })
+		}
+		for i := range 5 {
+			askAndAnswer(t, desk, fmt.Sprint(i), true)
+		}
+		migrations.Wait()
+		if warnsOfIndexes(t, s) {
+			t.Error("an index is still missing or invalid")
+		}
+	})
+}
+
+func TestOnlyTheOwnerBuildsIndexes(t *testing.T) {
+	server := pgtest.Shared(t, pgtest.Newest(t))
+	p := newPlace(t, server.Database(t))
+	p.open(t, Options{})
+	role := server.Role(t)
+	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+role+"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO "+role)
+	app := &place{dsn: pgtest.With(p.dsn, role), schema: p.schema}
+	s := app.open(t, Options{})
+	askAndAnswer(t, deskOn(t, s), "1", true)
+	wantError(t, Migrate(t.Context(), app.dsn, &Options{Schema: p.schema}), "")
+	if !warnsOfIndexes(t, s) {
+		t.Error("Check doesn't warn about the missing index")
+	}
+	wantError(t, Migrate(t.Context(), p.dsn, &Options{Schema: p.schema}), "")
+	if warnsOfIndexes(t, s) {
+		t.Error("the owner's migration didn't build the index")
+	}
+}
+
+func TestInvalidationDuringAnIndexBuildBlocksNoAdmission(t *testing.T) {
+	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	s := p.open(t, Options{})
+	build := p.hold(t, "LOCK TABLE @@.operations IN SHARE UPDATE EXCLUSIVE MODE") // as CREATE INDEX CONCURRENTLY does
+	invalidated := make(chan error)
+	go func() { invalidated <- errorOf(s.RaiseEpoch(t.Context())) }()
+	p.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'")
+	mustAdmit(t, s, keyed(s))
+	build.run(t, "ROLLBACK")
+	wantError(t, <-invalidated, "")
+}
