@@ -96,7 +96,7 @@ endif
 
 # Many tests wait for leases and servers, so four packages at a time keep two cores busy. The slowest come first.
 SLOWEST := ./test/released ./cmd/pawl ./mongostore ./test/console ./pgstore ./test/packages ./examples/agents \
-	./test/torture ./test/stores ./test/mcp ./test/sdk ./test/sweep ./test/install
+	./test/torture ./test/stores ./test/mcp ./test/sdk ./test/sweep ./test/history ./test/install
 
 rest: ## the tests of the packages that make race leaves out
 	$(TEST) -p 4 $(SLOWEST) $(if $(HAS_RACE),$(shell go list ./... | grep -E '$(NO_RACE)'),./...)
@@ -111,7 +111,7 @@ long: setup ## the long form of the checks that make test runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk
-	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep
+	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep ./test/history
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations
 	go test -C test/routers -count=1 -vet=all -tags nomsgpack .
@@ -134,7 +134,7 @@ torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stor
 	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
 bench: setup ## compare Pawl with other ways, and write docs/internals/measurements.md; with BENCH=Growth, measure large stores
-	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison|Distance|Pooler|AskAnswerRun|Waiters)' -benchtime 1x .
+	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison|Distance|Pooler|AskAnswerRun|Waiters|Released)' -benchtime 1x .
 
 fuzz: ## each fuzz target for FUZZTIME (default 1m)
 	git grep -oE '^func Fuzz\w+' '*_test.go' | sed -E 's,^(.*/)?[^/]*:func ,./\1 ,' | while read -r dir name; do \

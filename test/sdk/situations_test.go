@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -48,6 +49,17 @@ func requests() []situation {
 			if call.Key != w.operation().ID || call.User != w.user() || call.Details["amount"] != amount {
 				w.failf("the function got %+v", call)
 			}
+		}},
+		{name: "an approved action's task has its intent, which saves the server a read", except: []string{golang}, play: func(w *world) {
+			a := w.approved(setup{})
+			w.proxy.first(1, "tasks", func(x *exchange) *response {
+				if !bytes.Contains(x.body, []byte(`"intent"`)) {
+					w.provider.violate("the request for the task has no intent")
+				}
+				return x.forward()
+			})
+			w.want(a.ask(), "done")
+			w.succeeds(a)
 		}},
 		{name: "a caller waits for the yes", play: func(w *world) {
 			a := w.open(setup{})

@@ -1,0 +1,224 @@
+package history
+
+import (
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/mongostore"
+	"github.com/pawl-go/pawl/pgstore"
+	"github.com/pawl-go/pawl/sqlitestore"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// database is a store, with direct access for the test.
+type database struct {
+	store driver.Store
+	url   string
+	read  func() int64       // how much the database has read so far
+	noise int64              // how much two runs of one call can differ, in the same unit
+	add   func(copies []age) // inserts a copy of an action's rows for each age
+}
+
+func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
+
+// shortRetention makes the whole history overdue, as after an operator has shortened the retention.
+func shortRetention() timings.Timings {
+	return timings.Timings{MaxGrantLifetime: 2 * time.Hour, RetainOperations: 36 * time.Hour}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// age turns the values of an action's rows into those of another, older action.
+type age struct {
+	original, id uuid.UUID
+	name         string // replaces originalName
+	by           time.Duration
+}
+
+// originalName is in the ID and the details of the action that is copied.
+const originalName = "original"
+
+var timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
+
+func (a age) apply(value any) any {
+	switch v := value.(type) {
+	case string:
+		v = strings.ReplaceAll(v, originalName, a.name)
+		if !strings.HasPrefix(v, `{"ID"`) { // only a request's record contains its ID and its times
+			return v
+		}
+		return timestamp.ReplaceAllStringFunc(strings.Replace(v, a.original.String(), a.id.String(), 1), func(text string) string {
+			at, _ := time.Parse(time.RFC3339, text)
+			if at.IsZero() {
+				return text
+			}
+			return at.Add(-a.by).Format(time.RFC3339Nano)
+		})
+	case time.Time:
+		return v.Add(-a.by)
+	case int64:
+		if time.Since(time.UnixMicro(v)).Abs() < 48*time.Hour { // SQLite and MongoDB store times as numbers
+			return v - a.by.Microseconds()
+		}
+	case [16]byte:
+		return [16]byte(a.id)
+	case []byte:
+		if string(v) == string(a.original[:]) {
+			return a.id[:]
+		}
+	case bson.Binary:
+		return bson.Binary{Subtype: v.Subtype, Data: a.apply(v.Data).([]byte)}
+	case bson.A:
+		return bson.A(a.applyAll(v))
+	case bson.D:
+		copied := make(bson.D, len(v))
+		for i, e := range v {
+			copied[i] = bson.E{Key: e.Key, Value: a.apply(e.Value)}
+		}
+		return copied
+	}
+	return value
+}
+
+func (a age) applyAll(values []any) []any {
+	copied := make([]any, len(values))
+	for i, v := range values {
+		copied[i] = a.apply(v)
+	}
+	return copied
+}
+
+func tables() []string { return []string{"operations", "grants", "requests"} }
+
+// onSQLite counts the pages that this process and its children have read from files.
+func onSQLite(t *testing.T) database {
+	if _, err := os.Stat("/proc/self/io"); err != nil {
+		t.Skip("only Linux counts the bytes that a process reads")
+	}
+	path := filepath.Join(t.TempDir(), "pawl.db")
+	store, err := sqlitestore.Open(t.Context(), path, &sqlitestore.Options{Timings: shortRetention(), Logger: quiet()})
+	must(t, err)
+	read := func() (bytes int64) {
+		text, err := os.ReadFile("/proc/self/io")
+		must(t, err)
+		_, err = fmt.Sscanf(string(text), "rchar: %d", &bytes)
+		must(t, err)
+		return bytes / 4096
+	}
+	add := func(copies []age) {
+		db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)&_pragma=cache_size(-200000)&_txlock=immediate")
+		must(t, err)
+		defer db.Close()
+		for _, table := range tables() {
+			copySQLiteRow(t, db, "pawl_"+table, copies)
+		}
+	}
+	return database{store: store, url: "sqlite:" + path, read: read, noise: 400, add: add}
+}
+
+func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []age) {
+	tx, err := db.BeginTx(t.Context(), nil)
+	must(t, err)
+	columns := 0
+	must(t, tx.QueryRowContext(t.Context(), "SELECT count(*) FROM pragma_table_info(?)", table).Scan(&columns))
+	row, targets := make([]any, columns), make([]any, columns)
+	for i := range row {
+		targets[i] = &row[i]
+	}
+	must(t, tx.QueryRowContext(t.Context(), "SELECT * FROM "+table+" WHERE id = ?", copies[0].original[:]).Scan(targets...))
+	insert, err := tx.PrepareContext(t.Context(), "INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", columns-1)+")")
+	must(t, err)
+	for _, a := range copies {
+		_, err := insert.ExecContext(t.Context(), a.applyAll(row)...)
+		must(t, err)
+	}
+	must(t, tx.Commit())
+}
+
+// onPostgreSQL counts the buffers that statements have read.
+func onPostgreSQL(t *testing.T) database {
+	server := pgtest.Start(t, pgtest.Newest(t), map[string]string{"shared_preload_libraries": "pg_stat_statements", "autovacuum": "off"})
+	dsn := server.Database(t)
+	store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Timings: shortRetention(), Logger: quiet()})
+	must(t, err)
+	conn, err := pgx.Connect(t.Context(), pgtest.With(dsn, "postgres"))
+	must(t, err)
+	exec := func(sql string) {
+		_, err := conn.Exec(t.Context(), sql)
+		must(t, err)
+	}
+	exec("CREATE EXTENSION pg_stat_statements")
+	read := func() (buffers int64) {
+		const sql = "SELECT sum(shared_blks_hit + shared_blks_read) FROM pg_stat_statements(false)"
+		must(t, conn.QueryRow(t.Context(), sql).Scan(&buffers))
+		return buffers
+	}
+	add := func(copies []age) {
+		for _, table := range tables() {
+			rows, err := conn.Query(t.Context(), "SELECT * FROM pawl."+table+" WHERE id = $1", copies[0].original)
+			must(t, err)
+			var columns []string
+			for _, field := range rows.FieldDescriptions() {
+				columns = append(columns, field.Name)
+			}
+			row, err := pgx.CollectExactlyOneRow(rows, func(r pgx.CollectableRow) ([]any, error) { return r.Values() })
+			must(t, err)
+			_, err = conn.CopyFrom(t.Context(), pgx.Identifier{"pawl", table}, columns,
+				pgx.CopyFromSlice(len(copies), func(i int) ([]any, error) { return copies[i].applyAll(row), nil }))
+			must(t, err)
+		}
+		exec("VACUUM ANALYZE")
+	}
+	return database{store: store, url: dsn, read: read, noise: 300, add: add}
+}
+
+// onMongoDB counts the documents and index keys that queries have examined.
+func onMongoDB(t *testing.T) database {
+	if !needtest.Long() {
+		t.Skip("filling MongoDB takes more than a minute; make long does it, with PAWL_LONG=1")
+	}
+	primary := mongotest.Lab{TB: t}.Set("set", 1).Members[0]
+	uri := mongotest.URI(primary)
+	store, err := mongostore.Open(t.Context(), uri, &mongostore.Options{Timings: shortRetention(), Logger: quiet()})
+	must(t, err)
+	read := func() int64 {
+		counts := primary.Insist(`{"serverStatus": 1}`).Lookup("metrics", "queryExecutor").Document()
+		return counts.Lookup("scanned").AsInt64() + counts.Lookup("scannedObjects").AsInt64()
+	}
+	var row bson.D // is read only once, because the measured jobs add notifications to it
+	add := func(copies []age) {
+		rows := primary.Client.Database(store.Database().Name()).Collection("pawl")
+		if row == nil {
+			id := bson.Binary{Subtype: bson.TypeBinaryUUID, Data: copies[0].original[:]}
+			must(t, rows.FindOne(t.Context(), bson.D{{Key: "_id", Value: id}}).Decode(&row))
+		}
+		documents := make([]any, len(copies))
+		for i, a := range copies {
+			documents[i] = a.apply(row)
+		}
+		_, err := rows.InsertMany(t.Context(), documents, options.InsertMany().SetBypassDocumentValidation(true))
+		must(t, err)
+	}
+	return database{store: store, url: uri, read: read, noise: 1500, add: add} // the planner tries several indexes
+}

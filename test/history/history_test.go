@@ -1,0 +1,142 @@
+package history
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+)
+
+func TestMain(m *testing.M) { os.Exit(pgtest.Main(m)) }
+
+// smallHistory is above every fixed bound on the rows that a call reads. The largest is rules.BacklogReads.
+const smallHistory = rules.BacklogReads + 1000
+
+// The databases run one after the other, because the count for SQLite includes everything that this process reads.
+func TestNoCostGrowsWithTheHistory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("filling the stores takes a minute")
+	}
+	largeHistory := 2 * smallHistory
+	if needtest.Long() {
+		largeHistory = 10 * smallHistory
+	}
+	program := releasedtest.Build(t, releasedtest.Root(t))
+	for name, open := range map[string]func(*testing.T) database{"SQLite": onSQLite, "PostgreSQL": onPostgreSQL, "MongoDB": onMongoDB} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, open(t), program)
+			w.approveAndRun(originalName)
+			_, err := w.store.Purge(t.Context(), 1) // as a server does each minute; it notes that the request has ended
+			must(t, err)
+			w.addHistory(0, smallHistory)
+			small := w.measure()
+			w.addHistory(smallHistory, largeHistory)
+			for i, large := range w.measure() {
+				t.Logf("%7d %7d  %s", small[i].read, large.read, large.call)
+				if large.read > small[i].read*3/2+w.noise { // a larger tree is deeper
+					t.Errorf("%s reads %d with %d actions, and %d with %d", large.call, small[i].read, smallHistory, large.read, largeHistory)
+				}
+			}
+		})
+	}
+}
+
+// addHistory adds approved actions that are older than all others, the newest of them three days old.
+func (w *world) addHistory(from, to int) {
+	original := rules.GrantOperationID(w.store.Identity(), "", originalName)
+	for start := from; start < to; start += smallHistory { // each transaction on SQLite delays the server's health probe
+		var copies []age
+		for n := start + smallHistory; n > start; n-- {
+			by := 72*time.Hour + time.Duration(n)*time.Minute
+			// With random IDs, SQLite's count would depend on how much of the primary key fits into its page cache.
+			id := uuid.MustParse(fmt.Sprintf("%08x-0000-4000-8000-000000000000", n))
+			copies = append(copies, age{original: original, id: id, name: "old-" + strconv.Itoa(n), by: by})
+		}
+		w.add(copies)
+	}
+	w.run("migrate") // as after an upgrade
+}
+
+type cost struct {
+	call string
+	read int64
+}
+
+// measure runs every call once, and returns what each has read.
+func (w *world) measure() (costs []cost) {
+	measure := func(call string, run func()) {
+		_, err := w.store.Check(w.t.Context()) // its commit empties the page caches of SQLite's readers
+		must(w.t, err)
+		before := w.read()
+		run()
+		costs = append(costs, cost{call: call, read: w.read() - before})
+	}
+	for _, call := range apiCalls() {
+		filled := w.fill(call)
+		measure(call, func() { w.send(w.api, filled) })
+	}
+	for _, call := range consolePages() {
+		filled := w.withHiddenFields(w.fill(call))
+		measure("console: "+call, func() { w.send(w.console, filled) })
+	}
+	for _, command := range commands() {
+		filled := w.fill(command)
+		measure("pawl "+command, func() { w.run(filled) })
+	}
+	for _, j := range jobs() {
+		measure(j.name, func() { must(w.t, j.run(w.t.Context(), w)) })
+	}
+	return costs
+}
+
+func TestTablesHaveEveryRouteAndCommand(t *testing.T) {
+	find := func(file, pattern string) (names []string) {
+		text, err := os.ReadFile(filepath.Join("..", "..", file))
+		must(t, err)
+		for _, found := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(text), -1) {
+			names = append(names, found[1])
+		}
+		if len(names) < 20 {
+			t.Fatalf("%s seems to have only %q", file, names)
+		}
+		return names
+	}
+	check := func(names []string, measured map[string]bool) {
+		for _, name := range names {
+			if !measured[name] && unmeasured()[name] == "" {
+				t.Errorf("%s isn't measured; add it to calls_test.go", name)
+			}
+		}
+	}
+	for file, calls := range map[string][]string{"service/service.go": apiCalls(), "console/console.go": consolePages()} {
+		patterns := find(file, `(?m)^\t\t"((?:GET|POST) /[^"]*)": `)
+		mux, measured := http.NewServeMux(), map[string]bool{}
+		for _, pattern := range patterns {
+			mux.Handle(pattern, http.NotFoundHandler())
+		}
+		for _, call := range calls {
+			parts := strings.Fields(call)
+			_, pattern := mux.Handler(httptest.NewRequest(parts[1], parts[2], nil))
+			measured[pattern] = true
+		}
+		check(patterns, measured)
+	}
+	measured := map[string]bool{}
+	for _, command := range commands() {
+		measured[strings.Fields(command)[0]] = true
+	}
+	check(find("docs/reference/command-line.md", "(?m)^\\| `pawl ([a-z-]+)[^`]*` \\|"), measured)
+}
