@@ -65,10 +65,11 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, filled fu
 
 // site is a console on a filled store.
 type site struct {
-	store driver.Store
-	desk  *approvals.Desk
-	fill  func(n int, statements string)     // runs SQL, in which @n is n
-	time  func(address string) time.Duration // of one page; the parameter "as" names the reader's tenant
+	store   driver.Store
+	desk    *approvals.Desk
+	migrate func()                             // indexes the rows that fill has added
+	fill    func(n int, statements string)     // runs SQL, in which @n is n
+	time    func(address string) time.Duration // of one page; the parameter "as" names the reader's tenant
 }
 
 // fillForPages adds operations with their grants. The oldest 20 wait for a person, and the next 20 are marked.
@@ -111,6 +112,11 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 	check(b, err)
 	api.Stop() // it would check the store during the measurement
 	pages := &site{store: s, desk: desk}
+	pages.migrate = func() {
+		if engine == "sqlite" { // PostgreSQL maintains its indexes itself
+			check(b, sqlitestore.Migrate(b.Context(), dsn, nil))
+		}
+	}
 	pages.fill = func(n int, statements string) {
 		db, err := sql.Open(engine, dsn)
 		check(b, err)
@@ -176,6 +182,7 @@ func measureWarning(b *testing.B, engine string, filled func(n int) *site) {
 		page = append(page, s.time("/requests/REQUEST"))
 	}
 	s.fillWithRequests(requests)
+	s.migrate()
 	for i := range pagePasses {
 		id := fmt.Sprint("new-", i)
 		_, _ = s.desk.Ask(b.Context(), approvals.Request{ID: id, For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{id}})

@@ -1,0 +1,106 @@
+// Command rates measures one version of Pawl on the PostgreSQL store that its first argument names. The second one is the workload:
+// key, auto, or approver. It uses only the API of version 0.3.
+//
+// For each line of input, which has a number of callers, it prints the operations per second of one slice.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/pgstore"
+)
+
+const slice = 500 * time.Millisecond
+
+type credit struct {
+	Account string `json:"account"`
+	Amount  string `json:"amount"`
+}
+
+func (credit) Kind() string { return "credit.create" }
+
+type billing struct{}
+
+func (billing) Perform(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+	return pawl.Succeeded("cr_1"), nil
+}
+
+func check(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func main() {
+	ctx, workload := context.Background(), os.Args[2]
+	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})))
+	store, err := pgstore.Open(ctx, os.Args[1], nil)
+	check(err)
+	gate, err := pawl.New(ctx, store, nil, pawl.Handle(billing{}))
+	check(err)
+	var desk *approvals.Desk
+	if workload != "key" {
+		desk, err = approvals.New(ctx, gate, approvals.Rule{Kind: credit{}.Kind(), Free: workload == "auto"})
+		check(err)
+	}
+	var started atomic.Int64
+	for {
+		var callers int
+		if _, err := fmt.Scan(&callers); err != nil {
+			return
+		}
+		before, begun := started.Load(), time.Now()
+		var all sync.WaitGroup
+		for range callers {
+			all.Go(func() {
+				for time.Since(begun) < slice {
+					check(runAction(ctx, gate, desk, started.Add(1)))
+				}
+			})
+		}
+		all.Wait()
+		fmt.Println(float64(started.Load()-before) / time.Since(begun).Seconds())
+	}
+}
+
+// runAction runs the action number n, from one of a thousand requesters. Without a desk, it uses an idempotency key.
+func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64) error {
+	id := fmt.Sprint("ticket-", n)
+	r := pawl.Request{
+		Under:  pawl.Key(id),
+		Caller: pawl.Caller{Principal: fmt.Sprint("requester-", n%1000)},
+		Intent: credit{Account: fmt.Sprint("A-", n), Amount: "250.00"},
+	}
+	if desk != nil {
+		r.Under = pawl.Grant{ID: id}
+		_, err := desk.Ask(ctx, approvals.Request{ID: id, For: r.Caller, Intent: r.Intent})
+		if errors.Is(err, pawl.ErrPending) {
+			err = approve(ctx, desk, id)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err := gate.Execute(ctx, r)
+	return err
+}
+
+func approve(ctx context.Context, desk *approvals.Desk, id string) error {
+	bob := pawl.Caller{Principal: "bob"}
+	review, err := desk.Get(ctx, bob, id)
+	if err != nil {
+		return err
+	}
+	_, err = desk.Approve(ctx, bob, review.Seen, "")
+	return err
+}
