@@ -20,7 +20,8 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 	defer s.mu.Unlock()
 	for _, r := range s.rows {
 		b, ok := r.brief(scan.Of)
-		if ok && rules.Includes(scan.Tenants, b.Caller.Tenant) && rules.Includes(scan.Kinds, b.Intent.Kind) && rules.Includes(scan.Issuers, b.Issuer) &&
+		if ok && rules.Includes(scan.Tenants, b.Caller.Tenant) && rules.Includes(scan.Kinds, b.Intent.Kind) &&
+			rules.Includes(scan.Issuers, b.Issuer) &&
 			(scan.Cursor == "" || rules.NewestFirst(start, b.Position) < 0) {
 			rows = append(rows, b)
 		}

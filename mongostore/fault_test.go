@@ -220,6 +220,35 @@ func busyTransactions(t *testing.T, uri string) {
 	}
 }
 
+// slowLists checks that the store's own writes get a connection, however many lists wait for a response.
+func slowLists(t *testing.T, uri string) {
+	s, w := openWired(t, uri+"?maxPoolSize=4", Options{})
+	const lists = 8
+	sent, release := make(chan bool, 2*lists), make(chan struct{})
+	w.stall.Store(new(func() {
+		sent <- true
+		<-release
+	}))
+	var all sync.WaitGroup
+	for range lists {
+		all.Go(func() {
+			_, _ = s.Operations(t.Context(), driver.Filter{Kinds: []string{"stalls"}})
+			sent <- false
+		})
+	}
+	running := 0
+	for range lists {
+		if <-sent {
+			running++
+		}
+	}
+	equal(t, "the lists that hold a connection", running, 1)
+	_, _, err := s.Admit(t.Context(), keyed(s, "beside lists"))
+	close(release)
+	all.Wait()
+	must(t, err)
+}
+
 // oldReading checks that a write that arrives after AdmissionBound is refused only if it is an admission.
 func oldReading(t *testing.T, uri string) { // [P2]
 	s, _ := openWired(t, uri, Options{})

@@ -67,6 +67,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 		"recorded timings":  recordedTimings,
 		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime, "nothing written": nothingWritten,
 		"busy transactions": busyTransactions, "an old reading": oldReading, "a late commit": lateCommit,
+		"slow lists":        slowLists,
 		"required counting": requiredCounting, "the largest count": largestCount, "claims by rule": claimsByRule,
 		"must exist": mustExist, "half a change": halfAChange,
 	} {

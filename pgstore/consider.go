@@ -62,7 +62,9 @@ func (s *Store) considerWithLock(ctx context.Context, id driver.OperationID, dec
 }
 
 // consider is one transaction: it locks and reads, writes, and commits if all rows were written [Q4].
-func (s *Store) consider(ctx context.Context, on session, id driver.OperationID, decide func(driver.Known) driver.Step) (none driver.Known, err error) {
+func (s *Store) consider(
+	ctx context.Context, on session, id driver.OperationID, decide func(driver.Known) driver.Step,
+) (none driver.Known, err error) {
 	usual := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_asker"], s.sql["waiting_of_asker"]}
 	if err := on.prepareWrites(ctx, usual); err != nil {
 		return none, err

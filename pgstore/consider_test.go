@@ -224,6 +224,7 @@ func TestSlowListsLeaveConnectionsForActions(t *testing.T) { // [G2]
 	desk := deskOn(t, s)
 	blocker := p.hold(t, "LOCK TABLE @@.admin_log")
 	ctx, abandon := context.WithCancel(t.Context())
+	defer abandon()
 	const readers = 12
 	ended := make(chan error, readers)
 	for range readers {

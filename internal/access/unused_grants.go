@@ -42,7 +42,9 @@ func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.Gran
 		page.Items[0], err = s.findGrant(ctx, cmp.Or(f.Tenants...), f.ID)
 	}
 	unused := slices.DeleteFunc(page.Items, unwanted)
-	shown := driver.PageOf(unused, grantsShown, func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} })
+	shown := driver.PageOf(unused, grantsShown, func(k driver.Known) driver.Position {
+		return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID}
+	})
 	list := api.GrantList{Grants: []api.Grant{}, Next: cmp.Or(shown.Next, page.Next)}
 	for _, k := range shown.Items {
 		list.Grants = append(list.Grants, s.viewGrant(k))
@@ -79,7 +81,8 @@ func (s *Session) nextGrants(
 	case limits.AllowsNothing():
 		return page, nil
 	case !ok:
-		return s.gates.store.Grants(ctx, driver.GrantFilter{Tenants: limits.Tenants, Kinds: limits.Kinds, Cursor: cursor, Limit: grantsAtOnce})
+		f := driver.GrantFilter{Tenants: limits.Tenants, Kinds: limits.Kinds, Cursor: cursor, Limit: grantsAtOnce}
+		return s.gates.store.Grants(ctx, f)
 	}
 	var unused []driver.Position
 	err := core.Scan(ctx, scanner, driver.Scan{Of: driver.AllGrants, Cursor: cursor}, func(b driver.Brief) bool {

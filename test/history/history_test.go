@@ -47,7 +47,8 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 			for i, large := range w.measure() {
 				t.Logf("%7d %7d  %s", small[i].read, large.read, large.call)
 				if large.read > small[i].read*3/2+w.noise { // a larger tree is deeper
-					t.Errorf("%s reads %d with %d actions, and %d with %d", large.call, small[i].read, smallHistory, large.read, largeHistory)
+					t.Errorf("%s reads %d with %d actions, and %d with %d",
+						large.call, small[i].read, smallHistory, large.read, largeHistory)
 				}
 			}
 		})

@@ -91,8 +91,15 @@ func (v versions) testFormat3(t *testing.T, store string) {
 	checkKept(t, before, snapshot(newer))
 	pawl(v.current, "migrate")
 	checkKept(t, before, snapshot(newer))
-	if report := pawl(v.current, "check"); !strings.Contains(report, "mail.send") {
+	report := pawl(v.current, "check")
+	if !strings.Contains(report, "mail.send") {
 		t.Errorf("pawl check doesn't show the retention of mail.send:\n%s", report)
+	}
+	if strings.Contains(report, "run pawl migrate") {
+		t.Errorf("after the migration, a table or an index is still missing:\n%s", report)
+	}
+	for _, name := range []string{"migrate", "check", "purge"} { // as after a rollback
+		pawl(v.released, name)
 	}
 
 	if got := newer.answer(t, "alice", "own", true).Status; got != "approved" {
