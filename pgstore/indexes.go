@@ -109,6 +109,9 @@ END $$`)}
 
 // buildIndexes builds the missing optional indexes while other instances keep writing.
 func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error {
+	if len(s.server.missingIndexes(s.versionAtStart)) == 0 {
+		return nil
+	}
 	defer s.lookout.start()()
 	conn, err := s.connectDirectly(ctx, config)
 	if err != nil {

@@ -98,6 +98,7 @@ func (s *Store) migrate(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	v, err := s.examine(ctx, session{conn: conn})
-	s.server.tables, s.server.off = v.tables, v.off // the other facts must be from before Pawl changed the settings
+	// The other facts must be from before Pawl changed the settings.
+	s.server.tables, s.server.indexes, s.server.off = v.tables, v.indexes, v.off
 	return err
 }
