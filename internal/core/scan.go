@@ -21,7 +21,7 @@ const (
 // the first step, and can be zero.
 func Scan(ctx context.Context, store driver.Scanner, scan driver.Scan, visit func(driver.Brief) bool) error {
 	scan.Limit = cmp.Or(scan.Limit, firstScanStep)
-	for {
+	for read := 0; ; {
 		rows, err := store.Scan(ctx, scan)
 		if err != nil {
 			return err
@@ -35,7 +35,10 @@ func Scan(ctx context.Context, store driver.Scanner, scan driver.Scan, visit fun
 			return nil
 		}
 		scan.Cursor = rows[len(rows)-1].Cursor()
-		scan.Limit = max(scan.Limit, scanStep)
+		read += len(rows)
+		if scan.Limit < scanStep { // a caller that stops at a multiple of scanStep then reads no extra rows
+			scan.Limit = scanStep - read%scanStep
+		}
 	}
 }
 
