@@ -21,12 +21,12 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	defer s.mu.Unlock()
 	var found []driver.AdminEntry
 	for _, e := range s.adminLog {
-		follows := f.Cursor == "" || rules.NewestFirst(start, e.Position) < 0
-		if follows && rules.Includes(f.Kinds, e.Kind) && rules.Includes(f.TenantHashes, e.TenantHash) {
+		follows := f.Cursor == "" || newestFirst(start, e.Position) < 0
+		if follows && selected(f.Kinds, e.Kind) && selected(f.TenantHashes, e.TenantHash) {
 			found = append(found, e)
 		}
 	}
-	slices.SortFunc(found, func(a, b driver.AdminEntry) int { return rules.NewestFirst(a.Position, b.Position) })
+	slices.SortFunc(found, func(a, b driver.AdminEntry) int { return newestFirst(a.Position, b.Position) })
 	return driver.PageOf(found, f.Limit, func(e driver.AdminEntry) driver.Position { return e.Position }), nil
 }
 

@@ -100,11 +100,10 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (none driv
 	defer s.mu.Unlock()
 	place := func(k driver.Known) driver.Position { return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID} }
 	rows := s.requests(now, f.Stage, func(q *driver.Request) bool {
-		return rules.Includes(f.Kinds, q.Intent.Kind) && rules.Includes(f.Tenants, q.For.Tenant) &&
-			rules.Includes(f.Principals, q.For.Principal) &&
-			(f.Cursor == "" || rules.NewestFirst(after, place(driver.Known{Request: q})) < 0)
+		return selected(f.Kinds, q.Intent.Kind) && selected(f.Tenants, q.For.Tenant) && selected(f.Principals, q.For.Principal) &&
+			(f.Cursor == "" || newestFirst(after, place(driver.Known{Request: q})) < 0)
 	})
-	slices.SortFunc(rows, func(a, b driver.Known) int { return rules.NewestFirst(place(a), place(b)) })
+	slices.SortFunc(rows, func(a, b driver.Known) int { return newestFirst(place(a), place(b)) })
 	return driver.PageOf(rows, f.Limit, place), nil
 }
 

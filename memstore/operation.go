@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Find implements driver.Store.
@@ -55,7 +54,7 @@ func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.De
 	defer s.mu.Unlock()
 	due := operations(s.open, func(o *driver.Operation) bool {
 		return !now.Before(o.RecoverAt) &&
-			rules.Includes(q.Kinds, o.Intent.Kind) && rules.Includes(q.Tenants, o.Caller.Tenant) && rules.Includes(q.Issuers, o.Use.Issuer)
+			selected(q.Kinds, o.Intent.Kind) && selected(q.Tenants, o.Caller.Tenant) && selected(q.Issuers, o.Use.Issuer)
 	}, func(a, b *driver.Operation) int { return a.RecoverAt.Compare(b.RecoverAt) })
 	var changed []driver.Operation
 	for _, o := range due[:min(q.Limit, len(due))] {
@@ -126,11 +125,11 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[dr
 		among = s.open
 	}
 	found := operations(among, func(o *driver.Operation) bool {
-		return rules.Includes(f.Statuses, o.Status) && rules.Includes(f.Kinds, o.Intent.Kind) &&
-			rules.Includes(f.Tenants, o.Caller.Tenant) && rules.Includes(f.Issuers, o.Use.Issuer) &&
+		return selected(f.Statuses, o.Status) && selected(f.Kinds, o.Intent.Kind) &&
+			selected(f.Tenants, o.Caller.Tenant) && selected(f.Issuers, o.Use.Issuer) &&
 			(f.StalledFor == 0 || now.Sub(o.RecoverAt) >= f.StalledFor) &&
-			(f.Cursor == "" || rules.NewestFirst(after, placeOf(*o)) < 0)
-	}, func(a, b *driver.Operation) int { return rules.NewestFirst(placeOf(*a), placeOf(*b)) })
+			(f.Cursor == "" || newestFirst(after, placeOf(*o)) < 0)
+	}, func(a, b *driver.Operation) int { return newestFirst(placeOf(*a), placeOf(*b)) })
 	var rows []driver.Operation
 	for _, o := range found {
 		rows = append(rows, *clone(*o))
@@ -155,12 +154,12 @@ func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (driver.Page[d
 	place := func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} }
 	var rows []driver.Known
 	for id, r := range s.rows {
-		if g := r.grant; g != nil && rules.Includes(f.Tenants, g.For.Tenant) && rules.Includes(f.Kinds, g.Intent.Kind) {
-			if k := s.known(id, now); f.Cursor == "" || rules.NewestFirst(after, place(k)) < 0 {
+		if g := r.grant; g != nil && selected(f.Tenants, g.For.Tenant) && selected(f.Kinds, g.Intent.Kind) {
+			if k := s.known(id, now); f.Cursor == "" || newestFirst(after, place(k)) < 0 {
 				rows = append(rows, k)
 			}
 		}
 	}
-	slices.SortFunc(rows, func(a, b driver.Known) int { return rules.NewestFirst(place(a), place(b)) })
+	slices.SortFunc(rows, func(a, b driver.Known) int { return newestFirst(place(a), place(b)) })
 	return driver.PageOf(rows, f.Limit, place), nil
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Scan implements driver.Scanner. A store in memory has no index, so it reads all rows.
@@ -20,13 +19,12 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 	defer s.mu.Unlock()
 	for _, r := range s.rows {
 		b, ok := r.brief(scan.Of)
-		if ok && rules.Includes(scan.Tenants, b.Caller.Tenant) && rules.Includes(scan.Kinds, b.Intent.Kind) &&
-			rules.Includes(scan.Issuers, b.Issuer) &&
-			(scan.Cursor == "" || rules.NewestFirst(start, b.Position) < 0) {
+		if ok && selected(scan.Tenants, b.Caller.Tenant) && selected(scan.Kinds, b.Intent.Kind) && selected(scan.Issuers, b.Issuer) &&
+			(scan.Cursor == "" || newestFirst(start, b.Position) < 0) {
 			rows = append(rows, b)
 		}
 	}
-	slices.SortFunc(rows, func(a, b driver.Brief) int { return rules.NewestFirst(a.Position, b.Position) })
+	slices.SortFunc(rows, func(a, b driver.Brief) int { return newestFirst(a.Position, b.Position) })
 	return rows[:min(len(rows), scan.Limit)], nil
 }
 
