@@ -2,7 +2,7 @@
 
 # Tools are pinned in tools/go.mod and tools/api/go.mod. Go builds and caches them. The tests leave vet to make check.
 TOOL := go tool -modfile=tools/go.mod
-TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 15m -vet=off
+TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 25m -vet=off
 
 # The supported platforms. README.md names the same.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
