@@ -74,7 +74,7 @@ func readOperations(
 	}
 	page.Next = read.Next
 	var granted []driver.OperationID
-	index := map[driver.OperationID]int{}
+	var grantedAt []int // the index in the page of each granted operation
 	for i, o := range read.Items {
 		if o.CreatedAt.Before(since) {
 			page.Next = ""
@@ -83,14 +83,17 @@ func readOperations(
 		page.Items = append(page.Items, driver.Known{Operation: &o})
 		if withGrants && o.Use.Issuer == s.Identity().Realm {
 			granted = append(granted, o.ID)
-			index[o.ID] = i
+			grantedAt = append(grantedAt, i)
 		}
 	}
 	found, err := core.FindAll(ctx, s, granted)
-	for i, k := range found {
-		page.Items[index[granted[i]]].Grant = k.Grant
+	if err != nil {
+		return page, err
 	}
-	return page, err
+	for i, k := range found {
+		page.Items[grantedAt[i]].Grant = k.Grant
+	}
+	return page, nil
 }
 
 // scanOperations applies the filter to the short forms of the operations, and then reads those that match.
@@ -119,13 +122,16 @@ func scanOperations(
 	}
 	listed := driver.PageOf(positions, f.Limit, func(p driver.Position) driver.Position { return p })
 	found, err := core.FindAll(ctx, s, rules.IDsOf(listed.Items))
+	if err != nil {
+		return page, err
+	}
 	page.Next = listed.Next
 	for _, k := range found {
 		if k.Operation != nil && matches(k.Operation.Brief()) { // it can have changed since the scan
 			page.Items = append(page.Items, k)
 		}
 	}
-	return page, err
+	return page, nil
 }
 
 // check returns the filter for the store.

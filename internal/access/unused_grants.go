@@ -28,7 +28,7 @@ func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.Gran
 		}
 	}
 	unwanted := func(k driver.Known) bool {
-		return k.Grant == nil || k.Operation != nil || f.Statuses != nil && !slices.Contains(f.Statuses, s.viewGrant(k).Status)
+		return k.Grant == nil || k.Operation != nil || !rules.Includes(f.Statuses, s.viewGrant(k).Status)
 	}
 	var page driver.Page[driver.Known]
 	switch {

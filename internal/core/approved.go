@@ -15,7 +15,7 @@ import (
 
 // This file starts the approved actions that their requesters haven't started [Q9]. The grant that expires first goes first.
 
-// headStart is how long only the asker starts an approved action. An asker that waits hears of a yes within about a second.
+// headStart is how long only the requester starts an approved action. A waiting requester sees an approval within about a second.
 func (g *Gate) headStart() time.Duration { return 2 * g.identity.Timings.RecoveryInterval }
 
 // approvedAction is an action that was approved, and hadn't started when it was read.
@@ -109,8 +109,8 @@ func (e *engine) starting() {
 	g.starts.Keep(e.background, e.identity.Timings.RecoveryInterval, g.Kinds(), start, e.tellRound)
 }
 
-// starter returns what starts the approved actions that have a handler here, in case that their askers died. A Precheck
-// can refuse an action for a long time. So those that it has tried come last, and only after a pause.
+// starter returns what starts the approved actions that have a handler here, in case their requesters crashed. A Precheck
+// can reject an action for a long time. So those that it has tried come last, and only after a pause.
 func (g *Gate) starter(ctx context.Context, headStart time.Duration, running *sync.WaitGroup) Starter {
 	var backlog readAhead
 	tried := map[driver.OperationID]wait.Stopwatch{}

@@ -21,7 +21,8 @@ const (
 // the first step, and can be zero.
 func Scan(ctx context.Context, store driver.Scanner, scan driver.Scan, visit func(driver.Brief) bool) error {
 	scan.Limit = cmp.Or(scan.Limit, firstScanStep)
-	for read := 0; ; {
+	read := 0
+	for {
 		rows, err := store.Scan(ctx, scan)
 		if err != nil {
 			return err
