@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,13 +14,15 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
+	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
@@ -69,24 +72,37 @@ func (f backendFlags) open(ctx context.Context, do func(backend) error) error {
 	return do(c)
 }
 
+// direct calls do with a session on the store.
 func (f backendFlags) direct(ctx context.Context, s driver.Store, do func(backend) error) error {
-	c, err := f.gateSettings()
-	var signer driver.Signer
-	if err == nil && f.keys != "" {
-		signer, err = openKeys(f.keys)
-	}
+	policy, err := f.policy()
 	if err != nil {
 		return err
 	}
-	people, err := c.ListOfPeople()
-	if err != nil {
-		return err
+	options := access.DirectOptions{User: username(), Policy: policy, CallTimeout: f.timeout}
+	if f.keys != "" {
+		if options.Signer, err = server.OpenKeys(f.keys); err != nil {
+			return err
+		}
 	}
-	settings := core.Config{CallTimeout: f.timeout, StrictNames: c.StrictNames, NoTasks: c.KindsWithProviders()}
-	settings.OnlyKinds = c.AllowedKinds()
-	session := access.Direct(ctx, s, username(), signer, settings, f.rules(c.Rules())...)
-	session.SetPeople(people)
-	return do(session)
+	return do(access.Direct(ctx, s, options))
+}
+
+// policy returns the configuration's policy. If the command knows the built-in rule of pawl mcp, the policy includes it,
+// unless the configuration has its own rule for that kind.
+func (f backendFlags) policy() (access.Policy, error) {
+	settings, err := f.gateSettings()
+	if err != nil {
+		return access.Policy{}, err
+	}
+	policy, err := settings.Policy()
+	if err != nil {
+		return access.Policy{}, err
+	}
+	builtIn := desk.Rule(toolcall.LocalRule())
+	if f.agents && !slices.ContainsFunc(policy.Rules, func(r desk.Rule) bool { return r.Kind == builtIn.Kind }) {
+		policy.Rules = append(policy.Rules, builtIn)
+	}
+	return policy, nil
 }
 
 // backend has the calls of an access.Session: in this process, or on a server.

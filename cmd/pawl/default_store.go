@@ -15,8 +15,6 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/desktop"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
-	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
@@ -46,15 +44,6 @@ func (f backendFlags) orAgents() backendFlags {
 		}
 	}
 	return f
-}
-
-// rules returns the configured rules, along with the built-in one if the command knows it.
-func (f backendFlags) rules(configured []desk.Rule) []desk.Rule {
-	local := desk.Rule(toolcall.LocalRule())
-	if !f.agents || slices.ContainsFunc(configured, func(r desk.Rule) bool { return r.Kind == local.Kind }) {
-		return configured
-	}
-	return append(configured, local)
 }
 
 // pastable matches an ID that needs no quotes in a shell.
@@ -104,28 +93,17 @@ func (c *approvalsCommand) browse(ctx context.Context) error {
 	if server, err := f.server(); server != "" || err != nil || c.JSON || c.CSV || c.ID != "" {
 		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "use --open on a store, and without --json, --csv, or an ID; a server has its own console"))
 	}
-	settings, err := f.gateSettings()
+	policy, err := f.policy()
 	if err != nil {
 		return err
 	}
 	return f.with(ctx, func(s driver.Store) error {
-		gate, err := pawl.New(ctx, s, &pawl.Config{Passive: true})
+		gate, desk, err := policy.Open(ctx, s, pawl.Config{Passive: true})
 		if err != nil {
 			return err
 		}
 		defer gate.Close()
-		d, err := desk.New(core.Unseal(gate), f.rules(settings.Rules())) // approvals.New would turn the rules on
-		if err != nil {
-			return err
-		}
-		people, err := settings.ListOfPeople()
-		if err != nil {
-			return err
-		}
-		d.SetPeople(people)
-		var public approvals.Desk
-		core.SealInto(&public, d)
-		stop, err := server.Browse(ctx, gate, &public, pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role})
+		stop, err := server.Browse(ctx, gate, desk, pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role})
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -62,7 +61,7 @@ type eraseCommand struct {
 // Run erases one operation.
 func (c *eraseCommand) Run(ctx context.Context) error {
 	return c.with(ctx, func(s driver.Store) error {
-		session := access.Direct(ctx, s, "operator", nil, core.Config{})
+		session := access.Direct(ctx, s, access.DirectOptions{User: "operator"})
 		h, err := c.history(ctx, session)
 		if driver.ClassOf(err) == driver.ErrNotFound {
 			r, readErr := c.request(ctx, session)

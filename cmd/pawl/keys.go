@@ -19,7 +19,7 @@ type keysCommand struct {
 
 // Run prints the keys as they are afterwards.
 func (c *keysCommand) Run() error {
-	open := openKeys
+	open := server.OpenKeys
 	if c.Action == "create" {
 		open = jwtgrant.OpenKeys
 	}
@@ -59,5 +59,3 @@ func (c *keysCommand) Run() error {
 	}
 	return c.print(views, rows)
 }
-
-func openKeys(path string) (*jwtgrant.Keys, error) { return server.OpenKeys(path) }

@@ -16,11 +16,12 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
-	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/mcpproxy"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
@@ -160,33 +161,28 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 	if server, err := c.server(); server != "" || err != nil {
 		return c.open(ctx, func(b backend) error { return do(b) })
 	}
-	address, err := c.address()
-	open := address.With
-	if c.unnamed() {
-		address.Path, err = agentsStore()
-		open = address.Create
+	open, err := c.storeOpener()
+	if err != nil {
+		return err
 	}
-	settings, wrong := c.gateSettings()
-	var rules []approvals.Rule
-	for _, r := range settings.Rules() {
-		rules = append(rules, approvals.Rule(r))
+	if !c.configured() {
+		if len(c.Kind) > 0 {
+			return driver.Errorf(driver.ErrInvalid, "--kind needs rules; add --config or --server")
+		}
+		c.agents = true
+		o.Kind = toolcall.LocalRule().Kind
 	}
-	switch {
-	case err != nil || wrong != nil:
-		return cmp.Or(err, wrong)
-	case !c.configured() && len(c.Kind) > 0:
-		return driver.Errorf(driver.ErrInvalid, "--kind needs rules; add --config or --server")
-	case !c.configured():
-		rules, o.Kind = append(rules, toolcall.LocalRule()), toolcall.LocalRule().Kind
+	policy, err := c.policy()
+	if err != nil {
+		return err
 	}
 	return open(ctx, func(s driver.Store) error {
-		gate, err := pawl.New(ctx, s, nil)
+		gate, desk, err := policy.Open(ctx, s, pawl.Config{})
 		if err != nil {
 			return err
 		}
 		defer gate.Close()
-		desk, err := approvals.New(ctx, gate, rules...)
-		if err != nil {
+		if err := core.Unseal(desk).Guard(ctx); err != nil {
 			return err
 		}
 		b, err := toolcall.Local(ctx, gate, desk, *o)
@@ -195,6 +191,16 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 		}
 		return do(b)
 	})
+}
+
+// storeOpener returns the function that opens the proxy's store. Only the default store is created if it doesn't exist.
+func (c *mcpCommand) storeOpener() (func(context.Context, func(driver.Store) error) error, error) {
+	if c.unnamed() {
+		path, err := agentsStore()
+		return storeurl.Address{Path: path}.Create, err
+	}
+	address, err := c.address()
+	return address.With, err
 }
 
 func (c *mcpCommand) listen(ctx context.Context, holder *toolcall.Holder, t mcpproxy.Target) (err error) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -64,7 +63,7 @@ func TestTarget(t *testing.T) {
 	first := use("ticket-42")
 	second := use(first)
 	for name, want := range map[string]string{"ticket-42": first, first: first, second: second} {
-		if o, err := (target{ID: name}).history(t.Context(), access.Direct(t.Context(), store, "", nil, core.Config{})); err != nil || o.Operation.ID != want {
+		if o, err := (target{ID: name}).history(t.Context(), access.Direct(t.Context(), store, access.DirectOptions{})); err != nil || o.Operation.ID != want {
 			t.Errorf("%s is the operation %s, %v; want %s", name, o.Operation.ID, err, want)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -76,13 +75,12 @@ func New(ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Conf
 type Session struct {
 	gates      Gates
 	credential Credential
-	direct     bool         // its user opened the store; see Direct
-	noGate     error        // of a direct session: why it can only inspect and resolve
-	rules      []desk.Rule  // of a direct session
-	people     *desk.People // of a direct session; can be nil
 
-	// ownDesk has a direct session's desk after its first use, because a desk remembers its searches.
-	ownDesk *atomic.Pointer[desk.Desk]
+	// These fields are set only by Direct.
+	direct   bool  // the user opened the store, and needs no permissions
+	hasRules bool  // the session must enable its approval rules before it starts an action
+	gateErr  error // why the session can only inspect and resolve operations
+	deskErr  error // why the session can't use approval requests
 }
 
 // As returns the session of a credential.
@@ -96,7 +94,7 @@ func (g Gates) As(c Credential) *Session {
 func (s *Session) Need(right string) error {
 	switch rights := s.credential.Rights; {
 	case s.direct && right != Audit && right != Operate:
-		return s.noGate
+		return s.gateErr
 	case s.direct || slices.Contains(rights, right), right == Audit && slices.Contains(rights, Operate):
 		return nil
 	}

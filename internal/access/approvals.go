@@ -75,26 +75,12 @@ func (s *Session) atDesk(right string, named *api.Caller) (d *desk.Desk, by desk
 	return d.Within(theirs).Within(c.Limits), by, theirs.Validate()
 }
 
-// openDesk returns the server's desk, or one with the session's own rules.
+// openDesk returns the session's approvals API. A server that has none gets one without rules.
 func (s *Session) openDesk() (*desk.Desk, error) {
-	if s.gates.desk != nil {
-		return s.gates.desk, nil
+	if s.direct || s.gates.desk != nil {
+		return s.gates.desk, s.deskErr
 	}
-	if !s.direct {
-		return desk.New(s.gates.gate, nil)
-	}
-	if d := s.ownDesk.Load(); d != nil {
-		return d, nil
-	}
-	d, err := desk.New(s.gates.gate, s.rules)
-	if err != nil {
-		return nil, err
-	}
-	if s.people != nil {
-		d.SetPeople(s.people)
-	}
-	s.ownDesk.Store(d)
-	return d, nil
+	return desk.New(s.gates.gate, nil)
 }
 
 // answering returns the credential's limits for requests. If only the sign-in limits the tenants, the list of people can
@@ -124,7 +110,7 @@ func (s *Session) DisplayName() string {
 
 // guard turns the rules of a direct session on, because no server may have done that [Q5].
 func (s *Session) guard(ctx context.Context) error {
-	if len(s.rules) == 0 {
+	if !s.hasRules {
 		return nil
 	}
 	d, err := s.openDesk()

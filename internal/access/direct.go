@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -16,26 +16,38 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// Direct returns the session of a user who opened the store, and so can read and write all of it anyway. It has all rights, and two
-// powers that no credential can get: it reads the status of any caller's operation, and it uses a grant without naming its caller.
-// Ask, Issue, and AdmitTask turn the rules on.
-func Direct(ctx context.Context, store driver.Store, user string, signer driver.Signer, c core.Config, rules ...desk.Rule) *Session {
-	c.Passive, c.Quiet = true, true
-	gate, err := core.New(ctx, store, c, nil)
-	return &Session{
-		gates:      Gates{store: store, gate: gate, tasks: gate, signer: signer},
-		credential: Credential{Caller: driver.Caller{Principal: user}},
-		direct:     true,
-		noGate:     err,
-		rules:      rules,
-		ownDesk:    new(atomic.Pointer[desk.Desk]),
-	}
+// DirectOptions configure a direct session. All fields are optional.
+type DirectOptions struct {
+	User        string // recorded as the actor, unless a call names another user
+	Policy      Policy
+	Signer      driver.Signer // signs the grants that ask for a signature
+	CallTimeout time.Duration // how long an action can take; the default is the store's
 }
 
-// SetPeople gives a direct session a list of people.
-func (s *Session) SetPeople(p *desk.People) {
-	s.people = p
-	s.ownDesk.Store(nil)
+// Direct returns the session of a user who opened the store, and so can read and write all of it anyway. The session has
+// all permissions, and two abilities that no credential can get: it reads the status of any caller's operation, and it
+// uses a grant without naming the grant's caller.
+//
+// Only Ask, Issue, and AdmitTask enable the policy's approval rules in the store. If a gate can't start on the store, the
+// session can still inspect and resolve operations, and its other calls return the reason.
+func Direct(ctx context.Context, store driver.Store, o DirectOptions) *Session {
+	s := &Session{
+		gates:      Gates{store: store, signer: o.Signer},
+		credential: Credential{Caller: driver.Caller{Principal: o.User}},
+		direct:     true,
+		hasRules:   len(o.Policy.Rules) > 0,
+	}
+	config := core.Config{Passive: true, Quiet: true, StrictNames: o.Policy.StrictNames, CallTimeout: o.CallTimeout}
+	gate, err := core.New(ctx, store, config, nil)
+	if err != nil {
+		s.gateErr = err
+		s.deskErr = err
+		return s
+	}
+	s.gates.gate = gate
+	s.gates.tasks = gate
+	s.gates.desk, s.deskErr = o.Policy.applyTo(gate)
+	return s
 }
 
 // CanAdmit returns an error unless a gate can start on the store, and the store confirms a write in time. The write changes no data.

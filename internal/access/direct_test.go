@@ -6,7 +6,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/memstore"
 )
@@ -17,7 +16,8 @@ func TestUserWithoutANameReadsRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	session := access.Direct(t.Context(), store, "", nil, core.Config{}, desk.Rule{Kind: "command.run"})
+	policy := access.Policy{Rules: []desk.Rule{{Kind: "command.run"}}}
+	session := access.Direct(t.Context(), store, access.DirectOptions{Policy: policy})
 	for _, tenant := range []string{"", "acme"} {
 		_, err := session.Ask(t.Context(), api.Ask{
 			ID:     "release-1",

@@ -9,9 +9,10 @@ import (
 
 // This file says which kinds only the server performs, and which ones other programs may.
 
-// KindsWithoutTasks returns the kinds whose handlers have NoTasks.
+// KindsWithoutTasks returns the kinds whose handlers have NoTasks, and those that were passed to RefuseTasks.
 func (g *Gate) KindsWithoutTasks() []string {
-	return slices.DeleteFunc(g.Kinds(), func(kind string) bool { return !g.handlers[kind].NoTasks })
+	ofHandlers := slices.DeleteFunc(g.Kinds(), func(kind string) bool { return !g.handlers[kind].NoTasks })
+	return append(ofHandlers, g.noTasks...)
 }
 
 // CanPerform returns an error if only a handler of this gate may perform an intent, and would refuse its details.
@@ -22,7 +23,7 @@ func (g *Gate) CanPerform(i driver.Intent) error {
 	return nil
 }
 
-// RefuseTasks makes a passive gate neither admit nor recover tasks of these kinds. Call it before any request.
+// RefuseTasks makes the gate neither admit nor recover tasks of these kinds. Call it before any request.
 func (g *Gate) RefuseTasks(kinds []string) { g.noTasks = kinds }
 
 // forTasks returns the kinds that other programs may perform, or an error if none is left. So a worker still recovers its other

@@ -12,7 +12,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/internal/worker"
@@ -48,7 +47,8 @@ func newLine(t *testing.T, tm timings.Timings, f func(string, int) fault) *line 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &line{Session: access.Direct(t.Context(), store, "alice", nil, core.Config{}), store: store, fault: f, counts: map[string]int{}}
+	session := access.Direct(t.Context(), store, access.DirectOptions{User: "alice"})
+	return &line{Session: session, store: store, fault: f, counts: map[string]int{}}
 }
 
 func send[T any](l *line, call string, do func() (T, error)) (none T, _ error) {

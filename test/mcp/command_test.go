@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
@@ -80,6 +81,27 @@ func TestGuide(t *testing.T) {
 		a.until("succeeded", create, `{"amount":"20.00"}`)
 		w.typed(0, "approve", a.call("waiting", create, credit).id, "--role", "lead")
 		a.until("succeeded", create, credit)
+	})
+}
+
+// The proxy records the requester's listed name, so that the requester can't approve under another alias [Q3].
+func TestProxyUsesTheConfiguredPeople(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		dir := w.TempDir()
+		const config = `{store: "sqlite:pawl.db", approvals: [{kind: mcp.call}], people: {alice: {other_names: [mcp-agent]}},
+			credentials: {bob: {token_file: bob.token, principal: bob, rights: [approve]}}}`
+		w.ok(os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
+		w.ok(os.WriteFile(filepath.Join(dir, "bob.token"), []byte(otherToken), 0o600))
+		w.env = append(w.env, "PAWL_CONFIG="+filepath.Join(dir, "pawl.yaml"))
+		w.typed(0, "migrate")
+		w.agent().call("waiting", create, credit)
+
+		store := must(sqlitestore.Open(w.Context(), filepath.Join(dir, "pawl.db"), nil))
+		defer store.Close()
+		requests := must(store.Requests(w.Context(), driver.RequestFilter{})).Items
+		w.equal("requests", len(requests), 1)
+		w.equal("the requester's listed name", requests[0].Request.Log[0].Person, "alice")
 	})
 }
 

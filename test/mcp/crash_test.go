@@ -17,7 +17,6 @@ import (
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/remote"
 )
 
@@ -181,7 +180,8 @@ func TestResume(t *testing.T) {
 			_, err := by.ResumeTask(w.Context(), id, api.From{})
 			w.equal("not found", errors.Is(err, pawl.ErrNotFound), true)
 		}
-		reserved := access.Direct(w.Context(), w.store, "mcp-agent", nil, core.Config{NoTasks: []string{"mcp.credit"}})
+		policy := access.Policy{ServerKinds: []string{"mcp.credit"}}
+		reserved := access.Direct(w.Context(), w.store, access.DirectOptions{User: "mcp-agent", Policy: policy})
 		w.equal("a kind that the server performs", must(reserved.ResumeTask(w.Context(), call, api.From{})).Task != nil, false)
 		w.equal("after the lease", taken(), true)
 		w.equal("a second time", taken(), false)

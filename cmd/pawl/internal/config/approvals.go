@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/secret"
 )
@@ -24,6 +25,21 @@ type Rule struct {
 	MaxWaiting   uint          `yaml:"max_waiting,omitempty" help:"The maximum number of pending requests per requester under this rule. The default is 100."`
 	PerDay       uint          `yaml:"per_day,omitempty" help:"The kind's auto-approval quota for any 24 hours, at most 10000. Further requests use the next rule that requires approvers. Setting it locks out versions before 0.3. By default, there is no quota."`
 	OnlyAsker    bool          `yaml:"only_asker,omitempty" help:"Allow only the requester to confirm the action. Setting it locks out versions before 0.3. The default is false."`
+}
+
+// Policy returns the settings that every gate for this configuration must enforce. The error is ErrMisconfigured.
+func (c Config) Policy() (access.Policy, error) {
+	people, err := c.ListOfPeople()
+	if err != nil {
+		return access.Policy{}, err
+	}
+	return access.Policy{
+		StrictNames: c.StrictNames,
+		OnlyKinds:   c.AllowedKinds(),
+		ServerKinds: c.KindsWithProviders(),
+		Rules:       c.Rules(),
+		People:      people,
+	}, nil
 }
 
 // Rules returns the rules for approvals.

@@ -17,7 +17,6 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/jwtgrant"
@@ -46,20 +45,28 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 	if err != nil {
 		return err
 	}
-	gate, err := pawl.New(ctx, s, &pawl.Config{Passive: p.checking, StrictNames: p.started.StrictNames, Verifier: options.Verifier, OnEvent: options.OnEvent}, handlers...)
+	policy, err := p.started.Policy()
+	if err != nil {
+		return err
+	}
+	gateConfig := pawl.Config{Passive: p.checking, Verifier: options.Verifier, OnEvent: options.OnEvent}
+	gate, desk, err := policy.Open(ctx, s, gateConfig, handlers...)
 	if err != nil {
 		return err
 	}
 	defer gate.Close()
-	core.Unseal(gate).AllowOnly(p.started.AllowedKinds())
-	if options.Approvals, err = p.openDesk(ctx, gate); err != nil {
+	p.approvals = desk
+	if err := p.warnOfKindsWithoutRules(ctx); err != nil {
 		return err
+	}
+	if !p.checking {
+		options.Approvals = desk
 	}
 	if p.sender, err = openSender(p.started, s, options.Approvals, p.warn); err != nil {
 		return err
 	}
 	if !p.checking { // after the sender, because a first rule locks out older versions for good
-		if err := p.desk.Guard(ctx); err != nil {
+		if err := p.desk().Guard(ctx); err != nil {
 			return err
 		}
 	}
@@ -76,6 +83,19 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 		return err
 	}
 	return do()
+}
+
+// warnOfKindsWithoutRules warns about each kind that requires approval in the store, but has no rule on this server.
+func (p *process) warnOfKindsWithoutRules(ctx context.Context) error {
+	kinds, err := p.desk().Unruled(ctx)
+	if err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		p.warn(fmt.Sprintf("the kind %s needs an approval, and this server has no rule for it; "+
+			"add one to approvals, or run pawl release %[1]s", kind))
+	}
+	return nil
 }
 
 // route sets the handler, with the webhooks of providers beside the API.

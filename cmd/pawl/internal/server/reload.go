@@ -78,7 +78,7 @@ func (p *process) reload(ctx context.Context, c config.Config) error {
 	unusable := p.use(ctx, c)
 	after := p.callers.Load().approvers
 	if !after.equal(before) {
-		p.desk.SetPeople(after.people)
+		p.desk().SetPeople(after.people)
 		p.warn(before.split(after)...)
 		p.replaced = append(p.replaced, replacement{approvers: before, at: time.Now()})
 	}
@@ -113,7 +113,7 @@ func (p *process) voidLostAnswers(ctx context.Context, present approvers) error 
 	}
 	begun := time.Now()
 	by := desk.Person{Caller: driver.Caller{Principal: "Pawl"}}
-	reviews, err := p.desk.VoidIf(ctx, by, "the configuration has taken that access away", func(yes desk.Yes) bool {
+	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away", func(yes desk.Yes) bool {
 		return slices.ContainsFunc(p.replaced, func(r replacement) bool { return r.approvers.lose(present, yes) })
 	})
 	for _, r := range reviews {

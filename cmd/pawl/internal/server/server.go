@@ -15,10 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/telemetry"
@@ -42,12 +44,12 @@ type process struct {
 	checking bool     // then it neither recovers nor purges
 	warnings []string // since the start or the last hangup
 
-	desk    *desk.Desk
-	api     *service.API
-	console *console.Console // nil if it is off
-	metrics *telemetry.Telemetry
-	handler http.Handler    // the API and the webhooks of providers, with metrics
-	sender  *webhook.Sender // nil if the configuration names no receiver
+	approvals *approvals.Desk
+	api       *service.API
+	console   *console.Console // nil if it is off
+	metrics   *telemetry.Telemetry
+	handler   http.Handler    // the API and the webhooks of providers, with metrics
+	sender    *webhook.Sender // nil if the configuration names no receiver
 }
 
 // Run serves until ctx ends, and then finishes the running requests. It calls load at its start and after each hangup,
@@ -155,3 +157,6 @@ func (p *process) serveUntil(ctx context.Context, l net.Listener) error {
 	<-ended
 	return nil
 }
+
+// desk returns the internal form of the approvals API.
+func (p *process) desk() *desk.Desk { return core.Unseal(p.approvals) }

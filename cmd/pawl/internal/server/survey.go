@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
@@ -60,19 +59,17 @@ type surveyor struct {
 
 // survey finds out who can approve what, and warns about each rule that can't be met.
 func (p *process) survey(realm string) {
-	var public approvals.Desk
-	core.SealInto(&public, p.desk) // the API of a check has no desk
 	entrance := core.Unseal(p.api)
-	gates := entrance.Gates.WithDesk(&public)
+	gates := entrance.Gates.WithDesk(p.approvals) // during a check, the API has none
 	s := surveyor{
-		desk:    p.desk,
+		desk:    p.desk(),
 		as:      func(c service.Credential) *access.Session { return gates.As(entrance.Convert(c)) },
 		callers: p.callers.Load(),
 	}
-	s.people, s.groups = p.desk.People().Sorted()
+	s.people, s.groups = p.desk().People().Sorted()
 	s.tenants = s.namedTenants()
 	found := Survey{Rules: []SurveyedRule{}, realm: realm}
-	rulings := p.desk.Rulings()
+	rulings := p.desk().Rulings()
 	for _, r := range rulings {
 		surveyed, most := s.rule(r)
 		found.Rules = append(found.Rules, surveyed)
@@ -98,7 +95,7 @@ func (p *process) warnOfUnlistedApprovers() {
 		}
 		for _, a := range r.Answerers {
 			switch {
-			case p.desk.People().Lists(a.Person):
+			case p.desk().People().Lists(a.Person):
 			case a.Credential != "":
 				ways = append(ways, fmt.Sprintf("the credential %q", a.Credential))
 			default:

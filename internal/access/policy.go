@@ -1,0 +1,59 @@
+package access
+
+import (
+	"context"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/desk"
+)
+
+// Policy is the part of a configuration that decides which actions can run, and who approves them. The server, the MCP
+// proxy, and the other commands all build their gates from a Policy, so that each of them enforces every setting.
+type Policy struct {
+	StrictNames bool         // reject new keys and grant IDs that aren't normalized
+	OnlyKinds   []string     // reject new actions of other kinds; nil allows all kinds
+	ServerKinds []string     // the kinds that only the server performs, which therefore have no tasks
+	Rules       []desk.Rule  // the approval rules
+	People      *desk.People // the approvers' aliases and roles; nil lists nobody
+}
+
+// Open returns a gate and an approvals API that enforce the policy. The policy overrides c.StrictNames. The caller must
+// close the gate.
+//
+// Open doesn't enable the approval rules in the store, because a store's first rule permanently locks out version 0.1.
+// A caller that starts actions must enable them with [desk.Desk.Guard]. A read-only caller must not.
+func (p Policy) Open(
+	ctx context.Context, store driver.Store, c pawl.Config, handlers ...pawl.Handler,
+) (*pawl.Gate, *approvals.Desk, error) {
+	c.StrictNames = p.StrictNames
+	gate, err := pawl.New(ctx, store, &c, handlers...)
+	if err != nil {
+		return nil, nil, err
+	}
+	d, err := p.applyTo(core.Unseal(gate))
+	if err != nil {
+		_ = gate.Close() // err is the more useful error
+		return nil, nil, err
+	}
+	var public approvals.Desk
+	core.SealInto(&public, d)
+	return gate, &public, nil
+}
+
+// applyTo restricts the kinds of a new gate, and returns its approvals API. It writes nothing to the store. The
+// restrictions apply even if it returns an error.
+func (p Policy) applyTo(gate *core.Gate) (*desk.Desk, error) {
+	gate.AllowOnly(p.OnlyKinds)
+	gate.RefuseTasks(p.ServerKinds)
+	d, err := desk.New(gate, p.Rules)
+	if err != nil {
+		return nil, err
+	}
+	if p.People != nil {
+		d.SetPeople(p.People)
+	}
+	return d, nil
+}
