@@ -8,9 +8,9 @@ import (
 	"os"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/spelling"
 )
 
 // acting returns a context that names the actor for the admin log. A container's user often has no name.
@@ -47,10 +47,6 @@ func (c *adminLogCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		rows := [][]string{{"AT", "WHAT", "BY", "KIND", "OPERATION OR CHANGE"}}
-		for _, e := range page.Entries {
-			rows = append(rows, []string{text(e.At), text(e.What), spelling.Reveal(e.By), text(e.Kind), text(e.OperationID + e.Change)})
-		}
-		return c.print(page, withNext(rows, page.Next))
+		return c.print(page, display.AuditLog(page))
 	})
 }

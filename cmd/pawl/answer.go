@@ -11,7 +11,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -77,7 +77,7 @@ func (c answerFlags) answerOne(ctx context.Context, b backend, answer string) er
 	if err != nil {
 		return err
 	}
-	return c.print(r, [][]string{{report}})
+	return c.print(r, report)
 }
 
 // answerSeveral continues after a request that it can't decide. Its error has the class of the first such request, unless
@@ -86,7 +86,7 @@ func (c answerFlags) answerSeveral(ctx context.Context, b backend, answer string
 	var failures []error
 	fail := func(id string, err error) {
 		failures = append(failures, err)
-		fmt.Fprintf(os.Stderr, "pawl: %q: %v\n", id, err)
+		display.Errorf("pawl: %q: %v\n", id, err)
 	}
 	var list []approvals.Review
 	for _, id := range append([]string{c.ID}, c.More...) {
@@ -117,7 +117,7 @@ func (c answerFlags) answerSeveral(ctx context.Context, b backend, answer string
 		}
 		answered.Approvals = append(answered.Approvals, r)
 		if !c.JSON {
-			fmt.Println(report)
+			_ = display.Raw(report.String()) // the decision is saved, so continue with the other requests
 		}
 	}
 	if err := c.print(answered, nil); err != nil || len(failures) == 0 {
@@ -156,22 +156,23 @@ func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answe
 	}
 	for i, r := range list {
 		if len(list) > 1 {
-			fmt.Printf("\n=== Request %d of %d ===\n", i+1, len(list))
+			display.Printf("\n=== Request %d of %d ===\n", i+1, len(list))
 		}
 		r.Seen = ""
 		if err := c.printReview(r); err != nil {
 			return err
 		}
 	}
-	if ids := warned(list); len(list) > 1 && len(ids) > 0 { // the warnings may have left the screen
-		width, _ := terminal.Width()
-		fmt.Print("\n" + foldWords("", "  ", "WARNING: the same action exists under another ID for "+strings.Join(ids, ", ")+".", width))
+	if len(list) > 1 { // the warnings may have left the screen
+		if err := display.Raw(display.DuplicatesWarning(list)); err != nil {
+			return err
+		}
 	}
 	verb, _ := wordsFor(answer)
 	if len(list) == 1 {
-		fmt.Printf("\n%s this? Type yes: ", verb)
+		display.Printf("\n%s this? Type yes: ", verb)
 	} else {
-		fmt.Printf("\n%s these %d requests? Type yes: ", verb, len(list))
+		display.Printf("\n%s these %d requests? Type yes: ", verb, len(list))
 	}
 	stop := context.AfterFunc(ctx, func() { os.Exit(exitInterrupted) }) // nothing else ends a read from a terminal
 	defer stop()
@@ -185,7 +186,7 @@ func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answe
 // answer answers a request as the person saw it. It returns the request as it is then, and a report for the person.
 func (a approver) answer(
 	ctx context.Context, b backend, shown approvals.Review, answer, why string,
-) (_ approvals.Review, report string, _ error) {
+) (_ approvals.Review, report display.Table, _ error) {
 	r, err := b.Answer(ctx, api.Answer{
 		Seen:    cmp.Or(shown.Seen, shown.OperationID), // without Seen, the refusal says why
 		Approve: new(answer == rules.EntryYes),
@@ -193,30 +194,31 @@ func (a approver) answer(
 		From:    a.from(),
 	})
 	if err != nil {
-		return r, "", err
+		return r, nil, err
 	}
 	_, done := wordsFor(answer)
 	if shown.YourAnswer == answer {
 		done = "already " + done
 	}
-	report = fmt.Sprintf("%q is %s by you. Its status is %s, with %d of %d approvals.", r.ID, done, r.Status, len(r.Approved), r.People)
+	const summary = "%q is %s by you. Its status is %s, with %d of %d approvals."
+	report = display.Table{{fmt.Sprintf(summary, r.ID, done, r.Status, len(r.Approved), r.People)}}
 	if r.After != "" && answer == rules.EntryYes && r.Status != rules.RequestWaiting {
-		report += a.reportOnEarlier(ctx, b, r)
+		report = append(report, a.reportOnEarlier(ctx, b, r)...)
 	}
 	return r, report, nil
 }
 
 // reportOnEarlier says how a yes has left the call that a request follows.
-func (a approver) reportOnEarlier(ctx context.Context, b backend, r approvals.Review) string {
+func (a approver) reportOnEarlier(ctx context.Context, b backend, r approvals.Review) display.Table {
 	earlier, err := b.Review(ctx, r.After, a.from().Caller)
 	switch {
 	case err != nil: // the answer counts all the same
 	case api.ResolvedBy(earlier, r):
-		return fmt.Sprintf("\nThe earlier call %q is now recorded as failed.", earlier.ID)
+		return display.Table{{fmt.Sprintf("The earlier call %q is now recorded as failed.", earlier.ID)}}
 	case earlier.Status == string(pawl.StatusNeedsReconciliation):
-		return fmt.Sprintf("\nThe earlier call %q stays open for an operator, and blocks nothing.", earlier.ID)
+		return display.Table{{fmt.Sprintf("The earlier call %q stays open for an operator, and blocks nothing.", earlier.ID)}}
 	}
-	return ""
+	return nil
 }
 
 // waiting returns the requests of all pages that wait for an answer, without details. Unless the filter has an order, they
@@ -243,4 +245,9 @@ func (a approver) waiting(ctx context.Context, b backend, f approvals.Filter) ([
 		slices.SortFunc(all, byAsking)
 	}
 	return all, nil
+}
+
+// byAsking compares requests by when they were asked. A proxy runs approved calls in that order.
+func byAsking(a, b approvals.Review) int {
+	return cmp.Or(a.AskedAt.Compare(b.AskedAt), strings.Compare(a.OperationID, b.OperationID))
 }

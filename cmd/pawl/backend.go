@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
@@ -68,7 +69,7 @@ func (f backendFlags) open(ctx context.Context, do func(backend) error) error {
 	if err != nil {
 		return err
 	}
-	warn(secret.Doubts("PAWL_TOKEN", strings.TrimSpace(strings.TrimPrefix(token, "\ufeff")))...)
+	display.Warn(secret.Doubts("PAWL_TOKEN", strings.TrimSpace(strings.TrimPrefix(token, "\ufeff")))...)
 	return do(c)
 }
 

@@ -2,10 +2,10 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 )
@@ -31,9 +31,9 @@ func (c *benchCommand) Run(ctx context.Context) error {
 	}
 	defer func() {
 		if place, err := remove(); err != nil {
-			fmt.Fprintf(os.Stderr, "The %s can't be deleted: %v. If it exists, delete it yourself.\n", place, err)
+			display.Errorf("The %s can't be deleted: %v. If it exists, delete it yourself.\n", place, err)
 		} else {
-			fmt.Fprintln(os.Stderr, "The store that was measured is deleted. It was a new one beside yours.")
+			display.Errorf("The store that was measured is deleted. It was a new one beside yours.\n")
 		}
 	}()
 	var v bench.Report
@@ -41,10 +41,5 @@ func (c *benchCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"CALLERS", "OPERATIONS/S", "P50", "P99"}}
-	for _, r := range v.Rates {
-		rows = append(rows, []string{fmt.Sprint(r.Callers), fmt.Sprint(r.Rate), fmt.Sprintf("%.2f ms", r.P50), fmt.Sprintf("%.2f ms", r.P99)})
-	}
-	return c.print(v, append(rows, nil, []string{v.Alone}, []string{v.Together},
-		[]string{fmt.Sprintf("Each of %d operations was performed once, even if all callers sent the same request.", v.Operations)}))
+	return c.print(v, display.Benchmark(v))
 }

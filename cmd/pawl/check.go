@@ -1,16 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
@@ -28,8 +26,7 @@ type checkCommand struct {
 func (c *checkCommand) Run(ctx context.Context) error {
 	switch {
 	case c.PrintSchema:
-		fmt.Print(string(config.Schema()))
-		return nil
+		return display.Raw(string(config.Schema()))
 	case c.Ready && c.Config == "":
 		return driver.Errorf(driver.ErrInvalid, "--ready needs --config or PAWL_CONFIG")
 	case c.Ready:
@@ -51,7 +48,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		f.Problems = append(f.Problems, unable.Error())
 	}
 	if err != nil || c.PrintConfig {
-		warn(slices.Concat(f.Problems, f.Warnings)...)
+		display.Warn(slices.Concat(f.Problems, f.Warnings)...)
 	}
 	if err != nil {
 		return err
@@ -60,7 +57,6 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		"guarantee": f.Guarantee, "problems": f.Problems, "warnings": f.Warnings, "settings": f.Settings, "declared": f.Declared,
 		"unsettled": f.Unsettled, "waiting": f.Waiting, "stalled": f.Stalled, "oldest": f.Oldest.String(),
 	}
-	rows := factRows(f.Facts)
 	if backlog != nil {
 		v["requests"] = map[string]any{
 			"waiting":  backlog.Waiting,
@@ -69,14 +65,12 @@ func (c *checkCommand) Run(ctx context.Context) error {
 			"expired":  backlog.Expired,
 		}
 		v["undelivered_notices"] = backlog.Undelivered
-		rows = append(rows, backlogRows(*backlog)...)
 	}
 	if f.Survey != nil {
 		v["rules"], v["rules_fingerprint"] = f.Survey.Rules, f.Survey.Fingerprint
-		rows = append(rows, surveyRows(*f.Survey)...)
 	}
 	if !c.PrintConfig {
-		err = c.print(v, rows)
+		err = c.print(v, display.Check(f, backlog))
 	}
 	if err == nil && unable != nil {
 		return unable
@@ -102,7 +96,9 @@ func (c *checkCommand) facts(ctx context.Context) (f server.Report, err error) {
 		return f, err
 	}
 	if c.PrintConfig {
-		fmt.Print(settings)
+		if err := display.Raw(settings.String()); err != nil {
+			return f, err
+		}
 	}
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the facts have the same warnings
 	return server.Check(ctx, settings)
@@ -160,101 +156,4 @@ func countNames(ctx context.Context, s driver.Store, f *driver.Facts) {
 	if n.Partial || err != nil {
 		f.Settings = append(f.Settings, fmt.Sprintf("only the newest %d keys and approvals' IDs could be read, and %d of them aren't clean", n.All, n.Unclean))
 	}
-}
-
-func factRows(f driver.Facts) [][]string {
-	rows := [][]string{{"guarantee", text(cmp.Or(f.Guarantee, "none"))}}
-	for _, list := range []struct {
-		name  string
-		texts []string
-	}{{"PROBLEM", f.Problems}, {"warning", f.Warnings}, {"setting", f.Settings}, {"declared", f.Declared}} {
-		for _, t := range list.texts {
-			rows = append(rows, []string{list.name, text(t)})
-		}
-	}
-	if len(f.Problems) > 0 && f.Unsettled == 0 { // a store with a problem may not have counted
-		return rows
-	}
-	unsettled := fmt.Sprintf("%d; %d wait for a person, and %d are stalled", f.Unsettled, f.Waiting, f.Stalled)
-	if f.Unsettled > 0 {
-		unsettled += "; the oldest is " + text(f.Oldest) + " old"
-	}
-	return append(rows, []string{"unsettled", unsettled})
-}
-
-// backlogRows shows nothing for a store whose requests and notices need no attention.
-func backlogRows(b access.Backlog) (rows [][]string) {
-	if b.Waiting > 0 || b.Expired > 0 {
-		requests := fmt.Sprintf("%d wait for an answer, and %d of these expire soon; %d expired in the last 24 hours",
-			b.Waiting, b.Expiring, b.Expired)
-		if b.Waiting > 0 {
-			requests += "; the oldest has waited for " + text(b.Oldest)
-		}
-		rows = append(rows, []string{"requests", requests})
-	}
-	if b.Undelivered > 0 {
-		rows = append(rows, []string{"notices", fmt.Sprintf("%d undelivered; pawl notices says why", b.Undelivered)})
-	}
-	return rows
-}
-
-// surveyRows shows each rule, and below it, who can answer.
-func surveyRows(s server.Survey) (rows [][]string) {
-	if len(s.Rules) == 0 {
-		return nil
-	}
-	for _, r := range s.Rules {
-		rows = append(rows, []string{"rule", text(r.Rule)})
-		for _, a := range r.Answerers {
-			rows = append(rows, []string{"  by", text(whoAnswers(a) + "; " + forTenants(a))})
-		}
-		if !r.CanBeMet {
-			rows = append(rows, []string{"", "this rule can never be met here"})
-		}
-	}
-	return append(rows, []string{"rules", "have the fingerprint " + s.Fingerprint})
-}
-
-func whoAnswers(a server.Answerer) string {
-	switch {
-	case a.Credential != "" && a.Person != "":
-		return fmt.Sprintf("%q, with the credential %q", a.Person, a.Credential)
-	case a.CountsAsOne:
-		return fmt.Sprintf("any name that the credential %q sends, all as one person", a.Credential)
-	case a.Credential != "":
-		return fmt.Sprintf("any name that the credential %q sends", a.Credential)
-	}
-	place := "signed in at " + a.SignIn
-	if a.SignIn == "proxy" {
-		place = "signed in at the console's proxy"
-	}
-	switch {
-	case a.Person == "":
-		return fmt.Sprintf("each member of %s, %s", quotedAll(a.Groups), place)
-	case a.Groups != nil:
-		return fmt.Sprintf("%q as a member of %s, %s", a.Person, quotedAll(a.Groups), place)
-	}
-	return fmt.Sprintf("%q, %s", a.Person, place)
-}
-
-func forTenants(a server.Answerer) string {
-	switch {
-	case a.AnyTenant && a.SignIn != "":
-		return "for their own tenant"
-	case a.AnyTenant:
-		return "for any tenant"
-	case slices.Equal(a.Tenants, []string{""}):
-		return "for requests without a tenant"
-	case len(a.Tenants) == 1:
-		return "for the tenant " + quotedAll(a.Tenants)
-	}
-	return "for the tenants " + quotedAll(a.Tenants)
-}
-
-func quotedAll(names []string) string {
-	var quoted []string
-	for _, name := range names {
-		quoted = append(quoted, strconv.Quote(name))
-	}
-	return strings.Join(quoted, " and ")
 }

@@ -1,12 +1,13 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 )
 
 type completionCommand struct {
@@ -25,12 +26,11 @@ func (completionCommand) Help() string {
 // Run prints a line that lets the shell ask this program.
 func (c completionCommand) Run() error {
 	const bash = "complete -o default -C 'pawl complete' pawl"
-	fmt.Println(map[string]string{
+	return display.Raw(map[string]string{
 		"bash": bash,
 		"zsh":  "autoload -Uz compinit bashcompinit && compinit && bashcompinit && " + bash,
 		"fish": "complete -c pawl -a '(env COMP_LINE=(commandline -cp) pawl complete)'",
-	}[c.Shell])
-	return nil
+	}[c.Shell] + "\n")
 }
 
 // completeCommand prints what can come next in the command line that the shell passes in COMP_LINE.
@@ -50,7 +50,7 @@ func (completeCommand) Run(k *kong.Kong) error {
 	}
 	for _, word := range following(node, before) {
 		if word != "" && strings.HasPrefix(word, last) && strings.HasPrefix(word, "-") == strings.HasPrefix(last, "-") {
-			fmt.Println(word)
+			display.Printf("%s\n", word)
 		}
 	}
 	return nil
@@ -81,24 +81,5 @@ type manCommand struct{}
 
 // Run prints the manual page, from the same texts as --help.
 func (manCommand) Run(k *kong.Kong) error {
-	fmt.Printf(".TH PAWL 1\n.SH NAME\npawl \\- run an approved action at most once\n.SH DESCRIPTION\n%s\n.SH COMMANDS\n", roff(k.Model.Help))
-	for _, command := range k.Model.Leaves(true) {
-		fmt.Printf(".SS %s\n%s\n", roff(command.Summary()), roff(command.Help))
-		if command.Detail != "" {
-			fmt.Printf(".PP\n.nf\n%s\n.fi\n", roff(command.Detail))
-		}
-		for _, arg := range command.Positional {
-			fmt.Printf(".TP\n.B %s\n%s\n", roff(arg.Summary()), roff(arg.Help))
-		}
-		for _, f := range command.Flags {
-			fmt.Printf(".TP\n.B %s\n%s\n", roff(f.String()), roff(f.Help))
-		}
-	}
-	return nil
-}
-
-// roff returns text as a manual page has it.
-func roff(text string) string {
-	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace("\n" + text)
-	return text[1:]
+	return display.Raw(display.ManPage(k.Model))
 }

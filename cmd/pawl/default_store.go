@@ -3,16 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/desktop"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -46,9 +45,6 @@ func (f backendFlags) orAgents() backendFlags {
 	return f
 }
 
-// pastable matches an ID that needs no quotes in a shell.
-var pastable = regexp.MustCompile(`^\w[\w./-]*$`)
-
 // sayNextStep says how to go on with the oldest tool call that needs an answer, and with the page's oldest one that an
 // unknown outcome blocks.
 func (c *approvalsCommand) sayNextStep(ctx context.Context, b backend, page []approvals.Review) {
@@ -58,24 +54,21 @@ func (c *approvalsCommand) sayNextStep(ctx context.Context, b backend, page []ap
 		return
 	}
 	slices.SortFunc(page, byAsking)
-	var steps string
+	var unresolved, pending string
 	for _, r := range page {
-		if r.Status == string(pawl.StatusNeedsReconciliation) && !rules.IsToolAnswer(r.Reason) && pastable.MatchString(r.ID) {
-			const resolve = "Find out whether the tool acted. Then: pawl resolve %s succeeded --reason TEXT   (or failed --may-still-run)\n"
-			steps = fmt.Sprintf(resolve, r.ID)
+		if r.Status == string(pawl.StatusNeedsReconciliation) && !rules.IsToolAnswer(r.Reason) && display.IsSafeToPaste(r.ID) {
+			unresolved = r.ID
 			break
 		}
 	}
 	waiting, _ := c.waiting(ctx, b, approvals.Filter{Kinds: []string{local}}) // after an error, no advice is better than the wrong order
 	for _, r := range waiting {
-		if r.Seen != "" && pastable.MatchString(r.ID) {
-			steps += fmt.Sprintf("To answer:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", r.ID)
+		if r.Seen != "" && display.IsSafeToPaste(r.ID) {
+			pending = r.ID
 			break
 		}
 	}
-	if steps != "" {
-		fmt.Fprintf(os.Stderr, "\n%sIn a browser:  pawl approvals --open\n", steps)
-	}
+	display.NextSteps(unresolved, pending)
 }
 
 // notifyDesktop tells the person at this computer about each call that begins to wait, until stop.
@@ -108,7 +101,7 @@ func (c *approvalsCommand) browse(ctx context.Context) error {
 			return err
 		}
 		defer stop()
-		fmt.Println("Press Ctrl-C to stop.")
+		display.Printf("Press Ctrl-C to stop.\n")
 		<-ctx.Done()
 		return nil
 	})

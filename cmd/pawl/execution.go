@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -78,7 +79,7 @@ func (x *execution) wait(send func(os.Signal)) error {
 		case s := <-x.signals:
 			send(s)
 		case <-timer.C:
-			fmt.Fprintf(os.Stderr, "pawl: the command took longer than --timeout %v, and gets the signal %v\n", x.timeout, stop)
+			display.Errorf("pawl: the command took longer than --timeout %v, and gets the signal %v\n", x.timeout, stop)
 			send(stop)
 			stop = os.Kill
 			timer.Reset(killAfter)
@@ -165,7 +166,7 @@ func repeatUntil[T any](signals <-chan T) func(api.Outcome, error) bool {
 			what = "nothing has run"
 		}
 		pause := pauses.Next()
-		fmt.Fprintf(os.Stderr, "pawl: %v; %s; trying again in %v\n", err, what, pause)
+		display.Errorf("pawl: %v; %s; trying again in %v\n", err, what, pause)
 		select {
 		case <-time.After(pause):
 		case <-signals:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/internal/api"
 )
 
@@ -38,11 +39,11 @@ func (a actor) export(ctx context.Context, b backend, e api.Export, write func(i
 	reporting, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if failed := b.ReportExport(reporting, e); failed != nil {
-		warn(fmt.Sprintf("the log may have no line for this export of %d rows: %v", rows, failed))
+		display.Warn(fmt.Sprintf("the log may have no line for this export of %d rows: %v", rows, failed))
 	}
 	if errors.Is(err, syscall.EPIPE) { // scripts expect the end by SIGPIPE, which the next write brings
 		signal.Stop(brokenPipe)
-		fmt.Println()
+		display.Printf("\n")
 	}
 	return err
 }

@@ -3,10 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/internal/api"
 )
 
@@ -31,10 +31,10 @@ type issueCommand struct {
 }
 
 type grantView struct {
-	Grant     string    `json:"grant"`
-	Tenant    string    `json:"tenant,omitempty"`
-	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	Token     string    `json:"token,omitempty"`
+	Grant     string        `json:"grant"`
+	Tenant    string        `json:"tenant,omitempty"`
+	ExpiresAt time.Time     `json:"expires_at,omitzero"`
+	Token     display.Token `json:"token,omitempty"`
 }
 
 // Run prints the grant. The same command prints the same grant again.
@@ -53,7 +53,8 @@ func (c *issueCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return c.printFields(grantView{c.ID, c.Tenant, issued.ExpiresAt, issued.Under["token"]})
+		token := display.Token(issued.Under["token"])
+		return c.printFields(grantView{Grant: c.ID, Tenant: c.Tenant, ExpiresAt: issued.ExpiresAt, Token: token})
 	})
 }
 
@@ -70,7 +71,7 @@ func (c *revokeCommand) Run(ctx context.Context) error {
 	return c.orAgents().open(ctx, func(b backend) error {
 		err := b.Revoke(ctx, api.Revocation{Under: api.Under{"grant": c.ID}, Reason: c.Reason, From: api.By(pawl.Caller{Principal: c.By, Tenant: c.Tenant})})
 		if err == nil {
-			fmt.Printf("The grant %q is revoked: nothing ran under it, and nothing will.\n", c.ID)
+			display.Printf("The grant %q is revoked: nothing ran under it, and nothing will.\n", c.ID)
 		}
 		return err
 	})
@@ -94,10 +95,6 @@ func (c *grantsCommand) Run(ctx context.Context) error {
 			}
 			list.Grants, list.Next = append(list.Grants, page.Grants...), page.Next
 		}
-		rows := [][]string{{"GRANT", "STATUS", "KIND", "FOR", "TENANT", "APPROVED BY", "EXPIRES"}}
-		for _, g := range list.Grants {
-			rows = append(rows, []string{text(g.ID), g.Status, g.Kind, text(g.Principal), text(g.Tenant), text(g.ApprovedBy), text(g.ExpiresAt)})
-		}
-		return c.print(list, withNext(rows, list.Next))
+		return c.print(list, display.Grants(list))
 	})
 }

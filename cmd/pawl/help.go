@@ -2,13 +2,13 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -32,7 +32,7 @@ type versionCommand struct{}
 
 // Run prints the same text as --version.
 func (versionCommand) Run() error {
-	fmt.Println(version())
+	display.Printf("%s\n", version())
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -47,7 +48,7 @@ func (c *invalidateGrantsCommand) Run(ctx context.Context) error {
 		if err := admin.InvalidateGrants(c.acting(ctx), s); err != nil {
 			return err
 		}
-		fmt.Println("All grants issued before now are rejected. To renew one, issue the same approval again.")
+		display.Printf("All grants issued before now are rejected. To renew one, issue the same approval again.\n")
 		return nil
 	})
 }
@@ -75,7 +76,7 @@ func (c *eraseCommand) Run(ctx context.Context) error {
 		if err := admin.Erase(c.acting(ctx), s, h.Operation.ID); err != nil {
 			return err
 		}
-		fmt.Printf("The personal data of operation %s is erased. The grant or key stays used.\n", h.Operation.ID)
+		display.Printf("The personal data of operation %s is erased. The grant or key stays used.\n", h.Operation.ID)
 		return nil
 	})
 }

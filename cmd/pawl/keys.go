@@ -2,8 +2,8 @@ package main
 
 import (
 	"errors"
-	"fmt"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -37,10 +37,10 @@ func (c *keysCommand) Run() error {
 		}
 	case "public":
 		set, err := keys.PublicSet()
-		if err == nil {
-			fmt.Println(string(set))
+		if err != nil {
+			return err
 		}
-		return err
+		return display.Raw(string(set) + "\n")
 	}
 	if err != nil {
 		return err
@@ -52,10 +52,9 @@ func (c *keysCommand) Run() error {
 	if err != nil {
 		return err
 	}
-	views, rows := []any{}, [][]string{{"KEY", "STATE", "SINCE"}}
+	views := []any{}
 	for _, k := range list {
 		views = append(views, map[string]any{"id": k.ID, "state": k.State, "since": k.Since})
-		rows = append(rows, []string{k.ID, k.State, text(k.Since)})
 	}
-	return c.print(views, rows)
+	return c.print(views, display.SigningKeys(list))
 }

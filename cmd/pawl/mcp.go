@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/mcpproxy"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
@@ -206,7 +206,7 @@ func (c *mcpCommand) storeOpener() (func(context.Context, func(driver.Store) err
 func (c *mcpCommand) listen(ctx context.Context, holder *toolcall.Holder, t mcpproxy.Target) (err error) {
 	var tokens []string
 	if c.TokenFile != "" {
-		if tokens, err = server.TokensIn(c.TokenFile, warn); err != nil || len(tokens) == 0 {
+		if tokens, err = server.TokensIn(c.TokenFile, display.Warn); err != nil || len(tokens) == 0 {
 			return cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must have a token", c.TokenFile))
 		}
 	}
@@ -214,6 +214,6 @@ func (c *mcpCommand) listen(ctx context.Context, holder *toolcall.Holder, t mcpp
 	if err != nil {
 		return driver.Errorf(driver.ErrMisconfigured, "cannot use --listen: %v; choose another address", err)
 	}
-	fmt.Printf("http://%s/mcp\n", listener.Addr())
+	display.Printf("http://%s/mcp\n", listener.Addr())
 	return mcpproxy.Listen(ctx, holder, t, listener, tokens)
 }

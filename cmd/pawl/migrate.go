@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -45,13 +45,11 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 	case a.URL == "" && replicated:
 		return driver.Errorf(driver.ErrInvalid, "--replicated needs a PostgreSQL store, and this is an SQLite file")
 	case a.URL == "" && c.Print:
-		fmt.Print(sqlitestore.Migration())
-		return nil
+		return display.Raw(sqlitestore.Migration())
 	case c.Print && spelling.Stray(a.Schema) != "":
 		return driver.Errorf(driver.ErrMisconfigured, "the schema's name %q has %s; remove the character", a.Schema, spelling.Stray(a.Schema))
 	case c.Print:
-		fmt.Print(pgstore.Migration(a.Schema))
-		return nil
+		return display.Raw(pgstore.Migration(a.Schema))
 	case a.URL == "":
 		err = sqlitestore.Migrate(ctx, a.Path, &sqlitestore.Options{Timings: t, AdoptTimings: true, AdoptClock: c.AdoptClock})
 	default:
@@ -67,7 +65,7 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("The store is ready: %s.\n", f.Guarantee)
+		display.Printf("The store is ready: %s.\n", f.Guarantee)
 		return nil
 	})
 	return rules.After("the migration is complete", err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -37,18 +38,23 @@ func (c *noticesCommand) Run(ctx context.Context) error {
 			if err != nil {
 				return rules.After(fmt.Sprintf("%d notices are due now", n), err)
 			}
-			return c.print(map[string]any{"due": n}, [][]string{{"due now", fmt.Sprint(n)}})
+			return c.print(map[string]any{"due": n}, display.Table{{"due now", n}})
 		}
 		notices, err := access.Notices(ctx, s, c.Limit)
 		if err != nil {
 			return err
 		}
-		views, rows := []noticeView{}, [][]string{{"EVENT", "OPERATION", "KIND", "ATTEMPTS", "NEXT ATTEMPT", "PROBLEM"}}
+		views := []noticeView{}
 		for _, n := range notices {
-			v := noticeView{n.Event, n.Operation.ID.String(), n.Operation.Intent.Kind, n.Attempts, n.Problem, n.DueAt}
-			views = append(views, v)
-			rows = append(rows, []string{v.Event, v.Operation, v.Kind, fmt.Sprint(v.Attempts), text(v.DueAt), text(v.Problem)})
+			views = append(views, noticeView{
+				Event:     n.Event,
+				Operation: n.Operation.ID.String(),
+				Kind:      n.Operation.Intent.Kind,
+				Attempts:  n.Attempts,
+				Problem:   n.Problem,
+				DueAt:     n.DueAt,
+			})
 		}
-		return c.print(map[string]any{"notices": views}, rows)
+		return c.print(map[string]any{"notices": views}, display.Notifications(notices))
 	})
 }

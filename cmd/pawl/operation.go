@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -51,14 +51,6 @@ type listFlags struct {
 	Cursor string   `help:"Show the page that starts at this cursor."`
 }
 
-// withNext adds to a table how to get its next page.
-func withNext(rows [][]string, next string) [][]string {
-	if next == "" {
-		return rows
-	}
-	return append(rows, nil, []string{"next page: --cursor " + next})
-}
-
 // Run prints one page, or all of them as CSV.
 func (c *operationsCommand) Run(ctx context.Context) error {
 	since, until, err := c.period()
@@ -82,11 +74,7 @@ func (c *operationsCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		rows := [][]string{{"ID", "STATUS", "KIND", "GRANT OR KEY", "FOR", "CREATED"}}
-		for _, o := range page.Operations {
-			rows = append(rows, []string{o.ID, o.Status, o.Kind, text(o.Grant + o.Key), text(o.Principal), text(o.CreatedAt)})
-		}
-		return c.print(map[string]any{"operations": page.Operations, "next": page.Next}, withNext(rows, page.Next))
+		return c.print(map[string]any{"operations": page.Operations, "next": page.Next}, display.Operations(page))
 	})
 }
 
@@ -116,9 +104,9 @@ func (c *historyCommand) Run(ctx context.Context) error {
 			if err := c.printFields(h.Operation); err != nil {
 				return err
 			}
-			fmt.Println()
+			display.Printf("\n")
 		}
-		return c.print(map[string]any{"operation": h.Operation, "events": h.Events}, eventRows(h.Events))
+		return c.print(map[string]any{"operation": h.Operation, "events": h.Events}, display.Events(h.Events))
 	})
 }
 
@@ -145,17 +133,6 @@ func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound er
 		return err
 	}
 	return unused.Grants[0].Unused()
-}
-
-func eventRows(events []admin.Event) [][]string {
-	rows := [][]string{{"AT", "WHAT", "SOURCE", "OUTCOME", "EFFECT", "REASON"}}
-	for _, e := range events {
-		if e.Own {
-			e.Source += " (own request)"
-		}
-		rows = append(rows, []string{text(e.At), e.What, text(e.Source), e.Outcome, e.Effect, text(e.Reason)})
-	}
-	return rows
 }
 
 type resolveCommand struct {

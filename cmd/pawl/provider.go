@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/secret"
@@ -20,12 +21,12 @@ type providerTestCommand struct {
 }
 
 func (c *providerTestCommand) Run(ctx context.Context) error {
-	p, err := providerfile.Load(c.File, warn)
+	p, err := providerfile.Load(c.File, display.Warn)
 	if err != nil {
 		return err
 	}
 	for _, advice := range p.Advice() {
-		warn(c.File + ": " + advice)
+		display.Warn(c.File + ": " + advice)
 	}
 	last := providerfile.Section{Title: "Not tested", Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."}}
 	report, failed := p.Try(ctx)
@@ -41,12 +42,5 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 		report = append(report, providerfile.Section{Title: "The saved response", Lines: []string{found}})
 	}
 	report = append(report, last)
-	var rows [][]string
-	for _, section := range report {
-		rows = append(rows, nil, []string{section.Title})
-		for _, line := range section.Lines {
-			rows = append(rows, []string{"  " + text(line)})
-		}
-	}
-	return cmp.Or(c.print(report, rows[1:]), failed)
+	return cmp.Or(c.print(report, display.ProviderTest(report)), failed)
 }

@@ -2,10 +2,10 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -23,10 +23,10 @@ func (c *retainKeysCommand) Run(ctx context.Context) error {
 			return err
 		}
 		if c.Retention == 0 {
-			fmt.Printf("Keys of the kind %s are kept for RetainOperations, like other operations.\n", c.Kind)
+			display.Printf("Keys of the kind %s are kept for RetainOperations, like other operations.\n", c.Kind)
 			return nil
 		}
-		fmt.Printf("Keys of the kind %s are kept for %v after their outcome. Then the same key runs a new action.\n", c.Kind, c.Retention)
+		display.Printf("Keys of the kind %s are kept for %v after their outcome. Then the same key runs a new action.\n", c.Kind, c.Retention)
 		return nil
 	})
 }

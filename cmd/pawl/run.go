@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -80,7 +81,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 		t, err := worker.Admit(ctx, b, r)
 		if t.Operation.ID != "" && t.Task.Token == "" {
 			if c.Ask && t.Operation.Status == pawl.StatusSucceeded {
-				defer fmt.Fprintln(os.Stderr, "pawl: to run it as another action, give that a new ID with --grant")
+				defer display.Errorf("pawl: to run it as another action, give that a new ID with --grant\n")
 			}
 			return before(taskOf(t))
 		}
@@ -121,7 +122,7 @@ func outliveReaders() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) 
 func before(t task) error {
 	switch t.Status {
 	case pawl.StatusSucceeded:
-		fmt.Fprintf(os.Stderr, "pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
+		display.Errorf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
 	case pawl.StatusAdmitted:
 		if t.Reason != "" {
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; repeat the same command in a few seconds", t.ID)

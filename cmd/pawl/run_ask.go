@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"math"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -55,10 +54,10 @@ func (c *runCommand) approved(ctx context.Context, b backend, r api.Request) err
 		return err
 	}
 	id := c.Grant
-	if !pastable.MatchString(id) { // the approver's shell must not run the asker's text
+	if !display.IsSafeToPaste(id) { // the approver's shell must not run the asker's text
 		id = review.OperationID
 	}
-	fmt.Fprintf(os.Stderr, "pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
+	display.Errorf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
 	body.Wait = api.Duration(cmp.Or(c.Wait, math.MaxInt64))
 	_, err = b.Ask(ctx, body)
 	return rules.KeepUncertain(err) // [C2] the request exists, and can still be approved

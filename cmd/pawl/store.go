@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/spelling"
@@ -38,7 +39,7 @@ func (f storeFlags) address() (storeurl.Address, error) {
 		if err != nil {
 			return storeurl.Address{}, err
 		}
-		return c.StoreAddress(warn)
+		return c.StoreAddress(display.Warn)
 	case f.Store == "" && f.Dev:
 		folder, err := dataFolder()
 		return storeurl.Address{Path: filepath.Join(folder, "dev.db")}, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -130,7 +131,7 @@ func (t task) print() error {
 	if t.ID == "" {
 		return nil
 	}
-	return output{JSON: true}.write(t, nil)
+	return display.JSON(t)
 }
 
 // currentTask returns the task that an earlier command printed. It has a secret, so no argument names it: other

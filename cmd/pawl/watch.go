@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -55,7 +56,7 @@ func (c *approvalsCommand) watch(ctx context.Context) error {
 		case ctx.Err() != nil || class == driver.ErrInvalid || class == driver.ErrRefused:
 			return err
 		case err != nil:
-			w.say(fmt.Sprintf("Cannot read the requests: %s. Pawl keeps trying; press Ctrl-C to stop.", text(err)))
+			w.say(fmt.Sprintf("Cannot read the requests: %s. Pawl keeps trying; press Ctrl-C to stop.", err))
 		}
 		if !wait.Sleep(ctx, retryEvery) {
 			return ctx.Err()
@@ -68,7 +69,7 @@ var errInputEnded = errors.New("the input has ended")
 // say prints a line, unless it was the last one.
 func (w *watcher) say(line string) {
 	if line != w.said {
-		fmt.Println(line)
+		display.Printf("%s\n", line)
 	}
 	w.said = line
 }
@@ -102,7 +103,7 @@ func (w *watcher) round(ctx context.Context, b backend) error {
 		}
 		if r.Seen == "" && r.YourAnswer == "" && !w.explained {
 			w.explained = true
-			w.say(fmt.Sprintf("You can't answer %q: %s. Such requests are left out.", r.ID, text(r.Note)))
+			w.say(fmt.Sprintf("You can't answer %q: %s. Such requests are left out.", r.ID, r.Note))
 		}
 	}
 	w.say("Waiting for requests. Press Ctrl-C to stop.")
@@ -123,29 +124,29 @@ func (w *watcher) ask(ctx context.Context, b backend, operationID string) error 
 	answer, why, err := w.awaitAnswer(ctx, b, r)
 	if gone, ok := errors.AsType[goneError](err); ok {
 		w.vanished = new(wait.Start())
-		fmt.Printf("\n%s\n", gone)
+		display.Printf("\n%s\n", gone)
 		return nil
 	}
 	if err != nil {
-		fmt.Println()
+		display.Printf("\n")
 		return err
 	}
 	if answer == "" {
 		w.skipped[r.OperationID] = r.AskedAt
-		fmt.Printf("%q still waits. To answer it later, start this command again.\n", r.ID)
+		display.Printf("%q still waits. To answer it later, start this command again.\n", r.ID)
 		return nil
 	}
 	_, report, err := w.answer(ctx, b, r, answer, why)
 	if err != nil { // if the request still waits, it comes again
-		report = fmt.Sprintf("Your answer to %q isn't confirmed: %s.", r.ID, text(err))
+		display.Printf("Your answer to %q isn't confirmed: %s.\n", r.ID, err)
+		return nil
 	}
-	fmt.Println(report)
-	return nil
+	return display.Raw(report.String())
 }
 
 // show prints a request, and then drops all that was typed before the person could have seen it.
 func (w *watcher) show(ctx context.Context, r approvals.Review) error {
-	fmt.Println("\n=== Request ===")
+	display.Printf("\n=== Request ===\n")
 	r.Seen = ""
 	if err := w.printReview(r); err != nil {
 		return err
@@ -160,7 +161,7 @@ func (w *watcher) show(ctx context.Context, r approvals.Review) error {
 	if err := terminal.Discard(); err != nil {
 		return driver.Errorf(driver.ErrInvalid, "cannot use the terminal: %w", err)
 	}
-	fmt.Println()
+	display.Printf("\n")
 	return nil
 }
 
@@ -178,7 +179,7 @@ func (w *watcher) awaitAnswer(ctx context.Context, b backend, r approvals.Review
 	defer cancel(nil)
 	following.Go(func() { cancel(w.follow(ctx, b, r)) })
 	for {
-		fmt.Print(watchPrompt)
+		display.Printf(watchPrompt)
 		line, err := terminal.ReadLine(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -197,13 +198,13 @@ func (w *watcher) awaitAnswer(ctx context.Context, b backend, r approvals.Review
 		if word == rules.EntryYes || word == rules.EntryNo {
 			return word, strings.TrimSpace(reason), nil
 		}
-		fmt.Println("Nothing was answered. Type the whole word yes or no.")
+		display.Printf("Nothing was answered. Type the whole word yes or no.\n")
 	}
 }
 
 // follow returns a goneError when a request is no longer as it was shown. It returns nil when ctx ends.
 func (w *watcher) follow(ctx context.Context, b backend, shown approvals.Review) error {
-	canceled := isCanceled(shown)
+	canceled := display.IsCanceled(shown)
 	for wait.Sleep(ctx, watchEvery) {
 		r, err := b.Review(ctx, shown.OperationID, w.from().Caller)
 		switch {
@@ -214,9 +215,9 @@ func (w *watcher) follow(ctx context.Context, b backend, shown approvals.Review)
 			return goneError(fmt.Sprintf("%q needs no answer anymore. Its status is %s.", r.ID, r.Status))
 		case r.Seen != shown.Seen:
 			return goneError(fmt.Sprintf("%q has changed since it was shown.", r.ID))
-		case isCanceled(r) && !canceled:
+		case display.IsCanceled(r) && !canceled:
 			canceled = true
-			fmt.Printf("\n%s\n%s", canceledRemark, watchPrompt)
+			display.Printf("\n%s\n%s", display.CanceledRemark, watchPrompt)
 		}
 	}
 	return nil

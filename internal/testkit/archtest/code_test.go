@@ -195,3 +195,31 @@ func publicCitations(f *file, report report) {
 		return !body
 	})
 }
+
+// forbid returns a rule that reports each use of the given package members in the product code of some directories.
+func forbid(dirs []string, members ...string) func(*file, report) {
+	return func(f *file, report report) {
+		if f.forTests() || !slices.Contains(dirs, f.dir()) {
+			return
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains(members, types.ExprString(s)) {
+				report(f.at(s), "uses %s", types.ExprString(s))
+			}
+			return true
+		})
+	}
+}
+
+// unescapedOutput finds commands that print without package display, which escapes invisible characters.
+func unescapedOutput(f *file, report report) {
+	forbid([]string{"cmd/pawl"}, "fmt.Print", "fmt.Printf", "fmt.Println", "fmt.Fprint", "fmt.Fprintf", "fmt.Fprintln",
+		"os.Stdout.Write", "os.Stdout.WriteString", "os.Stderr.Write", "os.Stderr.WriteString", "tabwriter.NewWriter",
+	)(f, report)
+}
+
+// gatesWithoutPolicy finds commands that build a gate themselves, and so could leave out a part of the configuration.
+func gatesWithoutPolicy(f *file, report report) {
+	dirs := []string{"cmd/pawl", "cmd/pawl/internal/server"}
+	forbid(dirs, "pawl.New", "core.New", "approvals.New", "desk.New")(f, report)
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/console"
+	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -45,7 +46,8 @@ func Browse(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person p
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
 	file := launch(origin + start)
-	fmt.Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n", person.Principal, link)
+	fmt.Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n",
+		spelling.Reveal(person.Principal), link)
 	return func() {
 		api.Stop()
 		_ = server.Close()

@@ -1,9 +1,8 @@
-package main
+package display
 
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -16,30 +15,22 @@ import (
 
 // This file shows a list of requests to a person.
 
-// printList prints a table for pipes and files, and a list that fits the width for a terminal.
-func (o output) printList(page api.ReviewList) error {
-	var end [][]string
+// RequestList returns a page of requests: a table for a pipe or a file, or a list that fits the width of a terminal.
+func RequestList(page api.ReviewList) string {
+	var footer Table
 	if c := page.Counts; c != nil {
-		end = [][]string{nil, {fmt.Sprintf("waiting: %d, for you: %d", c.Waiting, c.Answerable)}}
+		footer = Table{nil, {fmt.Sprintf("waiting: %d, for you: %d", c.Waiting, c.Answerable)}}
 	}
-	end = withNext(end, page.Next)
+	footer = footer.withNextPage(page.Next)
 	width, isTerminal := terminal.Width()
-	if o.JSON || !isTerminal {
-		return o.print(page, append(listRows(page.Approvals), end...))
+	if !isTerminal {
+		return append(listRows(page.Approvals), footer...).String()
 	}
-	_, err := os.Stdout.WriteString(terminalList(page.Approvals, width, time.Now()) + table(end))
-	return rules.After("the command has done its work", err)
+	return terminalList(page.Approvals, width, time.Now()) + footer.String()
 }
 
 // longestListed is how many characters of the details a table shows.
 const longestListed = 300
-
-func shorten(s string, most int) string {
-	if start := fmt.Sprintf("%.*s", most, s); len(start) < len(s) {
-		return start + "…"
-	}
-	return s
-}
 
 func listedStatus(r approvals.Review) string {
 	if r.Seen != "" {
@@ -51,25 +42,19 @@ func listedStatus(r approvals.Review) string {
 const canceledInShort = "canceled; a yes still runs it"
 
 // listRows returns a table with one row for each request. Scripts read it, so its columns stay as they are.
-func listRows(list []approvals.Review) [][]string {
-	rows := [][]string{{"ID", "STATUS", "FOR", "KIND", "APPROVED", "ASKED", "DETAILS"}}
+func listRows(list []approvals.Review) Table {
+	rows := Table{{"ID", "STATUS", "FOR", "KIND", "APPROVED", "ASKED", "DETAILS"}}
 	for _, r := range list {
 		status := listedStatus(r)
-		if isCanceled(r) {
+		if IsCanceled(r) {
 			status += " (" + canceledInShort + ")"
 		}
 		if len(r.SameAction) > 0 {
 			status += " (same action as another)"
 		}
-		rows = append(rows, []string{
-			spelling.Reveal(r.ID),
-			status,
-			spelling.Reveal(r.For),
-			r.Kind,
-			fmt.Sprintf("%d of %d", len(r.Approved), r.People),
-			text(r.AskedAt),
-			spelling.Reveal(shorten(string(r.Details), longestListed)),
-		})
+		approved := fmt.Sprintf("%d of %d", len(r.Approved), r.People)
+		details := shorten(string(r.Details), longestListed)
+		rows = append(rows, []any{r.ID, status, r.For, r.Kind, approved, r.AskedAt, details})
 	}
 	return rows
 }
@@ -89,9 +74,9 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 			when = roughly(r.AnswerBy.Sub(now)) + " left"
 		}
 		rows = append(rows, []string{
-			spelling.Reveal(r.ID),
-			listedStatus(r),
-			cut(spelling.Reveal(cmp.Or(r.DisplayNames[r.For], r.For)), widestAsker),
+			escape(r.ID),
+			escape(listedStatus(r)),
+			cut(escape(cmp.Or(r.DisplayNames[r.For], r.For)), widestAsker),
 			fmt.Sprintf("%d of %d", len(r.Approved), r.People),
 			when,
 		})
@@ -114,7 +99,7 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 			continue
 		}
 		r := list[n-1]
-		action := r.Kind + " " + spelling.Reveal(shorten(string(r.Details), longestListed))
+		action := escape(r.Kind + " " + shorten(string(r.Details), longestListed))
 		b.WriteString(fold("    ", "      ", action, width)) // a cut at the width could hide the amount
 		for _, line := range linesBelow(r) {
 			b.WriteString(cut("    "+line, width) + "\n")
@@ -125,7 +110,7 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 
 func linesBelow(r approvals.Review) (lines []string) {
 	if r.Why != "" {
-		lines = append(lines, "why: "+spelling.Reveal(strings.ReplaceAll(spelling.Prose(r.Why), "\n", " ")))
+		lines = append(lines, "why: "+escape(strings.ReplaceAll(spelling.Prose(r.Why), "\n", " ")))
 	}
 	if len(r.SameAction) > 0 {
 		line := "! same action: " + describeSame(r.SameAction[0])
@@ -135,9 +120,9 @@ func linesBelow(r approvals.Review) (lines []string) {
 		lines = append(lines, line)
 	}
 	if r.Unclear != "" {
-		lines = append(lines, "! "+text(r.Unclear))
+		lines = append(lines, "! "+escape(r.Unclear))
 	}
-	if isCanceled(r) {
+	if IsCanceled(r) {
 		lines = append(lines, "! "+canceledInShort)
 	}
 	return lines
@@ -156,32 +141,19 @@ func roughly(d time.Duration) string {
 	return fmt.Sprintf("%ds", max(0, d/time.Second))
 }
 
-// cut returns the beginning of s that fits a width, with dots if that isn't all.
-func cut(s string, width int) string {
-	const dots = "..."
-	if columnsOf(s) <= width {
-		return s
+// NextSteps suggests on standard error how to resolve one tool call, and how to decide another. Each ID can be empty, and
+// must otherwise be safe to paste.
+func NextSteps(unresolvedID, pendingID string) {
+	if unresolvedID == "" && pendingID == "" {
+		return
 	}
-	used := len(dots)
-	for i, r := range s {
-		if used += columnsOf(string(r)); used > width {
-			return s[:i] + dots
-		}
+	Errorf("\n")
+	if unresolvedID != "" {
+		Errorf("Find out whether the tool acted. Then: pawl resolve %s succeeded --reason TEXT   "+
+			"(or failed --may-still-run)\n", unresolvedID)
 	}
-	return s
-}
-
-// byAsking compares requests by when they were asked. A proxy runs approved calls in that order.
-func byAsking(a, b approvals.Review) int {
-	return cmp.Or(a.AskedAt.Compare(b.AskedAt), strings.Compare(a.OperationID, b.OperationID))
-}
-
-// warned returns the IDs of the requests that have a warning of the same action, for a person.
-func warned(list []approvals.Review) (ids []string) {
-	for _, r := range list {
-		if len(r.SameAction) > 0 {
-			ids = append(ids, spelling.Reveal(fmt.Sprintf("%q", r.ID)))
-		}
+	if pendingID != "" {
+		Errorf("To answer:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", pendingID)
 	}
-	return ids
+	Errorf("In a browser:  pawl approvals --open\n")
 }

@@ -1,14 +1,13 @@
-package main
+package display
 
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -21,25 +20,43 @@ import (
 
 // This file shows a request to a person. The asker's text never begins a line, so it can't pass for a field or a prompt.
 
-// printReview prints all of a request, also the characters that a terminal would hide.
-func (o output) printReview(r approvals.Review) error {
-	if o.JSON {
-		return o.print(r, nil)
-	}
+// Request returns all of an approval request, laid out for standard output.
+func Request(r approvals.Review) string {
 	width, isTerminal := terminal.Width()
-	view := plainView(r, width)
 	if isTerminal {
-		view = terminalView(r, width)
+		return terminalView(r, width)
 	}
-	_, err := os.Stdout.WriteString(view)
-	return rules.After("the command has done its work", err)
+	return plainView(r, width)
 }
+
+// DuplicatesWarning returns a paragraph that names the requests with a duplicate warning, or "" if there are none.
+func DuplicatesWarning(list []approvals.Review) string {
+	var ids []string
+	for _, r := range list {
+		if len(r.SameAction) > 0 {
+			ids = append(ids, escape(strconv.Quote(r.ID)))
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	width, _ := terminal.Width()
+	warning := "WARNING: the same action exists under another ID for " + strings.Join(ids, ", ") + "."
+	return "\n" + foldWords("", "  ", warning, width)
+}
+
+// shellWord matches text that needs no quotes in a shell.
+var shellWord = regexp.MustCompile(`^\w[\w./-]*$`)
+
+// IsSafeToPaste reports whether a suggested command can contain an ID as it is. Otherwise, a user who pastes the command
+// could run text that the requester chose.
+func IsSafeToPaste(id string) bool { return shellWord.MatchString(id) }
 
 // plainView is for pipes and files. Each field is whole, and has one line.
 func plainView(r approvals.Review, width int) string {
 	_, passages := passagesOf(r)
 	present := r.SinceAsked()
-	view := table(reviewRows(r)) + "\n" + eventTable(r, present)
+	view := reviewRows(r).String() + "\n" + eventTable(r, present)
 	if earlier := r.Events[:len(r.Events)-len(present)]; len(earlier) > 0 {
 		view += "\nBefore it was asked again. These answers no longer count:\n" + eventTable(r, earlier)
 	}
@@ -52,7 +69,7 @@ func terminalView(r approvals.Review, width int) string {
 	rows := reviewRows(withNames(r))
 	indent := 0
 	for _, row := range rows {
-		indent = max(indent, len(row[0])+2)
+		indent = max(indent, len(formatCell(row[0]))+2)
 	}
 	var b strings.Builder
 	if len(passages) > 0 {
@@ -60,13 +77,14 @@ func terminalView(r approvals.Review, width int) string {
 	}
 	for _, row := range rows {
 		name := fmt.Sprintf("%-*s", indent, row[0])
+		value := formatCell(row[1])
 		switch row[0] {
 		case "seen": // people copy it
-			b.WriteString(name + row[1] + "\n")
+			b.WriteString(name + value + "\n")
 		case "note":
-			b.WriteString(foldWords(name, strings.Repeat(" ", indent), row[1], width))
+			b.WriteString(foldWords(name, strings.Repeat(" ", indent), value, width))
 		default:
-			b.WriteString(fold(name, strings.Repeat(" ", indent), row[1], width))
+			b.WriteString(fold(name, strings.Repeat(" ", indent), value, width))
 		}
 	}
 	present := r.SinceAsked()
@@ -94,40 +112,24 @@ func nameOf(r approvals.Review, principal string) string {
 func withNames(r approvals.Review) approvals.Review {
 	name := func(principal string) string { return nameOf(r, principal) }
 	r.For = name(r.For)
-	r.Approved = mapped(r.Approved, name)
-	r.Candidates = mapped(r.Candidates, name)
+	r.Approved = mapStrings(r.Approved, name)
+	r.Candidates = mapStrings(r.Candidates, name)
 	r.DisplayNames = nil
 	return r
-}
-
-func mapped(list []string, change func(string) string) (changed []string) {
-	for _, s := range list {
-		changed = append(changed, change(s))
-	}
-	return changed
 }
 
 func eventTable(r approvals.Review, events []admin.Event) string {
 	events = slices.Clone(events)
 	for i, e := range events {
-		events[i].Source = spelling.Reveal(nameOf(r, e.Source))
-		events[i].Reason = spelling.Reveal(spelling.Prose(e.Reason))
+		events[i].Source = nameOf(r, e.Source)
+		events[i].Reason = spelling.Prose(e.Reason)
 	}
-	return table(eventRows(events))
+	return Events(events).String()
 }
 
 // reviewRows leaves out the events, and the fields that remarks has.
-func reviewRows(r approvals.Review) [][]string {
-	r.ID = spelling.Reveal(r.ID)
-	r.For = spelling.Reveal(r.For)
-	r.Why = spelling.Reveal(spelling.Prose(r.Why))
-	r.After = spelling.Reveal(r.After)
-	r.Details = []byte(spelling.Reveal(string(r.Details)))
-	r.Approved = mapped(r.Approved, spelling.Reveal)
-	r.DisplayNames = maps.Clone(r.DisplayNames)
-	for principal, name := range r.DisplayNames {
-		r.DisplayNames[principal] = spelling.Reveal(name)
-	}
+func reviewRows(r approvals.Review) Table {
+	r.Why = spelling.Prose(r.Why)
 	r.Amount = "" // only the details' field names say whether it counts cents
 	r.Currency = ""
 	if len(r.SameAction) > 0 {
@@ -138,12 +140,14 @@ func reviewRows(r approvals.Review) [][]string {
 	r.MoreSameAction = 0
 	r.SearchedSince = time.Time{}
 	r.Unclear = ""
-	return fieldRows(r)
+	return Fields(r)
 }
 
-const canceledRemark = "The agent's client canceled this call, or its own time ran out. A yes still runs it."
+// CanceledRemark explains a pending tool call for which IsCanceled is true.
+const CanceledRemark = "The agent's client canceled this call, or its own time ran out. A yes still runs it."
 
-func isCanceled(r approvals.Review) bool {
+// IsCanceled reports whether a tool call is still pending although the agent's client has canceled it.
+func IsCanceled(r approvals.Review) bool {
 	return r.Status == rules.RequestWaiting && !r.CanceledAt.IsZero()
 }
 
@@ -152,17 +156,17 @@ func remarks(r approvals.Review, width int) string {
 	var all string
 	if r.After != "" {
 		all += "\n" + fold("", "  ", "This call follows an earlier one. To see that, run:", width)
-		if pastable.MatchString(r.After) {
+		if IsSafeToPaste(r.After) {
 			all += "  pawl approvals " + r.After + "\n"
 		} else {
 			all += "  pawl approvals ID, with the ID in the field after\n"
 		}
 	}
-	if isCanceled(r) {
-		all += "\n" + strings.Replace(canceledRemark, ". ", ".\n", 1) + "\n"
+	if IsCanceled(r) {
+		all += "\n" + strings.Replace(CanceledRemark, ". ", ".\n", 1) + "\n"
 	}
 	if r.Unclear != "" {
-		all += "\n" + paragraph("Careful: "+text(r.Unclear)+".", width)
+		all += "\n" + paragraph("Careful: "+escape(r.Unclear)+".", width)
 	}
 	if !r.SearchedSince.IsZero() {
 		all += "\n" + paragraph("The search for the same action left out the settled operations that have no request, "+
@@ -180,7 +184,7 @@ func sameActionRemark(r approvals.Review, width int) string {
 	for _, same := range r.SameAction {
 		line := minute(same.At) + "  " + describeSame(same)
 		if same.Reason != "" {
-			line += spelling.Reveal(fmt.Sprintf(": %q", shorten(spelling.Prose(same.Reason), longestListed)))
+			line += escape(fmt.Sprintf(": %q", shorten(spelling.Prose(same.Reason), longestListed)))
 		}
 		remark += foldWords("  ", "    ", line, width)
 	}
@@ -195,22 +199,6 @@ func describeSame(same admin.SameAction) string {
 }
 
 func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
-
-// paragraph breaks Pawl's own text between words.
-func paragraph(s string, width int) (lines string) {
-	line := ""
-	for word := range strings.FieldsSeq(s) {
-		if line != "" && columnsOf(line+" "+word) > width {
-			lines += line + "\n"
-			line = " " // the next word adds a second space
-		}
-		if line != "" {
-			line += " "
-		}
-		line += word
-	}
-	return lines + line + "\n"
-}
 
 // passage is a string that is shown apart from its field, as lines.
 type passage struct{ place, text string }
@@ -241,7 +229,7 @@ func passagesOf(r approvals.Review) (_ approvals.Review, passages []passage) {
 		if err != nil || isName || len(s) <= longestInline && !strings.Contains(string(s), "\n") {
 			continue
 		}
-		place := shorten(spelling.Reveal(string(details.StackPointer())), longestListed)
+		place := shorten(escape(string(details.StackPointer())), longestListed)
 		passages = append(passages, passage{place: "details" + place, text: string(s)})
 		end := int(details.InputOffset())
 		short = append(short, r.Details[copied:end-len(quoted)]...)
@@ -281,55 +269,9 @@ func numbered(passages []passage, width int) string {
 // revealLine also shows a space at the end. Tabs are too common in files for their number, so they become arrows.
 func revealLine(line string) string {
 	line, endsWithSpace := strings.CutSuffix(line, " ")
-	line = spelling.Reveal(strings.ReplaceAll(line, "\t", "→   "))
+	line = escape(strings.ReplaceAll(line, "\t", "→   "))
 	if endsWithSpace {
 		line += "[U+0020]"
 	}
 	return line
-}
-
-// fold breaks s into lines that fit a width, because the terminal would continue a long one in its first column.
-// The first line begins with first, and each other one with next.
-func fold(first, next, s string, width int) string {
-	var b strings.Builder
-	b.WriteString(first)
-	column, empty := len(first), true
-	for _, r := range s {
-		columns := columnsOf(string(r))
-		if column+columns > width && !empty {
-			b.WriteString("\n" + next)
-			column = len(next)
-		}
-		b.WriteRune(r)
-		column += columns
-		empty = false
-	}
-	return b.String() + "\n"
-}
-
-// foldWords is like fold, but breaks inside a word only if the word is longer than a line.
-func foldWords(first, next, s string, width int) (lines string) {
-	words := strings.Split(s, " ")
-	line := words[0]
-	for _, word := range words[1:] {
-		if len(first)+columnsOf(line+" "+word) <= width {
-			line += " " + word
-			continue
-		}
-		lines += fold(first, next, line, width)
-		first = next
-		line = word
-	}
-	return lines + fold(first, next, line, width)
-}
-
-// columnsOf returns the most columns that s can take. Terminals disagree about which characters are wide.
-func columnsOf(s string) (columns int) {
-	for _, r := range s {
-		columns++
-		if r >= utf8.RuneSelf {
-			columns++
-		}
-	}
-	return columns
 }

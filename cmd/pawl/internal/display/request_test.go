@@ -1,4 +1,4 @@
-package main
+package display
 
 import (
 	"encoding/json"
@@ -68,7 +68,7 @@ func TestAskersTextNeverBeginsALine(t *testing.T) {
 func TestListCutsDetails(t *testing.T) {
 	r := writing(t, strings.Repeat("é", 60_000))
 	r.CanceledAt = time.Unix(1, 0)
-	list := table(listRows([]approvals.Review{r}))
+	list := listRows([]approvals.Review{r}).String()
 	wantParts(t, list, "waiting (canceled; a yes still runs it)", "éé…\n")
 	if len(list) > 1000 {
 		t.Errorf("the list has %d bytes", len(list))

@@ -1,0 +1,122 @@
+package display
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+)
+
+// Check returns the report of pawl check. backlog is nil if it wasn't counted.
+func Check(report server.Report, backlog *access.Backlog) Table {
+	rows := factRows(report.Facts)
+	if backlog != nil {
+		rows = append(rows, backlogRows(*backlog)...)
+	}
+	if report.Survey != nil {
+		rows = append(rows, surveyRows(*report.Survey)...)
+	}
+	return rows
+}
+
+func factRows(f driver.Facts) Table {
+	rows := Table{{"guarantee", cmp.Or(f.Guarantee, "none")}}
+	for _, list := range []struct {
+		name  string
+		texts []string
+	}{{"PROBLEM", f.Problems}, {"warning", f.Warnings}, {"setting", f.Settings}, {"declared", f.Declared}} {
+		for _, t := range list.texts {
+			rows = append(rows, []any{list.name, t})
+		}
+	}
+	if len(f.Problems) > 0 && f.Unsettled == 0 { // a store with a problem may not have counted
+		return rows
+	}
+	unsettled := fmt.Sprintf("%d; %d wait for a person, and %d are stalled", f.Unsettled, f.Waiting, f.Stalled)
+	if f.Unsettled > 0 {
+		unsettled += "; the oldest is " + formatCell(f.Oldest) + " old"
+	}
+	return append(rows, []any{"unsettled", unsettled})
+}
+
+// backlogRows shows nothing for a store whose requests and notices need no attention.
+func backlogRows(b access.Backlog) (rows Table) {
+	if b.Waiting > 0 || b.Expired > 0 {
+		requests := fmt.Sprintf("%d wait for an answer, and %d of these expire soon; %d expired in the last 24 hours",
+			b.Waiting, b.Expiring, b.Expired)
+		if b.Waiting > 0 {
+			requests += "; the oldest has waited for " + formatCell(b.Oldest)
+		}
+		rows = append(rows, []any{"requests", requests})
+	}
+	if b.Undelivered > 0 {
+		rows = append(rows, []any{"notices", fmt.Sprintf("%d undelivered; pawl notices says why", b.Undelivered)})
+	}
+	return rows
+}
+
+// surveyRows shows each rule, and below it, who can answer.
+func surveyRows(s server.Survey) (rows Table) {
+	if len(s.Rules) == 0 {
+		return nil
+	}
+	for _, r := range s.Rules {
+		rows = append(rows, []any{"rule", r.Rule})
+		for _, a := range r.Answerers {
+			rows = append(rows, []any{"  by", whoAnswers(a) + "; " + forTenants(a)})
+		}
+		if !r.CanBeMet {
+			rows = append(rows, []any{"", "this rule can never be met here"})
+		}
+	}
+	return append(rows, []any{"rules", "have the fingerprint " + s.Fingerprint})
+}
+
+func whoAnswers(a server.Answerer) string {
+	switch {
+	case a.Credential != "" && a.Person != "":
+		return fmt.Sprintf("%q, with the credential %q", a.Person, a.Credential)
+	case a.CountsAsOne:
+		return fmt.Sprintf("any name that the credential %q sends, all as one person", a.Credential)
+	case a.Credential != "":
+		return fmt.Sprintf("any name that the credential %q sends", a.Credential)
+	}
+	place := "signed in at " + a.SignIn
+	if a.SignIn == "proxy" {
+		place = "signed in at the console's proxy"
+	}
+	switch {
+	case a.Person == "":
+		return fmt.Sprintf("each member of %s, %s", quotedAll(a.Groups), place)
+	case a.Groups != nil:
+		return fmt.Sprintf("%q as a member of %s, %s", a.Person, quotedAll(a.Groups), place)
+	}
+	return fmt.Sprintf("%q, %s", a.Person, place)
+}
+
+func forTenants(a server.Answerer) string {
+	switch {
+	case a.AnyTenant && a.SignIn != "":
+		return "for their own tenant"
+	case a.AnyTenant:
+		return "for any tenant"
+	case slices.Equal(a.Tenants, []string{""}):
+		return "for requests without a tenant"
+	case len(a.Tenants) == 1:
+		return "for the tenant " + quotedAll(a.Tenants)
+	}
+	return "for the tenants " + quotedAll(a.Tenants)
+}
+
+func quotedAll(names []string) string {
+	var quoted []string
+	for _, name := range names {
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	return strings.Join(quoted, " and ")
+}

@@ -1,0 +1,114 @@
+package display
+
+import (
+	"fmt"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/jwtgrant"
+)
+
+// Scripts read these tables by column, so don't reorder or remove columns.
+
+// Operations returns the table of pawl operations.
+func Operations(page api.OperationList) Table {
+	rows := Table{{"ID", "STATUS", "KIND", "GRANT OR KEY", "FOR", "CREATED"}}
+	for _, o := range page.Operations {
+		rows = append(rows, []any{o.ID, o.Status, o.Kind, o.Grant + o.Key, o.Principal, o.CreatedAt})
+	}
+	return rows.withNextPage(page.Next)
+}
+
+// Events returns the history of an operation or of a request.
+func Events(events []admin.Event) Table {
+	rows := Table{{"AT", "WHAT", "SOURCE", "OUTCOME", "EFFECT", "REASON"}}
+	for _, e := range events {
+		if e.Own {
+			e.Source += " (own request)"
+		}
+		rows = append(rows, []any{e.At, e.What, e.Source, e.Outcome, e.Effect, e.Reason})
+	}
+	return rows
+}
+
+// Grants returns the table of pawl grants.
+func Grants(page api.GrantList) Table {
+	rows := Table{{"GRANT", "STATUS", "KIND", "FOR", "TENANT", "APPROVED BY", "EXPIRES"}}
+	for _, g := range page.Grants {
+		rows = append(rows, []any{g.ID, g.Status, g.Kind, g.Principal, g.Tenant, g.ApprovedBy, g.ExpiresAt})
+	}
+	return rows.withNextPage(page.Next)
+}
+
+// AuditLog returns the table of pawl admin-log.
+func AuditLog(page api.AdminLog) Table {
+	rows := Table{{"AT", "WHAT", "BY", "KIND", "OPERATION OR CHANGE"}}
+	for _, e := range page.Entries {
+		rows = append(rows, []any{e.At, e.What, e.By, e.Kind, e.OperationID + e.Change})
+	}
+	return rows.withNextPage(page.Next)
+}
+
+// Notifications returns the table of pawl notices.
+func Notifications(list []driver.Notice) Table {
+	rows := Table{{"EVENT", "OPERATION", "KIND", "ATTEMPTS", "NEXT ATTEMPT", "PROBLEM"}}
+	for _, n := range list {
+		rows = append(rows, []any{n.Event, n.Operation.ID, n.Operation.Intent.Kind, n.Attempts, n.DueAt, n.Problem})
+	}
+	return rows
+}
+
+// SigningKeys returns the table of pawl keys.
+func SigningKeys(keys []jwtgrant.Key) Table {
+	rows := Table{{"KEY", "STATE", "SINCE"}}
+	for _, k := range keys {
+		rows = append(rows, []any{k.ID, k.State, k.Since})
+	}
+	return rows
+}
+
+// Voided returns the table of pawl void: the open requests that a user had approved.
+func Voided(user string, requests []approvals.Review) Table {
+	if len(requests) == 0 {
+		return Table{{fmt.Sprintf("No open request has a yes of %q. pawl approvals ID shows who has answered.", user)}}
+	}
+	rows := Table{{"ID", "TENANT", "STATUS", "THE YES"}}
+	for _, r := range requests {
+		effect := "is void"
+		if r.Status != rules.RequestWaiting {
+			effect = "has decided already; until the action starts, pawl revoke stops it"
+		}
+		rows = append(rows, []any{r.ID, r.Tenant, r.Status, effect})
+	}
+	return rows
+}
+
+// Benchmark returns the report of pawl bench.
+func Benchmark(report bench.Report) Table {
+	rows := Table{{"CALLERS", "OPERATIONS/S", "P50", "P99"}}
+	for _, r := range report.Rates {
+		rows = append(rows, []any{r.Callers, r.Rate, fmt.Sprintf("%.2f ms", r.P50), fmt.Sprintf("%.2f ms", r.P99)})
+	}
+	const once = "Each of %d operations was performed once, even if all callers sent the same request."
+	return append(rows, nil, []any{report.Alone}, []any{report.Together}, []any{fmt.Sprintf(once, report.Operations)})
+}
+
+// ProviderTest returns the report of pawl provider test.
+func ProviderTest(sections []providerfile.Section) Table {
+	var rows Table
+	for i, section := range sections {
+		if i > 0 {
+			rows = append(rows, nil)
+		}
+		rows = append(rows, []any{section.Title})
+		for _, line := range section.Lines {
+			rows = append(rows, []any{"  " + line})
+		}
+	}
+	return rows
+}
