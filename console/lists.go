@@ -42,6 +42,9 @@ type listPage struct {
 
 // query reads the filters of a list. Days are those of the reader's zone.
 func (v *visit) query() (q access.Query, err error) {
+	if err := v.rejectRepeatedFilters(); err != nil {
+		return q, err
+	}
 	day := func(name string, add int) time.Time {
 		if v.Value(name) == "" {
 			return time.Time{}
@@ -65,6 +68,18 @@ func (v *visit) query() (q access.Query, err error) {
 		err = invalid("this link to a later page has expired; start at the first page")
 	}
 	return q, err
+}
+
+// rejectRepeatedFilters returns an error if a query parameter has several values, because the list would ignore all but
+// the first.
+func (v *visit) rejectRepeatedFilters() error {
+	values := v.r.URL.Query()
+	for name := range values {
+		if api.CheckSingleValue(values, name) != nil {
+			return invalid("each filter can have only one value")
+		}
+	}
+	return nil
 }
 
 // sealCursor hides a cursor, because it can name a row that the person may not see.

@@ -60,6 +60,9 @@ func (l requestList) Askers() map[string]string {
 
 // requestFilter reads the search and the filters of a list of requests. A request's page has those of the list that led to it.
 func (v *visit) requestFilter() (approvals.Filter, error) {
+	if err := v.rejectRepeatedFilters(); err != nil {
+		return approvals.Filter{}, err
+	}
 	f := approvals.Filter{Order: approvals.ByExpiry, Search: v.Value("q"), For: v.Value("for"), Limit: requestRows}
 	if kind := v.Value("kind"); kind != "" {
 		f.Kinds = []string{kind}
