@@ -5,7 +5,6 @@ import (
 	"html"
 	"html/template"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -66,29 +65,23 @@ func (v *visit) Amount(r review) template.HTML {
 
 // RuleOf returns a request's rule. If the sentence formats the rule's amount as cents, the limit gets the same format.
 func (v *visit) RuleOf(r approvals.Review) string {
-	start := r.Kind + " up to "
-	rest, limited := strings.CutPrefix(r.Rule, start)
-	limit, needs, complete := strings.Cut(rest, ": ")
-	if !limited || !complete || r.Amount == "" {
+	limit, ok := v.session.LimitOf(r)
+	if !ok || r.Amount == "" {
 		return r.Rule
 	}
-	// A review doesn't name the field that the rule read. That field is certain only if no other one has its value.
 	fields := fieldsOf(string(r.Details))
-	read := slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return f.Value != r.Amount })
-	if len(read) != 1 {
-		return r.Rule
-	}
-	number, currency, _ := strings.Cut(limit, " ")
 	for _, name := range placeholder.FindAllString(v.c.options.Sentences[r.Kind], -1) {
 		name = strings.Trim(name, "{}")
 		f, ok := parseAmountFormat(name)
-		if !ok || !f.minor || f.amount != read[0].Name {
+		if !ok || !f.minor || f.amount != limit.Field {
 			continue
 		}
-		asked, _ := amountOf(name, fields)
-		sameCurrency := strings.EqualFold(currency, asked.Currency) || currency == "" && fixedCurrency.MatchString(f.currency)
-		if most := f.format(number, asked.Currency); asked.Formatted && sameCurrency && most.Formatted {
-			return start + most.Number + " " + most.Currency + ": " + needs
+		requested, _ := amountOf(name, fields)
+		sameCurrency := strings.EqualFold(limit.Currency, requested.Currency) ||
+			limit.Currency == "" && fixedCurrency.MatchString(f.currency)
+		formatted := f.format(limit.Amount, requested.Currency)
+		if requested.Formatted && sameCurrency && formatted.Formatted {
+			return limit.DescribeRule(formatted.Number + " " + formatted.Currency)
 		}
 	}
 	return r.Rule

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
@@ -124,7 +123,7 @@ func reportLine(e admin.Event) line {
 		l.Who, l.Text = "", "A worker "+l.Text
 	}
 	switch {
-	case strings.HasPrefix(e.Effect, "marked"):
+	case rules.EffectMarks(e.Effect):
 		l.Text, l.Tone = l.Text+", which Pawl "+e.Effect, "bad"
 	case beginsConflict(e):
 		l.Tone = "bad"
@@ -138,7 +137,7 @@ func reportLine(e admin.Event) line {
 
 func beginsConflict(e admin.Event) bool {
 	return e.What == "observation" && e.Effect == "applied" && e.Outcome == "succeeded" &&
-		(strings.HasPrefix(e.Reason, "another intent") || strings.HasPrefix(e.Reason, "another caller"))
+		rules.IsMismatch(e.Reason)
 }
 
 // phaseAfter returns the phase that an event begins, or the zero value.

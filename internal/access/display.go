@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
 )
@@ -18,4 +19,12 @@ func (s *Session) Now(ctx context.Context) (time.Time, error) { return s.now(ctx
 // NameOf returns what the list of people calls the caller of a row that the session has read, or else its principal.
 func (s *Session) NameOf(c driver.Caller) string {
 	return cmp.Or(s.gates.people().DisplayName(c, ""), c.Principal)
+}
+
+// LimitOf returns the amount limit of a request's rule, or false if it has none or isn't known.
+func (s *Session) LimitOf(r approvals.Review) (desk.Limit, bool) {
+	if s.gates.desk == nil {
+		return desk.Limit{}, false
+	}
+	return s.gates.desk.LimitOf(r.Rule)
 }

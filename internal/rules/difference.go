@@ -25,6 +25,11 @@ func mismatch(o driver.Operation, ob Observation, sameIntent bool, other otherCa
 	return strings.Join(lines, "\n")
 }
 
+// IsMismatch reports whether a log entry's reason is that of an observation of another intent or caller.
+func IsMismatch(reason string) bool {
+	return strings.HasPrefix(reason, anotherIntent) || strings.HasPrefix(reason, anotherCaller)
+}
+
 // splitMismatch returns how the caller of an observed success differs, and the line about its intent.
 func splitMismatch(e driver.Entry) (caller, intent string) {
 	if e.Type != "observation" || e.Outcome != OutcomeSucceeded.String() {

@@ -3,11 +3,12 @@ package rules
 import (
 	"crypto/sha256"
 	"fmt"
+	"strings"
 )
 
 // The formats in this file are frozen. They are stored, and released instances on the same store parse them.
 
-// Effects of an outcome, as the log stores them. The console looks for the word "marked" at the start.
+// Effects of an outcome, as the log stores them. Each one that marks the operation starts with "marked".
 const (
 	applied   = "applied"
 	logged    = "logged"
@@ -63,3 +64,6 @@ const noOutcomeYet = "the provider has no final outcome yet"
 
 // CredentialsAdvice is in the reason of an operation whose last attempt failed because of the provider's credentials.
 const CredentialsAdvice = "; an operator must correct the credentials, which needs no restart"
+
+// EffectMarks reports whether a log entry's effect is one that marks the operation as a possible duplicate.
+func EffectMarks(effect string) bool { return strings.HasPrefix(effect, "marked") }

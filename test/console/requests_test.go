@@ -174,9 +174,9 @@ func TestLimitInTheSentencesFormat(t *testing.T) {
 	s := newSite(t)
 	bob := s.signIn("bob")
 	for name, c := range map[string]struct{ details, want string }{
-		"certain":   {details: `{"amount":7200,"currency":"eur","order":"A-1"}`, want: "card.refund up to 500.00 EUR: 1 person"},
-		"uncertain": {details: `{"amount":7200,"currency":"eur","order":7200}`, want: "card.refund up to 50000 eur: 1 person"},
-		"above":     {details: `{"amount":72000,"currency":"eur","order":"A-1"}`, want: "card.refund: 2 people"},
+		"within":     {details: `{"amount":7200,"currency":"eur","order":"A-1"}`, want: "card.refund up to 500.00 EUR: 1 person"},
+		"same-value": {details: `{"amount":7200,"currency":"eur","order":7200}`, want: "card.refund up to 500.00 EUR: 1 person"},
+		"above":      {details: `{"amount":72000,"currency":"eur","order":"A-1"}`, want: "card.refund: 2 people"},
 	} {
 		s.ask("alice", name, api.Intent{Kind: "card.refund", Details: []byte(c.details)}, "")
 		bob.get("requests/"+s.ids[name]).says(200, c.want)
