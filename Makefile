@@ -33,9 +33,10 @@ test: setup check platforms demo race race-selection rest generated routers libr
 setup: ## get the servers and tools that the tests need and this machine lacks
 	test/setup
 
-check: ## format, vet, staticcheck, the rules of internal/testkit/archtest, and the HTTP API's document
+check: ## format, vet (also bench/), staticcheck, the rules of internal/testkit/archtest, and the HTTP API's document
 	$(TOOL) gofumpt -d .
 	go vet ./...
+	go vet -C bench . ./testdata/rates ./testdata/shop
 	$(TOOL) staticcheck ./...
 	go test ./internal/testkit/archtest
 	go tool -modfile=tools/api/go.mod oasdiff validate --fail-on INFO --allow-external-refs=false service/openapi.yaml

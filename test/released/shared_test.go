@@ -8,8 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/pawl-go/pawl/internal/testkit/mongotest"
-	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
@@ -25,21 +24,16 @@ func (v versions) testStores(t *testing.T) {
 	current := programs{pawl: v.current, shop: releasedtest.BuildProgram(t, root, filepath.Dir(shop), "shop")}
 	t.Run("mongodb", func(t *testing.T) {
 		t.Parallel()
-		v.shareStore(t, released, current, mongoStore(t))
+		v.shareStore(t, released, current, enginetest.MongoDB.NewURL(t))
 	})
 	t.Run("postgres", func(t *testing.T) {
 		t.Parallel()
-		v.shareStore(t, released, current, pgtest.Start(t, pgtest.Newest(t), nil).Database(t))
+		v.shareStore(t, released, current, enginetest.Postgres.NewURL(t))
 	})
 	t.Run("sqlite", func(t *testing.T) {
 		t.Parallel()
 		v.shareStore(t, released, current, "sqlite:pawl.db")
 	})
-}
-
-// mongoStore starts MongoDB, and returns the address of an empty database.
-func mongoStore(t *testing.T) string {
-	return mongotest.URI(mongotest.Lab{TB: t}.Set("set", 1).Members[0])
 }
 
 // shareStore upgrades a store that only the released version has written. Then the servers of both versions run, and

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
@@ -23,7 +24,7 @@ const (
 // Each action must have one owner [A2] and keep its result [A8], and only a 503 may require a retry.
 func (v versions) testSideBySide(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { v.upgrade(t, "sqlite:pawl.db") })
-	t.Run("postgres", func(t *testing.T) { v.upgrade(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t)) })
+	t.Run("postgres", func(t *testing.T) { v.upgrade(t, enginetest.Postgres.NewURL(t)) })
 	if needtest.Long() {
 		t.Run("pgbouncer", func(t *testing.T) {
 			server := pgtest.Start(t, pgtest.Newest(t), nil)
@@ -31,7 +32,7 @@ func (v versions) testSideBySide(t *testing.T) {
 		})
 	}
 	if v.release != releasedtest.First {
-		t.Run("mongodb", func(t *testing.T) { v.upgrade(t, mongoStore(t)) })
+		t.Run("mongodb", func(t *testing.T) { v.upgrade(t, enginetest.MongoDB.NewURL(t)) })
 	}
 }
 

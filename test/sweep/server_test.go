@@ -1,10 +1,7 @@
 package sweep
 
 import (
-	"bufio"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+	"github.com/pawl-go/pawl/internal/testkit/servetest"
 )
 
 const (
@@ -108,26 +106,7 @@ func (s *server) serve(t *testing.T) {
 	if out, err := command("migrate").CombinedOutput(); err != nil {
 		t.Fatalf("pawl migrate: %v\n%s", err, out)
 	}
-	process := command("serve")
-	log, err := process.StderrPipe()
-	check(t, err)
-	check(t, process.Start())
-	var reading sync.WaitGroup
-	t.Cleanup(func() {
-		reading.Wait()
-		_ = process.Wait() // the end of the test's context kills it
-	})
-	var ready struct{ URL string }
-	var output []string
-	for lines := bufio.NewScanner(log); ready.URL == ""; {
-		if !lines.Scan() {
-			t.Fatalf("the server didn't start: %q", output)
-		}
-		output = append(output, lines.Text())
-		_ = json.Unmarshal(lines.Bytes(), &ready) // a warning can come first
-	}
-	reading.Go(func() { _, _ = io.Copy(io.Discard, log) })
-	s.url = ready.URL
+	s.url = servetest.Start(t, command("serve")).URL
 }
 
 // ledger is the counting provider: a file in the run's directory, with one line per call. It ignores idempotency keys.
