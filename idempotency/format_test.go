@@ -11,16 +11,10 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
 // The values in this file are those of the released versions. If a test fails, change the code, not the value.
-
-func frozen(t *testing.T, got, want string) {
-	t.Helper()
-	if got != want {
-		t.Errorf("got %+q, want %+q", got, want)
-	}
-}
 
 // intentOf returns the intent of a request under the default fingerprint.
 func intentOf(fingerprint func(...string) [32]byte, method, target string, body []byte) (driver.Intent, error) {
@@ -37,13 +31,13 @@ func TestFormatOfIntent(t *testing.T) {
 	}
 	got, err := intentOf(fingerprint, "POST", "/orders/\xff?secret=1", []byte("book"))
 	must(t, err)
-	frozen(t, got.Kind, "http.request")
-	frozen(t, got.Details, `{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
+	formattest.Frozen(t, got.Kind, "http.request")
+	formattest.Frozen(t, got.Details, `{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
 
 	got, err = intentOf(fingerprint, "PUT", "/"+strings.Repeat("x", 2000), nil)
 	must(t, err)
 	_, shown, _ := strings.Cut(got.Details, ",")
-	frozen(t, shown, `"request":"PUT /`+strings.Repeat("x", 995)+`"}`)
+	formattest.Frozen(t, shown, `"request":"PUT /`+strings.Repeat("x", 995)+`"}`)
 }
 
 func TestFormatOfResponse(t *testing.T) {
@@ -60,8 +54,8 @@ func TestFormatOfResponse(t *testing.T) {
 	const kept = "HTTP 201\nset\t\"Location\"\t\"/caf\u00e9\\t\\\"\\xff\"\n" +
 		"add\t\"Set-Cookie\"\t\"a=1\"\t\"b=2\"\nremove\t\"Server\"\n\n" +
 		"set\t\"Checksum\"\t\"1\"\n\nmade\n\n\x00"
-	frozen(t, string(r.encode()), kept)
-	frozen(t, string(r.statusLine()), "HTTP 201\n")
+	formattest.Frozen(t, string(r.encode()), kept)
+	formattest.Frozen(t, string(r.statusLine()), "HTTP 201\n")
 
 	// Go's Unicode tables decide whether a character is escaped, so both spellings must mean the same.
 	for _, result := range []string{kept, strings.Replace(kept, "\u00e9", `\u00e9`, 1)} {
@@ -90,6 +84,6 @@ func TestFormatOfFingerprints(t *testing.T) {
 		sum, err := Canonical(r)
 		must(t, err)
 		name, hash := sum[:len(sum)-sha256.Size], sum[len(sum)-sha256.Size:]
-		frozen(t, fmt.Sprintf("%s%x", name, hash), want)
+		formattest.Frozen(t, fmt.Sprintf("%s%x", name, hash), want)
 	}
 }

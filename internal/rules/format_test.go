@@ -5,20 +5,14 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
 // The values in this file are those of the released versions. If a test fails, change the code, not the value.
 
-func frozen(t *testing.T, got, want string) {
-	t.Helper()
-	if got != want {
-		t.Errorf("got %+q, want %+q", got, want)
-	}
-}
-
 func TestFormatOfLargeResult(t *testing.T) {
 	out := Outcome{Type: OutcomeSucceeded, Result: make([]byte, 100_000)}.Bounded()
-	frozen(t, string(out.Result), `{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
+	formattest.Frozen(t, string(out.Result), `{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
 }
 
 func TestFormatOfDifference(t *testing.T) {
@@ -27,16 +21,16 @@ func TestFormatOfDifference(t *testing.T) {
 	o := driver.Operation{Status: driver.Admitted, Intent: approved}
 	ob := Observation{Intent: reported, Outcome: Outcome{Type: OutcomeSucceeded}}
 	log := Observe(o, ob, false, time.Time{}).Entries
-	frozen(t, log[0].Reason, `another intent: refund {"amount":"<2>","note":null}`)
-	frozen(t, HistoryReason(log[0]), "another intent")
-	frozen(t, Difference(log).Kind, "refund")
-	frozen(t, Difference(log).Details, `{"amount":"<2>","note":null}`)
+	formattest.Frozen(t, log[0].Reason, `another intent: refund {"amount":"<2>","note":null}`)
+	formattest.Frozen(t, HistoryReason(log[0]), "another intent")
+	formattest.Frozen(t, Difference(log).Kind, "refund")
+	formattest.Frozen(t, Difference(log).Details, `{"amount":"<2>","note":null}`)
 }
 
 func TestFormatOfAnotherCaller(t *testing.T) {
 	ob := Observation{For: ObservedCaller{Tenant: new("acme")}, Outcome: Outcome{Type: OutcomeSucceeded}}
 	log := Observe(driver.Operation{Status: driver.Admitted}, ob, false, time.Time{}).Entries
-	frozen(t, log[0].Reason, "another caller: the tenant is \"acme\", not \"\"\nanother intent")
+	formattest.Frozen(t, log[0].Reason, "another caller: the tenant is \"acme\", not \"\"\nanother intent")
 }
 
 func TestFormatOfEffects(t *testing.T) {
@@ -60,13 +54,13 @@ func TestFormatOfEffects(t *testing.T) {
 	} {
 		o := driver.Operation{Status: c.status, Result: success.Result}
 		log := Observe(o, Observation{Outcome: c.outcome}, !c.otherIntent, time.Time{}).Entries
-		frozen(t, log[0].Type, "observation")
-		frozen(t, log[0].Effect, c.want)
+		formattest.Frozen(t, log[0].Type, "observation")
+		formattest.Frozen(t, log[0].Effect, c.want)
 	}
 }
 
 func TestFormatOfVoid(t *testing.T) {
-	frozen(t, VoidOf("bob", "left"), "the yes of bob is void: left")
+	formattest.Frozen(t, VoidOf("bob", "left"), "the yes of bob is void: left")
 	log := []driver.RequestEntry{
 		{Type: EntryYes, By: "bob"},
 		{Type: EntryYes, By: "bobby"},
@@ -75,16 +69,16 @@ func TestFormatOfVoid(t *testing.T) {
 		{Type: EntryYes, By: "bob"},
 		{Type: EntryVoided, Why: "the yes of bob is void", Rule: "third"},
 	}
-	frozen(t, voidedRule(log, 0)+" "+voidedRule(log, 1)+" "+voidedRule(log, 4), "first second third")
+	formattest.Frozen(t, voidedRule(log, 0)+" "+voidedRule(log, 1)+" "+voidedRule(log, 4), "first second third")
 }
 
 func TestFormatOfAdminLog(t *testing.T) {
-	frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings, "erase release invalidate-grants change-timings")
-	frozen(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
+	formattest.Frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings, "erase release invalidate-grants change-timings")
+	formattest.Frozen(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
 }
 
 func TestFormatOfProviderID(t *testing.T) {
 	const stored = "the provider has no final outcome yet: its status is pending; the provider's ID is re_1"
-	frozen(t, WithProviderID(Pending("its status is pending"), "re_1"), stored)
-	frozen(t, ProviderID(stored), "re_1")
+	formattest.Frozen(t, WithProviderID(Pending("its status is pending"), "re_1"), stored)
+	formattest.Frozen(t, ProviderID(stored), "re_1")
 }

@@ -8,16 +8,10 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
 // The values in this file are those of the released versions. If a test fails, change the code, not the value.
-
-func frozen(t *testing.T, got, want string) {
-	t.Helper()
-	if got != want {
-		t.Errorf("got %+q, want %+q", got, want)
-	}
-}
 
 func TestFormatOfAction(t *testing.T) {
 	h := &Holder{options: Options{Name: "billing", Kind: "mcp.call", Kinds: map[string]string{"credit": "mcp.credit"}}}
@@ -57,9 +51,9 @@ func TestFormatOfAction(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		frozen(t, q.ids(1)[0], c.name)
-		frozen(t, intent.Details, c.details)
-		frozen(t, q.ids(12)[0], c.name+"/12")
+		formattest.Frozen(t, q.ids(1)[0], c.name)
+		formattest.Frozen(t, intent.Details, c.details)
+		formattest.Frozen(t, q.ids(12)[0], c.name+"/12")
 		name, number := splitRequestID(c.name + "/12")
 		if name != c.name || number != 12 {
 			t.Errorf("%s/12 is read as %s and %d", c.name, name, number)
@@ -73,8 +67,8 @@ func TestFormatOfWhy(t *testing.T) {
 		AskedAt: time.Date(2026, 3, 4, 6, 7, 8, 9, time.FixedZone("", 3600)),
 		Why:     whyOf("", "", origin),
 	}
-	frozen(t, r.Why, origin)
-	frozen(t, warningOf(r), "")
+	formattest.Frozen(t, r.Why, origin)
+	formattest.Frozen(t, warningOf(r), "")
 
 	// Each step reads the Why that the step before it wrote.
 	for _, c := range []struct{ id, status, warning string }{
@@ -115,9 +109,9 @@ func TestFormatOfWhy(t *testing.T) {
 		r.Status = c.status
 		warning := warningAfter(r)
 		r.Why = whyOf(warning, "", origin)
-		frozen(t, warningOf(r), c.warning)
-		frozen(t, r.Why, warningOf(r)+" "+origin)
-		frozen(t, whyOf(warning, "", ""), warningOf(r))
+		formattest.Frozen(t, warningOf(r), c.warning)
+		formattest.Frozen(t, r.Why, warningOf(r)+" "+origin)
+		formattest.Frozen(t, whyOf(warning, "", ""), warningOf(r))
 		if !isFrom(r, origin) || isFrom(r, "Asked through pawl mcp (headers ffffffff).") {
 			t.Errorf("the origin of %q is read wrongly", r.Why)
 		}

@@ -5,25 +5,20 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
 // The values in this file are those of the released versions. If a test fails, change the code, not the value.
 
-func frozen(t *testing.T, got, want string) {
-	t.Helper()
-	if got != want {
-		t.Errorf("got %+q, want %+q", got, want)
-	}
-}
-
 func TestFormatOfURL(t *testing.T) {
 	name, origin := Target{URL: "https://mcp.example:8443/caf\u00e9?a=1"}.Identify()
-	frozen(t, name, "mcp.example-e20444d5")
-	frozen(t, origin, "Asked through pawl mcp (headers 52133ddf).")
+	formattest.Frozen(t, name, "mcp.example-e20444d5")
+	formattest.Frozen(t, origin, "Asked through pawl mcp (headers 52133ddf).")
 
 	header := http.Header{"X-Team": {"b", "\u00e9"}, "Authorization": {`Bearer "1"`}}
 	_, origin = Target{URL: "https://mcp.example", Header: header}.Identify()
-	frozen(t, origin, "Asked through pawl mcp (headers 25334e50).")
+	formattest.Frozen(t, origin, "Asked through pawl mcp (headers 25334e50).")
 }
 
 func TestFormatOfCommand(t *testing.T) {
@@ -35,12 +30,12 @@ func TestFormatOfCommand(t *testing.T) {
 		{command: "node --inspect billing.js", name: "node-91ccbdf1"},
 	} {
 		name, origin := identifyCommand(strings.Fields(c.command), "/srv/caf\u00e9", variables)
-		frozen(t, name, c.name)
-		frozen(t, origin, "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
+		formattest.Frozen(t, name, c.name)
+		formattest.Frozen(t, origin, "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
 	}
 
 	_, origin := identifyCommand([]string{"billing"}, "/\xff"+strings.Repeat("\u00e9", 200), nil)
-	frozen(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1), "Asked through pawl mcp in /?* (environment 4f53cda1).")
+	formattest.Frozen(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1), "Asked through pawl mcp in /?* (environment 4f53cda1).")
 }
 
 func originWith(variables ...string) string {
@@ -55,7 +50,7 @@ func TestOriginSurvivesARestart(t *testing.T) {
 		GNOME_TERMINAL_SCREEN GNOME_TERMINAL_SERVICE KONSOLE_DBUS_SERVICE KONSOLE_DBUS_SESSION KONSOLE_DBUS_WINDOW
 		SHELL_SESSION_ID KITTY_WINDOW_ID KITTY_PID WEZTERM_PANE ALACRITTY_WINDOW_ID`
 	for name := range strings.FieldsSeq(names) {
-		frozen(t, originWith(name+"=1"), "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
+		formattest.Frozen(t, originWith(name+"=1"), "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
 	}
 }
 
@@ -72,9 +67,9 @@ func TestOriginHasAllThatCanSelectAnAccount(t *testing.T) {
 func TestOriginHasThePathWithoutTheFoldersOfCodex(t *testing.T) {
 	path := func(folders ...string) string { return "PATH=" + strings.Join(folders, string(os.PathListSeparator)) }
 	const codex = "/ann/.codex/tmp/arg0-linux/codex-arg0"
-	frozen(t, originWith(path(codex+"i9o7kL", "/opt", codex+"vNcViS", "/bin")), originWith(path("/opt", "/bin")))
+	formattest.Frozen(t, originWith(path(codex+"i9o7kL", "/opt", codex+"vNcViS", "/bin")), originWith(path("/opt", "/bin")))
 
 	for _, kept := range []string{path(codex+"i9o7kL/live", "/bin"), path("/codex-arg0live", "/bin"), path("", "/bin", ""), "PATH="} {
-		frozen(t, strings.Join(lasting([]string{kept}), " "), kept)
+		formattest.Frozen(t, strings.Join(lasting([]string{kept}), " "), kept)
 	}
 }
