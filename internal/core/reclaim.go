@@ -72,7 +72,5 @@ func (g *Gate) findUntilClose(id driver.OperationID) (driver.Known, error) {
 	if ctx.Err() != nil {
 		ctx, limit = context.WithoutCancel(ctx), lastChance
 	}
-	ctx, cancel := context.WithTimeout(wait.WithPriority(ctx), limit)
-	defer cancel()
-	return g.store.Find(ctx, id)
+	return g.findWithin(wait.WithPriority(ctx), id, limit)
 }

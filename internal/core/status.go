@@ -29,9 +29,7 @@ func (g *Gate) lookAt(ctx context.Context, r Request, limit time.Duration) (driv
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	k, err := g.store.Find(ctx, t.ID)
+	k, err := g.findWithin(ctx, t.ID, limit)
 	if err != nil {
 		return driver.Operation{}, err
 	}
