@@ -385,8 +385,18 @@ func (d *Desk) count(ctx context.Context, s selection, visit func(driver.Known))
 	return counts, nil
 }
 
-// each calls visit for all requests of a filter that are within the desk's limits, the newest first.
+// each is like eachInStore, but skips the requests that are outside the gate's limits.
 func (d *Desk) each(ctx context.Context, filter driver.RequestFilter, visit func(driver.Known) error) error {
+	return d.eachInStore(ctx, filter, func(k driver.Known) error {
+		if !d.within(k.Request) {
+			return nil
+		}
+		return visit(k)
+	})
+}
+
+// eachInStore calls visit for all requests that match a filter, newest first. It works without a gate.
+func (d *Desk) eachInStore(ctx context.Context, filter driver.RequestFilter, visit func(driver.Known) error) error {
 	filter.Limit = storePage
 	for {
 		reading, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
@@ -396,9 +406,6 @@ func (d *Desk) each(ctx context.Context, filter driver.RequestFilter, visit func
 			return err
 		}
 		for _, k := range page.Items {
-			if !d.within(k.Request) {
-				continue
-			}
 			if err := visit(k); err != nil {
 				return err
 			}

@@ -75,20 +75,5 @@ func (n Notices) takePending(ctx context.Context, limit int) ([]driver.Operation
 
 // eachWaiting calls visit for the pending requests of all tenants.
 func (n Notices) eachWaiting(ctx context.Context, visit func(driver.Known) error) error {
-	filter := driver.RequestFilter{Stage: driver.StageWaiting}
-	for {
-		page, err := n.desk.store.Requests(ctx, filter)
-		if err != nil {
-			return err
-		}
-		for _, k := range page.Items {
-			if err := visit(k); err != nil {
-				return err
-			}
-		}
-		if page.Next == "" {
-			return nil
-		}
-		filter.Cursor = page.Next
-	}
+	return n.desk.eachInStore(ctx, driver.RequestFilter{Stage: driver.StageWaiting}, visit)
 }

@@ -1,7 +1,6 @@
 package desk
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -81,7 +80,7 @@ func (w *warning) add(k driver.Known, a action) {
 // choose returns the rows to show. It takes the newest of each sort in turn, so that an asker can't push a denial or a
 // success out of the warning with many new requests.
 func choose(rows []driver.Match) (chosen []driver.OperationID) {
-	slices.SortFunc(rows, func(a, b driver.Match) int { return cmp.Or(b.At.Compare(a.At), bytes.Compare(b.ID[:], a.ID[:])) })
+	slices.SortFunc(rows, func(a, b driver.Match) int { return rules.NewestFirst(a.Position, b.Position) })
 	type sort struct {
 		status driver.Status
 		lapsed bool // revoked, but not by a person who decides
