@@ -128,7 +128,7 @@ var wrongStores = []wrong{
 	{"approvals: all rules share a limit", "&& rules.SameRule(q, step.Request)", "&& rules.SameRule(q, q)", "only the requests of one rule"},
 	{"approvals: a kind's rules share a limit", "&& LastAskedRule(a) == LastAskedRule(b)", "", "only the requests of one rule"},
 	{"approvals: the first rule counts", "slices.Backward(q.Log)", "slices.All(q.Log)", "only the requests of one rule"},
-	{"approvals: an answer's rule counts", "e.Type == EntryAsked", "true", "only the requests of one rule"},
+	{"approvals: an answer's rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[len(a.Log)-1].Rule == b.Log[len(b.Log)-1].Rule", "only the requests of one rule"},
 
 	{"counts: counts, then writes", "s.counts[p.Count] = append(", pause + "s.counts[p.Count] = append(", "many callers take"},
 	{"counts: one place too many", "len(places) >= p.Most", "len(places) > p.Most", "many callers take"},
@@ -185,6 +185,14 @@ func TestSuiteCatchesWrongStores(t *testing.T) {
 	}
 }
 
+// importedSource declares what the copied files of package rules use from its other files.
+const importedSource = `package memstore
+
+import "github.com/pawl-go/pawl/internal/rules"
+
+var LastAskedRule = rules.LastAskedRule
+`
+
 // overlay writes the wrong stores to dir, each with its copy of memstore's test, and returns the name of a
 // file that makes the go command see them below this package.
 func overlay(t *testing.T, dir string) string {
@@ -194,7 +202,7 @@ func overlay(t *testing.T, dir string) string {
 	}
 	sources = append(sources, "../internal/rules/terms.go", "../internal/rules/count.go", "../internal/rules/forgetting.go")
 	ownRules := strings.NewReplacer("package rules", "package memstore", "rules.FailedTerm(", "FailedTerm(",
-		"rules.CheckPlace(", "CheckPlace(", "rules.ForgetAt(", "ForgetAt(", "== EntryAsked", `== "asked"`,
+		"rules.CheckPlace(", "CheckPlace(", "rules.ForgetAt(", "ForgetAt(",
 		"rules.SameRule(", "rules.MostPlaces > 0 && SameRule(") // the file must still use its import
 	here, err := filepath.Abs("wrong")
 	if err != nil {
@@ -210,6 +218,7 @@ func overlay(t *testing.T, dir string) string {
 	}
 	for i, w := range wrongStores {
 		write(fmt.Sprintf("wrong%d/pause.go", i), pauseSource)
+		write(fmt.Sprintf("wrong%d/imported.go", i), importedSource)
 		found := 0
 		for _, source := range sources {
 			b, err := os.ReadFile(source)

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"encoding/json"
-	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -36,16 +35,6 @@ func CheckPlace(p driver.Place, storeID [16]byte) error {
 func NotCounting() error {
 	return driver.Errorf(driver.ErrMisconfigured,
 		"versions of Pawl that don't count can still use the store, and no place was taken; restart the instance, or call RequireCounting")
-}
-
-// LastAskedRule returns the rule under which a request was last asked, as its log has it.
-func LastAskedRule(q *driver.Request) string {
-	for _, e := range slices.Backward(q.Log) {
-		if e.Type == EntryAsked {
-			return e.Rule
-		}
-	}
-	return ""
 }
 
 // SameRule reports whether two requests have the same kind, and were last asked under the same rule.

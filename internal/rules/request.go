@@ -125,6 +125,14 @@ func Counts(log []driver.RequestEntry, i int, rule string) bool {
 	return log[i].Type == EntryYes && log[i].Rule == rule && !slices.ContainsFunc(log[i:], func(e driver.RequestEntry) bool { return e.Type == EntryAsked })
 }
 
+// LastAskedRule returns the rule that was recorded when approval was last requested, or "" if the log has no such entry.
+func LastAskedRule(q *driver.Request) string {
+	if current := SinceAsked(q.Log); len(current) > 0 && current[0].Type == EntryAsked {
+		return current[0].Rule
+	}
+	return ""
+}
+
 // SinceAsked returns the end of a log that begins with its last question.
 func SinceAsked(log []driver.RequestEntry) []driver.RequestEntry {
 	for i, e := range slices.Backward(log) {
