@@ -12,6 +12,8 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"github.com/pawl-go/pawl/internal/keyset"
 )
 
 const (
@@ -21,9 +23,6 @@ const (
 
 	signOutCookie = "signed-out"
 	longestCookie = 400 * 24 * time.Hour // that browsers keep
-
-	// leeway is how far the provider's clock may differ, as in jwtauth.
-	leeway = 30 * time.Second
 )
 
 // attempt is one visit to the provider, and travels sealed in the parameter state. Each attempt has its own cookie, with the PKCE
@@ -118,7 +117,7 @@ func (v *visit) finishAttempt(a attempt, verifier string) error {
 	}
 	// A provider can ignore prompt=login, and a person can delete it from the address.
 	asked, known := t.claims["auth_time"].(float64)
-	if known && asked+leeway.Seconds() < float64(v.signedOutAt()) {
+	if known && asked+keyset.ClockLeeway.Seconds() < float64(v.signedOutAt()) {
 		v.noteRefused("after a sign-out, the identity provider didn't ask who the person is")
 		return refused("your organization still has the last person's sign-in; sign out there, and try again")
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/keyset"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
 )
@@ -37,7 +38,7 @@ func personOf(who service.Credential, expiry time.Time, givesRole func(group str
 		Tenant:     who.Caller.Tenant,
 		Generation: who.Caller.Generation,
 		Unverified: who.Unverified,
-		Until:      expiry.Add(leeway).Unix(),
+		Until:      expiry.Add(keyset.ClockLeeway).Unix(),
 	}
 	if len(who.DisplayName) <= longestName { // a longer one would take the room of the groups
 		p.DisplayName = who.DisplayName

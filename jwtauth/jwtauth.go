@@ -31,7 +31,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/go-jose/go-jose/v4/json"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -41,9 +40,6 @@ import (
 	"github.com/pawl-go/pawl/internal/keyset"
 	"github.com/pawl-go/pawl/service"
 )
-
-// leeway is how far the clocks of a provider and of this process may differ.
-const leeway = 30 * time.Second
 
 // largestToken has room for 500 groups whose names have 255 bytes.
 const largestToken = 256 << 10
@@ -161,7 +157,7 @@ func authenticate(ctx context.Context, providers map[string]provider, token stri
 	case standard.Expiry == nil:
 		return none, driver.Errorf(driver.ErrRefused, "the token needs the claim exp")
 	}
-	if err := standard.ValidateWithLeeway(jwt.Expected{}, leeway); err != nil {
+	if err := standard.ValidateWithLeeway(jwt.Expected{}, keyset.ClockLeeway); err != nil {
 		return none, driver.Errorf(driver.ErrRefused, "the token has expired, or isn't valid yet; get a new one, and check the clocks")
 	}
 	if err := p.keys.Verify(ctx, p.Issuer, token, jws); err != nil {

@@ -97,13 +97,25 @@ func allowed(w http.ResponseWriter, name string, l *rate.Limiter) bool {
 	ok := l.Allow()
 	seconds := func(requests float64) int { return int(math.Ceil(requests / float64(l.Limit()))) }
 	left := max(0, l.Tokens())
-	w.Header().Add("RateLimit", fmt.Sprintf("%q;r=%d;t=%d", name, int(left), seconds(float64(l.Burst())-left)))
-	w.Header().Add("RateLimit-Policy", fmt.Sprintf("%q;q=%d;w=%d", name, l.Burst(), seconds(float64(l.Burst()))))
+	burst := float64(l.Burst())
+	addRateLimitHeaders(w, name, rateLimit{
+		remaining:     int(left),
+		resetSeconds:  seconds(burst - left),
+		quota:         l.Burst(),
+		windowSeconds: seconds(burst),
+	})
 	return ok
 }
 
 // allowNone says in the headers that no request is left for now. It is for a token that can't be checked, and so has no quota.
 func allowNone(w http.ResponseWriter) {
-	w.Header().Add("RateLimit", `"requests";r=0;t=1`)
-	w.Header().Add("RateLimit-Policy", `"requests";q=0;w=1`)
+	addRateLimitHeaders(w, "requests", rateLimit{resetSeconds: 1, windowSeconds: 1})
+}
+
+// rateLimit has the parameters of the RateLimit and RateLimit-Policy headers.
+type rateLimit struct{ remaining, resetSeconds, quota, windowSeconds int }
+
+func addRateLimitHeaders(w http.ResponseWriter, name string, l rateLimit) {
+	w.Header().Add("RateLimit", fmt.Sprintf("%q;r=%d;t=%d", name, l.remaining, l.resetSeconds))
+	w.Header().Add("RateLimit-Policy", fmt.Sprintf("%q;q=%d;w=%d", name, l.quota, l.windowSeconds))
 }

@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	strictjson "github.com/go-jose/go-jose/v4/json"
@@ -231,3 +232,6 @@ func (f keyFile) find(_ context.Context, id string) ([]jose.JSONWebKey, error) {
 	set, err := parse(raw)
 	return named(set, id), err
 }
+
+// ClockLeeway is how far an identity provider's clock may differ from this process's clock when a token is verified.
+const ClockLeeway = 30 * time.Second

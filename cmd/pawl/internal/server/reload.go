@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -17,9 +18,6 @@ const (
 	// Other programs renew the files of tokens and certificates. If one was missing for a moment, its access soon returns.
 	rereadAfter        = time.Minute
 	rereadAfterFailure = 5 * time.Second
-
-	// An answer can still be written this long after its token was accepted.
-	longestAnswer = 70 * time.Second
 )
 
 // reloadUntil reads the configuration again after each signal, and its files of tokens and certificates regularly.
@@ -127,6 +125,7 @@ func (p *process) voidLostAnswers(ctx context.Context, present approvers) error 
 	if err != nil {
 		return driver.Errorf(driver.ErrUnavailable, "the answers of people who lost access aren't void yet: %w", err)
 	}
-	p.replaced = slices.DeleteFunc(p.replaced, func(r replacement) bool { return begun.Sub(r.at) > longestAnswer })
+	// A decision can still be written for RequestTimeout after its token was accepted.
+	p.replaced = slices.DeleteFunc(p.replaced, func(r replacement) bool { return begun.Sub(r.at) > api.RequestTimeout })
 	return nil
 }
