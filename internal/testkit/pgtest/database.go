@@ -12,21 +12,20 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// DSN returns the connection string of a role for a database. Neither must exist.
+// DSN returns the connection string for a role and a database. Neither has to exist.
 func (s *Server) DSN(role, database string) string { return dsn(s.dir, role, database) }
 
 func dsn(socketDir, role, database string) string {
 	return fmt.Sprintf("postgres://%s@/%s?host=%s", role, database, url.QueryEscape(socketDir))
 }
 
-// connect opens a session of the superuser. It never waits for a standby, because a test can have
-// stopped that.
+// connect opens a superuser session. Its commits never wait for a standby, because a test may have stopped it.
 func (s *Server) connect(ctx context.Context, database string) (*pgx.Conn, error) {
 	return pgx.Connect(ctx, s.DSN("postgres", database)+"&application_name=pgtest&synchronous_commit=local")
 }
 
 func (s *Server) exec(database, sql string, args ...any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	conn, err := s.connect(ctx, database)
 	if err != nil {
@@ -36,8 +35,8 @@ func (s *Server) exec(database, sql string, args ...any) error {
 	return errors.Join(err, conn.Close(ctx))
 }
 
-// Exec runs a statement as the superuser in the database postgres. It doesn't wait for a standby.
-// Without arguments, there can be several statements.
+// Exec runs a statement as the superuser in the database postgres, without waiting for a standby. If there are
+// no arguments, sql can contain several statements.
 func (s *Server) Exec(tb testing.TB, sql string, args ...any) {
 	tb.Helper()
 	if err := s.exec("postgres", sql, args...); err != nil {
@@ -45,11 +44,12 @@ func (s *Server) Exec(tb testing.TB, sql string, args ...any) {
 	}
 }
 
-// Await runs a query in the database postgres until its one value is true. Each try is a new session.
+// Await repeats a query in the database postgres until it returns true, and fails the test after a minute. Each
+// attempt uses a new session.
 func (s *Server) Await(tb testing.TB, sql string, args ...any) {
 	tb.Helper()
-	err := await(sql, func() (done bool) {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+	err := waitUntil(sql, func() (done bool) {
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if conn, err := s.connect(ctx, "postgres"); err == nil {
 			_ = conn.QueryRow(ctx, sql, args...).Scan(&done)
@@ -62,7 +62,7 @@ func (s *Server) Await(tb testing.TB, sql string, args ...any) {
 	}
 }
 
-// Reload changes a setting of the whole server. It returns when new sessions have it.
+// Reload changes a server-wide setting, and waits until new sessions have the new value.
 func (s *Server) Reload(tb testing.TB, name, value string) {
 	tb.Helper()
 	s.Exec(tb, fmt.Sprintf("ALTER SYSTEM SET %s = '%s'", name, value))
@@ -70,29 +70,30 @@ func (s *Server) Reload(tb testing.TB, name, value string) {
 	s.Await(tb, "SELECT current_setting($1) = $2", name, value)
 }
 
-// Database creates a database for a test, and returns the superuser's connection string for it. words
-// are more words of CREATE DATABASE.
+// Database creates a database that is dropped when the test ends, and returns the superuser's connection string
+// for it. words are appended to CREATE DATABASE.
 func (s *Server) Database(tb testing.TB, words ...string) string {
 	tb.Helper()
-	name := unique()
+	name := uniqueName()
 	s.Exec(tb, "CREATE DATABASE "+name+" TEMPLATE template0 "+strings.Join(words, " "))
-	tb.Cleanup(func() { _ = s.exec("postgres", "DROP DATABASE "+name+" WITH (FORCE)") }) // a stopped server takes it along
+	// The drop fails if the server has stopped, but then the database is deleted with the server's directory.
+	tb.Cleanup(func() { _ = s.exec("postgres", "DROP DATABASE "+name+" WITH (FORCE)") })
 	return s.DSN("postgres", name)
 }
 
-// Role creates a role that can log in, and returns its name. words are more words of CREATE ROLE. The
-// role stays until the server ends.
+// Role creates a role that can log in, and returns its name. words are appended to CREATE ROLE. The role is
+// never dropped.
 func (s *Server) Role(tb testing.TB, words ...string) string {
 	tb.Helper()
-	name := unique()
+	name := uniqueName()
 	s.Exec(tb, "CREATE ROLE "+name+" LOGIN "+strings.Join(words, " "))
 	return name
 }
 
-func unique() string { return "pawl_" + strings.ReplaceAll(uuid.NewString(), "-", "")[:16] }
+func uniqueName() string { return "pawl_" + strings.ReplaceAll(uuid.NewString(), "-", "")[:16] }
 
-// With returns a connection string with another user, if role isn't empty, and with more parameters,
-// such as "options=-c jit=on".
+// With returns dsn with the given parameters, such as "options=-c jit=on". If role isn't empty, it also
+// replaces the user.
 func With(dsn, role string, parameters ...string) string {
 	u, err := url.Parse(dsn)
 	if err != nil {
@@ -106,6 +107,6 @@ func With(dsn, role string, parameters ...string) string {
 		name, value, _ := strings.Cut(p, "=")
 		query.Set(name, value)
 	}
-	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20") // as libpq reads it
+	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20") // libpq doesn't decode "+" as a space
 	return u.String()
 }

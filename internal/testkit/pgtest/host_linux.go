@@ -10,15 +10,15 @@ import (
 	"syscall"
 )
 
-// account returns the user and group that servers run as, and false if that is the present user.
+// serverAccount returns the user and group to run servers as. other is false if that is the current user.
 // PostgreSQL refuses to run as root.
-func account() (uid, gid int, other bool) {
+func serverAccount() (uid, gid int, other bool) {
 	if os.Geteuid() != 0 {
 		return 0, 0, false
 	}
 	u, err := user.Lookup("postgres")
 	if err != nil {
-		u, err = user.LookupId("65534") // the user without any rights
+		u, err = user.LookupId("65534") // nobody
 	}
 	if err != nil {
 		return 0, 0, false
@@ -28,18 +28,19 @@ func account() (uid, gid int, other bool) {
 	return uid, gid, true
 }
 
-// asServer makes a command run as the server's user, out of reach of the terminal's interrupts.
-func asServer(cmd *exec.Cmd) {
+// runAsServerUser makes a command run as the server's user, and in its own session, so that Ctrl-C doesn't
+// reach it.
+func runAsServerUser(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if uid, gid, other := account(); other {
+	if uid, gid, other := serverAccount(); other {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 	}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C"}
 }
 
-// own gives a directory and all that is in it to the server's user.
-func own(dir string) error {
-	uid, gid, other := account()
+// chownToServer recursively makes the server's user the owner of a directory.
+func chownToServer(dir string) error {
+	uid, gid, other := serverAccount()
 	if !other {
 		return nil
 	}
@@ -51,9 +52,9 @@ func own(dir string) error {
 	})
 }
 
-// roomyDir returns a directory in memory if it has enough room, and the usual one otherwise. The data of
-// a killed server survives in both.
-func roomyDir() string {
+// tempRoot returns the parent directory for servers: /dev/shm if it has enough free space, and otherwise /tmp.
+// In both, the data survives when a server is killed.
+func tempRoot() string {
 	const memory, enough = "/dev/shm", 2 << 30
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(memory, &fs); err != nil || fs.Bavail*uint64(fs.Bsize) < enough {

@@ -7,10 +7,10 @@ import (
 	"os/exec"
 )
 
-// setup installs the servers on Linux only, so nothing here is called with effect.
+// test/setup installs the servers only on Linux, so these stubs only have to compile.
 
-func asServer(*exec.Cmd) {}
+func runAsServerUser(*exec.Cmd) {}
 
-func own(string) error { return nil }
+func chownToServer(string) error { return nil }
 
-func roomyDir() string { return os.TempDir() }
+func tempRoot() string { return os.TempDir() }

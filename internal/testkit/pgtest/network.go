@@ -7,25 +7,25 @@ import (
 	"sync"
 )
 
-// Network is a client's way to the server, which a test can disturb. Give Dial to pgx as its DialFunc.
-// The zero value disturbs nothing.
+// A Network injects faults into a client's connections to the server. Use its Dial method as pgx's DialFunc.
+// The zero value injects none.
 type Network struct {
 	mu       sync.Mutex
 	down     bool
-	conns    map[net.Conn]bool // false: silenced
+	conns    map[net.Conn]bool // false if the connection is silenced
 	request  func([]byte) error
 	response func([]byte) error
 }
 
-// Disturb sets functions that get each request before it is sent, and the beginning of each response before
-// the client reads it. They can wait. If one returns an error, the connection is cut. Either can be nil.
+// Disturb sets hooks that receive each request before it is sent, and the start of each response before the
+// client reads it. A hook can block. If it returns an error, the connection is closed. Either hook can be nil.
 func (n *Network) Disturb(request, response func([]byte) error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.request, n.response = request, response
 }
 
-// SetDown cuts all connections and allows no new one, or allows them again.
+// SetDown closes all connections. If down is true, new connections fail until SetDown(false).
 func (n *Network) SetDown(down bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -36,7 +36,8 @@ func (n *Network) SetDown(down bool) {
 	n.conns = nil
 }
 
-// Silence loses whatever the present connections send from now on. There is no error, as if their server had vanished.
+// Silence discards everything that the existing connections send from now on. They get no error, as if their
+// server had stopped responding.
 func (n *Network) Silence() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -45,17 +46,17 @@ func (n *Network) Silence() {
 	}
 }
 
-func (n *Network) silenced(c net.Conn) bool {
+func (n *Network) isSilenced(c net.Conn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	heard, open := n.conns[c]
-	return open && !heard
+	delivers, open := n.conns[c]
+	return open && !delivers
 }
 
-// ErrCut is the error of a connection that the test cut.
+// ErrCut is the error of a connection that the test has cut.
 var ErrCut error = &net.OpError{Op: "use", Net: "unix", Err: errors.New("the test cut the connection")}
 
-// Dial connects to a server.
+// Dial opens a connection that is subject to the network's faults.
 func (n *Network) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := (&net.Dialer{}).DialContext(ctx, network, address)
 	if err != nil {
@@ -70,19 +71,20 @@ func (n *Network) Dial(ctx context.Context, network, address string) (net.Conn, 
 		n.conns = map[net.Conn]bool{}
 	}
 	n.conns[c] = true
-	return &disturbed{Conn: c, network: n}, nil
+	return &faultyConn{Conn: c, network: n}, nil
 }
 
-// disturbed is a connection through a Network. A request is what the client writes before it reads.
-type disturbed struct {
+// A faultyConn is a connection through a Network. It treats all writes between two reads as one request.
+type faultyConn struct {
 	net.Conn
 	network *Network
 	mu      sync.Mutex
-	sent    bool // a request, to which there was no response yet
+	sent    bool // whether a request is waiting for its response
 }
 
-// turn notes whether a request is under way, and returns the function to call if that is new.
-func (d *disturbed) turn(sent bool) (request, response func([]byte) error) {
+// setDirection records whether the client is sending or receiving. It returns the hooks only if the direction
+// has changed, so that they run once for each request or response.
+func (d *faultyConn) setDirection(sent bool) (request, response func([]byte) error) {
 	d.mu.Lock()
 	changed := d.sent != sent
 	d.sent = sent
@@ -95,24 +97,24 @@ func (d *disturbed) turn(sent bool) (request, response func([]byte) error) {
 	return d.network.request, d.network.response
 }
 
-func (d *disturbed) Write(b []byte) (int, error) {
-	if request, _ := d.turn(true); request != nil {
+func (d *faultyConn) Write(b []byte) (int, error) {
+	if request, _ := d.setDirection(true); request != nil {
 		if err := request(b); err != nil {
 			return 0, errors.Join(err, d.Close())
 		}
 	}
-	if d.network.silenced(d.Conn) {
+	if d.network.isSilenced(d.Conn) {
 		return len(b), nil
 	}
 	return d.Conn.Write(b)
 }
 
-func (d *disturbed) Read(b []byte) (int, error) {
+func (d *faultyConn) Read(b []byte) (int, error) {
 	n, err := d.Conn.Read(b)
 	if err != nil {
 		return n, err
 	}
-	if _, response := d.turn(false); response != nil {
+	if _, response := d.setDirection(false); response != nil {
 		if err := response(b[:n]); err != nil {
 			return 0, errors.Join(err, d.Close())
 		}

@@ -32,8 +32,9 @@ func query(t *testing.T, dsn, sql string) (value string) {
 	return value
 }
 
-// TestSharedServers also names each missing version as skipped, because other tests leave it out silently.
-func TestSharedServers(t *testing.T) {
+// TestSharedServerRunsForEachVersion also names each missing version as skipped, because other tests leave it
+// out silently.
+func TestSharedServerRunsForEachVersion(t *testing.T) {
 	for major := 15; major <= 18; major++ {
 		version := strconv.Itoa(major)
 		t.Run(version, func(t *testing.T) {
@@ -42,7 +43,8 @@ func TestSharedServers(t *testing.T) {
 			}
 			s := pgtest.Shared(t, major)
 			dsn := pgtest.With(s.Database(t), s.Role(t), "options=-c jit=on")
-			if got := query(t, dsn, "SELECT left(current_setting('server_version'), 2) || current_setting('jit') || current_setting('fsync')"); got != version+"onon" {
+			if got := query(t, dsn, "SELECT left(current_setting('server_version'), 2) || current_setting('jit') "+
+				"|| current_setting('fsync')"); got != version+"onon" {
 				t.Errorf("the version, jit, and fsync are %s", got)
 			}
 		})
@@ -62,7 +64,7 @@ func TestStandbyAndPooler(t *testing.T) {
 	primary.Restart(t)
 }
 
-func TestNetwork(t *testing.T) {
+func TestNetworkInterceptsAndCutsConnections(t *testing.T) {
 	config, err := pgx.ParseConfig(pgtest.Shared(t, pgtest.Newest(t)).DSN("postgres", "postgres"))
 	if err != nil {
 		t.Fatal(err)
@@ -93,16 +95,17 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
-// TestGuard kills a test process, and waits until its servers and their directories are gone.
-func TestGuard(t *testing.T) {
+// TestServersStopWhenTestProcessDies kills a test process, and waits until its servers and their directories are gone.
+func TestServersStopWhenTestProcessDies(t *testing.T) {
 	const variable = "PAWL_PGTEST_ABANDON"
 	major := pgtest.Newest(t)
 	if os.Getenv(variable) != "" {
-		dir := query(t, pgtest.Start(t, major, nil).DSN("postgres", "postgres"), "SELECT current_setting('unix_socket_directories')")
+		dir := query(t, pgtest.Start(t, major, nil).DSN("postgres", "postgres"),
+			"SELECT current_setting('unix_socket_directories')")
 		_, _ = os.Stdout.WriteString("\n" + dir + "\n")
 		select {}
 	}
-	child := exec.Command(os.Args[0], "-test.run=^TestGuard$")
+	child := exec.Command(os.Args[0], "-test.run=^TestServersStopWhenTestProcessDies$")
 	child.Env = append(os.Environ(), variable+"=1")
 	out, err := child.StdoutPipe()
 	if err != nil {

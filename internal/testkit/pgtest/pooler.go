@@ -15,9 +15,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// Pooler runs PgBouncer in transaction mode in front of a server, and returns the connection string
-// through it. Two transactions of one client can run in two sessions, and what one client sets in a
-// session stays there for the next one. settings are lines of its configuration, such as
+// Pooler runs PgBouncer in transaction mode in front of the server, and returns dsnOfServer redirected through
+// it. Two transactions of one client can run in different sessions, and a setting that one client changes stays
+// in the session for the next. settings are extra lines of PgBouncer's configuration, such as
 // "default_pool_size = 1".
 func (s *Server) Pooler(tb testing.TB, dsnOfServer string, settings ...string) string {
 	tb.Helper()
@@ -27,7 +27,7 @@ func (s *Server) Pooler(tb testing.TB, dsnOfServer string, settings ...string) s
 			needtest.Missing(tb, "pgbouncer isn't in PATH; see CONTRIBUTING.md")
 		}
 	}
-	dir, err := os.MkdirTemp(roomyDir(), "pawl-pg-")
+	dir, err := os.MkdirTemp(tempRoot(), "pawl-pg-")
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -42,14 +42,14 @@ pool_mode = transaction
 %s
 `, s.dir, dir, dir, strings.Join(settings, "\n"))
 	err = errors.Join(os.WriteFile(filepath.Join(dir, "users"), []byte("\"postgres\" \"\"\n"), 0o644),
-		os.WriteFile(filepath.Join(dir, "ini"), []byte(config), 0o644), own(dir))
+		os.WriteFile(filepath.Join(dir, "ini"), []byte(config), 0o644), chownToServer(dir))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	p, err := run(dir, program, "--quiet", filepath.Join(dir, "ini"))
+	p, err := startProcess(dir, program, "--quiet", filepath.Join(dir, "ini"))
 	tb.Cleanup(func() {
 		if tb.Failed() {
-			tb.Logf("PgBouncer's log:\n%s", logOf(dir))
+			tb.Logf("PgBouncer's log:\n%s", readLogTail(dir))
 		}
 		p.stop(syscall.SIGQUIT)
 		_ = os.RemoveAll(dir)
@@ -58,12 +58,12 @@ pool_mode = transaction
 		tb.Fatal(err)
 	}
 	pooled := With(dsnOfServer, "", "host="+dir)
-	err = await("PgBouncer answers", func() bool {
+	err = waitUntil("PgBouncer answers", func() bool {
 		conn, err := pgx.Connect(tb.Context(), pooled)
 		return err == nil && conn.Close(tb.Context()) == nil
 	})
 	if err != nil {
-		tb.Fatalf("%v; its log:\n%s", err, logOf(dir))
+		tb.Fatalf("%v; its log:\n%s", err, readLogTail(dir))
 	}
 	return pooled
 }

@@ -18,12 +18,12 @@ import (
 // stops and starts again.
 type Server struct {
 	major   int
-	dir     string // its data, its log, and its socket
+	dir     string // holds its data, log, and socket
 	process *process
-	under   []string // a program and its arguments, which runs the server; optional
+	wrapper []string // a command that runs the server, such as valgrind; optional
 }
 
-// Start runs a server that belongs to the test alone. config holds settings of postgresql.conf.
+// Start runs a server for the exclusive use of one test. config holds settings for postgresql.conf.
 func Start(tb testing.TB, major int, config map[string]string) *Server {
 	tb.Helper()
 	s, err := newServer(major)
@@ -38,42 +38,44 @@ func Start(tb testing.TB, major int, config map[string]string) *Server {
 }
 
 func newServer(major int) (*Server, error) {
-	dir, err := os.MkdirTemp(roomyDir(), "pawl-pg-")
+	dir, err := os.MkdirTemp(tempRoot(), "pawl-pg-")
 	if err != nil {
 		return nil, err
 	}
-	return &Server{major: major, dir: dir}, own(dir)
+	return &Server{major: major, dir: dir}, chownToServer(dir)
 }
 
-func (s *Server) data(file ...string) string {
+func (s *Server) dataPath(file ...string) string {
 	return filepath.Join(append([]string{s.dir, "data"}, file...)...)
 }
 
-func (s *Server) program(name string) string {
+func (s *Server) programPath(name string) string {
 	return filepath.Join(Programs(s.major), name)
 }
 
-// initialize makes the data of a new server. initdb takes most of a start, so its result is kept and
-// copied.
+// initialize creates a new server's data directory. initdb takes most of the startup time, so its output is
+// cached and copied.
 func (s *Server) initialize(config map[string]string) error {
-	build, err := os.Stat(s.program("postgres"))
+	build, err := os.Stat(s.programPath("postgres"))
 	if err != nil {
 		return err
 	}
 	// Another build can have other collations, and another user can't read the files.
-	kept := filepath.Join(cache(), fmt.Sprintf("initdb-%d-%d-%d", s.major, build.ModTime().Unix(), os.Geteuid()))
-	if copyTree(kept, s.data()) != nil {
-		_ = os.RemoveAll(s.data())
-		initdb := exec.Command(s.program("initdb"), "--pgdata", s.data(), "--username", "postgres", "--auth", "trust",
+	cached := filepath.Join(cacheDir(), fmt.Sprintf("initdb-%d-%d-%d", s.major, build.ModTime().Unix(), os.Geteuid()))
+	if copyTree(cached, s.dataPath()) != nil {
+		_ = os.RemoveAll(s.dataPath())
+		initdb := exec.Command(s.programPath("initdb"), "--pgdata", s.dataPath(),
+			"--username", "postgres", "--auth", "trust",
 			"--encoding", "UTF8", "--no-locale", "--wal-segsize", "1", "--no-sync")
-		asServer(initdb)
+		runAsServerUser(initdb)
 		if out, err := initdb.CombinedOutput(); err != nil {
 			return fmt.Errorf("initdb of PostgreSQL %d: %w: %s", s.major, err, out)
 		}
-		if half, err := os.MkdirTemp(cache(), ".data-"); err == nil { // if it can't be kept, that only costs time
-			_ = copyTree(s.data(), filepath.Join(half, "data"))
-			_ = os.Rename(filepath.Join(half, "data"), kept)
-			_ = os.RemoveAll(half)
+		// Errors are ignored, because a missing cache only costs time.
+		if staging, err := os.MkdirTemp(cacheDir(), ".data-"); err == nil {
+			_ = copyTree(s.dataPath(), filepath.Join(staging, "data"))
+			_ = os.Rename(filepath.Join(staging, "data"), cached)
+			_ = os.RemoveAll(staging)
 		}
 	}
 	return s.configure(config)
@@ -83,10 +85,10 @@ func copyTree(from, to string) error {
 	if out, err := exec.Command("cp", "-r", from, to).CombinedOutput(); err != nil {
 		return fmt.Errorf("copying %s: %w: %s", from, err, out)
 	}
-	return errors.Join(os.Chmod(to, 0o700), own(to))
+	return errors.Join(os.Chmod(to, 0o700), chownToServer(to))
 }
 
-// configure adds settings to those of the server.
+// configure appends the test defaults and config to the server's postgresql.conf.
 func (s *Server) configure(config map[string]string) error {
 	all := map[string]string{
 		"listen_addresses": "", "unix_socket_directories": s.dir,
@@ -98,7 +100,7 @@ func (s *Server) configure(config map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		fmt.Fprintf(&text, "%s = '%s'\n", name, strings.ReplaceAll(all[name], "'", "''"))
 	}
-	conf, err := os.OpenFile(s.data("postgresql.conf"), os.O_APPEND|os.O_WRONLY, 0)
+	conf, err := os.OpenFile(s.dataPath("postgresql.conf"), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -106,24 +108,26 @@ func (s *Server) configure(config map[string]string) error {
 	return errors.Join(err, conf.Close())
 }
 
-// start starts the server on its data, and waits until it answers.
+// start starts the server on its data directory, and waits until it accepts queries.
 func (s *Server) start() (err error) {
-	command := append(slices.Clone(s.under), s.program("postgres"), "-D", s.data())
-	s.process, err = run(s.dir, command[0], command[1:]...)
+	command := append(slices.Clone(s.wrapper), s.programPath("postgres"), "-D", s.dataPath())
+	s.process, err = startProcess(s.dir, command[0], command[1:]...)
 	if err != nil {
 		return err
 	}
-	err = await("PostgreSQL answers", func() bool { return s.process.ended() || s.exec("postgres", "SELECT") == nil })
-	if err == nil && s.process.ended() {
+	err = waitUntil("PostgreSQL answers", func() bool {
+		return s.process.hasExited() || s.exec("postgres", "SELECT") == nil
+	})
+	if err == nil && s.process.hasExited() {
 		err = errors.New("the process ended")
 	}
 	if err != nil {
-		return fmt.Errorf("PostgreSQL %d doesn't start: %w; its log:\n%s", s.major, err, logOf(s.dir))
+		return fmt.Errorf("PostgreSQL %d doesn't start: %w; its log:\n%s", s.major, err, readLogTail(s.dir))
 	}
 	return nil
 }
 
-// Restart starts the server again. If it runs, it is stopped first.
+// Restart stops the server if it is running, and starts it again.
 func (s *Server) Restart(tb testing.TB) {
 	tb.Helper()
 	s.Stop(tb)
@@ -132,20 +136,22 @@ func (s *Server) Restart(tb testing.TB) {
 	}
 }
 
-// RestartUnder is Restart, but from now on a command such as valgrind runs the server, in the folder of the server's socket.
+// RestartUnder is like Restart, but from now on the server runs under a command such as valgrind. The command's
+// working directory is that of the server's socket.
 func (s *Server) RestartUnder(tb testing.TB, command ...string) {
 	tb.Helper()
-	s.under = command
+	s.wrapper = command
 	s.Restart(tb)
 }
 
-// Stop shuts the server down: it ends all sessions, and sends everything to its standbys.
+// Stop shuts the server down cleanly: it ends all sessions, and sends all of its WAL to its standbys.
 func (s *Server) Stop(tb testing.TB) {
 	tb.Helper()
 	s.process.stop(syscall.SIGINT)
 }
 
-// Kill stops the server without a checkpoint or a word to its standbys. It must recover from its log.
+// Kill simulates a crash. The server stops without a checkpoint or a final flush to its standbys, and must
+// recover from its WAL when it restarts.
 func (s *Server) Kill(tb testing.TB) {
 	tb.Helper()
 	s.process.stop(syscall.SIGQUIT)
@@ -158,26 +164,29 @@ func (s *Server) remove() {
 
 func (s *Server) cleanUp(tb testing.TB) {
 	if tb.Failed() {
-		tb.Logf("the log of PostgreSQL %d:\n%s", s.major, logOf(s.dir))
+		tb.Logf("the log of PostgreSQL %d:\n%s", s.major, readLogTail(s.dir))
 	}
 	s.remove()
 }
 
-// process is a running server, with a guard that stops it if the test process dies.
+// A process is a running server or pooler, with a guard process that stops it if the test process dies.
 type process struct {
-	cmd    *exec.Cmd
-	exited chan struct{}
-	guard  *exec.Cmd
-	leash  io.WriteCloser // the guard's input; only the test process holds its other end
+	cmd        *exec.Cmd
+	exited     chan struct{}
+	guard      *exec.Cmd
+	guardStdin io.WriteCloser // only the test process holds this pipe open
 }
 
+// guardScript exits if it reads a line. If it reads EOF instead, the test process has died, so it stops the
+// server $1 and removes the directory $2.
 const guardScript = `read -r word && exit
 kill -QUIT "$1"
 while kill -0 "$1"; do sleep 0.05; done
 rm -rf -- "$2"`
 
-// run starts a server in a directory. Its output goes to the log there.
-func run(dir, name string, args ...string) (*process, error) {
+// startProcess starts a server and its guard in dir. The server's output goes to the file log in that
+// directory.
+func startProcess(dir, name string, args ...string) (*process, error) {
 	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
@@ -185,21 +194,23 @@ func run(dir, name string, args ...string) (*process, error) {
 	defer log.Close()
 	p := &process{cmd: exec.Command(name, args...), exited: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir = log, log, dir
-	asServer(p.cmd)
+	runAsServerUser(p.cmd)
 	if err := p.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("%w; if the user postgres can't read that directory, set PAWL_CACHE to another one, and run make setup", err)
+		return nil, fmt.Errorf(
+			"%w; if the user postgres can't read that directory, set PAWL_CACHE to another one, and run make setup",
+			err)
 	}
 	go func() { // stop waits for it
 		defer close(p.exited)
-		_ = p.cmd.Wait() // the log says why a server ended
+		_ = p.cmd.Wait() // the log has the reason for the exit
 	}()
 	p.guard = exec.Command("/bin/sh", "-c", guardScript, "guard", fmt.Sprint(p.cmd.Process.Pid), dir)
-	asServer(p.guard)
-	p.leash, err = p.guard.StdinPipe()
+	runAsServerUser(p.guard)
+	p.guardStdin, err = p.guard.StdinPipe()
 	return p, errors.Join(err, p.guard.Start())
 }
 
-func (p *process) ended() bool {
+func (p *process) hasExited() bool {
 	select {
 	case <-p.exited:
 		return true
@@ -208,19 +219,19 @@ func (p *process) ended() bool {
 	}
 }
 
-// stop ends the process, if it runs, and then its guard.
+// stop signals the process, if it is running, and waits for it and its guard to exit.
 func (p *process) stop(how syscall.Signal) {
-	if p == nil || p.ended() {
+	if p == nil || p.hasExited() {
 		return
 	}
 	_ = p.cmd.Process.Signal(how)
 	<-p.exited
-	_, _ = io.WriteString(p.leash, "done\n")
+	_, _ = io.WriteString(p.guardStdin, "done\n")
 	_ = p.guard.Wait()
 }
 
-// logOf returns the end of a server's log.
-func logOf(dir string) string {
+// readLogTail returns the last 4 KiB of a server's log.
+func readLogTail(dir string) string {
 	text, err := os.ReadFile(filepath.Join(dir, "log"))
 	if err != nil {
 		return err.Error()

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// SlowLink is a synchronous standby's connection to its primary. Each commit waits for a message on it.
+// A SlowLink is a synchronous standby's connection to its primary, with an adjustable delay. Each commit waits
+// for an acknowledgment over it.
 type SlowLink struct {
 	delay atomic.Int64
 }
@@ -20,7 +21,8 @@ type SlowLink struct {
 // SetDelay makes each later commit take at least d. Commits that overlap don't wait for each other.
 func (l *SlowLink) SetDelay(d time.Duration) { l.delay.Store(int64(d)) }
 
-// DistantStandby runs a synchronous standby of a server that belongs to the test. Its link has no delay at first.
+// DistantStandby runs a synchronous standby behind a SlowLink, which starts with no delay. The server must come
+// from [Start].
 func (s *Server) DistantStandby(tb testing.TB) *SlowLink {
 	tb.Helper()
 	const socket = ".s.PGSQL.5432"
@@ -37,7 +39,7 @@ func (s *Server) DistantStandby(tb testing.TB) *SlowLink {
 	var running sync.WaitGroup
 	tb.Cleanup(func() {
 		_ = listener.Close()
-		standby.Kill(tb) // That ends its connection.
+		standby.Kill(tb) // this closes the forwarded connection
 		running.Wait()
 	})
 	running.Go(func() {
@@ -51,12 +53,12 @@ func (s *Server) DistantStandby(tb testing.TB) *SlowLink {
 				_ = follower.Close()
 				continue
 			}
-			running.Go(func() { link.carry(follower, primary) })
-			running.Go(func() { new(SlowLink).carry(primary, follower) })
+			running.Go(func() { link.forward(follower, primary) })
+			running.Go(func() { new(SlowLink).forward(primary, follower) })
 		}
 	})
 	conninfo := "host=" + dir + " user=postgres application_name=" + standbyName
-	err = errors.Join(own(dir), standby.configure(map[string]string{"primary_conninfo": conninfo}))
+	err = errors.Join(chownToServer(dir), standby.configure(map[string]string{"primary_conninfo": conninfo}))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -65,21 +67,21 @@ func (s *Server) DistantStandby(tb testing.TB) *SlowLink {
 	return link
 }
 
-// carry delivers each message after the delay, until one side closes its connection.
-func (l *SlowLink) carry(from, to net.Conn) {
+// forward copies data from one connection to the other with the link's delay, until either is closed.
+func (l *SlowLink) forward(from, to net.Conn) {
 	type message struct {
 		data []byte
 		due  time.Time
 	}
-	underWay := make(chan message, 4096)
+	inFlight := make(chan message, 4096)
 	var delivering sync.WaitGroup
 	defer delivering.Wait()
-	defer close(underWay)
+	defer close(inFlight)
 	delivering.Go(func() {
 		defer to.Close()
-		for m := range underWay {
+		for m := range inFlight {
 			time.Sleep(time.Until(m.due))
-			_, _ = to.Write(m.data) // After an error, the other direction closes from.
+			_, _ = to.Write(m.data) // after an error, the opposite direction closes from
 		}
 	})
 	buffer := make([]byte, 64<<10)
@@ -88,6 +90,6 @@ func (l *SlowLink) carry(from, to net.Conn) {
 		if err != nil {
 			return
 		}
-		underWay <- message{data: slices.Clone(buffer[:n]), due: time.Now().Add(time.Duration(l.delay.Load()))}
+		inFlight <- message{data: slices.Clone(buffer[:n]), due: time.Now().Add(time.Duration(l.delay.Load()))}
 	}
 }
