@@ -9,35 +9,41 @@ import (
 
 var _ driver.AdminLogger = (*Store)(nil)
 
-// AdminLog implements driver.AdminLogger. If the store is older than the admin log, run [Migrate] first.
+// AdminLog returns one page of the audit log, newest first. It implements [driver.AdminLogger]. If the store
+// was created without the audit log's table, it returns ErrMisconfigured until you run [Migrate].
 func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page[driver.AdminEntry], error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
 		return driver.Page[driver.AdminEntry]{}, err
 	}
-	if err := s.need(ctx, adminLog); err != nil {
+	if err := s.requireCapability(ctx, capAdminLog); err != nil {
 		return driver.Page[driver.AdminEntry]{}, err
 	}
-	args := []any{f.Kinds, f.TenantHashes, moment(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1}
-	rows, err := list(ctx, s, query{name: "admin_log", args: args, rank: lister}, func(c columns) driver.AdminEntry {
-		return driver.AdminEntry{
-			Position:   driver.Position{At: c.time(), ID: c.id()},
-			Type:       c.text(),
-			By:         c.text(),
-			Operation:  c.id(),
-			Kind:       c.text(),
-			TenantHash: c.text(),
-			Change:     c.text(),
-		}
-	})
+	args := []any{f.Kinds, f.TenantHashes, nullTime(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1}
+	rows, err := queryRows(ctx, s, query{name: "admin_log", args: args, workload: workloadList},
+		func(c columns) driver.AdminEntry {
+			return driver.AdminEntry{
+				Position:   driver.Position{At: c.time(), ID: c.id()},
+				Type:       c.text(),
+				By:         c.text(),
+				Operation:  c.id(),
+				Kind:       c.text(),
+				TenantHash: c.text(),
+				Change:     c.text(),
+			}
+		})
 	return driver.PageOf(rows, f.Limit, func(e driver.AdminEntry) driver.Position { return e.Position }), err
 }
 
-// record returns the statements that add an entry to a transaction. If the admin log is off, it warns, and returns none.
-func (s *Store) record(ctx context.Context, v server, e driver.AdminEntry) []step {
-	if err := v.lacks(adminLog); err != nil {
+// auditStatements returns the statements that add an audit log entry to a transaction. If the audit log is
+// disabled, it logs a warning and returns none.
+func (s *Store) auditStatements(ctx context.Context, v serverInfo, e driver.AdminEntry) []statement {
+	if err := v.checkCapability(capAdminLog); err != nil {
 		rules.TellUnrecorded(ctx, s.options.Logger, e, err)
 		return nil
 	}
-	return []step{{sql: s.sql["record"], args: []any{[16]byte(e.ID), e.Type, e.By, [16]byte(e.Operation), e.Kind, e.TenantHash, e.Change}}}
+	return []statement{{
+		sql:  s.sql["record"],
+		args: []any{[16]byte(e.ID), e.Type, e.By, [16]byte(e.Operation), e.Kind, e.TenantHash, e.Change},
+	}}
 }

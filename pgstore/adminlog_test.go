@@ -13,13 +13,14 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestAdminLogTable: a role with only the documented rights makes each change while the table is missing, forbidden, in
-// order, and refusing [L1].
-func TestAdminLogTable(t *testing.T) {
+// TestChangesWithMissingOrFailingAuditLog: a role with only the documented rights makes each change while the
+// table is missing, forbidden, in order, and refusing [L1].
+func TestChangesWithMissingOrFailingAuditLog(t *testing.T) {
 	server := pgtest.Shared(t, pgtest.Newest(t))
 	ctx, p, app := driver.WithActor(t.Context(), "nina"), newPlace(t, server.Database(t)), server.Role(t)
 	instance := &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
-	grant := "GRANT USAGE ON SCHEMA @@ TO " + app + "; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO " + app
+	grant := "GRANT USAGE ON SCHEMA @@ TO " + app +
+		"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO " + app
 	p.open(t, Options{})
 	margin := time.Minute
 	// changeAll returns the errors of the four changes, how many took effect, and how many warnings they caused.
@@ -33,16 +34,23 @@ func TestAdminLogTable(t *testing.T) {
 		defer s.Close()
 		op := mustAdmit(t, s, keyed(s))
 		wantError(t, errors.Join(errorOf(s.Report(ctx, succeeded(op))), s.Guard(ctx, []string{"pay"})), "")
-		const changes = `SELECT (SELECT count(erased) FROM @@.operations) - (SELECT count(*) FROM @@.guarded_kinds) + epoch + revision FROM @@.meta`
+		const changes = `SELECT (SELECT count(erased) FROM @@.operations) - (SELECT count(*) ` +
+			`FROM @@.guarded_kinds) + epoch + revision FROM @@.meta`
 		before := p.count(t, changes)
 		margin += time.Minute
 		o.AdoptTimings, o.Timings = true, timings.Timings{PurgeMargin: margin}
-		errs = []error{s.Erase(ctx, op.ID, []byte("hashes")), s.Release(ctx, "pay"), errorOf(s.RaiseEpoch(ctx)), Migrate(ctx, instance.dsn, &o)}
+		errs = []error{
+			s.Erase(ctx, op.ID, []byte("hashes")),
+			s.Release(ctx, "pay"),
+			errorOf(s.RaiseEpoch(ctx)),
+			Migrate(ctx, instance.dsn, &o),
+		}
 		return errs, p.count(t, changes) - before, strings.Count(log.String(), "doesn't record who makes this change")
 	}
 	want := func(when string, wantWarnings int) {
 		t.Helper()
-		if errs, changed, warnings := changeAll(); errors.Join(errs...) != nil || changed != 4 || warnings != wantWarnings {
+		if errs, changed, warnings := changeAll(); errors.Join(errs...) != nil || changed != 4 ||
+			warnings != wantWarnings {
 			t.Errorf("%s: %d changes and %d warnings, with the errors %v", when, changed, warnings, errs)
 		}
 	}
@@ -50,7 +58,8 @@ func TestAdminLogTable(t *testing.T) {
 	want("without the table", 4)
 	wantError(t, Migrate(ctx, p.dsn, &Options{Schema: p.schema}), "")
 	want("without the rights", 4)
-	wantError(t, errorOf(instance.open(t, Options{}).AdminLog(ctx, driver.AdminFilter{})), driver.ErrMisconfigured, "admin log are off", "GRANT")
+	wantError(t, errorOf(instance.open(t, Options{}).AdminLog(ctx, driver.AdminFilter{})), driver.ErrMisconfigured,
+		"admin log are off", "GRANT")
 	p.exec(t, grant)
 	want("with the rights", 0)
 	if n := p.count(t, "SELECT count(DISTINCT type) FROM @@.admin_log WHERE actor = 'nina'"); n != 4 {

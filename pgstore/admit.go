@@ -11,39 +11,43 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Admit implements driver.Store.
+// Admit inserts an operation if its grant's terms hold, which uses the grant or idempotency key. If it returns
+// false and no error, nothing was written. Concurrent calls share a transaction. Admit implements
+// [driver.Store].
 func (s *Store) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
-	return s.admit(n, func(r *request) error { return s.writes.send(ctx, r) })
+	return s.admit(n, func(r *rowRequest) error { return s.writes.send(ctx, r) })
 }
 
-// admit returns the admitted operation, or false if nothing was written. It is one statement [A2].
-func (s *Store) admit(n driver.NewOperation, send func(*request) error) (none driver.Operation, _ bool, _ error) {
-	a := s.admission(n)
+// admit runs an admission through send. It returns the new operation, or false if no row was inserted. The
+// checks and the insert are a single statement [A2].
+func (s *Store) admit(n driver.NewOperation, send func(*rowRequest) error) (none driver.Operation, _ bool, _ error) {
+	a := s.newAdmission(n)
 	if a == nil {
 		return none, false, nil
 	}
-	if err := send(&a.request); err != nil || !a.found {
+	if err := send(&a.rowRequest); err != nil || !a.found {
 		return none, false, err
 	}
 	return a.operation(), true, nil
 }
 
-// admission is the request that admits an operation, and its answer.
+// An admission is the request that inserts an operation, and the timestamps that the server returns for it.
 type admission struct {
-	request
+	rowRequest
 	n               driver.NewOperation
 	created, expiry time.Time
 }
 
 func (a *admission) operation() driver.Operation { return a.n.At(a.created, a.expiry) }
 
-// admission returns nil if no statement can admit the operation.
-func (s *Store) admission(operation driver.NewOperation) *admission {
+// newAdmission selects the statement for an operation's type of grant or key. It returns nil if the operation
+// belongs to another store, or if its terms don't fit that type.
+func (s *Store) newAdmission(operation driver.NewOperation) *admission {
 	a := &admission{n: operation}
 	n := &a.n
 	name := ""
 	switch {
-	case n.StoreID != s.identity.StoreID: // [A1] the statement compares the store's ID with this one
+	case n.StoreID != s.identity.StoreID: // the session condition compares only s.identity with the database [A1]
 	case n.Use.IsKey() && n.Terms == driver.TermsNone:
 		name = "admit_key"
 	case !n.Use.IsKey() && n.Terms == driver.TermsStored:
@@ -54,81 +58,88 @@ func (s *Store) admission(operation driver.NewOperation) *admission {
 	if name == "" {
 		return nil
 	}
-	n.Lease, n.CallWindow = n.Lease.Truncate(time.Microsecond), n.CallWindow.Truncate(time.Microsecond) // as the server keeps them
-	args := append(requestArgs(&n.ID, &n.Use, &n.Intent, &n.Caller),
-		&n.Lease, &n.CallWindow, n.Permission, (*moment)(&n.IssuedAt), (*moment)(&n.ExpiresAt), int64(max(1, n.Fence)))
-	a.request = request{
-		name: name, lost: driver.ErrNotConfirmed, id: n.ID, args: args,
-		read: func(c columns) { a.created, a.expiry = c.time(), c.time() },
+	// The server stores microseconds.
+	n.Lease, n.CallWindow = n.Lease.Truncate(time.Microsecond), n.CallWindow.Truncate(time.Microsecond)
+	args := append(operationArgs(&n.ID, &n.Use, &n.Intent, &n.Caller),
+		&n.Lease, &n.CallWindow, n.Permission,
+		(*nullTime)(&n.IssuedAt), (*nullTime)(&n.ExpiresAt), int64(max(1, n.Fence)))
+	a.rowRequest = rowRequest{
+		name: name, lostClass: driver.ErrNotConfirmed, id: n.ID, args: args,
+		readColumns: func(c columns) { a.created, a.expiry = c.time(), c.time() },
 	}
 	return a
 }
 
-// requestArgs returns pointers, because each value would need an allocation.
-func requestArgs(id *driver.OperationID, u *driver.Use, i *driver.Intent, c *driver.Caller) []any {
+// operationArgs returns the leading arguments of an admission or a revocation. It uses pointers, because
+// converting each value to an interface would allocate.
+func operationArgs(id *driver.OperationID, u *driver.Use, i *driver.Intent, c *driver.Caller) []any {
 	return append(make([]any, 0, 17), (*[16]byte)(id), &u.Issuer, &u.Namespace, &u.Name, &i.Kind, &i.Details,
 		&c.IdentityProvider, &c.Tenant, &c.Principal, strings.Join(c.Scopes, "\n"), &c.Generation)
 }
 
 func revocationArgs(r *driver.Revocation) []any {
-	return append(requestArgs(&r.ID, &r.Use, &r.Intent, &r.For), (*moment)(&r.ExpiresAt), r.By, r.Reason)
+	return append(operationArgs(&r.ID, &r.Use, &r.Intent, &r.For), (*nullTime)(&r.ExpiresAt), r.By, r.Reason)
 }
 
-// Revoke implements driver.Store.
+// Revoke inserts an operation with the status Revoked, so that its grant can't be used. It returns false if an
+// operation with the ID already exists. It implements [driver.Store].
 func (s *Store) Revoke(ctx context.Context, r driver.Revocation) (inserted bool, err error) {
 	if r.StoreID != s.identity.StoreID {
 		return false, nil
 	}
-	insert := step{sql: s.sql["revoke"], args: revocationArgs(&r), row: func(pgx.Rows) error { return nil }}
-	err = s.writes.changeInTurn(ctx, r.ID, insert, func() []step {
+	insert := statement{sql: s.sql["revoke"], args: revocationArgs(&r), scanRow: func(pgx.Rows) error { return nil }}
+	err = s.writes.lockRowAndWrite(ctx, r.ID, insert, func() []statement {
 		inserted = true
-		return []step{{sql: s.sql["revoked_now"], args: []any{[16]byte(r.ID)}}}
+		return []statement{{sql: s.sql["revoked_now"], args: []any{[16]byte(r.ID)}}}
 	})
 	return inserted && err == nil, err
 }
 
-// Issue implements driver.Store.
+// Issue inserts a grant unless its ID is in use, and returns what is then stored under the ID. See
+// [driver.Store] for the exact conditions.
 func (s *Store) Issue(ctx context.Context, i driver.Issuance) (k driver.Known, err error) {
 	if i.StoreID != s.identity.StoreID {
 		return k, nil
 	}
-	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context, on session) (driver.Known, error) {
-		find, k := s.find(&i.ID)
-		issue := s.frequent("issue", nil,
-			(*[16]byte)(&i.ID), i.Use.Issuer, i.Use.Namespace, i.Use.Name, i.By, i.For.IdentityProvider, i.For.Tenant, i.For.Principal,
-			i.Intent.Kind, i.Intent.Details, &i.Lifetime)
-		err := s.runFrequent(ctx, on, issue, s.frequent(find.name, find.take, find.args...))
+	return withSession(ctx, s, driver.ErrUnavailable, func(ctx context.Context, sess session) (driver.Known, error) {
+		find, k := s.newFindRequest(&i.ID)
+		issue := s.binaryStatement("issue", nil,
+			(*[16]byte)(&i.ID), i.Use.Issuer, i.Use.Namespace, i.Use.Name, i.By,
+			i.For.IdentityProvider, i.For.Tenant, i.For.Principal, i.Intent.Kind, i.Intent.Details, &i.Lifetime)
+		err := s.runBinary(ctx, sess, issue, s.binaryStatement(find.name, find.acceptRow, find.args...))
 		if err == nil && !find.found {
-			err = s.fault(ctx, on)
+			err = s.checkSession(ctx, sess)
 		}
 		return *k, err
 	})
 }
 
-// Find implements driver.Store.
+// Find returns the operation, grant, and approval request that are stored under an ID. It is not an error if
+// there are none. Find implements [driver.Store].
 func (s *Store) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
-	find, k := s.find(&id)
+	find, k := s.newFindRequest(&id)
 	if wait.HasPriority(ctx) {
-		find.rank = owner
+		find.workload = workloadOwner
 	}
 	err := s.reads.send(ctx, find)
-	if err == nil && !find.found { // the table meta is empty
-		err = s.single(ctx, ordinary, find)
+	// A batch returns no row only if the table meta is empty. Run the read alone to get that error.
+	if err == nil && !find.found {
+		err = s.sendUnbatched(ctx, workloadDefault, find)
 	}
 	if err != nil {
-		return driver.Known{}, err // the request may still be answered
+		return driver.Known{}, err // the request may still be running, so don't read k
 	}
 	return *k, nil
 }
 
-// find returns the request that reads what is known under an ID, and where that appears.
-func (s *Store) find(id *driver.OperationID) (*request, *driver.Known) {
+// newFindRequest returns the request that reads everything under an ID, and the value that receives the result.
+func (s *Store) newFindRequest(id *driver.OperationID) (*rowRequest, *driver.Known) {
 	k := &driver.Known{}
-	return &request{
-		name: "find", lost: driver.ErrUnavailable, id: *id, args: []any{(*[16]byte)(id)},
-		read: func(c columns) {
+	return &rowRequest{
+		name: "find", lostClass: driver.ErrUnavailable, id: *id, args: []any{(*[16]byte)(id)},
+		readColumns: func(c columns) {
 			*k = c.knownRequest()
-			k.Limits = s.limits
+			k.Limits = s.grantLimits
 		},
 	}, k
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestRoundTrips counts the requests on the wire: a whole operation of a gate takes two.
-func TestRoundTrips(t *testing.T) {
+// TestOperationTakesTwoRoundTrips counts the requests on the wire: a whole operation of a gate takes two.
+func TestOperationTakesTwoRoundTrips(t *testing.T) {
 	each(t, func(t *testing.T, _ int, dsn string) {
 		var network pgtest.Network
 		s := newPlace(t, dsn).open(t, Options{dial: network.Dial}, "pool_max_conns=1")
@@ -40,14 +40,23 @@ func TestRoundTrips(t *testing.T) {
 			for _, id := range []string{"first", "second"} { // the first one prepares the statements
 				use := driver.Use{Issuer: s.identity.Realm, Name: id}
 				_, err := s.Issue(t.Context(), driver.Issuance{
-					StoreID: s.identity.StoreID, ID: rules.OperationID(s.identity.Secret, use, caller), Use: use, For: caller, Intent: intent, Lifetime: time.Hour,
+					StoreID:  s.identity.StoreID,
+					ID:       rules.OperationID(s.identity.Secret, use, caller),
+					Use:      use,
+					For:      caller,
+					Intent:   intent,
+					Lifetime: time.Hour,
 				})
 				if err != nil {
 					t.Fatal(err)
 				}
 				requests = 0
 				network.Disturb(func([]byte) error { requests++; return nil }, nil)
-				if _, err := gate.Execute(t.Context(), core.Request{Under: core.Under{Type: under, Name: id}, Caller: caller, Intent: intent}); err != nil {
+				if _, err := gate.Execute(t.Context(), core.Request{
+					Under:  core.Under{Type: under, Name: id},
+					Caller: caller,
+					Intent: intent,
+				}); err != nil {
 					t.Fatal(err)
 				}
 				network.Disturb(nil, nil)
@@ -93,7 +102,8 @@ func (w *waiting) during(t *testing.T, end string, do func()) {
 	t.Helper()
 	var wg sync.WaitGroup
 	wg.Go(do)
-	w.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pawl' AND wait_event_type = 'Lock'")
+	w.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "+
+		"AND application_name = 'pawl' AND wait_event_type = 'Lock'")
 	if w.clock {
 		w.advance(t, 10*time.Second)
 	}
@@ -143,7 +153,13 @@ func TestCase_CF12_ExpiredWhileWaiting(t *testing.T) {
 			}()
 			if revoke {
 				var err error
-				revoked, err = s.Revoke(t.Context(), driver.Revocation{StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: n.Caller})
+				revoked, err = s.Revoke(t.Context(), driver.Revocation{
+					StoreID: n.StoreID,
+					ID:      n.ID,
+					Use:     n.Use,
+					Intent:  n.Intent,
+					For:     n.Caller,
+				})
 				if err != nil {
 					t.Error(err)
 				}
@@ -228,14 +244,16 @@ func TestCase_CA11_OtherViolations(t *testing.T) {
 	})
 }
 
-// TestOnlyUniqueRule: only the primary key may refuse an operation [A2].
-func TestOnlyUniqueRule(t *testing.T) {
+// TestPrimaryKeyIsTheOnlyConstraint: only the primary key may refuse an operation [A2].
+func TestPrimaryKeyIsTheOnlyConstraint(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	p.open(t, Options{})
-	if n := p.count(t, "SELECT count(*) FROM pg_index WHERE indrelid = '@@.operations'::regclass AND indisunique"); n != 1 {
+	if n := p.count(t,
+		"SELECT count(*) FROM pg_index WHERE indrelid = '@@.operations'::regclass AND indisunique"); n != 1 {
 		t.Errorf("the table operations has %d unique indexes, want 1", n)
 	}
-	if n := p.count(t, "SELECT count(*) FROM pg_constraint WHERE conrelid = '@@.operations'::regclass AND contype NOT IN ('p', 'n')"); n != 0 {
+	if n := p.count(t, "SELECT count(*) FROM pg_constraint WHERE conrelid = '@@.operations'::regclass "+
+		"AND contype NOT IN ('p', 'n')"); n != 0 {
 		t.Errorf("the table operations has %d more constraints, want none", n)
 	}
 }
@@ -271,9 +289,22 @@ func everyCall(t *testing.T, s *Store) {
 	}
 	grant := keyed(s)
 	grant.Use.Issuer = s.identity.Realm
-	_, err = s.Issue(ctx, driver.Issuance{StoreID: n.StoreID, ID: grant.ID, Use: grant.Use, For: n.Caller, Intent: n.Intent, Lifetime: time.Hour})
+	_, err = s.Issue(ctx, driver.Issuance{
+		StoreID:  n.StoreID,
+		ID:       grant.ID,
+		Use:      grant.Use,
+		For:      n.Caller,
+		Intent:   n.Intent,
+		Lifetime: time.Hour,
+	})
 	check("Issue", err)
-	ok, err = s.Revoke(ctx, driver.Revocation{StoreID: n.StoreID, ID: grant.ID, Use: grant.Use, For: n.Caller, Intent: n.Intent})
+	ok, err = s.Revoke(ctx, driver.Revocation{
+		StoreID: n.StoreID,
+		ID:      grant.ID,
+		Use:     grant.Use,
+		For:     n.Caller,
+		Intent:  n.Intent,
+	})
 	check("Revoke", err)
 	if !ok {
 		t.Error("the grant wasn't revoked")
@@ -285,7 +316,11 @@ func everyCall(t *testing.T, s *Store) {
 	check("TakeOver", err)
 	check("Change", s.Change(ctx, o.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		o.Entries++
-		return driver.Change{Write: true, Next: o, Entries: []driver.Entry{{Number: o.Entries, At: now, Type: "test"}}}, nil
+		return driver.Change{
+			Write:   true,
+			Next:    o,
+			Entries: []driver.Entry{{Number: o.Entries, At: now, Type: "test"}},
+		}, nil
 	}))
 	ok, err = s.Report(ctx, succeeded(o))
 	check("Report", err)
@@ -327,9 +362,11 @@ func TestCase_CA17_CA18_Clocks(t *testing.T) {
 				p.query(t, &now, "SELECT now FROM @@.clock")
 				for late, want := range map[time.Duration]bool{4 * time.Second: true, 5 * time.Second: false} {
 					n := keyed(s)
-					n.Terms, n.Use.Issuer, n.IssuedAt, n.ExpiresAt = driver.TermsSigned, "issuer", now.Add(-time.Hour), now.Add(-late)
+					n.Terms, n.Use.Issuer, n.IssuedAt, n.ExpiresAt = driver.TermsSigned, "issuer", now.Add(-time.Hour),
+						now.Add(-late)
 					if _, ok, err := s.Admit(t.Context(), n); ok != want || err != nil {
-						t.Errorf("%s, %v ahead, %v late: admitted = %v, error = %v; want %v", zone, ahead, late, ok, err, want)
+						t.Errorf("%s, %v ahead, %v late: admitted = %v, error = %v; want %v",
+							zone, ahead, late, ok, err, want)
 					}
 				}
 			}
@@ -389,16 +426,24 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 	wantError(t, err, driver.ErrMisconfigured, "restore a backup")
 	p.exec(t, "ALTER TABLE @@.lost RENAME TO meta")
 
-	_, err = call(t.Context(), s, driver.ErrUnavailable, s.create) // a new store in the same tables, as a released version makes it
+	// A new store in the same tables, as a released version makes it.
+	_, err = withSession(t.Context(), s, driver.ErrUnavailable, s.createStore)
 	wantError(t, err, "")
 	other := p.open(t, Options{})
 	mustAdmit(t, other, keyed(other))
 	p.advance(t, 365*24*time.Hour)
 	var before, after string
-	const rows = "SELECT (SELECT string_agg(o::text, '' ORDER BY id) FROM @@.operations AS o) || (SELECT string_agg(g::text, '' ORDER BY id) FROM @@.grants AS g) || (SELECT m::text FROM @@.meta AS m)"
+	const rows = "SELECT (SELECT string_agg(o::text, '' ORDER BY id) FROM @@.operations AS o) " +
+		"|| (SELECT string_agg(g::text, '' ORDER BY id) FROM @@.grants AS g) || (SELECT m::text FROM @@.meta AS m)"
 	p.query(t, &before, rows)
 	ctx := t.Context()
-	revocation := driver.Revocation{StoreID: n.StoreID, ID: grant.ID, Use: grant.Use, Intent: grant.Intent, For: grant.Caller}
+	revocation := driver.Revocation{
+		StoreID: n.StoreID,
+		ID:      grant.ID,
+		Use:     grant.Use,
+		Intent:  grant.Intent,
+		For:     grant.Caller,
+	}
 	issuance := driver.Issuance{StoreID: n.StoreID, ID: uuid.New(), Use: driver.Use{Name: "new"}, Lifetime: time.Hour}
 	for name, call := range map[string]func() error{
 		"Admit":      func() error { _, _, err := s.Admit(ctx, keyed(s)); return err },
@@ -414,7 +459,8 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 		"Entries":    func() error { _, err := s.Entries(ctx, n.ID); return err },
 		"RaiseEpoch": func() error { _, err := s.RaiseEpoch(ctx); return err },
 	} {
-		if err := call(); driver.ClassOf(err) != driver.ErrMisconfigured || !strings.Contains(err.Error(), fmt.Sprint(uuid.UUID(other.identity.StoreID))) {
+		if err := call(); driver.ClassOf(err) != driver.ErrMisconfigured ||
+			!strings.Contains(err.Error(), fmt.Sprint(uuid.UUID(other.identity.StoreID))) {
 			t.Errorf("%s returned the error %v", name, err)
 		}
 	}
@@ -455,8 +501,9 @@ func TestCase_CA23_Restore(t *testing.T) {
 	}
 }
 
-// TestRaisedLifetime: after MaxGrantLifetime was raised, the old value applies to grants issued before [P1].
-func TestRaisedLifetime(t *testing.T) {
+// TestRaisedLifetimeAppliesOnlyToNewGrants: after MaxGrantLifetime was raised, the old value applies to grants
+// issued before [P1].
+func TestRaisedLifetimeAppliesOnlyToNewGrants(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
 	p.open(t, Options{})
 	p.advance(t, time.Hour)
@@ -472,11 +519,18 @@ func TestRaisedLifetime(t *testing.T) {
 		issued   time.Time
 		lifetime time.Duration
 		want     bool
-	}{{raised, 60 * day, true}, {raised.Add(-time.Minute), 60 * day, false}, {raised.Add(-time.Minute), 30 * day, true}, {raised, 61 * day, false}} {
+	}{
+		{raised, 60 * day, true},
+		{raised.Add(-time.Minute), 60 * day, false},
+		{raised.Add(-time.Minute), 30 * day, true},
+		{raised, 61 * day, false},
+	} {
 		n := keyed(s)
-		n.Terms, n.Use.Issuer, n.IssuedAt, n.ExpiresAt = driver.TermsSigned, "issuer", c.issued, c.issued.Add(c.lifetime)
+		n.Terms, n.Use.Issuer, n.IssuedAt, n.ExpiresAt = driver.TermsSigned, "issuer",
+			c.issued, c.issued.Add(c.lifetime)
 		if _, ok, err := s.Admit(t.Context(), n); ok != c.want || err != nil {
-			t.Errorf("issued %v after the raise for %v: admitted = %v, error = %v", c.issued.Sub(raised), c.lifetime, ok, err)
+			t.Errorf("issued %v after the raise for %v: admitted = %v, error = %v",
+				c.issued.Sub(raised), c.lifetime, ok, err)
 		}
 	}
 }

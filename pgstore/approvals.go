@@ -14,58 +14,65 @@ import (
 
 var _ driver.Approver = (*Store)(nil)
 
-// hasRequests reports whether this instance could use the tables of approvals when it started. If it couldn't, there are no
-// requests, or the instance is locked out.
-func (s *Store) hasRequests() bool { return s.server.off[approvals] == "" }
+// hasApprovalTables reports whether this instance could use the approval tables when it started. If it
+// couldn't, either the store has no approval requests, or this instance is locked out.
+func (s *Store) hasApprovalTables() bool { return s.server.disabled[capApprovals] == "" }
 
-// Guard implements driver.Approver. If the store is older than approvals, run [Migrate] before you open it.
+// Guard makes the given kinds run only under the grant of an approval request. The first guarded kind
+// permanently locks out versions of Pawl that lack approvals. If the store was created without the approval
+// tables, run [Migrate] before you open it. Guard implements [driver.Approver].
 func (s *Store) Guard(ctx context.Context, kinds []string) error {
 	guarded, err := s.Guarded(ctx)
-	if err = cmp.Or(err, s.need(ctx, approvals)); err != nil {
+	if err = cmp.Or(err, s.requireCapability(ctx, capApprovals)); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(kinds, func(kind string) bool { return !slices.Contains(guarded, kind) }) {
-		guard := step{sql: s.sql["guard"], args: []any{slices.Clone(kinds)}}
-		if err := s.turnOn(ctx, approvalsRule, guard, s.indexSmallTable()); err != nil { // [Q6]
+		guard := statement{sql: s.sql["guard"], args: []any{slices.Clone(kinds)}}
+		if err := s.enableRule(ctx, approvalsVersion, guard, s.indexSmallTable()); err != nil { // [Q6]
 			return err
 		}
-		_, _ = s.present(ctx) // notices the new index; after an error, the next Check or Purge does
+		// Refresh the list of indexes. If this fails, the next Check or Purge does it.
+		_, _ = s.currentServerInfo(ctx)
 		return nil
 	}
-	_, err = s.Check(ctx) // confirms what was read [A13], and makes no admission wait for an instance that starts
+	// All kinds are already guarded. Check waits until a standby has what was read [A13]. Unlike enableRule, it
+	// doesn't block admissions each time an instance starts.
+	_, err = s.Check(ctx)
 	return err
 }
 
-// Release implements driver.Approver.
+// Release undoes [Store.Guard] for a kind, and records that in the audit log. It does nothing if the kind isn't
+// guarded. It implements [driver.Approver].
 func (s *Store) Release(ctx context.Context, kind string) error {
-	if !s.hasRequests() {
+	if !s.hasApprovalTables() {
 		return nil
 	}
-	v, err := s.present(ctx)
+	v, err := s.currentServerInfo(ctx)
 	if err != nil {
 		return err
 	}
-	release := step{sql: s.sql["release"], args: []any{kind}, row: func(pgx.Rows) error { return nil }}
-	return s.change(ctx, ordinary, release, func() []step {
-		return append(s.record(ctx, v, rules.ReleaseEntry(ctx, kind)), step{sql: "SELECT"}) // without a statement, change rolls back
+	release := statement{sql: s.sql["release"], args: []any{kind}, scanRow: func(pgx.Rows) error { return nil }}
+	return s.lockAndWrite(ctx, workloadDefault, release, func() []statement {
+		// The no-op statement forces a commit even if the audit log is disabled.
+		return append(s.auditStatements(ctx, v, rules.ReleaseEntry(ctx, kind)), statement{sql: "SELECT"})
 	})
 }
 
-// Guarded implements driver.Approver.
+// Guarded returns the kinds that require an approval request, sorted. It implements [driver.Approver].
 func (s *Store) Guarded(ctx context.Context) ([]string, error) {
-	return list(ctx, s, query{name: "guarded"}, func(c columns) string { return c.text() })
+	return queryRows(ctx, s, query{name: "guarded"}, func(c columns) string { return c.text() })
 }
 
-// Requests implements driver.Approver.
+// Requests returns one page of approval requests, newest first. It implements [driver.Approver].
 func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (driver.Page[driver.Known], error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
 		return driver.Page[driver.Known]{}, err
 	}
-	q := query{name: "requests", rank: lister, args: []any{
-		f.Kinds, f.Tenants, f.Principals, moment(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1,
+	q := query{name: "requests", workload: workloadList, args: []any{
+		f.Kinds, f.Tenants, f.Principals, nullTime(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1,
 	}}
-	switch { // a statement has the name of its index
+	switch { // a statement that needs an optional index has that index's name
 	case f.Stage != 0:
 		q.name, q.args = "open_requests", append(q.args, int16(f.Stage))
 	case f.Principals != nil && s.hasIndex(requestsByPrincipal):
@@ -75,41 +82,43 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (driver.Pa
 	case f.Kinds != nil && s.hasIndex(requestsByKind):
 		q.name = requestsByKind
 	}
-	if f.Stage == driver.StageApproved { // these actions wait to be started [Q9]
-		q.rank = ordinary
+	if f.Stage == driver.StageApproved { // approved actions are waiting for this list to be started [Q9]
+		q.workload = workloadDefault
 	}
-	rows, err := s.requests(ctx, q)
+	rows, err := s.listRequests(ctx, q)
 	return driver.PageOf(rows, f.Limit, func(k driver.Known) driver.Position {
 		return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
 	}), err
 }
 
-// RequestNotices implements driver.Approver.
+// RequestNotices returns up to limit approval requests whose notification is due, earliest first. If failed is
+// true, it returns those whose notification has failed instead. It implements [driver.Approver].
 func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
 	q := query{name: "request_notices", args: []any{failed, limit}}
 	if failed {
-		q.rank = lister
+		q.workload = workloadList
 	}
-	if failed && s.hasIndex(failedNotices) {
-		q.name, q.args = failedNotices, []any{limit}
+	if failed && s.hasIndex(requestsByFailedNotice) {
+		q.name, q.args = requestsByFailedNotice, []any{limit}
 	}
-	return s.requests(ctx, q)
+	return s.listRequests(ctx, q)
 }
 
-func (s *Store) requests(ctx context.Context, q query) ([]driver.Known, error) {
-	if !s.hasRequests() {
+func (s *Store) listRequests(ctx context.Context, q query) ([]driver.Known, error) {
+	if !s.hasApprovalTables() {
 		return nil, nil
 	}
-	q.without = sorting
-	return list(ctx, s, q, func(c columns) driver.Known { return c.knownRequest() })
+	q.disable = enableSort
+	return queryRows(ctx, s, q, func(c columns) driver.Known { return c.knownRequest() })
 }
 
-// CountWaiting implements driver.Approver.
+// CountWaiting returns the number of pending approval requests, and the age of the oldest. It implements
+// [driver.Approver].
 func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, err error) {
-	if !s.hasRequests() {
+	if !s.hasApprovalTables() {
 		return 0, 0, nil
 	}
-	rows, err := list(ctx, s, query{name: "count_waiting", rank: lister}, func(c columns) [2]int64 {
+	rows, err := queryRows(ctx, s, query{name: "count_waiting", workload: workloadList}, func(c columns) [2]int64 {
 		return [2]int64{c.number(), int64(c.time().Sub(c.time()))}
 	})
 	if err != nil {
@@ -118,11 +127,12 @@ func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, 
 	return int(rows[0][0]), time.Duration(rows[0][1]), nil
 }
 
-// closeRequests keeps the indexes of open requests small, because an admission doesn't write to its request.
+// closeRequests removes expired and started requests from the indexes of open requests. They would otherwise
+// accumulate there, because an admission doesn't update its approval request.
 func (s *Store) closeRequests(ctx context.Context) (err error) {
 	const chunk = 1000
-	for n := chunk; s.hasRequests() && n == chunk && err == nil; {
-		n, err = s.changeRows(ctx, "close_requests", chunk)
+	for n := chunk; s.hasApprovalTables() && n == chunk && err == nil; {
+		n, err = s.countWrittenRows(ctx, "close_requests", chunk)
 	}
 	return err
 }

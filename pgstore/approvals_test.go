@@ -42,8 +42,9 @@ func firstPoll(network *pgtest.Network, s *Store) <-chan struct{} {
 	return polled
 }
 
-// TestAskerHearsAfterTrouble: whatever happens to the connections of an asker that waits, it hears of another instance's yes.
-func TestAskerHearsAfterTrouble(t *testing.T) {
+// TestRequesterSeesApprovalAfterConnectionFailures: whatever happens to the connections of an asker that waits,
+// it hears of another instance's yes.
+func TestRequesterSeesApprovalAfterConnectionFailures(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	for name, trouble := range map[string]func(*testing.T, *pgtest.Network){
 		"the server crashes": func(t *testing.T, _ *pgtest.Network) {
@@ -63,7 +64,12 @@ func TestAskerHearsAfterTrouble(t *testing.T) {
 				s := via.open(t, Options{dial: network.Dial})
 				asker := deskOn(t, s)
 				defer network.SetDown(true) // Close would wait for the statements that were lost
-				r := asking.Request{ID: "r", For: pawl.Caller{Principal: "ana"}, Intent: refund{Order: "17"}, Wait: time.Minute}
+				r := asking.Request{
+					ID:     "r",
+					For:    pawl.Caller{Principal: "ana"},
+					Intent: refund{Order: "17"},
+					Wait:   time.Minute,
+				}
 				polled := firstPoll(&network, s)
 				heard := make(chan error, 1)
 				go func() {
@@ -86,11 +92,16 @@ func TestAskerHearsAfterTrouble(t *testing.T) {
 
 // TestApprovalsBehindAPooler: requests, answers, and grants use names too, whether or not the sessions keep them.
 func TestApprovalsBehindAPooler(t *testing.T) {
-	for _, setting := range []string{"default_pool_size = 1", "server_round_robin = 1", "server_reset_query_always = 1"} {
+	for _, setting := range []string{
+		"default_pool_size = 1",
+		"server_round_robin = 1",
+		"server_reset_query_always = 1",
+	} {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, setting)
 			options := patient()
-			options.Timings.StoreCallTimeout = 20 * time.Second // for a busy machine; retries would hide the pooler's errors
+			// For a busy machine; retries would hide the pooler's errors.
+			options.Timings.StoreCallTimeout = 20 * time.Second
 			s := via.open(t, options, "pool_max_conns=4")
 			desk := deskOn(t, s)
 			var all sync.WaitGroup
@@ -108,7 +119,8 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 				return
 			}
 			for _, name := range []string{"lock_request", "put_request", "swap_request_many", "issue"} {
-				if inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE statement = "+literal(s.sql[name])) == 0 {
+				if inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE statement = "+
+					quoteLiteral(s.sql[name])) == 0 {
 					t.Errorf("the session hasn't kept %s", name)
 				}
 			}
@@ -118,7 +130,11 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 
 func askAndAnswer(t *testing.T, desk *asking.Desk, id string, yes bool) {
 	bob := pawl.Caller{Principal: "bob"}
-	_, err := desk.Ask(t.Context(), asking.Request{ID: id, For: pawl.Caller{Principal: "ana"}, Intent: refund{Order: id}})
+	_, err := desk.Ask(t.Context(), asking.Request{
+		ID:     id,
+		For:    pawl.Caller{Principal: "ana"},
+		Intent: refund{Order: id},
+	})
 	wantError(t, err, pawl.ErrPending)
 	review, err := desk.Get(t.Context(), bob, id)
 	wantError(t, err, "")

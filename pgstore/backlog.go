@@ -10,33 +10,36 @@ import (
 
 var _ driver.BacklogCounter = (*Store)(nil)
 
-// CountBacklog implements driver.BacklogCounter.
+// CountBacklog counts the approval requests that are about to expire or have expired within period, and the
+// notifications that couldn't be delivered. It implements [driver.BacklogCounter].
 func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.Backlog, error) {
-	v, err := s.present(ctx)
+	v, err := s.currentServerInfo(ctx)
 	if err != nil {
 		return driver.Backlog{}, err
 	}
-	return callAs(ctx, s, lister, driver.ErrUnavailable, func(ctx context.Context, on session) (b driver.Backlog, err error) {
-		steps := []step{{sql: "SELECT set_config('enable_sort', 'off', true)"}} // a plan for an empty table would sort all
-		if v.lacks(approvals) == nil {
-			steps = append(steps, step{
-				sql:  s.sql["count_backlog"],
-				args: []any{rules.ExpiringWithin, period, rules.BacklogReads, rules.AbandonedAfter},
-				row: read(func(c columns) {
-					b.Expiring = int(c.number())
-					b.Expired = int(c.number())
-					b.Undelivered += int(c.number())
-				}),
-			})
-		}
-		if v.lacks(notices) == nil {
-			steps = append(steps, step{
-				sql:  s.sql["count_undelivered"],
-				args: []any{rules.AbandonedAfter},
-				row:  read(func(c columns) { b.Undelivered += int(c.number()) }),
-			})
-		}
-		err = on.run(ctx, steps...)
-		return b, err
-	})
+	return withSessionAs(ctx, s, workloadList, driver.ErrUnavailable,
+		func(ctx context.Context, sess session) (b driver.Backlog, err error) {
+			// A plan that was made for an empty table would sort all rows.
+			stmts := []statement{{sql: "SELECT set_config('enable_sort', 'off', true)"}}
+			if v.checkCapability(capApprovals) == nil {
+				stmts = append(stmts, statement{
+					sql:  s.sql["count_backlog"],
+					args: []any{rules.ExpiringWithin, period, rules.BacklogReads, rules.AbandonedAfter},
+					scanRow: scanColumns(func(c columns) {
+						b.Expiring = int(c.number())
+						b.Expired = int(c.number())
+						b.Undelivered += int(c.number())
+					}),
+				})
+			}
+			if v.checkCapability(capNotices) == nil {
+				stmts = append(stmts, statement{
+					sql:     s.sql["count_undelivered"],
+					args:    []any{rules.AbandonedAfter},
+					scanRow: scanColumns(func(c columns) { b.Undelivered += int(c.number()) }),
+				})
+			}
+			err = sess.run(ctx, stmts...)
+			return b, err
+		})
 }

@@ -12,147 +12,179 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// call runs do on a connection of the pool. The caller's context ends the caller's wait, and never a
-// statement [A3]. lost is the class of the error if the response is missing.
-func call[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context, session) (T, error)) (T, error) {
-	return callAs(ctx, s, ordinary, lost, do)
+// withSession runs do on a connection of the pool. If ctx ends, withSession returns, but do runs to completion:
+// the caller's context never cancels a statement [A3].
+//
+// lostClass is the class of the error to return if no response arrives, or after any other transient failure.
+// Throughout this package, it is ErrNotConfirmed for admissions and user transactions, and otherwise
+// ErrUnavailable.
+func withSession[T any](
+	ctx context.Context, s *Store, lostClass driver.Class, do func(context.Context, session) (T, error),
+) (T, error) {
+	return withSessionAs(ctx, s, workloadDefault, lostClass, do)
 }
 
-func callAs[T any](ctx context.Context, s *Store, r rank, lost driver.Class, do func(context.Context, session) (T, error)) (none T, err error) {
-	conn, err := s.acquire(ctx, r, lost)
+// withSessionAs is like withSession for a call of the workload w.
+func withSessionAs[T any](
+	ctx context.Context, s *Store, w workload, lostClass driver.Class, do func(context.Context, session) (T, error),
+) (none T, err error) {
+	conn, err := s.acquire(ctx, w, lostClass)
 	if err != nil {
-		return none, s.suspectStandby(err)
+		return none, s.addStandbyAdvice(err)
 	}
 	var value T
-	err = await(ctx, lost, func() error {
-		defer s.release(conn, r)
-		return classify(s.finish(conn.Conn(), func(ctx context.Context) (err error) {
-			value, err = do(ctx, s.session(conn.Conn()))
+	err = runDetached(ctx, lostClass, func() error {
+		defer s.release(conn, w)
+		return classifyError(s.runWithDeadline(conn.Conn(), func(ctx context.Context) (err error) {
+			value, err = do(ctx, s.newSession(conn.Conn()))
 			return err
-		}), lost)
+		}), lostClass)
 	})
 	if err != nil {
-		return none, s.suspectStandby(err) // do may still run
+		return none, s.addStandbyAdvice(err) // do may still be running, so don't read value
 	}
 	return value, nil
 }
 
-// await runs work to its end, and waits for it as long as the caller does.
-func await(ctx context.Context, lost driver.Class, work func() error) error {
+// runDetached runs work and returns its error. If ctx ends first, runDetached returns immediately, and work
+// continues in the background.
+func runDetached(ctx context.Context, lostClass driver.Class, work func() error) error {
 	if ctx.Done() == nil {
 		return work()
 	}
 	done := make(chan error, 1)
-	go func() { done <- work() }() // Close waits for it
+	go func() { done <- work() }() // Close waits for it through Store.running
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return left(ctx, lost)
+		return newAbandonedError(ctx, lostClass)
 	}
 }
 
-func left(ctx context.Context, lost driver.Class) error {
-	return &driver.Error{Class: lost, Text: "the caller stopped waiting; the request can still take effect; repeat it", Cause: context.Cause(ctx)}
+// newAbandonedError returns the error for a caller whose context ended while its request may be in flight.
+func newAbandonedError(ctx context.Context, lostClass driver.Class) error {
+	return &driver.Error{
+		Class: lostClass,
+		Text:  "the caller stopped waiting; the request can still take effect; repeat it",
+		Cause: context.Cause(ctx),
+	}
 }
 
-// finish runs do under the store's own time limit. A commit counts only without the notice that the wait
-// for a standby was canceled [A3].
-func (s *Store) finish(conn *pgx.Conn, do func(context.Context) error) error {
+// runWithDeadline runs do under the store's own timeout, independently of the caller's context. If the server
+// canceled a wait for a standby, it returns errUnreplicated even though the commit succeeded [A3].
+func (s *Store) runWithDeadline(conn *pgx.Conn, do func(context.Context) error) error {
 	pg := conn.PgConn()
-	_ = pg.Conn().SetDeadline(time.Now().Add(s.patience())) // a context or a timer would need allocations
+	// A socket deadline avoids the allocations of a context or a timer.
+	_ = pg.Conn().SetDeadline(time.Now().Add(s.connTimeout()))
 	defer func() { _ = pg.Conn().SetDeadline(time.Time{}) }()
-	delete(pg.CustomData(), unreplicated)
+	delete(pg.CustomData(), unreplicatedKey)
 	err := do(context.Background())
-	if err == nil && pg.CustomData()[unreplicated] != nil {
+	if err == nil && pg.CustomData()[unreplicatedKey] != nil {
 		err = errUnreplicated
 	}
 	return err
 }
 
-// change runs a transaction of two round trips: lock locks rows, and next returns what to write. The first
-// one ends with the caller's context, because nothing was written yet, and next runs while the caller waits.
-func (s *Store) change(ctx context.Context, r rank, lock step, next func() []step, settings ...step) error {
-	const lost = driver.ErrUnavailable
-	conn, err := s.acquire(ctx, r, lost)
+// lockAndWrite runs a read-modify-write transaction in two round trips. The first runs settings and lock. If
+// lock returns any rows, next returns the statements that the second round trip runs and commits. If it returns
+// none, the transaction rolls back, except as described at forceCommitIfReplicated.
+//
+// ctx can cancel the first round trip, because nothing is committed yet, but not the second. next runs on the
+// caller's goroutine.
+func (s *Store) lockAndWrite(
+	ctx context.Context, w workload, lock statement, next func() []statement, settings ...statement,
+) error {
+	const lostClass = driver.ErrUnavailable
+	conn, err := s.acquire(ctx, w, lostClass)
 	if err != nil {
-		return s.suspectStandby(err)
+		return s.addStandbyAdvice(err)
 	}
-	limited, cancel := context.WithTimeout(ctx, s.patience())
+	limited, cancel := context.WithTimeout(ctx, s.connTimeout())
 	defer cancel()
-	on := s.session(conn.Conn())
-	on.begin = slices.Concat(on.begin, settings)
-	if r == owner {
-		if err := on.prepareWrites(limited, s.changeWrites()); err != nil {
-			s.release(conn, r)
-			return classify(err, lost)
+	sess := s.newSession(conn.Conn())
+	sess.begin = slices.Concat(sess.begin, settings)
+	if w == workloadOwner {
+		if err := sess.prepareWrites(limited, s.changeWriteSQL()); err != nil {
+			s.release(conn, w)
+			return classifyError(err, lostClass)
 		}
 	}
-	steps, found, err := on.lock(limited, lock, func() []step { return s.orConfirm(next()) })
-	if err == nil && !found {
-		err = s.fault(limited, on)
-	}
-	if err != nil || len(steps) == 0 {
-		err = classify(err, lost)
-		s.release(conn, r)
-		return s.suspectStandby(err)
-	}
-	err = await(ctx, lost, func() error {
-		defer s.release(conn, r)
-		return classify(s.finish(conn.Conn(), func(ctx context.Context) error { return on.send(ctx, steps, on.commit) }), lost)
+	stmts, found, err := sess.beginWithLock(limited, lock, func() []statement {
+		return s.forceCommitIfReplicated(next())
 	})
-	return s.suspectStandby(err)
-}
-
-// orConfirm makes a transaction that only locked rows commit all the same, if a failover could lose what it read. The
-// locks are in the server's log, so the commit waits until a standby has the rows [A13].
-func (s *Store) orConfirm(steps []step) []step {
-	if len(steps) == 0 && s.replicated {
-		return []step{{sql: "SELECT"}}
+	if err == nil && !found {
+		err = s.checkSession(limited, sess)
 	}
-	return steps
+	if err != nil || len(stmts) == 0 {
+		err = classifyError(err, lostClass)
+		s.release(conn, w)
+		return s.addStandbyAdvice(err)
+	}
+	err = runDetached(ctx, lostClass, func() error {
+		defer s.release(conn, w)
+		return classifyError(s.runWithDeadline(conn.Conn(), func(ctx context.Context) error {
+			return sess.send(ctx, stmts, sess.commit)
+		}), lostClass)
+	})
+	return s.addStandbyAdvice(err)
 }
 
-// patience is how long a call can last without its caller: longer than all limits of the server, so that
-// the server's response comes first.
-func (s *Store) patience() time.Duration {
+// forceCommitIfReplicated returns stmts, or a no-op statement if stmts is empty and the store is replicated. A
+// transaction that only locked rows then commits instead of rolling back. Row locks are written to the WAL, so
+// the commit waits until a standby has the rows that were read, and a failover can't lose them [A13].
+func (s *Store) forceCommitIfReplicated(stmts []statement) []statement {
+	if len(stmts) == 0 && s.replicated {
+		return []statement{{sql: "SELECT"}}
+	}
+	return stmts
+}
+
+// connTimeout returns how long the store waits for a response. It exceeds all of the server's own timeouts, so
+// that a working server responds first.
+func (s *Store) connTimeout() time.Duration {
 	t := s.identity.Timings
 	return t.AdmissionBound + t.ReplicationWaitBound + 10*time.Second
 }
 
-// unreplicated is where a connection keeps that the notice came.
-const unreplicated = "pawl: not replicated"
+// unreplicatedKey is set in a connection's CustomData when the server has canceled a wait for a standby.
+const unreplicatedKey = "pawl: not replicated"
 
-// onNotice notices that the wait for a standby was canceled. The commit is then acknowledged all the same.
-// The notice's text is in the server's language, but its place in the server's source isn't.
-func onNotice(c *pgconn.PgConn, n *pgconn.Notice) {
+// detectCanceledStandbyWait records the server's warning that it canceled a wait for a standby. That warning is
+// the only sign, because the server still acknowledges the commit. It matches the name of the routine in the
+// server's source, because the warning's text is localized.
+func detectCanceledStandbyWait(c *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Routine == "SyncRepWaitForLSN" {
-		c.CustomData()[unreplicated] = true
+		c.CustomData()[unreplicatedKey] = true
 	}
 }
 
-// enter begins a call, unless the store is closed.
-func (s *Store) enter(lost driver.Class) error {
+// beginCall registers a call in s.running, or fails if the store is closed. After a success, the caller must
+// call s.running.Done.
+func (s *Store) beginCall(lostClass driver.Class) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return &driver.Error{Class: lost, Reason: rules.ReasonClosed, Text: "the store is closed"}
+		return &driver.Error{Class: lostClass, Reason: rules.ReasonClosed, Text: "the store is closed"}
 	}
 	s.running.Add(1)
 	return nil
 }
 
-// Close implements driver.Store. It also waits for statements whose callers stopped waiting. They end by the
-// server's time limit, or with the wait for a standby.
+// Close rejects new calls, waits for those in progress, and closes all connections. It implements
+// [driver.Store].
+//
+// It also waits for statements whose callers have stopped waiting. Those end when the server's timeout expires,
+// or when their wait for a standby ends.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
 	s.running.Wait()
-	_ = s.loansDB.Close() // it has no connections of its own
+	_ = s.sqlDB.Close() // it has no connections of its own
 	for _, pool := range s.pools() {
 		pool.Close()
 	}
-	s.unwatch()
+	s.stopMonitor()
 	return nil
 }

@@ -14,14 +14,17 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// capability is a part of the store with tables of its own. The rest works without them, unless its rule is on. See
+// A capability is an optional feature with its own tables. The rest of the store works without those tables,
+// unless the capability's rule is enabled. A rule is any data in the store that forbids admissions, such as
+// "this kind requires approval." Enabling one raises the store's schema version (meta.version), which locks out
+// the instances that would ignore it. See
 // docs/internals/decisions/0013-add-new-tables-instead-of-changing-released-ones.md.
 type capability struct {
-	name   string
-	tables []string
-	schema string // creates them
-	purge  string // deletes the rows of the operations in chosen.ids; optional
-	rule   int    // the store's version from which each instance needs the tables; 0 if there is no rule
+	name        string
+	tables      []string
+	schema      string // SQL that creates the tables
+	purgeSQL    string // deletes the rows that belong to the operations in chosen.ids; optional
+	ruleVersion int    // schema version from which every instance needs the tables; 0 if there is no rule
 }
 
 //go:embed capabilities/notices.sql
@@ -39,35 +42,37 @@ var adminLogSchema string
 //go:embed capabilities/retentions.sql
 var retentionsSchema string
 
+// The names of the capabilities, and the schema versions of their rules. "Notices" are notifications, and
+// "counts" are the daily quotas of auto-approval rules.
 const (
-	adminLog      = rules.AdminLogName
-	notices       = "notices"
-	approvals     = "approvals"
-	approvalsRule = 2
-	counts        = "counts"
-	countsRule    = 3
-	retentions    = "retentions"
+	capAdminLog      = rules.AdminLogName
+	capNotices       = "notices"
+	capApprovals     = "approvals"
+	approvalsVersion = 2
+	capCounts        = "counts"
+	countsVersion    = 3
+	capRetentions    = "retentions"
 )
 
-// capabilities returns all capabilities, the oldest first.
+// capabilities returns all capabilities, oldest first.
 func capabilities() []capability {
 	return []capability{{
-		name: notices, tables: []string{"notices"}, schema: noticesSchema,
-		purge: "DELETE FROM pawl.notices WHERE operation_id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
+		name: capNotices, tables: []string{"notices"}, schema: noticesSchema,
+		purgeSQL: "DELETE FROM pawl.notices WHERE operation_id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
-		name: approvals, tables: []string{"guarded_kinds", "requests"}, rule: approvalsRule,
-		schema: approvalsSchema + indexesOf("requests"),
-		purge:  "DELETE FROM pawl.requests WHERE id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
+		name: capApprovals, tables: []string{"guarded_kinds", "requests"}, ruleVersion: approvalsVersion,
+		schema:   approvalsSchema + createIndexesSQL("requests"),
+		purgeSQL: "DELETE FROM pawl.requests WHERE id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
-		name: counts, tables: []string{"places"}, schema: countsSchema, rule: countsRule,
+		name: capCounts, tables: []string{"places"}, schema: countsSchema, ruleVersion: countsVersion,
 	}, {
-		name: adminLog, tables: []string{"admin_log"}, schema: adminLogSchema,
+		name: capAdminLog, tables: []string{"admin_log"}, schema: adminLogSchema,
 	}, {
-		name: retentions, tables: []string{"retentions", "expiring"}, schema: retentionsSchema,
+		name: capRetentions, tables: []string{"retentions", "expiring"}, schema: retentionsSchema,
 	}}
 }
 
-// tables returns the names of all tables that this program knows.
+// tables returns the names of all tables that this version of Pawl uses.
 func (s *Store) tables() []string {
 	names := baseTables()
 	for _, c := range s.capabilities {
@@ -76,99 +81,112 @@ func (s *Store) tables() []string {
 	return names
 }
 
-// separate moves what is wrong with the tables of capabilities to v.off, so that it doesn't stop the store.
-func (v *server) separate(all []capability) {
-	v.off = map[string]string{}
+// findDisabled records in v.disabled each capability whose tables are missing or unusable. It removes those
+// tables from v.forbidden and v.rowSecured, so that they don't prevent the store from opening.
+func (v *serverInfo) findDisabled(all []capability) {
+	v.disabled = map[string]string{}
 	for _, c := range all {
 		for _, table := range c.tables {
 			switch {
 			case !slices.Contains(v.tables, table):
-				v.off[c.name] = "the table " + table + " is missing; run pawl migrate as the owner of the other tables"
+				v.disabled[c.name] = "the table " + table +
+					" is missing; run pawl migrate as the owner of the other tables"
 			case slices.Contains(v.forbidden, table):
-				v.off[c.name] = "the role may not read and write the table " + table + "; " + grantRights
-			case slices.Contains(v.secured, table):
-				v.off[c.name] = "row-level security applies to the role in the table " + table + "; " + endRowSecurity
+				v.disabled[c.name] = "the role may not read and write the table " + table + "; " + grantAdvice
+			case slices.Contains(v.rowSecured, table):
+				v.disabled[c.name] = "row-level security applies to the role in the table " + table +
+					"; " + rowSecurityAdvice
 			}
 		}
 	}
 	optional := func(table string) bool { return !slices.Contains(baseTables(), table) }
-	v.forbidden, v.secured = slices.DeleteFunc(v.forbidden, optional), slices.DeleteFunc(v.secured, optional)
+	v.forbidden, v.rowSecured = slices.DeleteFunc(v.forbidden, optional), slices.DeleteFunc(v.rowSecured, optional)
 }
 
-// lacks returns an error if a capability is off.
-func (v server) lacks(name string) error {
-	if why := v.off[name]; why != "" {
+// checkCapability returns ErrMisconfigured if a capability is disabled.
+func (v serverInfo) checkCapability(name string) error {
+	if why := v.disabled[name]; why != "" {
 		return misconfigured("%s are off, because %s", name, why)
 	}
 	return nil
 }
 
-// present asks the server which capabilities are off now, so that a repair needs no restart.
-func (s *Store) present(ctx context.Context) (server, error) {
-	return call(ctx, s, driver.ErrUnavailable, s.examine)
+// currentServerInfo reads the server's current state. Checking capabilities against it, instead of against the
+// state at startup, lets a repair take effect without a restart.
+func (s *Store) currentServerInfo(ctx context.Context) (serverInfo, error) {
+	return withSession(ctx, s, driver.ErrUnavailable, s.readServerInfo)
 }
 
-// need returns an error if a capability is off.
-func (s *Store) need(ctx context.Context, name string) error {
-	v, err := s.present(ctx)
+// requireCapability queries the server, and returns an error if a capability is disabled now.
+func (s *Store) requireCapability(ctx context.Context, name string) error {
+	v, err := s.currentServerInfo(ctx)
 	if err != nil {
 		return err
 	}
-	return v.lacks(name)
+	return v.checkCapability(name)
 }
 
-// purging returns a statement that deletes operations, so that it also deletes their rows in the capabilities that are on.
-func (s *Store) purging(name string, v server) string {
+// purgeSQL returns the named purge statement, extended so that it also deletes the purged operations' rows in
+// the tables of the enabled capabilities.
+func (s *Store) purgeSQL(name string, v serverInfo) string {
 	more := ""
 	for _, c := range s.capabilities {
-		if c.purge != "" && v.off[c.name] == "" {
-			more += fmt.Sprintf(", of_%s AS (%s)", c.name, in(s.options.Schema, c.purge))
+		if c.purgeSQL != "" && v.disabled[c.name] == "" {
+			more += fmt.Sprintf(", of_%s AS (%s)", c.name, withSchema(s.options.Schema, c.purgeSQL))
 		}
 	}
 	return strings.Replace(s.sql[name], "/* capabilities */", more, 1)
 }
 
-// newest returns the highest version of a store whose rules this instance knows and can read, and why it can't use
-// the next one.
-func (s *Store) newest(v server) (version int, obstacle string) {
+// maxSupportedVersion returns the highest schema version whose rules this instance implements and whose tables
+// it can use. obstacle explains why it can't use the next version.
+func (s *Store) maxSupportedVersion(v serverInfo) (version int, obstacle string) {
 	version = 1
 	for _, c := range s.capabilities {
-		if c.rule > 0 && v.off[c.name] != "" {
-			return version, fmt.Sprintf("the rule for %s is on, and this instance can't use its tables %s; restore a backup if they are lost, or else %s, and restart",
-				c.name, strings.Join(c.tables, ", "), grantRights)
+		if c.ruleVersion > 0 && v.disabled[c.name] != "" {
+			return version, fmt.Sprintf("the rule for %s is on, and this instance can't use its tables %s; "+
+				"restore a backup if they are lost, or else %s, and restart",
+				c.name, strings.Join(c.tables, ", "), grantAdvice)
 		}
-		version = max(version, c.rule)
+		version = max(version, c.ruleVersion)
 	}
 	return version, "a rule is on that this version of Pawl doesn't know; upgrade Pawl"
 }
 
-// assumed returns the server as this instance's statements were built for it. Only TakePlace reads the table of counts, and it
-// fails without that table. So an instance that started before the migration can obey their rule without a restart.
-func (s *Store) assumed() server {
+// assumedServerInfo returns the state at startup, which this instance's statements were built for, but with
+// quota counts treated as enabled. Only TakePlace reads the quota table, and it fails if the table is missing.
+// An instance that started before the table was added can therefore enforce quotas without a restart.
+func (s *Store) assumedServerInfo() serverInfo {
 	v := s.server
-	v.off = maps.Clone(v.off)
-	delete(v.off, counts)
+	v.disabled = maps.Clone(v.disabled)
+	delete(v.disabled, capCounts)
 	return v
 }
 
-// obeys returns an error unless this instance can apply all rules of a store with this version.
-func (s *Store) obeys(v server, version int) error {
-	if newest, obstacle := s.newest(v); version < 1 || version > newest {
+// checkVersion returns an error unless this instance can enforce all rules of a store with this schema version.
+func (s *Store) checkVersion(v serverInfo, version int) error {
+	if newest, obstacle := s.maxSupportedVersion(v); version < 1 || version > newest {
 		return misconfigured("the tables have the version %d: %s", version, obstacle)
 	}
 	return nil
 }
 
-// turnOn locks out all instances that can't apply a rule, and writes the rule's rows. When it returns, each admission obeys them.
-func (s *Store) turnOn(ctx context.Context, rule int, rows ...step) error {
-	if newest, _ := s.newest(s.assumed()); rule > newest {
-		return misconfigured("the rule's tables were missing or forbidden when this instance started; do what pawl check says, and restart")
+// enableRule raises the schema version, which locks out all instances that can't enforce the rule, and runs
+// rows in the same transaction. It waits for the admissions in flight, so after it returns, every admission is
+// subject to the rule.
+func (s *Store) enableRule(ctx context.Context, version int, rows ...statement) error {
+	if newest, _ := s.maxSupportedVersion(s.assumedServerInfo()); version > newest {
+		return misconfigured("the rule's tables were missing or forbidden when this instance started; " +
+			"do what pawl check says, and restart")
 	}
-	raise := step{sql: s.sql["raise_version"], args: []any{rule}, row: func(pgx.Rows) error { return nil }}
-	return s.change(ctx, ordinary, raise, func() []step { return append(s.lockOperations(), rows...) })
+	raise := statement{sql: s.sql["raise_version"], args: []any{version}, scanRow: func(pgx.Rows) error { return nil }}
+	return s.lockAndWrite(ctx, workloadDefault, raise, func() []statement {
+		return append(s.lockOperations(), rows...)
+	})
 }
 
-// lockOperations returns the statements that wait for the admissions in flight, and block later ones until the transaction ends.
-func (s *Store) lockOperations() []step {
-	return []step{{sql: s.sql["await_index_build"]}, {sql: s.sql["lock_operations"]}}
+// lockOperations returns the statements that wait for the admissions in flight, and block later ones until the
+// transaction ends.
+func (s *Store) lockOperations() []statement {
+	return []statement{{sql: s.sql["await_index_build"]}, {sql: s.sql["lock_operations"]}}
 }

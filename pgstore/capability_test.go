@@ -18,7 +18,12 @@ const limitsRule = 99
 
 // laterVersion has one more capability, with a rule.
 func laterVersion() Options {
-	return Options{later: []capability{{name: "limits", tables: []string{"limits"}, schema: "CREATE TABLE pawl.limits (kind text);", rule: limitsRule}}}
+	return Options{extraCapabilities: []capability{{
+		name:        "limits",
+		tables:      []string{"limits"},
+		schema:      "CREATE TABLE pawl.limits (kind text);",
+		ruleVersion: limitsRule,
+	}}}
 }
 
 // upgrade migrates the store as the later version.
@@ -30,16 +35,17 @@ func (p *place) upgrade(t *testing.T) error {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// TestCapabilityOff: if a role can't use the table of a capability, only that capability is off. A repair turns it on
-// again for a running instance.
-func TestCapabilityOff(t *testing.T) {
+// TestUnusableTableDisablesOnlyItsCapability: if a role can't use the table of a capability, only that
+// capability is off. A repair turns it on again for a running instance.
+func TestUnusableTableDisablesOnlyItsCapability(t *testing.T) {
 	each(t, func(t *testing.T, major int, dsn string) {
 		ctx, p, server := t.Context(), newPlace(t, dsn), pgtest.Shared(t, major)
 		app, options := server.Role(t), &Options{Schema: p.schema}
 		instance := &place{dsn: pgtest.With(dsn, app), schema: p.schema}
 		repair := func() {
 			wantError(t, Migrate(ctx, dsn, options), "")
-			p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+"; ALTER TABLE @@.notices DISABLE ROW LEVEL SECURITY")
+			p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+
+				"; ALTER TABLE @@.notices DISABLE ROW LEVEL SECURITY")
 		}
 		repair()
 		for damage, advice := range map[string]string{
@@ -51,7 +57,8 @@ func TestCapabilityOff(t *testing.T) {
 			wantError(t, Migrate(ctx, instance.dsn, options), "") // a role that may not repair it can still run this
 			s := instance.open(t, Options{})
 			for _, err := range []error{
-				errorOf(s.TakeNotices(ctx, nil, 1, time.Second)), errorOf(s.Notices(ctx, 1)), errorOf(s.RetryNotices(ctx)),
+				errorOf(s.TakeNotices(ctx, nil, 1, time.Second)), errorOf(s.Notices(ctx, 1)),
+				errorOf(s.RetryNotices(ctx)),
 				s.AnswerNotice(ctx, driver.Notice{Event: driver.EventSettled}, "", 0),
 			} {
 				wantError(t, err, driver.ErrMisconfigured, "notices are off", advice)
@@ -73,15 +80,16 @@ func TestCapabilityOff(t *testing.T) {
 	})
 }
 
-// TestMigrationBesideWrites: no kind of migration waits for a transaction that writes. The new table belongs to the
-// owner of the others, also if a superuser adds it.
-func TestMigrationBesideWrites(t *testing.T) {
+// TestMigrationDoesNotWaitForWriters: no kind of migration waits for a transaction that writes. The new table
+// belongs to the owner of the others, also if a superuser adds it.
+func TestMigrationDoesNotWaitForWriters(t *testing.T) {
 	server := pgtest.Shared(t, pgtest.Newest(t))
 	owner := server.Role(t)
 	p := newPlace(t, server.Database(t, "OWNER", owner))
 	s := (&place{dsn: pgtest.With(p.dsn, owner), schema: p.schema}).open(t, Options{})
 	writer := newPlace(t, p.dsn)
-	writer.exec(t, in(p.schema, "BEGIN; LOCK pawl.meta, pawl.operations, pawl.grants, pawl.entries IN ROW EXCLUSIVE MODE"))
+	writer.exec(t,
+		withSchema(p.schema, "BEGIN; LOCK pawl.meta, pawl.operations, pawl.grants, pawl.entries IN ROW EXCLUSIVE MODE"))
 	for _, migrate := range []func(){
 		func() { p.exec(t, "SET lock_timeout = '10s'; "+Migration(p.schema)) },
 		func() {
@@ -96,12 +104,13 @@ func TestMigrationBesideWrites(t *testing.T) {
 		migrate()
 		wantError(t, errorOf(s.Notices(t.Context(), 1)), "")
 	}
-	writer.exec(t, in(p.schema, "LOCK pawl.notices IN ROW EXCLUSIVE MODE"))
+	writer.exec(t, withSchema(p.schema, "LOCK pawl.notices IN ROW EXCLUSIVE MODE"))
 	p.exec(t, Migration(p.schema))
 }
 
-// TestRule: a rule stops each instance that doesn't know it or can't read it, and no other.
-func TestRule(t *testing.T) {
+// TestRuleLocksOutInstancesThatCannotApplyIt: a rule stops each instance that doesn't know it or can't read it,
+// and no other.
+func TestRuleLocksOutInstancesThatCannotApplyIt(t *testing.T) {
 	server := pgtest.Shared(t, pgtest.Newest(t))
 	ctx, p, app := t.Context(), newPlace(t, server.Database(t)), server.Role(t)
 	present := p.open(t, Options{})
@@ -109,20 +118,26 @@ func TestRule(t *testing.T) {
 	instance := &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
 	wantError(t, p.upgrade(t), "")
 	later, withoutRights := p.open(t, laterVersion()), instance.open(t, laterVersion())
-	wantError(t, withoutRights.turnOn(ctx, limitsRule), driver.ErrMisconfigured, "pawl check")
+	wantError(t, withoutRights.enableRule(ctx, limitsRule), driver.ErrMisconfigured, "pawl check")
 	mustAdmit(t, present, keyed(present))
 	mustAdmit(t, withoutRights, keyed(present))
 
 	for range 2 {
-		wantError(t, p.open(t, laterVersion()).turnOn(ctx, limitsRule), "")
+		wantError(t, p.open(t, laterVersion()).enableRule(ctx, limitsRule), "")
 	}
 	everyCall(t, later)
 	for s, why := range map[*Store]string{present: "upgrade Pawl", withoutRights: "the rule for limits is on"} {
 		refuses(t, s, keyed(s), driver.ErrMisconfigured, why)
 		refuses(t, s, issued(t, later), driver.ErrMisconfigured, why)
-		_, _, err := s.PerformTx(ctx, keyed(s), func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) { return nil, nil })
+		_, _, err := s.PerformTx(ctx, keyed(s), func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) {
+			return nil, nil
+		})
 		wantError(t, err, driver.ErrMisconfigured, why)
-		for _, err := range []error{s.InTx(ctx, admitIn(keyed(s))), errorOf(s.Check(ctx)), errorOf(instance.try(t, s.options))} {
+		for _, err := range []error{
+			s.InTx(ctx, admitIn(keyed(s))),
+			errorOf(s.Check(ctx)),
+			errorOf(instance.try(t, s.options)),
+		} {
 			wantError(t, err, driver.ErrMisconfigured, why)
 		}
 	}
@@ -142,15 +157,16 @@ func TestRuleWaitsForAdmissions(t *testing.T) {
 	on := make(chan error, 1)
 	err := present.InTx(t.Context(), func(ctx context.Context, _ pgx.Tx, in driver.Writer) error {
 		mustAdmit(t, in, keyed(present))
-		go func() { on <- later.turnOn(t.Context(), limitsRule) }()
+		go func() { on <- later.enableRule(t.Context(), limitsRule) }()
 		p.await(t, waiting)
 		return ctx.Err()
 	})
 	wantError(t, errors.Join(err, <-on), "")
 }
 
-// TestReleasedVersion: the released version works beside new tables. A rule locks it out, also while it runs.
-func TestReleasedVersion(t *testing.T) {
+// TestOlderVersionWorksUntilARuleIsEnabled: the released version works beside new tables. A rule locks it out,
+// also while it runs.
+func TestOlderVersionWorksUntilARuleIsEnabled(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	p.schema = "pawl"
 	released := releasedtest.Start(t, p.dsn)
@@ -161,7 +177,7 @@ func TestReleasedVersion(t *testing.T) {
 	if err := released.Run("migrate"); err != nil || !released.Admits("first") {
 		t.Fatalf("new tables stop the released version: %v", err)
 	}
-	wantError(t, later.turnOn(t.Context(), limitsRule), "")
+	wantError(t, later.enableRule(t.Context(), limitsRule), "")
 	for _, command := range []string{"migrate", "check", "purge"} {
 		if released.Admits(command) {
 			t.Error("the running server admits an operation after the rule")
@@ -173,17 +189,24 @@ func TestReleasedVersion(t *testing.T) {
 	}
 }
 
-// TestWithoutRightsOnApprovals: after a migration, a role that wasn't given the new tables works as before.
-func TestWithoutRightsOnApprovals(t *testing.T) {
+// TestRoleWorksWithoutPrivilegesOnApprovalTables: after a migration, a role that wasn't given the new tables
+// works as before.
+func TestRoleWorksWithoutPrivilegesOnApprovalTables(t *testing.T) {
 	server := pgtest.Shared(t, pgtest.Newest(t))
 	ctx, p, app := t.Context(), newPlace(t, server.Database(t)), server.Role(t)
 	p.open(t, Options{})
-	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+"; REVOKE ALL ON @@.requests, @@.guarded_kinds FROM "+app)
+	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+
+		"; REVOKE ALL ON @@.requests, @@.guarded_kinds FROM "+app)
 	s := (&place{dsn: pgtest.With(p.dsn, app), schema: p.schema}).open(t, Options{})
 	everyCall(t, s)
 	wantError(t, errorOf(s.CountBacklog(ctx, time.Hour)), "")
 	_, _, counted := s.CountWaiting(ctx)
-	for _, err := range []error{counted, errorOf(s.Guarded(ctx)), errorOf(s.Requests(ctx, driver.RequestFilter{})), errorOf(s.RequestNotices(ctx, false, 1))} {
+	for _, err := range []error{
+		counted,
+		errorOf(s.Guarded(ctx)),
+		errorOf(s.Requests(ctx, driver.RequestFilter{})),
+		errorOf(s.RequestNotices(ctx, false, 1)),
+	} {
 		wantError(t, err, "")
 	}
 	wantError(t, s.Guard(ctx, []string{"payout"}), driver.ErrMisconfigured, "GRANT")

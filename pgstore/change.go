@@ -10,44 +10,54 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// locked is an operation that the present transaction has locked, and the time after that.
-type locked struct {
+// A lockedOperation is an operation whose row the current transaction has locked.
+type lockedOperation struct {
 	operation driver.Operation
-	now       time.Time
+	now       time.Time // the server's time after any wait for the lock
 }
 
-// lock returns the statement that locks operations, and where they appear.
-func (s *Store) lock(name string, args ...any) (step, *[]locked) {
-	found := &[]locked{}
-	return step{sql: s.sql[name], args: args, row: read(func(c columns) {
-		*found = append(*found, locked{now: c.time(), operation: c.operation()})
+// lockStatement returns the named statement, which locks operations, and the slice that receives them.
+func (s *Store) lockStatement(name string, args ...any) (statement, *[]lockedOperation) {
+	found := &[]lockedOperation{}
+	return statement{sql: s.sql[name], args: args, scanRow: scanColumns(func(c columns) {
+		*found = append(*found, lockedOperation{now: c.time(), operation: c.operation()})
 	})}, found
 }
 
-// Change implements driver.Store. decide must not call the store.
+// Change locks an operation, calls decide, and writes the change that it returns. If the operation doesn't
+// exist, it returns ErrNotFound. decide can run more than once and on another goroutine, and must not call the
+// store. Change implements [driver.Store].
 func (s *Store) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	return decideWith(id, decide, func(r *request) error { return s.changes.send(ctx, r) })
+	return sendChange(id, decide, func(r *rowRequest) error { return s.changes.send(ctx, r) })
 }
 
-// decideWith sends the request for a decision about one operation. It returns the error of the transaction, or
-// the decision's. Another goroutine can call decide, but only while the caller waits, and the caller gets a panic.
-func decideWith(id driver.OperationID, decide driver.Decision, send func(*request) error) error {
+// sendChange builds the request for a change of one operation, and passes it to send. It returns the
+// transaction's error, or else decide's.
+//
+// A batch calls decide on its own goroutine. sendChange ensures that this never happens after it has returned,
+// and moves a panic in decide to the caller's goroutine, so that it doesn't affect the rest of the batch.
+func sendChange(id driver.OperationID, decide driver.Decision, send func(*rowRequest) error) error {
 	var d struct {
 		sync.Mutex
-		left     bool
+		left     bool // whether sendChange has stopped waiting
 		answer   error
 		panicked any
 	}
-	r := &request{rank: owner, lost: driver.ErrUnavailable, id: id, decide: func(l locked) (c driver.Change) {
-		d.Lock()
-		defer d.Unlock()
-		if !d.left && d.panicked == nil {
-			defer func() { d.panicked = recover() }()
-			c, d.answer = decide(l.operation, l.now)
-		}
-		c.Next.ID = id
-		return c
-	}}
+	r := &rowRequest{
+		workload:  workloadOwner,
+		lostClass: driver.ErrUnavailable,
+		id:        id,
+		decide: func(l lockedOperation) (c driver.Change) {
+			d.Lock()
+			defer d.Unlock()
+			if !d.left && d.panicked == nil {
+				defer func() { d.panicked = recover() }()
+				c, d.answer = decide(l.operation, l.now)
+			}
+			c.Next.ID = id
+			return c
+		},
+	}
 	r.args = []any{(*[16]byte)(&r.id)}
 	err := send(r)
 	d.Lock()
@@ -64,63 +74,68 @@ func decideWith(id driver.OperationID, decide driver.Decision, send func(*reques
 	return d.answer
 }
 
-// lockFor returns the two halves of a change that is sent by itself.
-func (s *Store) lockFor(r *request) (lock step, next func() []step) {
-	lock, found := s.lock("lock", r.args...)
-	return lock, func() []step {
+// splitChange returns the two halves of a change that runs outside a batch, in the form that lockAndWrite
+// takes.
+func (s *Store) splitChange(r *rowRequest) (lock statement, next func() []statement) {
+	lock, found := s.lockStatement("lock", r.args...)
+	return lock, func() []statement {
 		r.found = true
-		return s.write([]driver.Change{r.decide((*found)[0])})
+		return s.changeStatements([]driver.Change{r.decide((*found)[0])})
 	}
 }
 
-// changeGroup runs the changes of a group in one transaction: one round trip locks their rows, and one writes them.
-func (s *Store) changeGroup(ctx context.Context, on session, group []*request) error {
+// runChangeBatch runs a batch of changes in one transaction. One round trip locks the rows, and another writes
+// them.
+func (s *Store) runChangeBatch(ctx context.Context, sess session, batch []*rowRequest) error {
 	var now time.Time
-	changes := make([]driver.Change, len(group))
-	for i, r := range group {
-		r.read = func(c columns) { now, changes[i].Next = c.time(), c.operation() }
+	changes := make([]driver.Change, len(batch))
+	for i, r := range batch {
+		r.readColumns = func(c columns) { now, changes[i].Next = c.time(), c.operation() }
 	}
-	if err := on.prepareWrites(ctx, s.changeWrites()); err != nil {
+	if err := sess.prepareWrites(ctx, s.changeWriteSQL()); err != nil {
 		return err
 	}
-	on = s.withNames(on, s.changeWrites()...)
-	if err := on.exchange(ctx, on.begin, []step{together(s.sql["lock_group"], group)}); err != nil {
+	sess = s.withNames(sess, s.changeWriteSQL()...)
+	if err := sess.sendBinary(ctx, sess.begin, []statement{newArrayStatement(s.sql["lock_group"], batch)}); err != nil {
 		return err
 	}
-	for i, r := range group {
+	// Every row sets now, so it is still zero if no operation was found.
+	for i, r := range batch {
 		if r.found {
-			changes[i] = r.decide(locked{changes[i].Next, now})
+			changes[i] = r.decide(lockedOperation{changes[i].Next, now})
 		}
 	}
-	if steps := s.orConfirm(s.write(changes)); steps != nil && !now.IsZero() {
-		return on.exchange(ctx, steps, on.commit)
+	if stmts := s.forceCommitIfReplicated(s.changeStatements(changes)); stmts != nil && !now.IsZero() {
+		return sess.sendBinary(ctx, stmts, sess.commit)
 	}
-	if err := on.exchange(ctx, on.cancel); err != nil || !now.IsZero() {
+	if err := sess.sendBinary(ctx, sess.rollback); err != nil || !now.IsZero() {
 		return err
 	}
-	return s.fault(ctx, on)
+	return s.checkSession(ctx, sess)
 }
 
-// changeWrites returns the statements of the second half of a change.
-func (s *Store) changeWrites() []string { return []string{s.sql["change"], s.sql["log"]} }
+// changeWriteSQL returns the SQL of a change's second round trip.
+func (s *Store) changeWriteSQL() []string { return []string{s.sql["change"], s.sql["log"]} }
 
-// prepareWrites prepares the second half of a transaction before it begins. On a new connection, each statement takes a
-// round trip. If they made the transaction too long, the server would end the connection, and the next attempt would
-// have a new one again [G1].
-func (on session) prepareWrites(ctx context.Context, writes []string) error {
-	if !on.single {
+// prepareWrites prepares the statements of a transaction's second round trip before the transaction begins. On
+// a new connection, preparing each one takes a round trip. Inside the transaction, those could exceed its
+// timeout. The server would then close the connection, and every retry would fail in the same way on another
+// new connection [G1].
+func (sess session) prepareWrites(ctx context.Context, writes []string) error {
+	if !sess.autocommit {
 		return nil
 	}
-	for _, sql := range append(slices.Clip(writes), on.commit[0].sql) {
-		if _, err := on.conn.Prepare(ctx, sql, sql); err != nil {
+	for _, sql := range append(slices.Clip(writes), sess.commit[0].sql) {
+		if _, err := sess.conn.Prepare(ctx, sql, sql); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// write returns the statements that write the answers of decisions [M1].
-func (s *Store) write(changes []driver.Change) (steps []step) {
+// changeStatements returns the statements that write changed operations and their log entries [M1]. It returns
+// nil if there is nothing to write.
+func (s *Store) changeStatements(changes []driver.Change) (stmts []statement) {
 	var operations, entries [][]any
 	for i := range changes {
 		if !changes[i].Write {
@@ -128,73 +143,92 @@ func (s *Store) write(changes []driver.Change) (steps []step) {
 		}
 		o := &changes[i].Next
 		operations = append(operations, []any{
-			(*[16]byte)(&o.ID), int16(o.Status), &o.Result, &o.Reason, (*moment)(&o.SettledAt), &o.SettledBy, int64(o.Fence),
-			(*moment)(&o.OwnedSince), (*moment)(&o.LeaseUntil), (*moment)(&o.RecoverAt),
+			(*[16]byte)(&o.ID), int16(o.Status), &o.Result, &o.Reason,
+			(*nullTime)(&o.SettledAt), &o.SettledBy, int64(o.Fence),
+			(*nullTime)(&o.OwnedSince), (*nullTime)(&o.LeaseUntil), (*nullTime)(&o.RecoverAt),
 			int64(o.Takeovers), int64(o.Standing), int64(o.Permitted), int16(o.Marks), int64(o.Entries),
 		})
 		for _, e := range changes[i].Entries {
 			entries = append(entries, []any{
-				(*[16]byte)(&o.ID), int64(e.Number), (*moment)(&e.At), &e.Type, int64(e.Fence), &e.Source, &e.Outcome, &e.Effect, &e.Reason,
+				(*[16]byte)(&o.ID), int64(e.Number), (*nullTime)(&e.At), &e.Type, int64(e.Fence), &e.Source,
+				&e.Outcome, &e.Effect, &e.Reason,
 			})
 		}
 	}
 	if operations != nil {
-		steps = append(steps, step{sql: s.sql["change"], values: encodeArrays(operations)})
+		stmts = append(stmts, statement{sql: s.sql["change"], binaryArgs: encodeArrays(operations)})
 	}
 	if entries != nil {
-		steps = append(steps, step{sql: s.sql["log"], values: encodeArrays(entries)})
+		stmts = append(stmts, statement{sql: s.sql["log"], binaryArgs: encodeArrays(entries)})
 	}
-	return steps
+	return stmts
 }
 
-// TakeOver implements driver.Store. decide must not call the store.
+// TakeOver locks up to q.Limit operations that are due for recovery, calls decide for each, and returns those
+// that it changed. It skips operations that another transaction has locked. decide must not call the store.
+// TakeOver implements [driver.Store].
 func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
 	var changed []driver.Operation
-	var answer error
-	lock, found := s.lock("take_over", q.Kinds, q.Tenants, q.Issuers, q.Limit)
-	err := s.change(ctx, owner, lock, func() []step {
+	var decideErr error
+	lock, found := s.lockStatement("take_over", q.Kinds, q.Tenants, q.Issuers, q.Limit)
+	// Sorting is disabled because the planner expects few stalled operations, and would sort all of them each
+	// time.
+	err := s.lockAndWrite(ctx, workloadOwner, lock, func() []statement {
 		var changes []driver.Change
-		for i := 0; i < len(*found) && answer == nil; i++ {
+		for i := 0; i < len(*found) && decideErr == nil; i++ {
 			var c driver.Change
-			c, answer = decide((*found)[i].operation, (*found)[i].now)
+			c, decideErr = decide((*found)[i].operation, (*found)[i].now)
 			if c.Write {
 				changes, changed = append(changes, c), append(changed, c.Next)
 			}
 		}
-		return s.write(changes)
-	}, step{sql: "SET LOCAL enable_sort = off"}) // the planner expects few stalled operations, and would sort all of them each time
+		return s.changeStatements(changes)
+	}, statement{sql: "SET LOCAL enable_sort = off"})
 	if err != nil {
 		return nil, err
 	}
-	return changed, answer
+	return changed, decideErr
 }
 
-// Report implements driver.Reporter. It is one statement.
+// Report saves an outcome with a single conditional update, if the operation is unchanged since its admission.
+// If it returns false and no error, nothing was written, and the caller must use [Store.Change]. Report
+// implements [driver.Reporter].
 func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	report := &request{name: "report", rank: owner, lost: driver.ErrUnavailable, id: r.ID, args: []any{
-		(*[16]byte)(&r.ID), int64(r.Fence), (*moment)(&r.OwnedSince), int16(r.Status), &r.Result, &r.Reason, &r.Pause,
-	}}
+	report := &rowRequest{
+		name:      "report",
+		workload:  workloadOwner,
+		lostClass: driver.ErrUnavailable,
+		id:        r.ID,
+		args: []any{
+			(*[16]byte)(&r.ID), int64(r.Fence), (*nullTime)(&r.OwnedSince),
+			int16(r.Status), &r.Result, &r.Reason, &r.Pause,
+		},
+	}
 	report.final = r.Status.Settled()
 	err := s.writes.send(ctx, report)
 	return err == nil && report.found, err
 }
 
-// Erase implements driver.Store.
+// Erase removes the identifying data, details, and result of a settled operation, and stores hashes instead. It
+// also deletes the operation's grant and approval request. It returns ErrNotFound if the operation doesn't
+// exist, and ErrRefused if it isn't settled. Erase implements [driver.Store].
 func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
-	v, err := s.present(ctx)
+	v, err := s.currentServerInfo(ctx)
 	if err != nil {
 		return err
 	}
-	lock, found := s.lock("lock", [16]byte(id))
-	err = s.changes.changeInTurn(ctx, id, lock, func() (steps []step) {
-		if o := (*found)[0].operation; !o.Status.Settled() || o.Erased != nil { // hashes of emptied fields would recognize nothing
+	lock, found := s.lockStatement("lock", [16]byte(id))
+	err = s.changes.lockRowAndWrite(ctx, id, lock, func() (stmts []statement) {
+		// Don't erase twice: hashes of the emptied fields would replace the real ones, and match no retry.
+		if o := (*found)[0].operation; !o.Status.Settled() || o.Erased != nil {
 			return nil
 		}
-		if s.hasRequests() { // first, because it waits for an answer that can add a grant
-			steps = []step{{sql: s.sql["delete_request"], args: []any{[16]byte(id)}}}
+		// Delete the request first, because that waits for a concurrent approval, which can add a grant.
+		if s.hasApprovalTables() {
+			stmts = []statement{{sql: s.sql["delete_request"], args: []any{[16]byte(id)}}}
 		}
-		steps = append(steps, step{sql: s.sql["erase"], args: []any{[16]byte(id), hashes}})
-		return append(steps, s.record(ctx, v, rules.ErasureEntry(ctx, s.identity, (*found)[0].operation))...)
+		stmts = append(stmts, statement{sql: s.sql["erase"], args: []any{[16]byte(id), hashes}})
+		return append(stmts, s.auditStatements(ctx, v, rules.ErasureEntry(ctx, s.identity, (*found)[0].operation))...)
 	})
 	switch {
 	case err != nil:
@@ -202,7 +236,8 @@ func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte)
 	case len(*found) == 0:
 		return driver.Errorf(driver.ErrNotFound, "operation %s doesn't exist", id)
 	case !(*found)[0].operation.Status.Settled():
-		return driver.Errorf(driver.ErrRefused, "operation %s is %s; erase it when it has a final outcome", id, (*found)[0].operation.Status)
+		return driver.Errorf(driver.ErrRefused, "operation %s is %s; erase it when it has a final outcome",
+			id, (*found)[0].operation.Status)
 	}
 	return nil
 }

@@ -14,21 +14,22 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// durableStorage is a parameter of the connection string. The store doesn't keep the declaration, because a backup
-// would carry it to a server for which it is false.
-const durableStorage = "pawl_durable_storage"
+// durableStorageParam is the connection string parameter that declares the storage durable without fsync. It
+// isn't saved in the store, because a backup would carry the declaration to a server for which it is false.
+const durableStorageParam = "pawl_durable_storage"
 
-// configure returns how to connect, and takes Pawl's own parameter out of the connection string.
-func (s *Store) configure(ctx context.Context, dsn string) (*pgxpool.Config, error) {
-	config, err := parse(dsn, s.options.dial)
+// buildPoolConfig parses dsn, removes Pawl's own parameter from it, and sets up password rotation.
+func (s *Store) buildPoolConfig(ctx context.Context, dsn string) (*pgxpool.Config, error) {
+	config, err := parseDSN(dsn, s.options.dial)
 	if err != nil {
 		return nil, err
 	}
 	c := config.ConnConfig
-	if value, ok := c.RuntimeParams[durableStorage]; ok {
-		delete(c.RuntimeParams, durableStorage)
+	if value, ok := c.RuntimeParams[durableStorageParam]; ok {
+		delete(c.RuntimeParams, durableStorageParam)
 		if s.durable, err = strconv.ParseBool(value); err != nil {
-			return nil, misconfigured("%s is %q; use true or false%s", durableStorage, value, hint("it", value))
+			return nil, misconfigured("%s is %q; use true or false%s",
+				durableStorageParam, value, strayCharHint("it", value))
 		}
 	}
 	switch {
@@ -38,12 +39,14 @@ func (s *Store) configure(ctx context.Context, dsn string) (*pgxpool.Config, err
 			return nil, misconfigured("cannot get the store's password: %w", err)
 		}
 		c.Password = cmp.Or(password, c.Password)
-		s.followPassword(config, s.options.Password)
-	case c.Password != "" && os.Getenv("PGPASSWORD") == "": // it can be from a passfile, such as ~/.pgpass
-		s.followPassword(config, func(context.Context) (string, error) {
+		s.refreshPasswordOnConnect(config, s.options.Password)
+	case c.Password != "" && os.Getenv("PGPASSWORD") == "": // the password may come from a file such as ~/.pgpass
+		s.refreshPasswordOnConnect(config, func(context.Context) (string, error) {
 			now, err := pgconn.ParseConfig(dsn)
-			if err != nil || now.Password == "" || os.Getenv("PGPASSWORD") != "" || now.Host != c.Host || now.User != c.User {
-				return "", misconfigured("the files or variables that complete the connection string no longer give this password")
+			if err != nil || now.Password == "" || os.Getenv("PGPASSWORD") != "" ||
+				now.Host != c.Host || now.User != c.User {
+				return "", misconfigured(
+					"the files or variables that complete the connection string no longer give this password")
 			}
 			return now.Password, nil
 		})
@@ -51,8 +54,9 @@ func (s *Store) configure(ctx context.Context, dsn string) (*pgxpool.Config, err
 	return config, nil
 }
 
-// followPassword makes the pool ask for the password before each new connection.
-func (s *Store) followPassword(config *pgxpool.Config, read func(context.Context) (string, error)) {
+// refreshPasswordOnConnect makes the pool call read before each new connection. If read fails, the connection
+// uses the previous password.
+func (s *Store) refreshPasswordOnConnect(config *pgxpool.Config, read func(context.Context) (string, error)) {
 	var last atomic.Value
 	last.Store(config.ConnConfig.Password)
 	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
@@ -60,7 +64,7 @@ func (s *Store) followPassword(config *pgxpool.Config, read func(context.Context
 		defer cancel()
 		if password, err := read(ctx); err == nil {
 			last.Store(cmp.Or(password, last.Load().(string)))
-		} else { // a file can be missing while it is replaced
+		} else { // a password file can be missing while it is replaced
 			s.options.Logger.WarnContext(ctx, "cannot get the store's password; trying the last one", "error", err)
 		}
 		c.Password = last.Load().(string)
@@ -68,15 +72,18 @@ func (s *Store) followPassword(config *pgxpool.Config, read func(context.Context
 	}
 }
 
-// parse reads the connection string, and corrects what could break the store without a reason.
-func parse(dsn string, dial pgconn.DialFunc) (*pgxpool.Config, error) {
+// parseDSN parses the connection string, replaces values that would break the store, and installs Pawl's
+// connection hooks. dial may be nil.
+func parseDSN(dsn string, dial pgconn.DialFunc) (*pgxpool.Config, error) {
 	if strings.TrimSpace(dsn) == "" {
-		return nil, misconfigured("the connection string is missing; it looks like postgres://user:password@host/database")
+		return nil, misconfigured(
+			"the connection string is missing; it looks like postgres://user:password@host/database")
 	}
 	config, err := pgxpool.ParseConfig(dsn)
 	if err != nil {
-		text := err.Error() // it begins with the connection string
-		return nil, misconfigured("the connection string can't be read%s%s", text[strings.LastIndex(text, "`")+1:], hint("it", dsn))
+		text := err.Error() // starts with the connection string, which can contain a password
+		return nil, misconfigured("the connection string can't be read%s%s",
+			text[strings.LastIndex(text, "`")+1:], strayCharHint("it", dsn))
 	}
 	if config.HealthCheckPeriod <= 0 { // the pool would panic
 		config.HealthCheckPeriod = time.Minute
@@ -91,25 +98,31 @@ func parse(dsn string, dial pgconn.DialFunc) (*pgxpool.Config, error) {
 	if dial != nil {
 		c.DialFunc = dial
 	}
-	c.StatementCacheCapacity, c.DescriptionCacheCapacity = max(c.StatementCacheCapacity, 100), max(c.DescriptionCacheCapacity, 100)
-	c.OnNotice, c.Tracer = onNotice, watcher{}
+	c.StatementCacheCapacity, c.DescriptionCacheCapacity = max(c.StatementCacheCapacity, 100),
+		max(c.DescriptionCacheCapacity, 100)
+	c.OnNotice, c.Tracer = detectCanceledStandbyWait, txGuard{}
 	c.ValidateConnect = requirePrimary
-	survives := c.OnPgError
+	keepsConn := c.OnPgError
+	// pgx closes the connection if this function returns false.
 	c.OnPgError = func(conn *pgconn.PgConn, e *pgconn.PgError) bool {
-		if strings.Contains(e.Message, onlyPawl) {
-			return false // the operation is rolled back, so the function must write nothing more [A2]
+		if strings.Contains(e.Message, commitBlockedText) {
+			// The user's function tried to commit, and the operation's row was rolled back. The function must
+			// not write anything more [A2].
+			return false
 		}
-		frozen := e.Code == readOnlyCode && conn.CustomData()[watched] == nil
-		return survives(conn, e) && !demoted(e) && !frozen // only a new connection looks for the primary
+		readOnly := e.Code == readOnlyCode && conn.CustomData()[userTxKey] == nil
+		// Drop a connection to a server that is no longer writable, because only a new connection searches for
+		// the primary. A read-only error in a user's function doesn't count.
+		return keepsConn(conn, e) && !isDemoted(e) && !readOnly
 	}
 	return config, nil
 }
 
-// requirePrimary finds the primary among several servers [A1]. It asks the server, because a pooler keeps reporting
-// the parameters of its first connection. A database that an operator has made read-only counts as a standby, because its
-// copy can be the primary now.
+// requirePrimary rejects a connection to a standby, so that pgx tries the next host [A1]. It runs a query,
+// because a pooler keeps reporting the parameters of its first server connection. It also rejects a database
+// that an operator has made read-only, because a copy of that database may be the primary now.
 func requirePrimary(ctx context.Context, conn *pgconn.PgConn) error {
-	results, err := conn.Exec(ctx, "SELECT pg_catalog.pg_is_in_recovery(), "+readOnlySetting).ReadAll()
+	results, err := conn.Exec(ctx, "SELECT pg_catalog.pg_is_in_recovery(), "+readOnlyExpr).ReadAll()
 	switch {
 	case err != nil:
 		return err
@@ -121,26 +134,30 @@ func requirePrimary(ctx context.Context, conn *pgconn.PgConn) error {
 	return nil
 }
 
-// setUp prepares a new connection of the pool.
-func (s *Store) setUp(ctx context.Context, conn *pgx.Conn) error {
-	if err := s.afterConnect(ctx, conn); err != nil || s.server.pooled {
+// setUpConn initializes a new connection of the pool. It saves the session's default isolation level, and
+// applies Pawl's settings. Behind a pooler, it only calls AfterConnect, because each transaction applies the
+// settings.
+func (s *Store) setUpConn(ctx context.Context, conn *pgx.Conn) error {
+	if err := s.callAfterConnect(ctx, conn); err != nil || s.server.pooled {
 		return err
 	}
-	note := step{
+	saveIsolation := statement{
 		sql: "SELECT pg_catalog.current_setting('default_transaction_isolation')",
-		row: read(func(c columns) { conn.PgConn().CustomData()[usualIsolation] = pgx.TxIsoLevel(c.text()) }),
+		scanRow: scanColumns(func(c columns) {
+			conn.PgConn().CustomData()[defaultIsolationKey] = pgx.TxIsoLevel(c.text())
+		}),
 	}
-	return direct(conn).run(ctx, note, s.pin)
+	return newDirectSession(conn).run(ctx, saveIsolation, s.setForSession)
 }
 
-// afterConnect calls the option of that name.
-func (s *Store) afterConnect(ctx context.Context, conn *pgx.Conn) error {
+// callAfterConnect calls Options.AfterConnect, if it is set, and checks that it left no transaction open.
+func (s *Store) callAfterConnect(ctx context.Context, conn *pgx.Conn) error {
 	if s.options.AfterConnect == nil {
 		return nil
 	}
 	err := s.options.AfterConnect(ctx, conn)
 	switch {
-	case err != nil && conn.IsClosed(): // an outage
+	case err != nil && conn.IsClosed(): // an outage, not a configuration error
 		return err
 	case err != nil:
 		return misconfigured("Options.AfterConnect failed: %w", err)

@@ -20,9 +20,12 @@ func TestConnectionString(t *testing.T) {
 	usual := newPlace(t, dsn).open(t, Options{})
 	p := &place{dsn: dsn, schema: usual.options.Schema}
 	for _, parameter := range []string{
-		"pool_health_check_period=0s", "pool_health_check_period=-1s", "pool_max_conns=1", "pool_min_conns=9", "pool_min_idle_conns=9",
-		"pool_max_conn_lifetime=0s", "pool_max_conn_idle_time=0s", "pool_ping_timeout=1s", "statement_cache_capacity=0", "description_cache_capacity=0",
-		"default_query_exec_mode=cache_statement", "default_query_exec_mode=cache_describe", "default_query_exec_mode=describe_exec",
+		"pool_health_check_period=0s", "pool_health_check_period=-1s", "pool_max_conns=1", "pool_min_conns=9",
+		"pool_min_idle_conns=9",
+		"pool_max_conn_lifetime=0s", "pool_max_conn_idle_time=0s", "pool_ping_timeout=1s", "statement_cache_capacity=0",
+		"description_cache_capacity=0",
+		"default_query_exec_mode=cache_statement", "default_query_exec_mode=cache_describe",
+		"default_query_exec_mode=describe_exec",
 		"default_query_exec_mode=exec", "default_query_exec_mode=simple_protocol", "target_session_attrs=read-only",
 		"target_session_attrs=standby", "target_session_attrs=read-write", "application_name=é", "connect_timeout=1",
 	} {
@@ -30,9 +33,14 @@ func TestConnectionString(t *testing.T) {
 		p.works(t, parameter, name, usual, nil, pgtest.With(dsn, "", parameter))
 	}
 	for parameter, word := range map[string]string{
-		"pool_max_conns=0": "pool_max_conns", "pool_max_conns=many": "pool_max_conns", "pool_health_check_period=often": "pool_health_check_period",
-		"statement_cache_capacity=x": "statement_cache_capacity", "default_query_exec_mode=x": "default_query_exec_mode",
-		"target_session_attrs=x": "target_session_attrs", "no_such_setting=x": "no_such_setting", "jit=x": "jit",
+		"pool_max_conns=0":               "pool_max_conns",
+		"pool_max_conns=many":            "pool_max_conns",
+		"pool_health_check_period=often": "pool_health_check_period",
+		"statement_cache_capacity=x":     "statement_cache_capacity",
+		"default_query_exec_mode=x":      "default_query_exec_mode",
+		"target_session_attrs=x":         "target_session_attrs",
+		"no_such_setting=x":              "no_such_setting",
+		"jit=x":                          "jit",
 	} {
 		_, err := Open(t.Context(), dsn+"&"+parameter+"&password=hunter2", nil)
 		wantError(t, err, driver.ErrMisconfigured, word)
@@ -60,7 +68,11 @@ func TestConnectionRefused(t *testing.T) {
 		{"", driver.ErrMisconfigured, "connection string is missing"},
 		{"postgres://postgres@127.0.0.1/postgres?sslmode=require", driver.ErrMisconfigured, "sslmode"},
 		{"postgres://postgres@127.0.0.1/postgres?sslmode=x", driver.ErrMisconfigured, "sslmode"},
-		{"postgres://postgres@127.0.0.1/postgres?sslmode=verify-full&sslrootcert=/no/file", driver.ErrMisconfigured, "/no/file"},
+		{
+			"postgres://postgres@127.0.0.1/postgres?sslmode=verify-full&sslrootcert=/no/file",
+			driver.ErrMisconfigured,
+			"/no/file",
+		},
 		{"postgres://postgres@127.0.0.1/no_such_database?sslmode=disable", driver.ErrMisconfigured, "no_such_database"},
 		{"postgres://without_login@127.0.0.1/postgres?sslmode=disable", driver.ErrMisconfigured, "without_login"},
 		{"postgres://no_such_role@127.0.0.1/postgres?sslmode=disable", driver.ErrMisconfigured, "no_such_role"},

@@ -12,129 +12,150 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// decision is the function that Consider gets.
-type decision = func(driver.Known) (driver.Step, error)
+// A decideFunc is the callback of Consider.
+type decideFunc = func(driver.Known) (driver.Step, error)
 
-// errOvertaken says that another transaction inserted a row that was missing a moment ago. A missing row can't be locked.
-var errOvertaken = errors.New("another transaction inserted the row")
+// errConcurrentInsert means that another transaction inserted a row after this one had found it missing. A
+// missing row can't be locked, so the transaction must start over.
+var errConcurrentInsert = errors.New("another transaction inserted the row")
 
-// Consider implements driver.Approver. decide must not call the store.
-func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
-	if err := s.server.lacks(approvals); err != nil {
+// Consider reads the approval request, grant, and operation under an ID, calls decide, and atomically writes
+// the step that it returns. It returns the resulting state. If decide returns an error, Consider writes nothing
+// and returns that error.
+//
+// decide can run more than once, even after ctx has ended, and must not call the store. Consider implements
+// [driver.Approver].
+func (s *Store) Consider(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
+	if err := s.server.checkCapability(capApprovals); err != nil {
 		return driver.Known{}, err
 	}
-	c := &consideration{decide: decide}
-	err := s.requestWrites.submit(ctx, &request{lost: driver.ErrUnavailable, id: id, consideration: c})
+	c := &considerCall{decide: decide}
+	err := s.requestWrites.submit(ctx, &rowRequest{lostClass: driver.ErrUnavailable, id: id, considerCall: c})
 	switch {
-	case err == errRefused || err == nil && !c.complete:
+	case err == errBatchRejected || err == nil && !c.complete:
 		return s.considerWithLock(ctx, id, decide)
 	case err != nil:
-		return driver.Known{}, s.suspectStandby(err)
+		return driver.Known{}, s.addStandbyAdvice(err)
 	}
-	return c.known, c.refused
+	return c.known, c.decideErr
 }
 
-// considerWithLock is Consider for the steps that a batch couldn't write. It locks the request before it reads it.
-func (s *Store) considerWithLock(ctx context.Context, id driver.OperationID, decide decision) (driver.Known, error) {
-	waiting, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
+// considerWithLock is the fallback of Consider for a step that a batch couldn't write. It locks the approval
+// request before it reads it.
+func (s *Store) considerWithLock(ctx context.Context, id driver.OperationID, decide decideFunc) (driver.Known, error) {
+	waitCtx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
 	defer cancel()
-	end, err := s.changes.takeTurn(waiting, id, driver.ErrUnavailable) // many answers to one request need one connection
+	// Queue in this process, so that many decisions on one request use only one connection.
+	unlock, err := s.changes.lockRow(waitCtx, id, driver.ErrUnavailable)
 	if err != nil {
 		return driver.Known{}, err
 	}
-	defer end()
-	var refused error
-	k, err := call(ctx, s, driver.ErrUnavailable, func(ctx context.Context, on session) (k driver.Known, err error) {
-		for err = errOvertaken; err == errOvertaken; { // at most once each for the request, the grant, and the operation
-			k, err = s.consider(ctx, on, id, func(k driver.Known) (next driver.Step) {
-				if next, refused = decide(k); refused != nil || next.StoreID != s.identity.StoreID {
-					return driver.Step{}
-				}
-				return next
-			})
-		}
-		return k, err
-	})
+	defer unlock()
+	var decideErr error
+	k, err := withSession(ctx, s, driver.ErrUnavailable,
+		func(ctx context.Context, sess session) (k driver.Known, err error) {
+			// This retries at most once for each of the request, the grant, and the operation.
+			for err = errConcurrentInsert; err == errConcurrentInsert; {
+				k, err = s.runConsiderTx(ctx, sess, id, func(k driver.Known) (next driver.Step) {
+					if next, decideErr = decide(k); decideErr != nil || next.StoreID != s.identity.StoreID {
+						return driver.Step{}
+					}
+					return next
+				})
+			}
+			return k, err
+		})
 	if err != nil {
 		return k, err
 	}
-	return k, refused
+	return k, decideErr
 }
 
-// consider is one transaction: it locks and reads, writes, and commits if all rows were written [Q4].
-func (s *Store) consider(
-	ctx context.Context, on session, id driver.OperationID, decide func(driver.Known) driver.Step,
+// runConsiderTx makes one attempt of considerWithLock. In one transaction, it locks and reads the request,
+// writes the step, and commits only if all of the step's rows were written [Q4]. It rolls back and returns the
+// unchanged state if the requester has reached MaxWaiting.
+func (s *Store) runConsiderTx(
+	ctx context.Context, sess session, id driver.OperationID, decide func(driver.Known) driver.Step,
 ) (none driver.Known, err error) {
-	usual := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_asker"], s.sql["waiting_of_asker"]}
-	if err := on.prepareWrites(ctx, usual); err != nil {
+	writeSQL := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_asker"], s.sql["waiting_of_asker"]}
+	if err := sess.prepareWrites(ctx, writeSQL); err != nil {
 		return none, err
 	}
-	on = s.withNames(on, usual...)
+	sess = s.withNames(sess, writeSQL...)
 	locked := false
-	lock := s.frequent("lock_request", func(columns) { locked = true }, (*[16]byte)(&id))
-	find, known := s.find(&id)
-	look := s.frequent(find.name, find.take, find.args...)
-	if err := on.exchange(ctx, on.begin, []step{lock, look}); err != nil {
+	lock := s.binaryStatement("lock_request", func(columns) { locked = true }, (*[16]byte)(&id))
+	find, known := s.newFindRequest(&id)
+	read := s.binaryStatement(find.name, find.acceptRow, find.args...)
+	if err := sess.sendBinary(ctx, sess.begin, []statement{lock, read}); err != nil {
 		return none, err
 	}
 	if !find.found {
-		return none, cmp.Or(on.send(ctx, on.cancel), s.fault(ctx, on), errOvertaken)
+		return none, cmp.Or(sess.send(ctx, sess.rollback), s.checkSession(ctx, sess), errConcurrentInsert)
 	}
 	before := *known
 	next := decide(before)
 	if next.Request == nil {
-		return before, on.exchange(ctx, on.commit) // [A13]
+		// Commit even without a write, so that a standby has what was read [A13].
+		return before, sess.sendBinary(ctx, sess.commit)
 	}
-	steps, missing, err := s.writeRequest(before, next, locked)
+	stmts, missing, err := s.stepStatements(before, next, locked)
 	if err != nil {
 		return none, err
 	}
-	waiting := 0
+	pending := 0
 	if next.MaxWaiting > 0 {
-		steps = append(steps, s.countAsked(next, &waiting)...)
+		stmts = append(stmts, s.countPendingStatements(next, &pending)...)
 	}
-	switch err := on.exchange(ctx, steps, []step{look}); {
+	switch err := sess.sendBinary(ctx, stmts, []statement{read}); {
 	case err != nil:
 		return none, err
 	case *missing > 0 || next.Revocation == nil && before.Operation == nil && known.Operation != nil:
-		return none, cmp.Or(on.send(ctx, on.cancel), errOvertaken)
-	case next.MaxWaiting > 0 && waiting >= next.MaxWaiting:
-		return before, on.send(ctx, on.cancel)
+		return none, cmp.Or(sess.send(ctx, sess.rollback), errConcurrentInsert)
+	case next.MaxWaiting > 0 && pending >= next.MaxWaiting:
+		return before, sess.send(ctx, sess.rollback)
 	}
-	return *known, on.exchange(ctx, on.commit)
+	return *known, sess.sendBinary(ctx, sess.commit)
 }
 
-// countAsked returns the statements that count the asker's other requests under the step's rule, if they can be at the limit.
-func (s *Store) countAsked(next driver.Step, waiting *int) []step {
+// countPendingStatements returns the statements that add to *pending the requester's other pending requests
+// under the step's rule. They add nothing if the requester has too few requests to be at the limit.
+func (s *Store) countPendingStatements(next driver.Step, pending *int) []statement {
 	q, by := next.Request, next.Request.For
 	count := func(c columns) {
 		if rules.MayShareRule(c.text(), q) {
-			*waiting++
+			*pending++
 		}
 	}
-	return []step{
-		s.lockAskers(by),
-		s.frequent("waiting_of_asker", count,
+	return []statement{
+		s.lockRequesters(by),
+		s.binaryStatement("waiting_of_asker", count,
 			(*[16]byte)(&q.ID), by.IdentityProvider, by.Tenant, by.Principal, q.Intent.Kind, int64(next.MaxWaiting)),
 	}
 }
 
-// lockAskers returns the statement that lets one transaction at a time count and add the requests of these callers [Q10].
-func (s *Store) lockAskers(callers ...driver.Caller) step {
+// lockRequesters returns the statement that takes an advisory lock for each caller, so that only one
+// transaction at a time counts and adds that caller's requests [Q10].
+func (s *Store) lockRequesters(callers ...driver.Caller) statement {
 	var names []string
 	for _, c := range callers {
 		names = append(names, c.Tenant+" "+c.Principal)
 	}
-	slices.Sort(names) // so that two transactions can't deadlock
-	return s.frequent("lock_asker", nil, slices.Compact(names))
+	slices.Sort(names) // a fixed order prevents deadlocks
+	return s.binaryStatement("lock_asker", nil, slices.Compact(names))
 }
 
-// writeRequest returns the statements of a step, and where the number of rows appears that they couldn't insert.
-func (s *Store) writeRequest(before driver.Known, next driver.Step, locked bool) (steps []step, missing *int, err error) {
+// stepStatements returns the statements that write a step. After they have run, *missing is the number of rows
+// that they couldn't write because of a concurrent insert. locked is whether the transaction has locked the
+// request's row.
+func (s *Store) stepStatements(
+	before driver.Known, next driver.Step, locked bool,
+) (stmts []statement, missing *int, err error) {
 	missing = new(int)
 	insert := func(name string, args ...any) {
 		*missing++
-		steps = append(steps, s.frequent(name, func(columns) { *missing-- }, args...))
+		stmts = append(stmts, s.binaryStatement(name, func(columns) { *missing-- }, args...))
 	}
 	id := (*[16]byte)(&next.Request.ID)
 	args, err := requestColumns(before, next)
@@ -144,7 +165,7 @@ func (s *Store) writeRequest(before driver.Known, next driver.Step, locked bool)
 	insert("put_request", append(args, locked)...)
 	if g := next.Grant; !reflect.DeepEqual(g, before.Grant) {
 		if before.Grant != nil {
-			steps = append(steps, s.frequent("delete_grant", nil, id))
+			stmts = append(stmts, s.binaryStatement("delete_grant", nil, id))
 		}
 		if g != nil {
 			insert("put_grant", append([]any{id}, grantColumns(g)...)...)
@@ -152,20 +173,20 @@ func (s *Store) writeRequest(before driver.Known, next driver.Step, locked bool)
 	}
 	if r := next.Revocation; r != nil && before.Operation == nil {
 		insert("revoke", revocationArgs(r)...)
-		steps = append(steps, s.frequent("revoked_now", nil, id))
+		stmts = append(stmts, s.binaryStatement("revoked_now", nil, id))
 	}
-	return steps, missing, nil
+	return stmts, missing, nil
 }
 
-// requestColumns returns the columns of a step's request, in the order of the table.
+// requestColumns returns the columns of a step's approval request, in the table's order.
 func requestColumns(before driver.Known, next driver.Step) ([]any, error) {
 	q := next.Request
 	stage, until := before.After(next).Stage()
 	record, err := json.Marshal(q)
 	return []any{
 		(*[16]byte)(&q.ID), q.Intent.Kind, q.For.IdentityProvider, q.For.Tenant, q.For.Principal,
-		(*moment)(&q.AskedAt), (*moment)(&q.AnswerBy), (*moment)(&q.ApprovedAt), q.Epoch,
-		int16(stage), (*moment)(&until), (*moment)(&q.NoticeAt), q.Problem != "", string(record),
+		(*nullTime)(&q.AskedAt), (*nullTime)(&q.AnswerBy), (*nullTime)(&q.ApprovedAt), q.Epoch,
+		int16(stage), (*nullTime)(&until), (*nullTime)(&q.NoticeAt), q.Problem != "", string(record),
 	}, err
 }
 
@@ -173,6 +194,6 @@ func requestColumns(before driver.Known, next driver.Step) ([]any, error) {
 func grantColumns(g *driver.Grant) []any {
 	return []any{
 		g.Use.Issuer, g.Use.Namespace, g.Use.Name, g.By, g.For.IdentityProvider, g.For.Tenant, g.For.Principal,
-		g.Intent.Kind, g.Intent.Details, (*moment)(&g.IssuedAt), (*moment)(&g.ExpiresAt), g.Epoch,
+		g.Intent.Kind, g.Intent.Details, (*nullTime)(&g.IssuedAt), (*nullTime)(&g.ExpiresAt), g.Epoch,
 	}
 }

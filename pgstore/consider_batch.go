@@ -8,63 +8,67 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file runs concurrent calls of Consider as one transaction of two round trips. The first one reads all requests, without
-// locking them. The second one writes each step whose request hasn't changed since, and commits. A step that loses this race, or
-// that needs more than one statement, is decided again by considerWithLock.
+// This file runs concurrent calls of Consider as one transaction with optimistic concurrency control. The first
+// round trip reads all approval requests without locking them. The second writes each step whose request hasn't
+// changed since, and commits. If a step loses that race, or needs more than one statement, considerWithLock
+// decides it again.
 //
-// The read could be cheaper outside the transaction. But version 0.3 finds new duplicate requests by assuming that a request gets
-// its timestamp after its transaction has begun [Q13].
+// The read would be cheaper outside the transaction. But version 0.3 finds new duplicate requests by assuming
+// that a request gets its timestamp after its transaction has begun [Q13].
 
-// consideration is one call of Consider in a batch. Its caller reads it only after the batch has committed.
-type consideration struct {
-	decide decision
+// A considerCall is one call of Consider in a batch. The caller reads the result only after the batch has
+// committed.
+type considerCall struct {
+	decide decideFunc
 
-	complete bool // known and refused are the result
-	known    driver.Known
-	refused  error // from decide
+	complete  bool // whether known and decideErr are the result; if not, use considerWithLock
+	known     driver.Known
+	decideErr error
 
-	recordHash []byte // of the stored request; nil if there is none
+	recordHash []byte // SHA-256 of the request's record as it was read; nil if there was none
 }
 
-// considerBatch runs the considerations of a batch, whose IDs are distinct and sorted.
-func (s *Store) considerBatch(ctx context.Context, on session, batch []*request) error {
-	later := []string{s.sql["lock_asker"], s.sql["swap_request"+formOne], s.sql["swap_request"+formMany]}
-	if err := on.prepareWrites(ctx, later); err != nil {
+// runConsiderBatch runs a batch of Consider calls, whose IDs must be distinct and sorted.
+func (s *Store) runConsiderBatch(ctx context.Context, sess session, batch []*rowRequest) error {
+	secondTrip := []string{s.sql["lock_asker"], s.sql["swap_request"+formOne], s.sql["swap_request"+formMany]}
+	if err := sess.prepareWrites(ctx, secondTrip); err != nil {
 		return err
 	}
-	on = s.withNames(on, later...)
-	finds := make([]*request, len(batch))
+	sess = s.withNames(sess, secondTrip...)
+	finds := make([]*rowRequest, len(batch))
 	for i, r := range batch {
-		finds[i] = s.findToConsider(r)
+		finds[i] = s.newConsiderRead(r)
 	}
-	if err := on.exchange(ctx, on.begin, []step{s.statement(finds)}); err != nil {
+	if err := sess.sendBinary(ctx, sess.begin, []statement{s.mergeRequests(finds)}); err != nil {
 		return err
 	}
 	var writes batchWrites
 	for i, r := range batch {
 		if finds[i].found { // otherwise, the table meta is empty, which considerWithLock reports
-			writes.decide(r.consideration, s.identity.StoreID)
+			writes.decide(r.considerCall, s.identity.StoreID)
 		}
 	}
-	// The read has set a short lock_timeout for the transaction. So a lock that another instance holds rejects the batch, and
-	// delays only the request that needs it.
-	var steps []step
+	// The read has set a short lock_timeout for the transaction. If another instance holds a lock, the batch
+	// therefore fails and is split, and only the request that needs the lock is delayed.
+	var stmts []statement
 	if writes.limited != nil {
-		steps = append(steps, s.lockAskers(writes.limited...))
+		stmts = append(stmts, s.lockRequesters(writes.limited...))
 	}
 	if writes.swaps != nil {
-		steps = append(steps, s.statement(writes.swaps))
+		stmts = append(stmts, s.mergeRequests(writes.swaps))
 	}
-	return on.exchange(ctx, steps, on.commit) // even without a write, so that a standby has what was read [A13]
+	// Commit even without a write, so that a standby has what was read [A13].
+	return sess.sendBinary(ctx, stmts, sess.commit)
 }
 
-// findToConsider returns the read of a consideration. It resets the consideration, because a rejected batch is sent again.
-func (s *Store) findToConsider(r *request) *request {
-	c := r.consideration
-	*c = consideration{decide: c.decide}
-	find, known := s.find(&r.id)
-	readKnown := find.read
-	find.read = func(row columns) {
+// newConsiderRead returns the read for a call of Consider. It first resets the call's result, because a
+// rejected batch is sent again.
+func (s *Store) newConsiderRead(r *rowRequest) *rowRequest {
+	c := r.considerCall
+	*c = considerCall{decide: c.decide}
+	find, known := s.newFindRequest(&r.id)
+	readKnown := find.readColumns
+	find.readColumns = func(row columns) {
 		if record := row[len(row)-1]; record != nil {
 			c.recordHash = new(sha256.Sum256(record))[:]
 		}
@@ -74,25 +78,26 @@ func (s *Store) findToConsider(r *request) *request {
 	return find
 }
 
-// batchWrites collects what a batch writes.
+// batchWrites collects the writes of a batch of Consider calls.
 type batchWrites struct {
-	swaps   []*request
-	limited []driver.Caller     // the requesters of the steps that have a MaxWaiting
-	waiting map[requester]int64 // how many of the swaps leave a request pending
+	swaps         []*rowRequest           // conditional writes for swap_request.sql
+	limited       []driver.Caller         // requesters whose steps have a MaxWaiting
+	pendingCounts map[requesterKind]int64 // how many of the swaps leave a request pending
 }
 
-// requester identifies the requests that can count toward the same MaxWaiting.
-type requester struct{ identityProvider, tenant, principal, kind string }
+// A requesterKind identifies the approval requests that can count toward the same MaxWaiting.
+type requesterKind struct{ identityProvider, tenant, principal, kind string }
 
-// decide calls a consideration's function, and adds the step if swap_request.sql can write it.
-func (w *batchWrites) decide(c *consideration, storeID [16]byte) {
+// decide calls c's callback, and adds the step to the batch if swap_request.sql can write it. A step that
+// revokes, replaces, or deletes a grant is left incomplete, for considerWithLock.
+func (w *batchWrites) decide(c *considerCall, storeID [16]byte) {
 	before := c.known
-	next, refused := c.decide(before)
-	if refused != nil || next.Request == nil || next.StoreID != storeID {
-		c.complete, c.refused = true, refused
+	next, decideErr := c.decide(before)
+	if decideErr != nil || next.Request == nil || next.StoreID != storeID {
+		c.complete, c.decideErr = true, decideErr
 		return
 	}
-	newGrant := &driver.Grant{} // none
+	newGrant := &driver.Grant{} // the zero value inserts no grant
 	switch {
 	case next.Revocation != nil:
 		return
@@ -104,33 +109,39 @@ func (w *batchWrites) decide(c *consideration, storeID [16]byte) {
 	}
 	args, err := requestColumns(before, next)
 	if err != nil {
-		c.complete, c.refused = true, err
+		c.complete, c.decideErr = true, err
 		return
 	}
 	q, after := next.Request, before.After(next)
 	if next.MaxWaiting > 0 {
 		w.limited = append(w.limited, q.For)
 	}
-	args = append(args, &c.recordHash, before.Operation != nil, int64(next.MaxWaiting), w.countWaiting(after))
-	w.swaps = append(w.swaps, &request{
-		name: "swap_request",
-		id:   q.ID,
-		args: append(args, grantColumns(newGrant)...),
-		read: func(columns) { c.complete, c.known = true, after },
+	args = append(args, &c.recordHash, before.Operation != nil, int64(next.MaxWaiting), w.countPending(after))
+	w.swaps = append(w.swaps, &rowRequest{
+		name:        "swap_request",
+		id:          q.ID,
+		args:        append(args, grantColumns(newGrant)...),
+		readColumns: func(columns) { c.complete, c.known = true, after },
 	})
 }
 
-// countWaiting notes a request that the batch writes. It returns how many pending requests of the same requester and kind come
-// before it in the batch, because the statement can't see its own rows [Q10].
-func (w *batchWrites) countWaiting(k driver.Known) int64 {
+// countPending records a request that the batch writes. It returns how many pending requests of the same
+// requester and kind precede it in the batch, because the statement can't see the rows that it inserts itself
+// [Q10].
+func (w *batchWrites) countPending(k driver.Known) int64 {
 	if stage, _ := k.Stage(); stage != driver.StageWaiting {
 		return 0
 	}
-	if w.waiting == nil {
-		w.waiting = map[requester]int64{}
+	if w.pendingCounts == nil {
+		w.pendingCounts = map[requesterKind]int64{}
 	}
 	by := k.Request.For
-	key := requester{identityProvider: by.IdentityProvider, tenant: by.Tenant, principal: by.Principal, kind: k.Request.Intent.Kind}
-	w.waiting[key]++
-	return w.waiting[key] - 1
+	key := requesterKind{
+		identityProvider: by.IdentityProvider,
+		tenant:           by.Tenant,
+		principal:        by.Principal,
+		kind:             k.Request.Intent.Kind,
+	}
+	w.pendingCounts[key]++
+	return w.pendingCounts[key] - 1
 }

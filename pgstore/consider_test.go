@@ -34,7 +34,8 @@ func TestRoundTripsOfAnApprovedAction(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var network pgtest.Network
-			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{dial: network.Dial}, "pool_max_conns=1")
+			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
+				Options{dial: network.Dial}, "pool_max_conns=1")
 			gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true}, pawl.Handle(refunder{}))
 			wantError(t, err, "")
 			defer gate.Close()
@@ -51,10 +52,12 @@ func TestRoundTripsOfAnApprovedAction(t *testing.T) {
 	}
 }
 
-// The Python and TypeScript packages send these three requests for an idempotent action; test/sdk checks that they include the intent.
+// The Python and TypeScript packages send these three requests for an idempotent action; test/sdk checks that
+// they include the intent.
 func TestRoundTripsOfAnAutoApprovedTask(t *testing.T) {
 	var network pgtest.Network
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{dial: network.Dial}, "pool_max_conns=1")
+	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
+		Options{dial: network.Dial}, "pool_max_conns=1")
 	gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true})
 	wantError(t, err, "")
 	defer gate.Close()
@@ -62,14 +65,19 @@ func TestRoundTripsOfAnAutoApprovedTask(t *testing.T) {
 	wantError(t, err, "")
 	gates, err := access.New(t.Context(), gate, nil, pawl.Config{}, nil)
 	wantError(t, err, "")
-	session := gates.WithDesk(desk).As(access.Credential{Caller: driver.Caller{Principal: "alice"}, Rights: []string{access.Execute}})
+	session := gates.WithDesk(desk).As(access.Credential{
+		Caller: driver.Caller{Principal: "alice"},
+		Rights: []string{access.Execute},
+	})
 	var trips atomic.Int64
 	network.Disturb(func([]byte) error { trips.Add(1); return nil }, nil)
 	for _, id := range []string{"first", "second"} { // the first one prepares the statements
 		trips.Store(0)
 		intent := api.Intent{Kind: "refund", Details: []byte("{}")}
 		wantError(t, errorOf(session.Ask(t.Context(), api.Ask{ID: id, Intent: intent})), "")
-		task, err := session.AdmitTask(t.Context(), api.TaskRequest{Request: api.Request{Under: api.Under{"grant": id}, Intent: &intent}})
+		task, err := session.AdmitTask(t.Context(), api.TaskRequest{
+			Request: api.Request{Under: api.Under{"grant": id}, Intent: &intent},
+		})
 		wantError(t, err, "")
 		report := api.TaskReport{Token: task.Task.Token, Outcome: api.Outcome{Status: api.Succeeded}}
 		wantError(t, errorOf(session.ReportTask(t.Context(), task.Operation.ID, report)), "")
@@ -93,9 +101,16 @@ func requestAndRun(t *testing.T, gate *pawl.Gate, desk *asking.Desk, id string) 
 }
 
 // pendingStep returns a decision that creates a pending request, or changes the existing one.
-func pendingStep(n driver.NewOperation, maxWaiting int) decision {
+func pendingStep(n driver.NewOperation, maxWaiting int) decideFunc {
 	return func(k driver.Known) (driver.Step, error) {
-		created := &driver.Request{ID: n.ID, Use: n.Use, For: n.Caller, Intent: n.Intent, AskedAt: k.Now, AnswerBy: k.Now.Add(time.Hour)}
+		created := &driver.Request{
+			ID:       n.ID,
+			Use:      n.Use,
+			For:      n.Caller,
+			Intent:   n.Intent,
+			AskedAt:  k.Now,
+			AnswerBy: k.Now.Add(time.Hour),
+		}
 		q := *cmp.Or(k.Request, created)
 		q.Told++
 		return driver.Step{StoreID: n.StoreID, Request: &q, MaxWaiting: maxWaiting}, nil
@@ -110,11 +125,26 @@ func TestStepIsDecidedAgainAfterAConcurrentWrite(t *testing.T) {
 		wantError(t, s.Guard(t.Context(), []string{"other"}), "")
 		var n driver.NewOperation
 		issuance := func() driver.Issuance {
-			return driver.Issuance{StoreID: n.StoreID, ID: n.ID, Use: n.Use, By: "bob", For: n.Caller, Intent: n.Intent, Lifetime: time.Hour}
+			return driver.Issuance{
+				StoreID:  n.StoreID,
+				ID:       n.ID,
+				Use:      n.Use,
+				By:       "bob",
+				For:      n.Caller,
+				Intent:   n.Intent,
+				Lifetime: time.Hour,
+			}
 		}
 		write := func() error { return errorOf(rival.Consider(t.Context(), n.ID, pendingStep(n, 0))) }
 		revoke := func() error {
-			r := driver.Revocation{StoreID: n.StoreID, ID: n.ID, Use: n.Use, For: n.Caller, Intent: n.Intent, ExpiresAt: time.Now()}
+			r := driver.Revocation{
+				StoreID:   n.StoreID,
+				ID:        n.ID,
+				Use:       n.Use,
+				For:       n.Caller,
+				Intent:    n.Intent,
+				ExpiresAt: time.Now(),
+			}
 			return errorOf(rival.Revoke(t.Context(), r))
 		}
 		for _, c := range []struct {
@@ -156,7 +186,7 @@ func TestStepIsDecidedAgainAfterAConcurrentWrite(t *testing.T) {
 // considerTogether makes one batch of new requests from one requester.
 func (g *grouping) considerTogether(t *testing.T, requests, maxWaiting int) {
 	wantError(t, g.s.Guard(t.Context(), []string{"other"}), "")
-	consider := func(decide func(driver.NewOperation, int) decision) func() {
+	consider := func(decide func(driver.NewOperation, int) decideFunc) func() {
 		n := keyed(g.s)
 		return func() { wantError(t, errorOf(g.s.Consider(t.Context(), n.ID, decide(n, maxWaiting))), "") }
 	}
@@ -164,7 +194,7 @@ func (g *grouping) considerTogether(t *testing.T, requests, maxWaiting int) {
 	for range requests {
 		calls = append(calls, consider(pendingStep))
 	}
-	writeNothing := func(driver.NewOperation, int) decision {
+	writeNothing := func(driver.NewOperation, int) decideFunc {
 		return func(driver.Known) (driver.Step, error) { return driver.Step{}, nil }
 	}
 	g.behind(&g.s.requestWrites, consider(writeNothing), func() {}, calls...)
@@ -195,7 +225,8 @@ func TestLockedRequestDelaysNoOtherRequest(t *testing.T) {
 	holder := g.hold(t, "SELECT FROM @@.requests FOR UPDATE")
 	written := make(chan error)
 	go func() { written <- consider(locked) }()
-	g.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%FOR UPDATE%'")
+	g.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' "+
+		"AND query LIKE '%FOR UPDATE%'")
 	wantError(t, consider(other), "")
 	holder.run(t, "ROLLBACK")
 	wantError(t, <-written, "")
@@ -208,7 +239,8 @@ func TestRequestGetsItsTimeInsideItsTransaction(t *testing.T) {
 	wantError(t, s.Guard(t.Context(), []string{"other"}), "")
 	n := keyed(s)
 	_, err := s.Consider(t.Context(), n.ID, func(k driver.Known) (driver.Step, error) {
-		const open = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pawl' AND xact_start <= $1"
+		const open = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() " +
+			"AND application_name = 'pawl' AND xact_start <= $1"
 		if p.count(t, open, k.Now) != 1 {
 			t.Error("no open transaction is as old as the request")
 		}
@@ -230,7 +262,8 @@ func TestSlowListsLeaveConnectionsForActions(t *testing.T) { // [G2]
 	for range readers {
 		go func() { ended <- errorOf(s.AdminLog(ctx, driver.AdminFilter{})) }()
 	}
-	const blocked = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+	const blocked = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() " +
+		"AND wait_event_type = 'Lock'"
 	p.await(t, "SELECT ("+blocked+") / 2")
 	for i := range 2 {
 		mustAdmit(t, s, keyed(s))

@@ -1,5 +1,6 @@
-// Package pgstore keeps operations and grants in PostgreSQL 15 to 18. All instances that connect to the
-// same database share them.
+// Package pgstore implements Pawl's store on PostgreSQL 15 to 18. The store holds operations, grants, and
+// approval requests, and all instances that connect to the same database and schema share it. Open a store, and
+// pass it to pawl.New:
 //
 //	store, err := pgstore.Open(ctx, "postgres://app:secret@db/app", &pgstore.Options{MustExist: true})
 //	if err != nil {
@@ -7,28 +8,28 @@
 //	}
 //	defer store.Close()
 //
-// Create the store once, with pawl migrate or [Migrate]. Without MustExist, [Open] creates one if there is none, even after a
-// wrong database name or a dropped schema. That suits tests and development.
+// Create the store once, with pawl migrate or [Migrate]. Without MustExist, [Open] creates a store if it finds
+// none, even if the cause is a wrong database name or a dropped schema. That suits tests and development.
 //
-// # What survives
+// # Durability and failover
 //
-// A used grant stays used after a crash of an instance or of the server. It stays used after a failover only
-// if the new primary was a synchronous standby: set synchronous_standby_names, and [Options].Replicated. After
-// a restore from a backup, or another failover, invalidate all grants before any instance starts.
+// A used grant stays used after an instance or the server crashes. It stays used after a failover only if the
+// new primary was a synchronous standby, so set synchronous_standby_names and [Options].Replicated. After any
+// other failover, or after you restore a backup, invalidate all grants before any instance starts.
 //
-// # Settings
+// # Session settings and connection poolers
 //
-// The store sets what it depends on in each session, such as synchronous_commit and client_encoding. It
-// overrides the settings of the connection string, the role, and the database. If something changes them
-// later, the store confirms nothing in that session.
+// In each session, the store applies the settings that it depends on, such as synchronous_commit and
+// client_encoding. They override the settings of the connection string, the role, and the database. If
+// something changes them later, the store confirms nothing in that session.
 //
-// A pooler such as PgBouncer can be in between, in the pool mode transaction or session. Each transaction then
-// also sets its settings, which makes it slower. The store leaves prepared statements in the pooler's sessions,
-// and prepares them again if they are missing. To turn that off, add default_query_exec_mode=cache_describe to
-// the connection string.
+// You can connect through a pooler such as PgBouncer, in transaction or session mode. Each transaction then has
+// to apply the settings again, which makes it slower. The store leaves prepared statements in the pooler's
+// sessions, and prepares them again if they are missing. To turn that off, add
+// default_query_exec_mode=cache_describe to the connection string.
 //
-// # Your own writes
+// # Writing to your own tables
 //
-// To write to your own tables and use a grant in one commit, pass a function with a pgx.Tx to pawl.ExecuteTx.
-// Its statements run with your own search_path and other settings.
+// To write to your own tables and use a grant in one commit, pass a function that takes a pgx.Tx or a *sql.Tx
+// to pawl.ExecuteTx. Its statements run with your own search_path and other settings.
 package pgstore

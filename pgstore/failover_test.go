@@ -18,7 +18,10 @@ func TestFailoverBehindPoolers(t *testing.T) {
 	r := startReplicated(t, pgtest.Newest(t))
 	first := r.primary.Pooler(t, r.primary.DSN("postgres", "postgres"))
 	second := r.standby.Pooler(t, r.standby.DSN("postgres", "postgres"))
-	both := &place{schema: r.schema, dsn: pgtest.With(first, "", "host="+parsed(t, first).Host+","+parsed(t, second).Host)}
+	both := &place{
+		schema: r.schema,
+		dsn:    pgtest.With(first, "", "host="+parsed(t, first).Host+","+parsed(t, second).Host),
+	}
 	used := keyed(both.open(t, Options{}))
 	calls := []struct {
 		class driver.Class
@@ -51,9 +54,10 @@ func TestFailoverBehindPoolers(t *testing.T) {
 	wantError(t, err, driver.ErrMisconfigured, "leads to a standby")
 }
 
-// TestWhichStandbyToPromote runs the manual's query on a standby that restarted after its primary failed. The result
-// must cover the last confirmed admission, or an operator would prefer a standby that lacks it.
-func TestWhichStandbyToPromote(t *testing.T) {
+// TestDocumentedQueryFindsStandbyToPromote runs the manual's query on a standby that restarted after its
+// primary failed. The result must cover the last confirmed admission, or an operator would prefer a standby
+// that lacks it.
+func TestDocumentedQueryFindsStandbyToPromote(t *testing.T) {
 	page, err := os.ReadFile("../docs/reference/postgres.md")
 	if err != nil {
 		t.Fatal(err)
@@ -73,18 +77,37 @@ func TestWhichStandbyToPromote(t *testing.T) {
 	}
 }
 
-// TestUnreplicatedRow: the primary shows a revocation that no standby has. A caller that relied on it would approve the
-// action again, and after a failover, both grants would run. So each call that reads the row waits for the standby [A13].
-func TestUnreplicatedRow(t *testing.T) {
+// TestReadOfUnreplicatedRowWaitsForStandby: the primary shows a revocation that no standby has. A caller that
+// relied on it would approve the action again, and after a failover, both grants would run. So each call that
+// reads the row waits for the standby [A13].
+func TestReadOfUnreplicatedRowWaitsForStandby(t *testing.T) {
 	r := startReplicated(t, pgtest.Newest(t))
 	s := r.open(t, Options{Replicated: true})
 	n, ctx := issued(t, s), t.Context()
-	grant := driver.Issuance{StoreID: n.StoreID, ID: n.ID, Use: n.Use, By: "bob", For: n.Caller, Intent: n.Intent, Lifetime: time.Hour}
-	revocation := driver.Revocation{StoreID: n.StoreID, ID: n.ID, Use: n.Use, By: "bob", For: n.Caller, Intent: n.Intent, ExpiresAt: time.Now()}
+	grant := driver.Issuance{
+		StoreID:  n.StoreID,
+		ID:       n.ID,
+		Use:      n.Use,
+		By:       "bob",
+		For:      n.Caller,
+		Intent:   n.Intent,
+		Lifetime: time.Hour,
+	}
+	revocation := driver.Revocation{
+		StoreID:   n.StoreID,
+		ID:        n.ID,
+		Use:       n.Use,
+		By:        "bob",
+		For:       n.Caller,
+		Intent:    n.Intent,
+		ExpiresAt: time.Now(),
+	}
 	request := &driver.Request{ID: keyed(s).ID}
 	consider := func(q *driver.Request) func() error {
 		return func() error {
-			return errorOf(s.Consider(ctx, request.ID, func(driver.Known) (driver.Step, error) { return driver.Step{StoreID: n.StoreID, Request: q}, nil }))
+			return errorOf(s.Consider(ctx, request.ID, func(driver.Known) (driver.Step, error) {
+				return driver.Step{StoreID: n.StoreID, Request: q}, nil
+			}))
 		}
 	}
 	request.AskedAt, request.AnswerBy = time.Now(), time.Now()
@@ -106,7 +129,9 @@ func TestUnreplicatedRow(t *testing.T) {
 		{"Entries", func() error { _, err := s.Entries(ctx, n.ID); return err }},
 		{"Issue of a revoked grant", func() error { _, err := s.Issue(ctx, grant); return err }},
 		{"Change without a write", func() error {
-			return s.Change(ctx, n.ID, func(driver.Operation, time.Time) (driver.Change, error) { return driver.Change{}, nil })
+			return s.Change(ctx, n.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+				return driver.Change{}, nil
+			})
 		}},
 		{"Erase", func() error { return s.Erase(ctx, n.ID, []byte("hashes")) }},
 		{"Erase again", func() error { return s.Erase(ctx, n.ID, []byte("hashes")) }},
@@ -130,11 +155,13 @@ func TestUnreplicatedRow(t *testing.T) {
 	}
 }
 
-// TestOpenDuringFailover: an instance that starts while there is no primary must try again, and not ask for other settings.
+// TestOpenDuringFailover: an instance that starts while there is no primary must try again, and not ask for
+// other settings.
 func TestOpenDuringFailover(t *testing.T) {
 	r := startReplicated(t, pgtest.Newest(t))
 	r.primary.Kill(t)
-	both := fmt.Sprintf("user=postgres host=%s,%s", parsed(t, r.dsn).Host, parsed(t, r.standby.DSN("postgres", "postgres")).Host)
+	both := fmt.Sprintf("user=postgres host=%s,%s",
+		parsed(t, r.dsn).Host, parsed(t, r.standby.DSN("postgres", "postgres")).Host)
 	_, err := Open(t.Context(), both, nil)
 	wantError(t, err, driver.ErrUnavailable, "no server is the primary", "the server is a standby")
 	r.primary.Restart(t)

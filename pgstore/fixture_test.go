@@ -110,18 +110,20 @@ func (p *place) await(t *testing.T, sql string) {
 func (p *place) try(t *testing.T, o Options, parameters ...string) (*Store, error) {
 	t.Helper()
 	o.Schema = p.schema
-	o.edit = func(sql string) string {
+	o.editSQL = func(sql string) string {
 		if p.edit != nil {
 			sql = p.edit(sql)
 		}
 		if p.clock {
-			sql = strings.NewReplacer("statement_timestamp()", p.schema+".statement_timestamp()", "clock_timestamp()", p.schema+".clock_timestamp()").Replace(sql)
+			sql = strings.NewReplacer("statement_timestamp()", p.schema+".statement_timestamp()", "clock_timestamp()",
+				p.schema+".clock_timestamp()").Replace(sql)
 		}
 		return sql
 	}
 	s, err := Open(t.Context(), pgtest.With(p.dsn, "", parameters...), &o)
 	if err == nil {
-		s.writes.pace, s.reads.pace, s.requestWrites.pace = pace{}, pace{}, pace{} // on a busy machine, the server can seem to be distant
+		// On a busy machine, the server can seem to be distant.
+		s.writes.latency, s.reads.latency, s.requestWrites.latency = latencyStats{}, latencyStats{}, latencyStats{}
 		t.Cleanup(func() { s.Close() })
 	}
 	return s, err
@@ -150,9 +152,15 @@ func each(t *testing.T, f func(t *testing.T, major int, dsn string)) {
 // keyed returns a request under a new idempotency key.
 func keyed(s *Store) driver.NewOperation {
 	return driver.NewOperation{
-		StoreID: s.identity.StoreID, ID: uuid.New(), Use: driver.Use{Name: uuid.NewString()}, Terms: driver.TermsNone,
-		Intent: driver.Intent{Kind: "credit.create", Details: `{"amount":"250.00"}`}, Caller: driver.Caller{Principal: "ana"},
-		Lease: s.identity.Timings.ExecutionLease, CallWindow: s.identity.Timings.CallWindow, Permission: true,
+		StoreID:    s.identity.StoreID,
+		ID:         uuid.New(),
+		Use:        driver.Use{Name: uuid.NewString()},
+		Terms:      driver.TermsNone,
+		Intent:     driver.Intent{Kind: "credit.create", Details: `{"amount":"250.00"}`},
+		Caller:     driver.Caller{Principal: "ana"},
+		Lease:      s.identity.Timings.ExecutionLease,
+		CallWindow: s.identity.Timings.CallWindow,
+		Permission: true,
 	}
 }
 
@@ -204,7 +212,13 @@ func wantError(t *testing.T, err error, class driver.Class, words ...string) {
 
 // succeeded reports the success of an operation.
 func succeeded(o driver.Operation) driver.Report {
-	return driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: []byte("credit-9")}
+	return driver.Report{
+		ID:         o.ID,
+		Fence:      o.Fence,
+		OwnedSince: o.OwnedSince,
+		Status:     driver.Succeeded,
+		Result:     []byte("credit-9"),
+	}
 }
 
 // loseNextCommit makes the next write take effect without a response.

@@ -38,7 +38,8 @@ func TestDurableStorage(t *testing.T) {
 		says(t, facts.Declared, "the storage keeps each commit, with fsync off")
 		for _, parameters := range [][]string{nil, {"pawl_durable_storage=false"}} {
 			_, err = p.try(t, Options{}, parameters...)
-			if wantError(t, err, driver.ErrMisconfigured, "fsync is off", "pawl_durable_storage=true"); strings.Contains(fmt.Sprint(err), "ALTER SYSTEM") {
+			if wantError(t, err, driver.ErrMisconfigured, "fsync is off",
+				"pawl_durable_storage=true"); strings.Contains(fmt.Sprint(err), "ALTER SYSTEM") {
 				t.Errorf("the error suggests what hosted databases don't allow: %v", err)
 			}
 		}
@@ -62,7 +63,8 @@ func TestRowSecurity(t *testing.T) {
 		_, opened := instance.try(t, Options{})
 		_, purged := running.Purge(t.Context(), 1)
 		for _, err := range []error{opened, purged} {
-			if wantError(t, err, driver.ErrMisconfigured, table, "DISABLE ROW LEVEL SECURITY"); strings.Contains(fmt.Sprint(err), "GRANT") {
+			if wantError(t, err, driver.ErrMisconfigured, table,
+				"DISABLE ROW LEVEL SECURITY"); strings.Contains(fmt.Sprint(err), "GRANT") {
 				t.Errorf("the error asks for rights that the role has: %v", err)
 			}
 		}
@@ -76,7 +78,8 @@ func TestChangedPassword(t *testing.T) {
 	t.Setenv("PGPASSWORD", "")
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	role, file := server.Role(t, "SUPERUSER"), filepath.Join(t.TempDir(), "pgpass")
-	server.Exec(t, "COPY (VALUES ('local all postgres trust'), ('local all all scram-sha-256')) TO '"+parsed(t, server.DSN(role, role)).Host+"/data/pg_hba.conf'")
+	server.Exec(t, "COPY (VALUES ('local all postgres trust'), ('local all all scram-sha-256')) TO '"+
+		parsed(t, server.DSN(role, role)).Host+"/data/pg_hba.conf'")
 	server.Restart(t)
 	save := func(password string) { wantError(t, os.WriteFile(file, []byte("*:*:*:*:"+password), 0o600), "") }
 	read := func(context.Context) (string, error) {
@@ -103,9 +106,9 @@ func TestChangedPassword(t *testing.T) {
 	}
 }
 
-// TestNamesAsPeopleSaveThem: however people and editors save the name of a database or schema, it never becomes a
-// second store [A1].
-func TestNamesAsPeopleSaveThem(t *testing.T) {
+// TestStrayCharacterInNameCreatesNoSecondStore: however people and editors save the name of a database or
+// schema, it never becomes a second store [A1].
+func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	server.Exec(t, "CREATE DATABASE shop")
 	dsn := func(database string) string { return server.DSN("postgres", url.PathEscape(database)) }
@@ -117,8 +120,10 @@ func TestNamesAsPeopleSaveThem(t *testing.T) {
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
 	for _, stray := range " \t\r\n\"'”\u00a0\u200b\ufeff" {
 		form, character := pick("%[1]s%[2]c", "%[2]c%[1]s", "%[2]c%[1]s%[2]c"), fmt.Sprintf("%U", stray)
-		wantError(t, Migrate(t.Context(), dsn("shop"), &Options{Schema: fmt.Sprintf(form, "pawl", stray)}), driver.ErrMisconfigured, character)
-		if err := Migrate(t.Context(), dsn("shop")+"&sslmode=disable"+string(stray), nil); err != nil { // libpq ignores a last space
+		wantError(t, Migrate(t.Context(), dsn("shop"), &Options{Schema: fmt.Sprintf(form, "pawl", stray)}),
+			driver.ErrMisconfigured, character)
+		// libpq ignores a last space.
+		if err := Migrate(t.Context(), dsn("shop")+"&sslmode=disable"+string(stray), nil); err != nil {
 			wantError(t, err, driver.ErrMisconfigured, character)
 		}
 		saved := fmt.Sprintf(form, pick("shop", "my shop", "bob's", "données"), stray)
@@ -127,7 +132,8 @@ func TestNamesAsPeopleSaveThem(t *testing.T) {
 			continue // not every server allows them in the name of a database
 		}
 		rename("shop", saved)
-		wantError(t, Migrate(t.Context(), dsn(saved), &Options{Schema: "empty"}), driver.ErrMisconfigured, "has no store", character)
+		wantError(t, Migrate(t.Context(), dsn(saved), &Options{Schema: "empty"}), driver.ErrMisconfigured,
+			"has no store", character)
 		wantError(t, Migrate(t.Context(), dsn(saved), nil), "")
 		facts, err := Inspect(t.Context(), dsn(saved), nil)
 		wantError(t, err, "")

@@ -16,23 +16,24 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file has the optional indexes, which an existing store can lack. The server maintains them for the writes of every version
-// of Pawl. Without one, the store runs a slower statement instead.
+// This file manages the optional indexes, which an existing store can lack. The server maintains them for the
+// writes of every version of Pawl. If an index is missing, the store runs a slower statement instead.
 
 // The names of the optional indexes.
 const (
-	requestsByAction    = "requests_action"
-	requestsByPrincipal = "requests_principal"
-	requestsByTenant    = "requests_tenant"
-	requestsByKind      = "requests_kind"
-	failedNotices       = "requests_failed"
-	operationsByAction  = "operations_action"
+	requestsByAction       = "requests_action"
+	requestsByPrincipal    = "requests_principal"
+	requestsByTenant       = "requests_tenant"
+	requestsByKind         = "requests_kind"
+	requestsByFailedNotice = "requests_failed"
+	operationsByAction     = "operations_action"
 )
 
 type index struct{ name, table, keys, condition string }
 
-// optionalIndexes returns their definitions. Each has a condition that only its own statements repeat. Otherwise, a plan that was
-// made for an empty table could use it for another statement, and read all of it later.
+// optionalIndexes returns the definitions of the optional indexes. Each is a partial index whose condition only
+// its intended statements include. Otherwise, a plan that was made for an empty table could choose it for
+// another statement, and later scan all of it.
 func optionalIndexes() []index {
 	const (
 		details = `split_part(split_part(record, ',"Details":', 2), '},"Why":', 1)` // as in part_quoted.sql
@@ -44,22 +45,30 @@ func optionalIndexes() []index {
 		{name: requestsByPrincipal, table: "requests", keys: "principal, asked_at, id", condition: listed},
 		{name: requestsByTenant, table: "requests", keys: "tenant, asked_at, id", condition: listed},
 		{name: requestsByKind, table: "requests", keys: "kind, asked_at, id", condition: listed},
-		{name: failedNotices, table: "requests", keys: "notice_at", condition: "notice_failed"},
-		{name: operationsByAction, table: "operations", keys: fmt.Sprintf(action, "details"), condition: "status >= 50 AND kind <> ''"},
+		{name: requestsByFailedNotice, table: "requests", keys: "notice_at", condition: "notice_failed"},
+		// A status of 50 or more means that the operation is settled.
+		{
+			name:      operationsByAction,
+			table:     "operations",
+			keys:      fmt.Sprintf(action, "details"),
+			condition: "status >= 50 AND kind <> ''",
+		},
 	}
 }
 
-// create returns the statement that creates the index. how is "CONCURRENTLY" or "IF NOT EXISTS".
-func (i index) create(how string) string {
+// createSQL returns the statement that creates the index. how has the keywords that follow CREATE INDEX, such
+// as "CONCURRENTLY".
+func (i index) createSQL(how string) string {
 	return fmt.Sprintf("CREATE INDEX %s %s ON pawl.%s (%s) WHERE %s;\n", how, i.name, i.table, i.keys, i.condition)
 }
 
-// indexesOf returns the statements that create a table's optional indexes in a transaction, which blocks writes to it.
-func indexesOf(table string) string {
+// createIndexesSQL returns the statements that create a table's optional indexes inside a transaction. They
+// block writes to the table.
+func createIndexesSQL(table string) string {
 	var sql strings.Builder
 	for _, i := range optionalIndexes() {
 		if i.table == table {
-			sql.WriteString(i.create("IF NOT EXISTS"))
+			sql.WriteString(i.createSQL("IF NOT EXISTS"))
 		}
 	}
 	return sql.String()
@@ -69,17 +78,19 @@ func indexesOf(table string) string {
 func indexComments() string {
 	var sql strings.Builder
 	for _, i := range optionalIndexes() {
-		sql.WriteString("--   " + i.create("CONCURRENTLY IF NOT EXISTS"))
+		sql.WriteString("--   " + i.createSQL("CONCURRENTLY IF NOT EXISTS"))
 	}
 	return sql.String()
 }
 
 func (s *Store) hasIndex(name string) bool { return slices.Contains(*s.indexes.Load(), name) }
 
-// missingIndexes returns the optional indexes that a store of this version should have, and that are absent or invalid.
-func (v server) missingIndexes(version int) []index {
+// missingIndexes returns the optional indexes that a store with this schema version should have, but that are
+// absent or invalid.
+func (v serverInfo) missingIndexes(version int) []index {
 	return slices.DeleteFunc(optionalIndexes(), func(i index) bool {
-		unneeded := i.name == operationsByAction && version < approvalsRule // it would make every operation write more WAL
+		// Without approval rules, this index would only make every operation write more WAL.
+		unneeded := i.name == operationsByAction && version < approvalsVersion
 		return unneeded || slices.Contains(v.indexes, i.name) || !slices.Contains(v.tables, i.table)
 	})
 }
@@ -92,40 +103,45 @@ func indexWarnings(missing []index) []string {
 	for _, i := range missing {
 		names = append(names, i.name)
 	}
-	return []string{"some indexes are missing (" + strings.Join(names, ", ") + "), so reading approval requests is slower; " +
-		"run pawl migrate as the owner of the tables"}
+	return []string{
+		"some indexes are missing (" + strings.Join(names, ", ") + "), so reading approval requests is slower; " +
+			"run pawl migrate as the owner of the tables",
+	}
 }
 
-// indexSmallTable returns the step that adds operationsByAction along with a new rule, if the table is so small that admissions
-// won't notice the wait. A new store then needs no second migration. The transaction must have locked the table.
-func (s *Store) indexSmallTable() step {
-	return step{sql: in(s.options.Schema, `DO $$
+// indexSmallTable returns the statement that creates operationsByAction while an approval rule is being
+// enabled, if the table is small enough that admissions aren't noticeably delayed. A new store then needs no
+// second migration. The transaction must have locked the table.
+func (s *Store) indexSmallTable() statement {
+	return statement{sql: withSchema(s.options.Schema, `DO $$
 BEGIN
 IF pg_total_relation_size('pawl.operations') <= 16 * 1024 * 1024 THEN
-    `+indexesOf("operations")+`END IF;
+    `+createIndexesSQL("operations")+`END IF;
 EXCEPTION WHEN insufficient_privilege THEN NULL; -- pawl check warns
 END $$`)}
 }
 
-// buildIndexes builds the missing optional indexes while other instances keep writing.
+// buildIndexes builds the missing optional indexes without blocking writes. If the role doesn't own the tables,
+// it only logs a warning.
 func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error {
 	if len(s.server.missingIndexes(s.versionAtStart)) == 0 {
 		return nil
 	}
-	defer s.lookout.start()()
+	defer s.hostMonitor.start()()
 	conn, err := s.connectDirectly(ctx, config)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
-	on := direct(conn)
-	if !s.server.pooled { // behind a pooler, the settings would stay in a session that other clients share
-		if err := on.run(ctx, s.set(s.withoutTimeouts(), false)); err != nil {
-			return classify(err, driver.ErrUnavailable)
+	sess := newDirectSession(conn)
+	// Behind a pooler, the settings would stay in a session that other clients share.
+	if !s.server.pooled {
+		if err := sess.run(ctx, s.setStatement(s.withoutTimeouts(), false)); err != nil {
+			return classifyError(err, driver.ErrUnavailable)
 		}
 	}
 	for {
-		missing, err := s.buildNextIndex(ctx, on)
+		missing, err := s.buildNextIndex(ctx, sess)
 		var code string
 		if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 			code = e.Code
@@ -134,23 +150,27 @@ func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error 
 		case code == "42501": // the role doesn't own the tables
 			s.options.Logger.WarnContext(ctx, indexWarnings(missing)[0], "realm", s.identity.Realm)
 			return nil
-		case code == "40P01" || code == "42P07" || code == "23505": // another migration started the same build
+		case code == "40P01" || code == "42P07" || code == "23505": // a concurrent migration started the same build
 		case err != nil || len(missing) == 0:
-			return classify(err, driver.ErrUnavailable)
+			return classifyError(err, driver.ErrUnavailable)
 		}
 	}
 }
 
-// buildNextIndex builds one of the missing indexes, or waits a moment if another session is building one. It returns those that
-// were missing before.
-func (s *Store) buildNextIndex(ctx context.Context, on session) (missing []index, err error) {
-	// An unfinished index is invalid, whether its build is running or was interrupted. Only the lock tells them apart.
+// buildNextIndex builds one missing index, or sleeps briefly if another session is building one. It returns the
+// indexes that were missing beforehand.
+func (s *Store) buildNextIndex(ctx context.Context, sess session) (missing []index, err error) {
+	// An unfinished index is invalid both during its build and after an interruption. Only the lock on the
+	// table distinguishes the two.
 	building := false
-	err = on.run(ctx, step{sql: s.sql["building_index"], row: func(rows pgx.Rows) error { return rows.Scan(&building) }})
+	err = sess.run(ctx, statement{
+		sql:     s.sql["building_index"],
+		scanRow: func(rows pgx.Rows) error { return rows.Scan(&building) },
+	})
 	if err != nil {
 		return optionalIndexes(), err
 	}
-	v, err := s.examine(ctx, on)
+	v, err := s.readServerInfo(ctx, sess)
 	if err != nil {
 		return optionalIndexes(), err
 	}
@@ -164,9 +184,12 @@ func (s *Store) buildNextIndex(ctx context.Context, on session) (missing []index
 	}
 	next := missing[0]
 	s.options.Logger.InfoContext(ctx, "building an index; instances can keep running", "index", next.name)
-	for _, sql := range []string{"DROP INDEX CONCURRENTLY IF EXISTS pawl." + next.name, next.create("CONCURRENTLY")} {
+	for _, sql := range []string{
+		"DROP INDEX CONCURRENTLY IF EXISTS pawl." + next.name,
+		next.createSQL("CONCURRENTLY"),
+	} {
 		// Only the simple protocol runs a statement outside a transaction on every supported server version.
-		if _, err := on.conn.PgConn().Exec(ctx, in(s.options.Schema, sql)).ReadAll(); err != nil {
+		if _, err := sess.conn.PgConn().Exec(ctx, withSchema(s.options.Schema, sql)).ReadAll(); err != nil {
 			return missing, err
 		}
 	}

@@ -41,8 +41,12 @@ func TestResultsAreTheSameWithoutIndexes(t *testing.T) { // [Q13]
 		read := func() (results []any) {
 			for _, of := range []driver.Rows{driver.AllRequests, driver.AllOperations} {
 				found, _, err := s.Match(t.Context(), driver.Pattern{
-					Of: of, Tenants: []string{"", "b"}, Kinds: []string{"refund"}, Details: []string{earlier.Intent.Details},
-					Limit: 100, UseIndex: true,
+					Of:       of,
+					Tenants:  []string{"", "b"},
+					Kinds:    []string{"refund"},
+					Details:  []string{earlier.Intent.Details},
+					Limit:    100,
+					UseIndex: true,
 				})
 				if len(found) == 0 || err != nil {
 					t.Errorf("no %s match; error = %v", of, err)
@@ -52,7 +56,11 @@ func TestResultsAreTheSameWithoutIndexes(t *testing.T) { // [Q13]
 			}
 			review, err := desk.Get(t.Context(), pawl.Caller{Principal: "bob"}, "1")
 			wantError(t, err, "")
-			for _, f := range []driver.RequestFilter{{Principals: []string{review.For}}, {Tenants: []string{"", ""}}, {Kinds: []string{"refund"}}} {
+			for _, f := range []driver.RequestFilter{
+				{Principals: []string{review.For}},
+				{Tenants: []string{"", ""}},
+				{Kinds: []string{"refund"}},
+			} {
 				page, err := s.Requests(t.Context(), f)
 				if len(page.Items) != 1 || err != nil {
 					t.Errorf("%+v selects %d requests; error = %v", f, len(page.Items), err)
@@ -92,7 +100,8 @@ func TestMigrationBuildsIndexesConcurrently(t *testing.T) {
 			t.Error("Check doesn't warn about the missing indexes")
 		}
 		migrate := func() error { return Migrate(t.Context(), via.dsn, &Options{Schema: p.schema}) }
-		const waiting = "FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'CREATE INDEX%' AND wait_event_type = 'Lock'"
+		const waiting = "FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'CREATE INDEX%' " +
+			"AND wait_event_type = 'Lock'"
 
 		writer := p.hold(t, "LOCK TABLE @@.requests IN ROW EXCLUSIVE MODE") // a build waits for this transaction
 		interrupted := make(chan error)
@@ -125,7 +134,8 @@ func TestOnlyTheOwnerBuildsIndexes(t *testing.T) {
 	p := newPlace(t, server.Database(t))
 	p.open(t, Options{})
 	role := server.Role(t)
-	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+role+"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO "+role)
+	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+role+
+		"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO "+role)
 	app := &place{dsn: pgtest.With(p.dsn, role), schema: p.schema}
 	s := app.open(t, Options{})
 	askAndAnswer(t, deskOn(t, s), "1", true)

@@ -13,17 +13,19 @@ import (
 
 type isolationKey struct{}
 
-// WithIsolation returns a context in which ExecuteTx, the middleware's InTx, and [Store.InTx] run your function at this
-// level. Without it, the level is default_transaction_isolation of the role or the database, as in your own transactions.
+// WithIsolation returns a context that makes ExecuteTx, the HTTP middleware's InTx, and [Store.InTx] run your
+// function at the given isolation level. The default is the default_transaction_isolation of the role or the
+// database, as in your own transactions.
 //
-// If PostgreSQL has no such level, these calls return ErrInvalid. After a serialization failure or a deadlock, nothing is
-// committed, and they return ErrNotConfirmed with the reason "serialization". Repeat the request then.
+// If PostgreSQL doesn't have the level, those calls return ErrInvalid. After a serialization failure or a
+// deadlock, nothing is committed, and they return ErrNotConfirmed with the reason "serialization". You can then
+// retry the request.
 func WithIsolation(ctx context.Context, level sql.IsolationLevel) context.Context {
 	return context.WithValue(ctx, isolationKey{}, level)
 }
 
-// namedIsolation returns the level that a context names, or "".
-func namedIsolation(ctx context.Context) (pgx.TxIsoLevel, error) {
+// isolationFromContext returns the level that WithIsolation set in ctx, or "" for the default.
+func isolationFromContext(ctx context.Context) (pgx.TxIsoLevel, error) {
 	level, _ := ctx.Value(isolationKey{}).(sql.IsolationLevel)
 	switch level {
 	case sql.LevelDefault:
@@ -35,14 +37,15 @@ func namedIsolation(ctx context.Context) (pgx.TxIsoLevel, error) {
 	case sql.LevelSerializable:
 		return pgx.Serializable, nil
 	}
-	return "", driver.Errorf(driver.ErrInvalid, "PostgreSQL has no isolation level %v; use sql.LevelSerializable, for example", level)
+	return "", driver.Errorf(driver.ErrInvalid,
+		"PostgreSQL has no isolation level %v; use sql.LevelSerializable, for example", level)
 }
 
-// usualIsolation is the key of the level that a connection had before Pawl set its own. Behind a pooler, there is none,
-// because Pawl leaves the session's default as it is.
-const usualIsolation = "pawl: isolation"
+// defaultIsolationKey is the key, in a connection's CustomData, of the default isolation level that the session
+// had before Pawl set its own. It is absent behind a pooler, where Pawl doesn't change the session's default.
+const defaultIsolationKey = "pawl: isolation"
 
-// isConflict reports whether PostgreSQL rolled a transaction back because of another one.
+// isConflict reports whether err is a serialization failure or a deadlock, after which PostgreSQL rolls back.
 func isConflict(err error) bool {
 	server, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && (server.Code == "40001" || server.Code == "40P01")
@@ -50,11 +53,12 @@ func isConflict(err error) bool {
 
 const reasonConflict = "serialization"
 
-func conflict(cause error) error {
+func newConflictError(cause error) error {
 	return &driver.Error{
 		Class:  driver.ErrNotConfirmed,
 		Reason: reasonConflict,
-		Text:   "the transaction conflicted with another one (" + brief(cause) + "), and nothing was committed; repeat the request",
-		Cause:  cause,
+		Text: "the transaction conflicted with another one (" + summarizeError(cause) +
+			"), and nothing was committed; repeat the request",
+		Cause: cause,
 	}
 }

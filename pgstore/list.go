@@ -7,48 +7,58 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// query is a statement that reads rows.
+// A query describes a read for queryRows.
 type query struct {
-	name    string
-	args    []any
-	rank    rank
-	without string // a planner setting to turn off; optional
+	name     string // key of the statement in Store.sql
+	args     []any
+	workload workload
+	disable  string // a planner setting to turn off; optional
 
-	// A statement returns no rows if the session is unsafe, so an empty result needs a second check. With oftenEmpty, that check
-	// is part of the same round trip.
+	// A statement returns no rows if the session condition is false, so an empty result needs a second check.
+	// oftenEmpty sends that check in the same round trip.
 	oftenEmpty bool
 }
 
 // The planner settings that some queries turn off.
 const (
-	sorting = "enable_sort" // the planner expects few rows, and would read all of them to sort them
+	// If the planner expects few rows, it reads all of them in order to sort them.
+	enableSort = "enable_sort"
 
-	// Only a plain index scan marks dead entries. A bitmap scan of operations_unsettled would visit every operation that has
-	// settled since the last vacuum.
-	bitmapScans = "enable_bitmapscan"
+	// Only a plain index scan marks dead index entries. A bitmap scan of operations_unsettled would visit every
+	// operation that has settled since the last vacuum.
+	enableBitmapScan = "enable_bitmapscan"
 )
 
-// list runs a query, and converts each row with scan.
-func list[T any](ctx context.Context, s *Store, q query, scan func(c columns) T) ([]T, error) {
-	return callAs(ctx, s, q.rank, driver.ErrUnavailable, func(ctx context.Context, on session) (items []T, err error) {
-		var steps []step
-		if q.without != "" {
-			steps = append(steps, step{sql: "SELECT set_config('" + q.without + "', 'off', true)"})
-		}
-		steps = append(steps, step{sql: s.sql[q.name], args: q.args, row: read(func(c columns) { items = append(items, scan(c)) })})
-		checked := false
-		if q.oftenEmpty {
-			steps = append(steps, step{sql: s.sql["session_holds"], row: read(func(columns) { checked = true })})
-		}
-		err = on.run(ctx, steps...)
-		if err == nil && len(items) == 0 && !checked {
-			err = s.fault(ctx, on)
-		}
-		return items, err
-	})
+// queryRows runs a query, and converts each row with scan. If the result is empty because the session condition
+// is false, it returns an error.
+func queryRows[T any](ctx context.Context, s *Store, q query, scan func(c columns) T) ([]T, error) {
+	return withSessionAs(ctx, s, q.workload, driver.ErrUnavailable,
+		func(ctx context.Context, sess session) (items []T, err error) {
+			var stmts []statement
+			if q.disable != "" {
+				stmts = append(stmts, statement{sql: "SELECT set_config('" + q.disable + "', 'off', true)"})
+			}
+			stmts = append(stmts, statement{
+				sql:     s.sql[q.name],
+				args:    q.args,
+				scanRow: scanColumns(func(c columns) { items = append(items, scan(c)) }),
+			})
+			checked := false
+			if q.oftenEmpty {
+				stmts = append(stmts, statement{
+					sql:     s.sql["session_holds"],
+					scanRow: scanColumns(func(columns) { checked = true }),
+				})
+			}
+			err = sess.run(ctx, stmts...)
+			if err == nil && len(items) == 0 && !checked {
+				err = s.checkSession(ctx, sess)
+			}
+			return items, err
+		})
 }
 
-// Operations implements driver.Store.
+// Operations returns one page of the operations that match f, newest first. It implements [driver.Store].
 func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[driver.Operation], error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
@@ -61,37 +71,40 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[dr
 	if f.Statuses != nil && statuses == nil {
 		statuses = []int16{}
 	}
-	q := query{name: "operations", rank: lister, args: []any{
-		statuses, f.Kinds, f.Tenants, f.Issuers, f.StalledFor, moment(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1,
+	q := query{name: "operations", workload: workloadList, args: []any{
+		statuses, f.Kinds, f.Tenants, f.Issuers, f.StalledFor,
+		nullTime(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1,
 	}}
 	if rules.SelectsOnlyUnsettled(f) {
-		q.name, q.without = "unsettled_operations", bitmapScans
+		q.name, q.disable = "unsettled_operations", enableBitmapScan
 	}
-	rows, err := list(ctx, s, q, func(c columns) driver.Operation { return c.operation() })
+	rows, err := queryRows(ctx, s, q, func(c columns) driver.Operation { return c.operation() })
 	return driver.PageOf(rows, f.Limit, func(o driver.Operation) driver.Position {
 		return driver.Position{At: o.CreatedAt, ID: o.ID}
 	}), err
 }
 
-// Grants implements driver.Store.
+// Grants returns one page of the stored grants that match f, newest first, each with its operation if it has
+// one. It implements [driver.Store].
 func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (driver.Page[driver.Known], error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
 		return driver.Page[driver.Known]{}, err
 	}
-	args := []any{f.Kinds, f.Tenants, moment(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1}
-	rows, err := list(ctx, s, query{name: "grants", args: args, rank: lister}, func(c columns) driver.Known {
-		c.next() // the ID
-		return c.known()
-	})
+	args := []any{f.Kinds, f.Tenants, nullTime(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1}
+	rows, err := queryRows(ctx, s, query{name: "grants", args: args, workload: workloadList},
+		func(c columns) driver.Known {
+			c.next() // skip the ID
+			return c.known()
+		})
 	return driver.PageOf(rows, f.Limit, func(k driver.Known) driver.Position {
 		return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID}
 	}), err
 }
 
-// Entries implements driver.Store.
+// Entries returns an operation's log, oldest entry first. It implements [driver.Store].
 func (s *Store) Entries(ctx context.Context, id driver.OperationID) ([]driver.Entry, error) {
-	return list(ctx, s, query{name: "entries", args: []any{[16]byte(id)}}, func(c columns) driver.Entry {
+	return queryRows(ctx, s, query{name: "entries", args: []any{[16]byte(id)}}, func(c columns) driver.Entry {
 		return driver.Entry{
 			Number: int(c.number()), At: c.time(), Type: c.text(), Fence: uint64(c.number()),
 			Source: c.text(), Outcome: c.text(), Effect: c.text(), Reason: c.text(),

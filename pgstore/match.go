@@ -10,57 +10,66 @@ import (
 
 var _ driver.Matcher = (*Store)(nil)
 
-// Match implements driver.Matcher.
+// Match finds the approval requests or operations whose intent matches p, for duplicate warnings. It uses an
+// index if p allows that and the index exists. Otherwise, it scans about p.Limit of the newest rows in p's
+// period. If the scan stopped at that limit, end is the time of the last row that it read. Match implements
+// [driver.Matcher].
 func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Match, end time.Time, err error) {
 	if err := p.Validate(); err != nil {
 		return nil, end, err
 	}
 	details, index := p.Details, operationsByAction
 	if p.Of == driver.AllRequests {
-		if !s.hasRequests() {
+		if !s.hasApprovalTables() {
 			return nil, end, nil
 		}
-		details, index = asInRecords(p.Details), requestsByAction
+		details, index = quoteAsJSON(p.Details), requestsByAction
 	}
-	match := func(name string, as rank, more ...any) ([]driver.Match, error) {
+	match := func(name string, w workload, more ...any) ([]driver.Match, error) {
 		args := append([]any{p.Tenants, p.Kinds, details}, more...)
-		q := query{name: name + string(p.Of), args: args, rank: as, without: bitmapScans, oftenEmpty: true}
-		return list(ctx, s, q, func(c columns) driver.Match { return c.match() })
+		q := query{name: name + string(p.Of), args: args, workload: w, disable: enableBitmapScan, oftenEmpty: true}
+		return queryRows(ctx, s, q, func(c columns) driver.Match { return c.match() })
 	}
 	if p.Of == driver.UnsettledOperations {
-		found, err = match("match_", ordinary)
+		found, err = match("match_", workloadDefault)
 		return found, end, err
 	}
 	if p.UseIndex && s.hasIndex(index) {
-		found, err = match("match_indexed_", ordinary, moment(p.Since), moment(p.Before), p.Limit)
+		found, err = match("match_indexed_", workloadDefault, nullTime(p.Since), nullTime(p.Before), p.Limit)
 		if err != nil || len(found) < p.Limit {
 			return found, end, err
 		}
-		// The action has too many duplicates for one call, and the index doesn't order them by time.
+		// There are too many duplicates for one call, and the index doesn't order them by time, so scan
+		// instead.
 	}
-	skip := query{name: "skip_" + string(p.Of), args: []any{moment(p.Since), moment(p.Before), p.Limit - 1}, rank: lister}
-	last, err := list(ctx, s, skip, func(c columns) time.Time { return c.time() })
+	skip := query{
+		name:     "skip_" + string(p.Of),
+		args:     []any{nullTime(p.Since), nullTime(p.Before), p.Limit - 1},
+		workload: workloadList,
+	}
+	last, err := queryRows(ctx, s, skip, func(c columns) time.Time { return c.time() })
 	if err != nil {
 		return nil, end, err
 	}
 	if end = last[0]; !end.IsZero() {
 		p.Since = end
 	}
-	found, err = match("match_", lister, moment(p.Since), moment(p.Before))
+	found, err = match("match_", workloadList, nullTime(p.Since), nullTime(p.Before))
 	return found, end, err
 }
 
-// Screen implements driver.Screener, and rules out nothing.
+// Screen implements [driver.Screener]. It reports no request as unique, so callers must search for duplicates.
 //
 // Deprecated: Use [Store.Match], which has an index.
 func (s *Store) Screen(_ context.Context, requests []*driver.Request, _ int) (unique []bool, end time.Time, _ error) {
 	return make([]bool, len(requests)), end, nil
 }
 
-// asInRecords returns details as the JSON of a request has them, so that the server needn't parse each record.
-func asInRecords(details []string) (quoted []string) {
+// quoteAsJSON returns each of details as it appears in a request's JSON record, so that the server can compare
+// them without parsing each record.
+func quoteAsJSON(details []string) (quoted []string) {
 	for _, d := range details {
-		text, _ := json.Marshal(d) // a string can't fail
+		text, _ := json.Marshal(d) // encoding a string can't fail
 		quoted = append(quoted, string(text))
 	}
 	return quoted

@@ -11,20 +11,23 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// baseSchema creates the tables that every store needs. They never change, because older instances use them too.
+// baseSchema creates the tables that every store needs. They never change, because older versions of Pawl use
+// them too.
 //
 //go:embed schema.sql
 var baseSchema string
 
 func baseTables() []string { return []string{"meta", "operations", "grants", "entries"} }
 
-// Migration returns the SQL that creates the tables in a schema, and the rights that an instance needs, for
-// those who want to run it themselves. Then [Migrate] creates the store in them, and needs no right to create tables.
+// Migration returns the SQL that creates the store's tables in a schema, for use with your own migration tool.
+// Comments at its end list the privileges that an instance needs. After you run the SQL, [Migrate] creates the
+// store in those tables, and needs no privilege to create tables.
 //
-// In an existing store, the SQL adds only the tables of capabilities that are missing. Instances can keep running.
+// In an existing store, the SQL only adds the missing tables of optional features. Instances can keep running.
 func Migration(schema string) string {
-	return in(schema, "-- The tables of one store. Run this as their owner. After an upgrade, run it again; instances can keep running.\n"+
-		"BEGIN READ WRITE;\n"+migration(capabilities())+`
+	return withSchema(schema, "-- The tables of one store. Run this as their owner. After an upgrade, run it again; "+
+		"instances can keep running.\n"+
+		"BEGIN READ WRITE;\n"+migrationSQL(capabilities())+`
 COMMIT;
 
 -- If your program connects as another role, such as app, that one needs these rights, also after tables were added:
@@ -36,8 +39,9 @@ COMMIT;
 `+indexComments())
 }
 
-// Each block ends early if its tables exist, because even CREATE INDEX IF NOT EXISTS would make all writes wait. The
-// blocks read the catalog's tables, because to_regclass can miss what another migration has just created.
+// Each block returns early if its tables exist, because even CREATE INDEX IF NOT EXISTS would block all writes.
+// The blocks query pg_tables, because to_regclass can miss a table that a concurrent migration has just
+// created.
 const (
 	createBase = `
 DO $$
@@ -70,35 +74,38 @@ END $$;
 `
 )
 
-// migration returns the statements that create what is missing in the schema pawl.
-func migration(all []capability) string {
+// migrationSQL returns the statements that create the missing tables in the schema pawl.
+func migrationSQL(all []capability) string {
 	sql := fmt.Sprintf(createBase, baseSchema)
 	for _, c := range all {
-		skip := fmt.Sprintf("'{%s}' <@ ARRAY(SELECT tablename FROM pg_tables WHERE schemaname = 'pawl')", strings.Join(c.tables, ","))
-		if c.rule > 0 { // empty tables in place of lost ones would allow what the rule forbids
-			skip += fmt.Sprintf(" OR EXISTS (SELECT FROM pawl.meta WHERE version >= %d)", c.rule)
+		skip := fmt.Sprintf("'{%s}' <@ ARRAY(SELECT tablename FROM pg_tables WHERE schemaname = 'pawl')",
+			strings.Join(c.tables, ","))
+		// Never recreate the lost tables of an enabled rule. Empty tables would allow what the rule forbids.
+		if c.ruleVersion > 0 {
+			skip += fmt.Sprintf(" OR EXISTS (SELECT FROM pawl.meta WHERE version >= %d)", c.ruleVersion)
 		}
 		sql += fmt.Sprintf(createCapability, skip, c.schema)
 	}
 	return sql
 }
 
-// migrate creates missing tables in the present transaction. If the role may not add to an existing store, that is no
-// error: the capabilities stay off.
-func (s *Store) migrate(ctx context.Context, conn *pgx.Conn) error {
+// createMissingTables runs the migration in the current transaction. It is not an error if the role may not add
+// tables to an existing store. The capabilities then stay disabled.
+func (s *Store) createMissingTables(ctx context.Context, conn *pgx.Conn) error {
 	if len(s.server.tables) == len(s.tables()) {
 		return nil
 	}
-	// The simple protocol runs several statements.
-	_, err := conn.PgConn().Exec(ctx, "SAVEPOINT migration;"+in(s.options.Schema, migration(s.capabilities))).ReadAll()
+	// Only the simple protocol accepts several statements in one string.
+	_, err := conn.PgConn().Exec(ctx,
+		"SAVEPOINT migration;"+withSchema(s.options.Schema, migrationSQL(s.capabilities))).ReadAll()
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" && len(s.server.tables) > 0 {
 		_, err = conn.PgConn().Exec(ctx, "ROLLBACK TO migration").ReadAll()
 	}
 	if err != nil {
 		return err
 	}
-	v, err := s.examine(ctx, session{conn: conn})
-	// The other facts must be from before Pawl changed the settings.
-	s.server.tables, s.server.indexes, s.server.off = v.tables, v.indexes, v.off
+	v, err := s.readServerInfo(ctx, session{conn: conn})
+	// Keep the other fields, which must describe the session before Pawl changed its settings.
+	s.server.tables, s.server.indexes, s.server.disabled = v.tables, v.indexes, v.disabled
 	return err
 }

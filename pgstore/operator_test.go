@@ -33,7 +33,8 @@ func (p *place) setDefault(t *testing.T, assignment string) {
 
 func (p *place) endSessions(t *testing.T) {
 	t.Helper()
-	p.exec(t, "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()")
+	p.exec(t, "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity "+
+		"WHERE datname = current_database() AND pid <> pg_backend_pid()")
 }
 
 // perform runs a function along with an operation, and returns errNotAdmitted if that exists.
@@ -60,7 +61,8 @@ func patient() Options {
 	return Options{Timings: timings.Timings{AdmissionBound: time.Minute}}
 }
 
-// refundTwice lets two functions under different keys read the sum, and then each refund all of it. It returns their errors.
+// refundTwice lets two functions under different keys read the sum, and then each refund all of it. It returns
+// their errors.
 func refundTwice(ctx context.Context, s *Store, requests [2]driver.NewOperation) []error {
 	errs := make([]error, 2)
 	var both, reading sync.WaitGroup
@@ -100,7 +102,8 @@ func TestWriteSkew(t *testing.T) { // [A14]
 				p.setDefault(t, "default_transaction_isolation = '"+c.usual+"'")
 				s := via.open(t, patient(), "pool_max_conns=4")
 				f, err := s.Check(t.Context())
-				if err != nil || !slices.Contains(f.Settings, "the isolation level of your functions in ExecuteTx = "+c.usual) {
+				if err != nil ||
+					!slices.Contains(f.Settings, "the isolation level of your functions in ExecuteTx = "+c.usual) {
 					t.Errorf("the check has %q, and the error %v", f.Settings, err)
 				}
 				ctx, requests := WithIsolation(t.Context(), c.named), [2]driver.NewOperation{issued(t, s), issued(t, s)}
@@ -124,7 +127,7 @@ func TestWriteSkew(t *testing.T) { // [A14]
 	}
 }
 
-func TestLevelOfANewConnection(t *testing.T) { // [A14]
+func TestNewConnectionUsesCurrentDefaultIsolation(t *testing.T) { // [A14]
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		s := via.open(t, patient())
 		p.setDefault(t, "default_transaction_isolation = 'repeatable read'")
@@ -133,18 +136,21 @@ func TestLevelOfANewConnection(t *testing.T) { // [A14]
 		}
 		wantError(t, s.InTx(t.Context(), admitIn(keyed(s))), "")
 		everyCall(t, s) // Pawl's own statements keep read committed
-		wantError(t, perform(WithIsolation(t.Context(), sql.LevelLinearizable), s, keyed(s), running("")), driver.ErrInvalid)
+		wantError(t, perform(WithIsolation(t.Context(), sql.LevelLinearizable), s, keyed(s), running("")),
+			driver.ErrInvalid)
 	})
 }
 
-// TestRivalOfASnapshot: a transaction waits for the same operation of another instance, which then commits.
-func TestRivalOfASnapshot(t *testing.T) { // [A2]
+// TestSnapshotTransactionLosesToConcurrentAdmission: a transaction waits for the same operation of another
+// instance, which then commits.
+func TestSnapshotTransactionLosesToConcurrentAdmission(t *testing.T) { // [A2]
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	first, second := p.open(t, patient()), p.open(t, patient())
 	ctx, n, late := WithIsolation(t.Context(), sql.LevelSerializable), keyed(first), make(chan error, 1)
 	wantError(t, perform(ctx, first, n, func(context.Context, pgx.Tx) error {
 		go func() { late <- perform(ctx, second, n, running("")) }()
-		p.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid'")
+		p.await(t,
+			"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid'")
 		return nil
 	}), "")
 	if err := <-late; err != errNotAdmitted {
@@ -154,14 +160,17 @@ func TestRivalOfASnapshot(t *testing.T) { // [A2]
 
 // TestSnapshotAfterANewRule: a transaction that begins while a rule is turned on must see the rule [Q5].
 func TestSnapshotAfterANewRule(t *testing.T) {
-	const waiting = "SELECT (count(*) = %d)::int FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'relation'"
+	const waiting = "SELECT (count(*) = %d)::int FROM pg_stat_activity " +
+		"WHERE datname = current_database() AND wait_event = 'relation'"
 	admitted := func(t *testing.T, edit func(string) string) bool {
 		p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 		p.edit = edit
 		s, other := p.open(t, patient(), "pool_max_conns=4"), p.open(t, patient())
 		ctx := WithIsolation(t.Context(), sql.LevelRepeatableRead)
 		// A connection that must still prepare the admission waits for the lock before it begins.
-		wantError(t, perform(ctx, s, keyed(s), func(context.Context, pgx.Tx) error { return perform(ctx, s, keyed(s), running("")) }), "")
+		wantError(t, perform(ctx, s, keyed(s), func(context.Context, pgx.Tx) error {
+			return perform(ctx, s, keyed(s), running(""))
+		}), "")
 		guarded, late := make(chan error, 1), make(chan error, 1)
 		wantError(t, perform(t.Context(), s, keyed(s), func(context.Context, pgx.Tx) error { // it makes the rule wait
 			go func() { guarded <- other.Guard(t.Context(), []string{"credit.create"}) }()
@@ -202,7 +211,8 @@ CREATE TRIGGER applied BEFORE INSERT OR UPDATE ON @@.operations FOR EACH ROW EXE
 }
 
 func TestOperatorsLimitsApplyToTheFunction(t *testing.T) { // [A14]
-	const limits = "concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'), current_setting('row_security'))"
+	const limits = "concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'), " +
+		"current_setting('row_security'))"
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		p.setDefault(t, "lock_timeout = '20s'")
 		for set, want := range map[string]string{"'30s'": "30s 20s on", "'2min'": "54s 20s on", "0": "54s 20s on"} {
@@ -237,7 +247,12 @@ func writesNothing(t *testing.T, s *Store, usable driver.NewOperation) {
 	wantError(t, perform(t.Context(), s, usable, ran), driver.ErrNotConfirmed, "read-only")
 	err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error { return ran(ctx, tx) })
 	wantError(t, err, driver.ErrNotConfirmed, "read-only")
-	_, err = s.Revoke(t.Context(), driver.Revocation{StoreID: usable.StoreID, ID: usable.ID, Use: usable.Use, By: "bob"})
+	_, err = s.Revoke(t.Context(), driver.Revocation{
+		StoreID: usable.StoreID,
+		ID:      usable.ID,
+		Use:     usable.Use,
+		By:      "bob",
+	})
 	wantError(t, err, driver.ErrUnavailable, "read-only")
 	_, err = s.Check(t.Context())
 	wantError(t, err, driver.ErrUnavailable, "read-only")
@@ -245,19 +260,25 @@ func writesNothing(t *testing.T, s *Store, usable driver.NewOperation) {
 	wantError(t, err, driver.ErrUnavailable, "read-only")
 }
 
-func TestFrozenDatabase(t *testing.T) { // [A1, A14]
+func TestReadOnlyDatabaseGetsNoWrites(t *testing.T) { // [A1, A14]
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		s := via.open(t, patient())
 		n := issued(t, s)
 		var log strings.Builder
-		gate, err := core.New(t.Context(), s, core.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))}, nil)
+		gate, err := core.New(t.Context(), s, core.Config{
+			Passive: true,
+			Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+		}, nil)
 		wantError(t, err, "")
 		p.setDefault(t, "default_transaction_read_only = on")
 		for range 4 { // until the pool has noticed that its connections have ended
 			_, _ = s.Find(t.Context(), n.ID)
 		}
 		writesNothing(t, s, n)
-		_, err = gate.Execute(t.Context(), core.Request{Under: core.Under{Type: core.UnderGrant, Name: n.Use.Name}, Caller: n.Caller})
+		_, err = gate.Execute(t.Context(), core.Request{
+			Under:  core.Under{Type: core.UnderGrant, Name: n.Use.Name},
+			Caller: n.Caller,
+		})
 		wantError(t, err, driver.ErrNotConfirmed)
 		if !strings.Contains(log.String(), "read-only") {
 			t.Errorf("the log doesn't say why: %s", &log)
@@ -269,8 +290,9 @@ func TestFrozenDatabase(t *testing.T) { // [A1, A14]
 	})
 }
 
-// TestFrozenServer: a reload of the server's configuration also reaches the sessions that are open.
-func TestFrozenServer(t *testing.T) { // [A1, A14]
+// TestReadOnlyServerGetsNoWritesFromOpenSessions: a reload of the server's configuration also reaches the
+// sessions that are open.
+func TestReadOnlyServerGetsNoWritesFromOpenSessions(t *testing.T) { // [A1, A14]
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	p := newPlace(t, server.Database(t))
 	for _, via := range []*place{p, {dsn: server.Pooler(t, p.dsn), schema: p.schema}} {
@@ -286,17 +308,17 @@ func TestFrozenServer(t *testing.T) { // [A1, A14]
 		} {
 			s := via.open(t, patient())
 			n := issued(t, s)
-			server.Reload(t, readOnly, "on")
+			server.Reload(t, readOnlySetting, "on")
 			wantError(t, first(s, n), driver.ErrNotConfirmed, "read-only")
 			writesNothing(t, s, n)
-			server.Reload(t, readOnly, "off")
+			server.Reload(t, readOnlySetting, "off")
 			mustAdmit(t, s, n)
 		}
 	}
 }
 
-func TestFrozenServerIsSkipped(t *testing.T) {
-	frozen := pgtest.Start(t, pgtest.Newest(t), map[string]string{readOnly: "on"})
+func TestReadOnlyServerIsSkipped(t *testing.T) {
+	frozen := pgtest.Start(t, pgtest.Newest(t), map[string]string{readOnlySetting: "on"})
 	live := pgtest.Start(t, pgtest.Newest(t), nil)
 	hosts := parsed(t, frozen.DSN("postgres", "postgres")).Host + "," + parsed(t, live.DSN("postgres", "postgres")).Host
 	s := newPlace(t, "postgres://postgres@/postgres?host="+url.QueryEscape(hosts)).open(t, Options{})
@@ -318,7 +340,7 @@ func (s *seen) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQuer
 
 func (*seen) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-func TestTracerBesideTheWatcher(t *testing.T) {
+func TestCustomTracerRunsAlongsideTxGuard(t *testing.T) {
 	p, tracer := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)), &seen{}
 	p.exec(t, "CREATE TABLE credits ()")
 	s := p.open(t, Options{Tracer: tracer})
@@ -349,7 +371,14 @@ func TestAfterConnect(t *testing.T) {
 	p.exec(t, durableOnly)
 	const settings = `concat_ws(' ', current_schema, current_setting('app.tenant'), current_setting('TimeZone'),
 		current_setting('transaction_isolation'))`
-	for _, change := range []string{"", "SET LOCAL app.tenant = other", "SET app.tenant = other", "SET TimeZone = 'UTC'", "RESET ALL", "RESET app.tenant"} {
+	for _, change := range []string{
+		"",
+		"SET LOCAL app.tenant = other",
+		"SET app.tenant = other",
+		"SET TimeZone = 'UTC'",
+		"RESET ALL",
+		"RESET app.tenant",
+	} {
 		wantError(t, perform(t.Context(), s, keyed(s), running(change)), "")
 		if got := shows(t.Context(), t, s, settings); got != "shop acme Europe/Oslo serializable" {
 			t.Errorf("after %q, the next function has %q", change, got)

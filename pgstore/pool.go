@@ -12,187 +12,198 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// rank says how long a call may wait for its turn, and which connections it may use.
-type rank uint8
+// A workload classifies a call. It determines how long the call may be queued, its priority, and its share of
+// the pool.
+type workload uint8
 
 const (
-	ordinary rank = iota
-	owner         // continues an operation that was admitted
-	borrower      // runs a caller's function, or waits at the server for one
-	lister        // reads a list, which can be slow, and which no action waits for
+	workloadDefault workload = iota
+	workloadOwner            // continues an operation that was already admitted; has priority
+	workloadUserTx           // runs a user's function, or may wait on the server for one
+	workloadList             // reads a list, which can be slow, and which no action waits for
 )
 
-// longestWait returns how long a call may wait until it is sent.
-func (s *Store) longestWait(r rank) time.Duration {
-	if r == owner {
+// queueTimeout returns how long a call may wait before it is sent.
+func (s *Store) queueTimeout(w workload) time.Duration {
+	if w == workloadOwner {
 		return rules.WriteBound(&s.identity.Timings)
 	}
 	return s.identity.Timings.StoreCallTimeout
 }
 
-// openPools creates the pool. Borrowers never get all of its connections, so that the store's own writes needn't wait for a
-// caller's function. If the pool has only one connection, they get a pool of their own.
+// openPools creates the connection pool, and the semaphores that divide it among the workloads.
 //
-// Lists get at most half of the connections, out of the borrowers' share. A pool of one connection has nothing to reserve.
+// User transactions never get all connections, so that the store's own writes never wait for a user's function.
+// If the pool has only one connection, user transactions get a second pool.
+//
+// Lists get at most half of the connections, out of the share of user transactions. A pool of one connection
+// has nothing to reserve, so lists use that connection.
 func (s *Store) openPools(ctx context.Context, config *pgxpool.Config) (err error) {
 	s.pool, err = pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return err
 	}
-	s.line = newLine(config.MaxConns)
-	s.lists = newLine(max(1, config.MaxConns/2))
+	s.poolSlots = newSemaphore(config.MaxConns)
+	s.listSlots = newSemaphore(max(1, config.MaxConns/2))
 	if config.MaxConns > 1 {
-		s.lent = s.pool
-		s.loans = newLine(config.MaxConns - max(1, config.MaxConns/4))
+		s.userTxPool = s.pool
+		s.userTxSlots = newSemaphore(config.MaxConns - max(1, config.MaxConns/4))
 		return nil
 	}
 	onDemand := config.Copy()
 	onDemand.MinConns, onDemand.MinIdleConns = 0, 0
-	s.loans = newLine(1)
-	s.lent, err = pgxpool.NewWithConfig(ctx, onDemand)
+	s.userTxSlots = newSemaphore(1)
+	s.userTxPool, err = pgxpool.NewWithConfig(ctx, onDemand)
 	if err != nil {
 		s.pool.Close()
 	}
 	return err
 }
 
-// pools returns each pool once.
+// pools returns the store's distinct pools.
 func (s *Store) pools() []*pgxpool.Pool {
-	if s.lent == s.pool {
+	if s.userTxPool == s.pool {
 		return []*pgxpool.Pool{s.pool}
 	}
-	return []*pgxpool.Pool{s.pool, s.lent}
+	return []*pgxpool.Pool{s.pool, s.userTxPool}
 }
 
-// borrowed is a connection of a pool.
-type borrowed interface {
+// A pooledConn is a connection that was acquired from a pool, directly or through database/sql.
+type pooledConn interface {
 	Conn() *pgx.Conn
 	Release()
 }
 
-// source returns a connection of the pool for borrowers.
-type source func(context.Context) (borrowed, error)
+// A connSource acquires a connection from Store.userTxPool.
+type connSource func(context.Context) (pooledConn, error)
 
-func (s *Store) fromPool(ctx context.Context) (borrowed, error) { return s.lent.Acquire(ctx) }
-
-// acquire waits for a connection as long as the caller does, and as its rank allows. Nothing was sent yet.
-func (s *Store) acquire(ctx context.Context, r rank, lost driver.Class) (borrowed, error) {
-	return s.acquireFrom(ctx, s.fromPool, r, lost)
+func (s *Store) acquireFromUserTxPool(ctx context.Context) (pooledConn, error) {
+	return s.userTxPool.Acquire(ctx)
 }
 
-// acquireFrom is acquire with the source for a borrower.
-func (s *Store) acquireFrom(ctx context.Context, lent source, r rank, lost driver.Class) (conn borrowed, err error) {
-	if err := s.enter(lost); err != nil {
+// acquire waits for a connection until ctx ends or the workload's queue timeout expires. If it succeeds, the
+// caller must call release. If it fails, nothing was sent.
+func (s *Store) acquire(ctx context.Context, w workload, lostClass driver.Class) (pooledConn, error) {
+	return s.acquireFrom(ctx, s.acquireFromUserTxPool, w, lostClass)
+}
+
+// acquireFrom is like acquire, but gets the connection of a user transaction from source.
+func (s *Store) acquireFrom(
+	ctx context.Context, source connSource, w workload, lostClass driver.Class,
+) (conn pooledConn, err error) {
+	if err := s.beginCall(lostClass); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.longestWait(r))
+	ctx, cancel := context.WithTimeout(ctx, s.queueTimeout(w))
 	defer cancel()
-	switch r {
-	case borrower:
-		conn, err = s.borrow(ctx, lent)
-	case lister:
-		conn, err = s.takeForList(ctx)
+	switch w {
+	case workloadUserTx:
+		conn, err = s.acquireForUserTx(ctx, source)
+	case workloadList:
+		conn, err = s.acquireForList(ctx)
 	default:
-		conn, err = s.take(ctx, r == owner)
+		conn, err = s.acquireInternal(ctx, w == workloadOwner)
 	}
 	if err != nil {
 		s.running.Done()
-		return nil, noConnection(err, lost)
+		return nil, classifyAcquireError(err, lostClass)
 	}
 	return conn, nil
 }
 
-// release gives back a connection that acquire returned for the same rank.
-func (s *Store) release(conn borrowed, r rank) {
-	switch r {
-	case borrower:
+// release returns a connection that acquire returned for the same workload.
+func (s *Store) release(conn pooledConn, w workload) {
+	switch w {
+	case workloadUserTx:
 		conn.Release()
-		s.endLoan()
-	case lister:
-		s.giveBack(conn)
-		s.endList()
+		s.releaseUserTxSlots()
+	case workloadList:
+		s.releaseInternal(conn)
+		s.releaseListSlots()
 	default:
-		s.giveBack(conn)
+		s.releaseInternal(conn)
 	}
 	s.running.Done()
 }
 
-func (s *Store) borrow(ctx context.Context, lent source) (borrowed, error) {
-	if err := s.waitIn(ctx, s.loans, false); err != nil {
+func (s *Store) acquireForUserTx(ctx context.Context, source connSource) (pooledConn, error) {
+	if err := s.acquireSlot(ctx, s.userTxSlots, false); err != nil {
 		return nil, err
 	}
-	if s.lent == s.pool {
-		if err := s.waitIn(ctx, s.line, false); err != nil {
-			s.loans.leave()
+	if s.userTxPool == s.pool {
+		if err := s.acquireSlot(ctx, s.poolSlots, false); err != nil {
+			s.userTxSlots.release()
 			return nil, err
 		}
 	}
-	conn, err := lent(ctx)
+	conn, err := source(ctx)
 	if err != nil {
-		s.endLoan()
+		s.releaseUserTxSlots()
 	}
 	return conn, err
 }
 
-func (s *Store) endLoan() {
-	if s.lent == s.pool {
-		s.line.leave()
+func (s *Store) releaseUserTxSlots() {
+	if s.userTxPool == s.pool {
+		s.poolSlots.release()
 	}
-	s.loans.leave()
+	s.userTxSlots.release()
 }
 
-// takeForList waits for a connection that actions can spare. A list also counts as a loan, so that lists and borrowers
-// together leave connections for admissions and outcomes. It gets the next loan that ends, however many borrowers wait.
-func (s *Store) takeForList(ctx context.Context) (borrowed, error) {
-	if err := s.waitIn(ctx, s.lists, false); err != nil {
+// acquireForList waits for a connection that actions don't need. A list also takes one of userTxSlots, so that
+// lists and user transactions together leave connections for admissions and outcomes. It has priority for that
+// slot, so that a backlog of user transactions can't starve it.
+func (s *Store) acquireForList(ctx context.Context) (pooledConn, error) {
+	if err := s.acquireSlot(ctx, s.listSlots, false); err != nil {
 		return nil, err
 	}
-	if s.lent == s.pool {
-		if err := s.waitIn(ctx, s.loans, true); err != nil {
-			s.lists.leave()
+	if s.userTxPool == s.pool {
+		if err := s.acquireSlot(ctx, s.userTxSlots, true); err != nil {
+			s.listSlots.release()
 			return nil, err
 		}
 	}
-	conn, err := s.take(ctx, false)
+	conn, err := s.acquireInternal(ctx, false)
 	if err != nil {
-		s.endList()
+		s.releaseListSlots()
 		return nil, err
 	}
 	return conn, nil
 }
 
-func (s *Store) endList() {
-	if s.lent == s.pool {
-		s.loans.leave()
+func (s *Store) releaseListSlots() {
+	if s.userTxPool == s.pool {
+		s.userTxSlots.release()
 	}
-	s.lists.leave()
+	s.listSlots.release()
 }
 
-// take waits for a connection for the store's own statements. Unless it returns an error, call giveBack.
-func (s *Store) take(ctx context.Context, urgent bool) (*pgxpool.Conn, error) {
-	if err := s.waitIn(ctx, s.line, urgent); err != nil {
+// acquireInternal waits for a connection for the store's own statements. If it succeeds, the caller must call
+// releaseInternal.
+func (s *Store) acquireInternal(ctx context.Context, urgent bool) (*pgxpool.Conn, error) {
+	if err := s.acquireSlot(ctx, s.poolSlots, urgent); err != nil {
 		return nil, err
 	}
 	conn, err := s.pool.Acquire(ctx)
 	if err != nil {
-		s.line.leave()
+		s.poolSlots.release()
 	}
 	return conn, err
 }
 
-func (s *Store) giveBack(conn borrowed) {
+func (s *Store) releaseInternal(conn pooledConn) {
 	conn.Release()
-	s.line.leave()
+	s.poolSlots.release()
 }
 
-// waitIn enters a line, and counts the wait for Stats.
-func (s *Store) waitIn(ctx context.Context, l line, urgent bool) error {
-	if l.tryEnter() {
+// acquireSlot acquires a slot of sem, and records any wait for Stats.
+func (s *Store) acquireSlot(ctx context.Context, sem semaphore, urgent bool) error {
+	if sem.tryAcquire() {
 		return nil
 	}
 	waited := wait.Start()
-	err := l.enter(ctx, urgent)
-	s.waits.Add(1)
-	s.waited.Add(int64(waited.Elapsed()))
+	err := sem.acquire(ctx, urgent)
+	s.waitCount.Add(1)
+	s.waitNanos.Add(int64(waited.Elapsed()))
 	return err
 }

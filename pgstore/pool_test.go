@@ -74,7 +74,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, "pool_max_conns=1")
 	o := mustAdmit(t, s, keyed(s))
-	conn, err := s.take(t.Context(), false)
+	conn, err := s.acquireInternal(t.Context(), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 		_, _, err = s.Admit(t.Context(), n)
 		wantReason(t, err, rules.ReasonOverloaded)
 	}
-	s.giveBack(conn)
+	s.releaseInternal(conn)
 	owners.Wait()
 	mustAdmit(t, s, n)
 }
@@ -104,7 +104,9 @@ func TestOwnersWaitLonger(t *testing.T) {
 func TestOwnerOutlastsStatement(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
-	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second, ReplicationWaitBound: time.Minute}})
+	s := p.open(t, Options{
+		Timings: timings.Timings{AdmissionBound: 2 * time.Second, ReplicationWaitBound: time.Minute},
+	})
 	o := mustAdmit(t, s, keyed(s))
 	rival := p.hold(t, "SELECT FROM @@.operations WHERE id = $1 FOR UPDATE", o.ID)
 	var owners sync.WaitGroup
@@ -120,13 +122,13 @@ func TestOwnerOutlastsStatement(t *testing.T) {
 
 // TestOwnersGoFirst: an outcome passes the admissions that wait.
 func TestOwnersGoFirst(t *testing.T) {
-	var q queue
-	for range 2 * largestGroup {
-		q.waiting = append(q.waiting, &request{name: "admit_key", id: uuid.New()})
+	var q batchQueue
+	for range 2 * maxBatchSize {
+		q.pending = append(q.pending, &rowRequest{name: "admit_key", id: uuid.New()})
 	}
-	report := &request{name: "report", rank: owner}
-	q.waiting = append(q.waiting, report)
-	if !slices.Contains(q.next(), report) {
+	report := &rowRequest{name: "report", workload: workloadOwner}
+	q.pending = append(q.pending, report)
+	if !slices.Contains(q.nextBatch(), report) {
 		t.Error("the outcome isn't in the next group")
 	}
 }
@@ -134,23 +136,23 @@ func TestOwnersGoFirst(t *testing.T) {
 // TestOwnerGetsTheNextConnection: an owner passes the calls that have waited longer, and they keep their order.
 func TestOwnerGetsTheNextConnection(t *testing.T) { // [G2]
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(1)
-		wantError(t, l.enter(t.Context(), false), "")
+		l := newSemaphore(1)
+		wantError(t, l.acquire(t.Context(), false), "")
 		var served []string
 		for _, name := range []string{"first", "second", "owner"} {
 			go func() {
-				wantError(t, l.enter(t.Context(), name == "owner"), "")
+				wantError(t, l.acquire(t.Context(), name == "owner"), "")
 				served = append(served, name)
-				l.leave()
+				l.release()
 			}()
 			synctest.Wait()
 		}
-		l.leave()
+		l.release()
 		synctest.Wait()
 		if want := []string{"owner", "first", "second"}; !slices.Equal(served, want) {
 			t.Errorf("served %q, want %q", served, want)
 		}
-		if !l.tryEnter() || l.tryEnter() {
+		if !l.tryAcquire() || l.tryAcquire() {
 			t.Error("the line doesn't have one free place")
 		}
 	})

@@ -24,7 +24,8 @@ func TestCase_CA15_Pooler(t *testing.T) {
 		for i := range stores { // at the same time, so that their transactions meet in each other's sessions
 			opening.Go(func() {
 				var err error
-				if stores[i], err = pooled.try(t, patient(), "default_query_exec_mode="+[]string{"cache_statement", "simple_protocol"}[i%2]); err != nil {
+				if stores[i], err = pooled.try(t, patient(),
+					"default_query_exec_mode="+[]string{"cache_statement", "simple_protocol"}[i%2]); err != nil {
 					t.Error(err)
 					return
 				}
@@ -79,7 +80,8 @@ func spoil(ctx context.Context, t *testing.T, dsn string) {
 	defer conn.Close(context.Background())
 	for ctx.Err() == nil {
 		for _, sql := range []string{
-			"SET synchronous_commit = off", "SET default_transaction_isolation = serializable", "SET client_min_messages = error",
+			"SET synchronous_commit = off", "SET default_transaction_isolation = serializable",
+			"SET client_min_messages = error",
 			"SET statement_timeout = 0", "SET search_path = public", "SET row_security = on",
 		} {
 			if _, err := conn.Exec(context.WithoutCancel(ctx), sql, pgx.QueryExecModeSimpleProtocol); err != nil {

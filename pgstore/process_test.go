@@ -24,7 +24,10 @@ func TestCase_CA1_TwoProcesses(t *testing.T) {
 	requests := func(s *Store) (all []driver.NewOperation) {
 		for i := range grants {
 			n := keyed(s)
-			n.ID, n.Use, n.Terms = uuid.NewSHA1(uuid.Nil, fmt.Append(nil, i)), driver.Use{Issuer: s.identity.Realm, Name: fmt.Sprint("ticket-", i)}, driver.TermsStored
+			n.ID, n.Use, n.Terms = uuid.NewSHA1(uuid.Nil, fmt.Append(nil, i)), driver.Use{
+				Issuer: s.identity.Realm,
+				Name:   fmt.Sprint("ticket-", i),
+			}, driver.TermsStored
 			all = append(all, n)
 		}
 		return all
@@ -42,7 +45,14 @@ func TestCase_CA1_TwoProcesses(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{})
 	for _, n := range requests(s) {
-		_, err := s.Issue(t.Context(), driver.Issuance{StoreID: n.StoreID, ID: n.ID, Use: n.Use, For: n.Caller, Intent: n.Intent, Lifetime: time.Hour})
+		_, err := s.Issue(t.Context(), driver.Issuance{
+			StoreID:  n.StoreID,
+			ID:       n.ID,
+			Use:      n.Use,
+			For:      n.Caller,
+			Intent:   n.Intent,
+			Lifetime: time.Hour,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -72,7 +72,8 @@ func (d *delayed) purgeBeside(t *testing.T, bounded bool) (admitted bool, r driv
 	if _, err := conn.Exec(t.Context(), "SELECT pg_advisory_lock(4711)"); err != nil {
 		t.Fatal(err)
 	}
-	const waits = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
+	const waits = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted " +
+		"AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		var err error
@@ -85,7 +86,8 @@ func (d *delayed) purgeBeside(t *testing.T, bounded bool) (admitted bool, r driv
 	} else {
 		d.await(t, waits)
 	}
-	d.exec(t, "UPDATE @@.operations SET created_at = created_at - $1::interval, settled_at = settled_at - $1::interval", d.s.identity.Timings.RetainOperations)
+	d.exec(t, "UPDATE @@.operations SET created_at = created_at - $1::interval, settled_at = settled_at - $1::interval",
+		d.s.identity.Timings.RetainOperations)
 	d.advance(t, d.s.identity.Timings.AdmissionLeeway+time.Second) // now only the margin protects the row
 	if r, err := d.s.Purge(t.Context(), 10); err != nil || r.Operations != 0 {
 		t.Errorf("within the margin, a purge returned %+v and the error %v", r, err)
@@ -132,14 +134,18 @@ func TestCase_CC6_CF13_DelayedAdmission(t *testing.T) {
 
 		d = startDelayed(t, dsn, unchecked("INSERT"))
 		d.unbound(t)
-		if admitted, r := d.purgeBeside(t, false); admitted || r.Operations != 0 || !strings.Contains(r.Held, "_timeout") {
-			t.Errorf("without the admission's check: admitted = %v, purged %+v; want nothing purged, and why", admitted, r)
+		if admitted, r := d.purgeBeside(t, false); admitted || r.Operations != 0 ||
+			!strings.Contains(r.Held, "_timeout") {
+			t.Errorf("without the admission's check: admitted = %v, purged %+v; want nothing purged, and why",
+				admitted, r)
 		}
 
 		d = startDelayed(t, dsn, unchecked(""))
 		d.unbound(t)
 		if admitted, r := d.purgeBeside(t, false); !admitted || r.Operations != 1 {
-			t.Errorf("without all checks: admitted = %v, purged %+v; want the grant used again, or this test proves nothing", admitted, r)
+			t.Errorf(
+				"without all checks: admitted = %v, purged %+v; want the grant used again, or this test proves nothing",
+				admitted, r)
 		}
 	})
 }
@@ -150,7 +156,8 @@ func TestCase_CC7_NoLimit(t *testing.T) {
 		d := startDelayed(t, dsn, strings.TrimSpace)
 		d.advance(t, 400*24*time.Hour)
 		d.unbound(t)
-		if r, err := d.s.Purge(t.Context(), 10); err != nil || r.Operations != 0 || !strings.Contains(r.Held, "_timeout") {
+		if r, err := d.s.Purge(t.Context(), 10); err != nil || r.Operations != 0 ||
+			!strings.Contains(r.Held, "_timeout") {
 			t.Errorf("a purge without the limit returned %+v and the error %v", r, err)
 		}
 		d.s.pool.Reset() // new sessions have it again
@@ -203,7 +210,13 @@ func TestCase_CC11_RevocationWaits(t *testing.T) {
 		s := p.open(t, Options{})
 		n := keyed(s)
 		p.hold(t, rowOf, n.ID).during(t, "ROLLBACK", func() {
-			ok, err := s.Revoke(t.Context(), driver.Revocation{StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: n.Caller})
+			ok, err := s.Revoke(t.Context(), driver.Revocation{
+				StoreID: n.StoreID,
+				ID:      n.ID,
+				Use:     n.Use,
+				Intent:  n.Intent,
+				For:     n.Caller,
+			})
 			if !ok || err != nil {
 				t.Errorf("revoked = %v, error = %v", ok, err)
 			}
@@ -222,10 +235,11 @@ func TestCase_CD16_TakeoverWaits(t *testing.T) {
 		mustAdmit(t, s, keyed(s))
 		p.advance(t, time.Hour)
 		p.hold(t, "LOCK TABLE @@.operations IN EXCLUSIVE MODE").during(t, "ROLLBACK", func() {
-			_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, func(o driver.Operation, now time.Time) (driver.Change, error) {
-				o.LeaseUntil = now.Add(5 * time.Second)
-				return driver.Change{Write: true, Next: o}, nil
-			})
+			_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1},
+				func(o driver.Operation, now time.Time) (driver.Change, error) {
+					o.LeaseUntil = now.Add(5 * time.Second)
+					return driver.Change{Write: true, Next: o}, nil
+				})
 			if err != nil {
 				t.Error(err)
 			}
@@ -260,7 +274,8 @@ func TestRaiseEpochWaits(t *testing.T) {
 	}
 }
 
-// TestAdoptionWaitsForAdmissions: shorter timings could let a purge delete the row that stops an admission which is under way [P5].
+// TestAdoptionWaitsForAdmissions: shorter timings could let a purge delete the row that stops an admission
+// which is under way [P5].
 func TestAdoptionWaitsForAdmissions(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
@@ -270,7 +285,10 @@ func TestAdoptionWaitsForAdmissions(t *testing.T) {
 			return err
 		}
 		adopting.Go(func() {
-			if _, err := p.try(t, Options{Timings: timings.Timings{AdmissionLeeway: timings.None}, AdoptTimings: true}); err != nil {
+			if _, err := p.try(t, Options{
+				Timings:      timings.Timings{AdmissionLeeway: timings.None},
+				AdoptTimings: true,
+			}); err != nil {
 				t.Error(err)
 			}
 		})

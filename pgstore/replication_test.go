@@ -35,9 +35,9 @@ func (r *replicated) hung(t *testing.T, commits int) {
 	r.primary.Await(t, fmt.Sprintf("SELECT count(*) = %d FROM pg_stat_activity WHERE wait_event = 'SyncRep'", commits))
 }
 
-// TestCanceledWait: an operator cancels commits that wait for a standby, and the server acknowledges them all
-// the same. That confirms nothing, also if the role hides the server's warning [A3].
-func TestCanceledWait(t *testing.T) {
+// TestCanceledStandbyWaitConfirmsNothing: an operator cancels commits that wait for a standby, and the server
+// acknowledges them all the same. That confirms nothing, also if the role hides the server's warning [A3].
+func TestCanceledStandbyWaitConfirmsNothing(t *testing.T) {
 	versions := pgtest.Versions(t)
 	for _, major := range []int{versions[0], versions[len(versions)-1]} {
 		t.Run(fmt.Sprint("PostgreSQL ", major), func(t *testing.T) {
@@ -123,9 +123,9 @@ func TestCallerLeavesTheWait(t *testing.T) {
 	r.primary.Restart(t)
 }
 
-// TestNoStandby: a store that promises to survive a failover confirms nothing if commits wait for no standby,
-// and instances can't disagree about the promise [A3, A11].
-func TestNoStandby(t *testing.T) {
+// TestReplicatedStoreRequiresSynchronousCommits: a store that promises to survive a failover confirms nothing
+// if commits wait for no standby, and instances can't disagree about the promise [A3, A11].
+func TestReplicatedStoreRequiresSynchronousCommits(t *testing.T) {
 	r := startReplicated(t, pgtest.Newest(t))
 	s := r.open(t, Options{Replicated: true})
 	if other := r.open(t, Options{}); !other.replicated {

@@ -8,8 +8,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// TestSweepKeepsItsPlace: the search for a kind's keys reads old operations once, in parts, and not again after a restart [P4].
-func TestSweepKeepsItsPlace(t *testing.T) {
+// TestSweepResumesFromItsCursor: the search for a kind's keys reads old operations once, in parts, and not
+// again after a restart [P4].
+func TestSweepResumesFromItsCursor(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{})
 	p.fill(t, 120, "now() - interval '2 days'")
@@ -23,8 +24,8 @@ func TestSweepKeepsItsPlace(t *testing.T) {
 	}
 }
 
-// TestNotesOfDeletedOperations: a released instance deletes an operation, and leaves its note.
-func TestNotesOfDeletedOperations(t *testing.T) {
+// TestExpiryRowsOfDeletedOperationsAreRemoved: a released instance deletes an operation, and leaves its note.
+func TestExpiryRowsOfDeletedOperationsAreRemoved(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{})
 	p.exec(t, "INSERT INTO @@.expiring VALUES (gen_random_uuid(), now() - interval '1 day')")

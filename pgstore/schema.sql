@@ -1,16 +1,16 @@
--- Text is compared byte by byte [A5], so each column has the collation "C".
+-- Text must be compared byte by byte [A5], so each text column has the collation "C".
 
--- What the store is, and what all instances agree on [A1, A2]. It has one row.
+-- The store's identity, and the settings that all instances share [A1, A2]. It has one row.
 CREATE TABLE IF NOT EXISTS pawl.meta (
     one                    boolean     PRIMARY KEY DEFAULT true CHECK (one),
-    version                integer     NOT NULL DEFAULT 1,       -- of these tables
+    version                integer     NOT NULL DEFAULT 1,       -- schema version; enabling a rule raises it
     store_id               uuid        NOT NULL,                 -- a hash of realm and secret
     realm                  text        COLLATE "C" NOT NULL,
-    secret                 bytea       NOT NULL,                 -- for the operations' IDs
-    token_key              bytea       NOT NULL,                 -- for the owners' tokens
+    secret                 bytea       NOT NULL,                 -- for deriving operation IDs
+    token_key              bytea       NOT NULL,                 -- for signing owners' tokens
     epoch                  bigint      NOT NULL DEFAULT 0,
     epoch_since            timestamptz NOT NULL,
-    revision               integer     NOT NULL DEFAULT 1,       -- of the values below that all instances agree on
+    revision               integer     NOT NULL DEFAULT 1,       -- changes with the shared settings below
     replicated             boolean     NOT NULL,                 -- each commit waits for a standby
     admission_bound        interval    NOT NULL,
     replication_wait_bound interval    NOT NULL,
@@ -21,14 +21,17 @@ CREATE TABLE IF NOT EXISTS pawl.meta (
     max_grant_lifetime     interval    NOT NULL,
     retain_operations      interval    NOT NULL,
     raised_at              timestamptz NOT NULL,                 -- when max_grant_lifetime was raised
-    lifetime_before        interval    NOT NULL                  -- and what it was before
+    lifetime_before        interval    NOT NULL                  -- its value before that
 );
 
--- One row for each action, and for each revoked grant. Inserting the row uses the grant or key. The primary key is the
--- only unique rule [A2]. Other constraints would take a third of the time of an admission.
+-- One row for each action, and for each revoked grant. Inserting the row uses the grant or key. The primary key
+-- is the only unique constraint [A2]. Other constraints would take a third of the time of an admission.
+--
+-- status: 10 admitted, 20 unknown, 30 needs_reconciliation, 40 conflict, 50 failed, 60 succeeded, 70 revoked.
+-- An operation is settled if its status is 50 or more.
 CREATE TABLE IF NOT EXISTS pawl.operations (
     id                uuid        PRIMARY KEY,
-    issuer            text        COLLATE "C" NOT NULL,          -- of the grant; empty under a key
+    issuer            text        COLLATE "C" NOT NULL,          -- of the grant; empty for an idempotency key
     namespace         text        COLLATE "C" NOT NULL,
     name              text        COLLATE "C" NOT NULL,          -- the grant's ID, or the key
     kind              text        COLLATE "C" NOT NULL,
@@ -36,7 +39,7 @@ CREATE TABLE IF NOT EXISTS pawl.operations (
     identity_provider text        COLLATE "C" NOT NULL,
     tenant            text        COLLATE "C" NOT NULL,
     principal         text        COLLATE "C" NOT NULL,
-    scopes            text        COLLATE "C",                   -- one a line
+    scopes            text        COLLATE "C",                   -- one on each line
     generation        text        COLLATE "C" NOT NULL,
     created_at        timestamptz NOT NULL,
     grant_expiry      timestamptz,
@@ -47,25 +50,26 @@ CREATE TABLE IF NOT EXISTS pawl.operations (
     reason            text        COLLATE "C" NOT NULL DEFAULT '',
     settled_at        timestamptz,
     settled_by        text        COLLATE "C" NOT NULL DEFAULT '',
-    fence             bigint      NOT NULL DEFAULT 1,
+    fence             bigint      NOT NULL DEFAULT 1, -- fencing token
     owned_since       timestamptz,
     lease_until       timestamptz,
     recover_at        timestamptz,
     takeovers         integer     NOT NULL DEFAULT 0,
-    standing          integer     NOT NULL DEFAULT 0,
+    standing          integer     NOT NULL DEFAULT 0, -- outstanding call permits
     permitted         bigint      NOT NULL DEFAULT 0,
     marks             smallint    NOT NULL DEFAULT 0,
     entries           integer     NOT NULL DEFAULT 0,
     erased            bytea
 );
--- Only statements that repeat the condition can use this index. Others, planned while the table is empty, would search it for an ID.
+-- Only statements that include this condition can use the index. Otherwise, a plan that was made while the
+-- table was empty could scan it for an ID.
 CREATE INDEX IF NOT EXISTS operations_newest ON pawl.operations (created_at, id) WHERE created_at > '-infinity';
 CREATE INDEX IF NOT EXISTS operations_unsettled ON pawl.operations (recover_at) WHERE status < 50;
-CREATE INDEX IF NOT EXISTS operations_marked ON pawl.operations (marks) WHERE marks > 0; -- very few
+CREATE INDEX IF NOT EXISTS operations_marked ON pawl.operations (marks) WHERE marks > 0; -- very few rows
 
 -- The grants that this store issued.
 CREATE TABLE IF NOT EXISTS pawl.grants (
-    id                uuid        PRIMARY KEY,                   -- of the operation that the grant allows
+    id                uuid        PRIMARY KEY,                   -- ID of the operation that the grant authorizes
     issuer            text        COLLATE "C" NOT NULL,
     namespace         text        COLLATE "C" NOT NULL,
     name              text        COLLATE "C" NOT NULL,
@@ -82,7 +86,7 @@ CREATE TABLE IF NOT EXISTS pawl.grants (
 CREATE INDEX IF NOT EXISTS grants_newest ON pawl.grants (issued_at, id) WHERE issued_at > '-infinity';
 CREATE INDEX IF NOT EXISTS grants_expiry ON pawl.grants (expires_at) WHERE expires_at > '-infinity';
 
--- The operations' logs. Only what is unusual is logged.
+-- The operations' logs. Only unusual events are logged.
 CREATE TABLE IF NOT EXISTS pawl.entries (
     operation_id uuid        NOT NULL,
     number       integer     NOT NULL,

@@ -6,112 +6,118 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// step is one statement. row is called for each of its rows.
-type step struct {
-	sql  string
-	args []any
-	row  func(rows pgx.Rows) error
+// A statement is one SQL statement, with its arguments and a callback for its result rows.
+type statement struct {
+	sql     string
+	args    []any
+	scanRow func(rows pgx.Rows) error // called for each row; may be nil
 
-	// The most frequent statements have these in place of args and row. See exchange.
-	values [][]byte
-	take   func(c columns)
+	// The most frequent statements set these fields instead of args and scanRow. See session.sendBinary.
+	binaryArgs [][]byte
+	readRow    func(c columns)
 }
 
-// session runs statements on one connection, each call in one round trip. What a call needs before and
-// after its statements depends on who else uses the connection.
+// A session runs statements on one connection. It pipelines them, so that sending several takes one round trip.
+// The statements that begin and end a transaction are fields, because they differ between a direct connection,
+// a pooler, and a call inside a user's transaction.
 type session struct {
-	conn   *pgx.Conn
-	single bool // a statement needs no transaction around it
-	begin  []step
-	commit []step
-	cancel []step
-	named  *named // nil unless exchange uses names behind a pooler
+	conn       *pgx.Conn
+	autocommit bool // whether statements can run without begin and commit
+	begin      []statement
+	commit     []statement
+	rollback   []statement
+	namedTx    *namedTx // nil unless sendBinary uses named statements behind a pooler
 }
 
-// direct returns a session on a connection that only Pawl uses and whose settings are right.
-func direct(conn *pgx.Conn) session {
+// newDirectSession returns a session for a connection that only Pawl uses, and that needs no settings applied
+// for each transaction.
+func newDirectSession(conn *pgx.Conn) session {
 	return session{
-		conn: conn, single: true,
-		begin:  []step{{sql: "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE"}},
-		commit: []step{{sql: "COMMIT"}},
-		cancel: []step{{sql: "ROLLBACK"}},
+		conn: conn, autocommit: true,
+		begin:    []statement{{sql: "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE"}},
+		commit:   []statement{{sql: "COMMIT"}},
+		rollback: []statement{{sql: "ROLLBACK"}},
 	}
 }
 
-// newFrame returns what all sessions of a store share. Behind a pooler, each transaction can run in another session of
-// the server, so it sets what it needs.
-func (s *Store) newFrame() session {
-	on := direct(nil)
+// newSessionTemplate returns the template for all of the store's sessions. Behind a pooler, each transaction
+// can run in a different server session, so each one begins by applying Pawl's settings.
+func (s *Store) newSessionTemplate() session {
+	sess := newDirectSession(nil)
 	if s.server.pooled {
-		on.single = false
-		on.begin = append(on.begin, s.ours)
+		sess.autocommit = false
+		sess.begin = append(sess.begin, s.setPawlSettings)
 	}
-	return on
+	return sess
 }
 
-// session returns a session for one call. Don't change the elements of its slices, and don't append to them.
-func (s *Store) session(conn *pgx.Conn) session {
-	on := s.frame
-	on.conn = conn
-	return on
+// newSession returns a session for one call. Its slices are shared, so don't modify or append to them.
+func (s *Store) newSession(conn *pgx.Conn) session {
+	sess := s.sessionTemplate
+	sess.conn = conn
+	return sess
 }
 
 // run runs statements as one transaction.
-func (on session) run(ctx context.Context, steps ...step) error {
-	if on.single {
-		return on.send(ctx, steps)
+func (sess session) run(ctx context.Context, stmts ...statement) error {
+	if sess.autocommit {
+		return sess.send(ctx, stmts)
 	}
-	return on.send(ctx, on.begin, steps, on.commit)
+	return sess.send(ctx, sess.begin, stmts, sess.commit)
 }
 
-// lock begins a transaction with a statement that locks rows, and returns what next makes of them, which is
-// still to be written. If that is nothing, the transaction is over. found says whether there were rows.
-func (on session) lock(ctx context.Context, lock step, next func() []step) (steps []step, found bool, err error) {
-	row := lock.row
-	lock.row = func(rows pgx.Rows) error {
+// beginWithLock begins a transaction with a statement that locks rows, and reports whether it found any. If so,
+// it calls next and returns its statements, which the caller must send and commit. If there are no statements,
+// beginWithLock rolls back.
+func (sess session) beginWithLock(
+	ctx context.Context, lock statement, next func() []statement,
+) (stmts []statement, found bool, err error) {
+	row := lock.scanRow
+	lock.scanRow = func(rows pgx.Rows) error {
 		found = true
 		return row(rows)
 	}
-	if err := on.send(ctx, on.begin, []step{lock}); err != nil {
+	if err := sess.send(ctx, sess.begin, []statement{lock}); err != nil {
 		return nil, false, err
 	}
 	if found {
-		steps = next()
+		stmts = next()
 	}
-	if len(steps) == 0 {
-		err = on.send(ctx, on.cancel)
+	if len(stmts) == 0 {
+		err = sess.send(ctx, sess.rollback)
 	}
-	return steps, found, err
+	return stmts, found, err
 }
 
-// send sends all statements at once. If one fails, those after it don't run.
-func (on session) send(ctx context.Context, parts ...[]step) error {
-	if len(parts[0]) > 0 && parts[0][0].values != nil {
-		return on.exchange(ctx, parts...)
+// send sends all statements in one round trip. If one fails, the later ones don't run.
+func (sess session) send(ctx context.Context, parts ...[]statement) error {
+	if len(parts[0]) > 0 && parts[0][0].binaryArgs != nil {
+		return sess.sendBinary(ctx, parts...)
 	}
 	if len(parts) == 1 && len(parts[0]) == 1 {
-		rows, err := on.conn.Query(ctx, parts[0][0].sql, parts[0][0].args...)
+		rows, err := sess.conn.Query(ctx, parts[0][0].sql, parts[0][0].args...)
 		if err != nil {
 			return err
 		}
-		return parts[0][0].read(rows)
+		return parts[0][0].scanAll(rows)
 	}
 	batch := &pgx.Batch{}
 	for _, part := range parts {
-		for _, st := range part {
-			batch.Queue(st.sql, st.args...).Query(st.read)
+		for _, stmt := range part {
+			batch.Queue(stmt.sql, stmt.args...).Query(stmt.scanAll)
 		}
 	}
-	return on.conn.SendBatch(ctx, batch).Close()
+	return sess.conn.SendBatch(ctx, batch).Close()
 }
 
-func (st step) read(rows pgx.Rows) error {
+// scanAll calls scanRow for each row, and closes rows.
+func (stmt statement) scanAll(rows pgx.Rows) error {
 	defer rows.Close()
 	for rows.Next() {
-		if st.row == nil {
+		if stmt.scanRow == nil {
 			continue
 		}
-		if err := st.row(rows); err != nil {
+		if err := stmt.scanRow(rows); err != nil {
 			return err
 		}
 	}

@@ -15,63 +15,82 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// setting is a setting of a session that Pawl depends on. Pawl sets it on each connection.
+// A setting is a PostgreSQL session setting that Pawl depends on, and the value that it needs.
 type setting struct {
 	name  string
 	value string
-	use   use
+	use   settingUse
 }
 
-// use says what a setting is for.
-type use uint8
+// A settingUse determines whether Pawl applies a setting, whether the session condition verifies it, and
+// whether it also holds for a user's function.
+type settingUse uint8
 
 const (
-	guarantee use = iota // each statement compares it again [A11]; also for the caller's own statements in InTx
-	meaning              // the same, but only for Pawl's own statements
-	required             // Pawl can't or mustn't set it, so it must be right already; each statement compares it
-	comfort              // against outages and slowness
+	// useGuarantee settings are applied and verified [A11]. They also hold for a user's function.
+	useGuarantee settingUse = iota
+	// usePawlOnly settings are applied and verified, but a user's function keeps its own values.
+	usePawlOnly
+	// useVerifyOnly settings are verified. Pawl can't or must not change them, so they must already be correct.
+	useVerifyOnly
+	// useTuning settings prevent outages and slow plans. They are applied, but aren't in the session condition,
+	// and a user's function keeps its own values.
+	useTuning
 )
 
-// The settings that need more than their value.
+// The settings that get special handling.
 const (
-	durability = "synchronous_commit" // remote_apply is stronger than on, and stays
-	readOnly   = "default_transaction_read_only"
+	syncCommitSetting = "synchronous_commit" // remote_apply is stronger than on, so Pawl keeps it
+	readOnlySetting   = "default_transaction_read_only"
 )
 
-// needed returns the settings that Pawl needs. bound is the longest admission.
-func needed(version int, bound time.Duration) []setting {
+// pawlSettings returns the settings that Pawl needs on a server version. bound is the AdmissionBound, the
+// longest time that an admission may take.
+func pawlSettings(version int, bound time.Duration) []setting {
 	milliseconds := func(d time.Duration) string { return strconv.FormatInt(max(1, d.Milliseconds()), 10) }
 	list := []setting{
-		{"client_encoding", "UTF8", guarantee},                           // different bytes are different grants [A5]
-		{"default_transaction_isolation", "read committed", guarantee},   // the loser of a race gets no row, not an error
-		{durability, "on", guarantee},                                    // an acknowledged commit is durable [A3]
-		{"client_min_messages", "warning", guarantee},                    // shows that a wait for a standby was canceled [A3]
-		{"statement_timeout", milliseconds(bound - bound/10), guarantee}, // an admission ends before a purge can hurt it [P1]
-		{"search_path", "pg_catalog", meaning},                           // no functions and operators of others
-		{"row_security", "off", meaning},                                 // an error instead of missing rows
-		{"session_replication_role", "origin", required},                 // all constraints count [A2]
-		{"zero_damaged_pages", "off", required},                          // it loses rows, and their grants could be used again [A2]
-		{"fsync", "on", required},                                        // an acknowledged commit survives a crash [A3]
-		{"full_page_writes", "on", required},                             // so does each page [A3]
-		{readOnly, "off", required},                                      // a copy of a frozen database can be in use [A1]
+		// IDs that differ in any byte must stay different grants [A5].
+		{"client_encoding", "UTF8", useGuarantee},
+		// The loser of a race must get no row instead of a serialization error.
+		{"default_transaction_isolation", "read committed", useGuarantee},
+		// An acknowledged commit must be durable [A3].
+		{syncCommitSetting, "on", useGuarantee},
+		// The client must receive the warning that a wait for a standby was canceled [A3].
+		{"client_min_messages", "warning", useGuarantee},
+		// A delayed admission must end before a purge can delete the row that would block it [P1].
+		{"statement_timeout", milliseconds(bound - bound/10), useGuarantee},
+		// Functions and operators in other schemas must not replace the built-in ones.
+		{"search_path", "pg_catalog", usePawlOnly},
+		// Row-level security must cause an error instead of hiding rows.
+		{"row_security", "off", usePawlOnly},
+		// All constraints must be enforced [A2].
+		{"session_replication_role", "origin", useVerifyOnly},
+		// Zeroing a damaged page loses rows, whose grants could then be used again [A2].
+		{"zero_damaged_pages", "off", useVerifyOnly},
+		// An acknowledged commit must survive a crash, and so must each page [A3].
+		{"fsync", "on", useVerifyOnly},
+		{"full_page_writes", "on", useVerifyOnly},
+		// If an operator has made the database read-only, a copy of it may be in use [A1].
+		{readOnlySetting, "off", useVerifyOnly},
 
-		{"idle_in_transaction_session_timeout", milliseconds(bound), comfort},
-		{"idle_session_timeout", "0", comfort},
-		{"lock_timeout", "0", comfort},
-		{"jit", "off", comfort},
-		// Planning takes longer than the rest of an admission, so plans are kept. One that was made while a table was
-		// empty must not read the whole table later.
-		{"plan_cache_mode", "force_generic_plan", comfort},
-		{"enable_seqscan", "off", comfort},
-		{"enable_nestloop", "off", comfort},
+		{"idle_in_transaction_session_timeout", milliseconds(bound), useTuning},
+		{"idle_session_timeout", "0", useTuning},
+		{"lock_timeout", "0", useTuning},
+		{"jit", "off", useTuning},
+		// Planning takes longer than the rest of an admission, so plans are cached. A plan that was made while
+		// a table was empty must not scan the whole table later.
+		{"plan_cache_mode", "force_generic_plan", useTuning},
+		{"enable_seqscan", "off", useTuning},
+		{"enable_nestloop", "off", useTuning},
 	}
 	if version >= 170000 {
-		list = append(list, setting{"transaction_timeout", milliseconds(bound), guarantee})
+		list = append(list, setting{"transaction_timeout", milliseconds(bound), useGuarantee})
 	}
 	return list
 }
 
-// withoutTimeouts returns the settings for an operator's statement that can take longer than an admission may.
+// withoutTimeouts returns settings that disable the timeouts, for an administrative statement that can take
+// longer than an admission may.
 func (s *Store) withoutTimeouts() []setting {
 	list := []setting{{name: "statement_timeout", value: "0"}, {name: "lock_timeout", value: "0"}}
 	if s.server.version >= 170000 {
@@ -80,130 +99,151 @@ func (s *Store) withoutTimeouts() []setting {
 	return list
 }
 
-// shown returns the name of the setting for Pawl's transactions, which isn't always their default.
-func (p setting) shown() string { return strings.TrimPrefix(p.name, "default_") }
+// displayName returns the setting's name for messages. It drops the prefix "default_", because the value
+// applies to Pawl's transactions, and isn't always the session's default.
+func (p setting) displayName() string { return strings.TrimPrefix(p.name, "default_") }
 
-// compared returns the expression that reads the setting, and the value that it must have.
-func (p setting) compared() (read, want string) {
+// checkExpr returns the SQL expression that reads the setting, and the value that it must have.
+func (p setting) checkExpr() (read, want string) {
 	read = "current_setting('" + p.name + "')"
-	if p.name == durability {
+	if p.name == syncCommitSetting {
 		return "replace(" + read + ", 'remote_apply', 'on')", "on"
 	}
 	return read, p.value
 }
 
-// set returns the statement that changes settings, for the present transaction or for the session.
-func (s *Store) set(list []setting, local bool) step {
+// setStatement returns the statement that applies settings, except for those of useVerifyOnly. They last for
+// the current transaction if local is true, and otherwise for the session.
+func (s *Store) setStatement(list []setting, local bool) statement {
 	names, values := []string{}, []string{}
 	for _, p := range list {
-		if p.use != required {
+		if p.use != useVerifyOnly {
 			names, values = append(names, p.name), append(values, p.value)
 		}
 	}
-	return step{sql: s.sql["set"], args: []any{names, values, local}}
+	return statement{sql: s.sql["set"], args: []any{names, values, local}}
 }
 
-// prepare sets the settings for the present transaction, notes how the server spells them, and builds all
-// statements with that.
-func (s *Store) prepare(ctx context.Context, on session) error {
-	s.settings = needed(s.server.version, s.identity.Timings.AdmissionBound)
+// initSettings applies Pawl's settings for the current transaction, and records their values as the server
+// formats them, such as "4500ms". It then rebuilds all statements, whose session condition compares those
+// strings.
+func (s *Store) initSettings(ctx context.Context, sess session) error {
+	s.settings = pawlSettings(s.server.version, s.identity.Timings.AdmissionBound)
 	if s.durable {
-		s.settings = slices.DeleteFunc(s.settings, func(p setting) bool { return p.name == "fsync" || p.name == "full_page_writes" })
+		s.settings = slices.DeleteFunc(s.settings, func(p setting) bool {
+			return p.name == "fsync" || p.name == "full_page_writes"
+		})
 	}
-	set, i := s.set(s.settings, true), -1
-	set.row = func(rows pgx.Rows) error {
-		for i++; s.settings[i].use == required; i++ { // it wasn't set
+	set, i := s.setStatement(s.settings, true), -1
+	set.scanRow = func(rows pgx.Rows) error {
+		for i++; s.settings[i].use == useVerifyOnly; i++ { // skip the settings that weren't applied
 		}
 		return rows.Scan(&s.settings[i].value)
 	}
-	if err := on.run(ctx, set); err != nil {
+	if err := sess.run(ctx, set); err != nil {
 		return err
 	}
-	usual := s.usualSettings()
+	user := s.userSettings()
 	var given, others []string
-	triggered := true // if in doubt
-	if s.server.catalogs {
-		if err := on.run(ctx, step{sql: s.sql["given"], row: func(rows pgx.Rows) error { return rows.Scan(&given, &others, &triggered) }}); err != nil {
+	hasLoginTrigger := true // assume one if the role can't read the catalogs
+	if s.server.canReadCatalogs {
+		if err := sess.run(ctx, statement{
+			sql:     s.sql["given"],
+			scanRow: func(rows pgx.Rows) error { return rows.Scan(&given, &others, &hasLoginTrigger) },
+		}); err != nil {
 			return err
 		}
 	}
-	shared := s.server.pooled || triggered || s.options.AfterConnect != nil
-	s.ours = step{sql: "SELECT " + assign(s.settings, "true")}
-	s.usual, s.lending = step{sql: "SELECT " + assign(usual, "true")}, s.newLending(usual, shared, given, others)
-	s.frame = s.newFrame()
-	s.load()
-	s.pin = s.set(s.settings, false)
+	shared := s.server.pooled || hasLoginTrigger || s.options.AfterConnect != nil
+	s.setPawlSettings = statement{sql: "SELECT " + setConfigExpr(s.settings, "true")}
+	s.setUserSettings, s.userTxSQL = statement{sql: "SELECT " + setConfigExpr(user, "true")},
+		s.newUserTxSQL(user, shared, given, others)
+	s.sessionTemplate = s.newSessionTemplate()
+	s.buildStatements()
+	s.setForSession = s.setStatement(s.settings, false)
 	return nil
 }
 
-// usualNames are the settings that the caller's own statements in InTx keep. The server shows an unknown one as "".
-func usualNames() []string {
+// userSettingNames returns the settings whose original values are saved for a user's function. server.sql
+// returns "" for a setting that the server doesn't have.
+func userSettingNames() []string {
 	names := []string{"statement_timeout", "transaction_timeout"}
-	for _, p := range needed(0, 0) {
-		if p.use == meaning || p.use == comfort {
+	for _, p := range pawlSettings(0, 0) {
+		if p.use == usePawlOnly || p.use == useTuning {
 			names = append(names, p.name)
 		}
 	}
 	return names
 }
 
-// usualSettings returns the settings for the caller's own statements. Of Pawl's time limits and the operator's, the
-// shorter ones apply. It notes the limit for the whole function, because the server can't shorten one that has begun.
-func (s *Store) usualSettings() (usual []setting) {
+// userSettings returns the settings for a user's function. Where both Pawl and the operator set a timeout, the
+// shorter one applies. It stores the transaction's timeout in s.userTxTimeout instead of returning it, because
+// the server can't shorten that timeout after a transaction has begun.
+func (s *Store) userSettings() (user []setting) {
 	bound := s.identity.Timings.AdmissionBound
-	s.longestFunction = bound
-	for i, name := range usualNames() {
-		value := s.server.usual[i]
-		limit := durationOf(value)
+	s.userTxTimeout = bound
+	for i, name := range userSettingNames() {
+		value := s.server.userValues[i]
+		limit := parseTimeout(value)
 		switch name {
 		case "transaction_timeout":
-			s.longestFunction = min(bound, cmp.Or(limit, bound))
+			s.userTxTimeout = min(bound, cmp.Or(limit, bound))
 		case "statement_timeout":
 			if limit > 0 && limit < bound-bound/10 {
-				usual = append(usual, setting{name: name, value: value})
+				user = append(user, setting{name: name, value: value})
 			}
 		default:
-			usual = append(usual, setting{name: name, value: value})
+			user = append(user, setting{name: name, value: value})
 		}
 	}
-	return usual
+	return user
 }
 
-// durationOf reads a time limit as the server shows it, such as 1500ms or 2min. It returns 0 for none, and for days.
-func durationOf(value string) time.Duration {
+// parseTimeout parses a timeout as the server formats it, such as 1500ms or 2min. It returns 0 if the timeout
+// is disabled or given in days.
+func parseTimeout(value string) time.Duration {
 	d, _ := time.ParseDuration(strings.Replace(value, "min", "m", 1))
 	return d
 }
 
-// conditions returns the SQL that reads the settings, and the condition that each statement checks: it is
-// this store, all instances still agree on what this one read, it knows all rules, and the settings are right. One
-// comparison of arrays takes a tenth of the time of one for each setting.
-func (s *Store) conditions() (settings, session string) {
+// buildSessionCondition returns the SQL for the macros @settings and @session.
+//
+// The session condition, @session, makes a statement read and write nothing unless all of these hold:
+//   - The database still contains the store that this instance opened.
+//   - The shared settings in the table meta haven't changed since then.
+//   - This instance supports every rule that is enabled in the store.
+//   - The session's settings have the values that Pawl needs.
+//
+// The settings are compared as two arrays, which takes a tenth of the time of one comparison for each.
+func (s *Store) buildSessionCondition() (settings, session string) {
 	var all, read, want []string
 	for _, p := range s.settings {
-		expression, value := p.compared()
+		expression, value := p.checkExpr()
 		all = append(all, expression)
-		if p.use != comfort {
+		if p.use != useTuning {
 			read = append(read, expression)
 			want = append(want, "'"+strings.ReplaceAll(value, "'", "''")+"'")
 		}
 	}
-	if s.replicated { // [A3] commits must wait for a standby
+	if s.replicated { // commits must wait for a standby [A3]
 		read, want = append(read, "(current_setting('synchronous_standby_names') <> '')::text"), append(want, "'true'")
 	}
-	newest, _ := s.newest(s.assumed())
+	newest, _ := s.maxSupportedVersion(s.assumedServerInfo())
 	return "ARRAY[" + strings.Join(all, ", ") + "]::text[]",
-		fmt.Sprintf("m.store_id = '%x' AND m.revision - m.version = %d AND m.version <= %d AND ARRAY[%s]::text[] = ARRAY[%s]::text[]",
-			s.identity.StoreID, s.revision, newest, strings.Join(read, ", "), strings.Join(want, ", "))
+		fmt.Sprintf("m.store_id = '%x' AND m.revision - m.version = %d AND m.version <= %d "+
+			"AND ARRAY[%s]::text[] = ARRAY[%s]::text[]",
+			s.identity.StoreID, s.revisionOffset, newest, strings.Join(read, ", "), strings.Join(want, ", "))
 }
 
-// fault explains why a statement read or wrote nothing. It returns nil if that is simply so.
-func (s *Store) fault(ctx context.Context, on session) error {
+// checkSession determines whether a statement returned no rows because the session condition is false, and if
+// so, returns an error that explains why. It returns nil if the session is valid, in which case the empty
+// result is real.
+func (s *Store) checkSession(ctx context.Context, sess session) error {
 	var id uuid.UUID
 	var version, revision int
 	var standbys string
 	var values []string
-	err := on.run(ctx, step{sql: s.sql["session"], row: func(rows pgx.Rows) error {
+	err := sess.run(ctx, statement{sql: s.sql["session"], scanRow: func(rows pgx.Rows) error {
 		return rows.Scan((*[16]byte)(&id), &version, &revision, &standbys, &values)
 	}})
 	switch {
@@ -212,32 +252,35 @@ func (s *Store) fault(ctx context.Context, on session) error {
 	case id == uuid.Nil:
 		return misconfigured("the store's row in the table meta is missing; restore a backup")
 	case id != s.identity.StoreID:
-		return misconfigured("the connection string leads to the store %s, and not to %s any more; correct it, or restart to use the other store", id, uuid.UUID(s.identity.StoreID))
-	case s.obeys(s.assumed(), version) != nil:
-		return s.obeys(s.assumed(), version)
-	case revision-version != s.revision:
+		return misconfigured("the connection string leads to the store %s, and not to %s any more; "+
+			"correct it, or restart to use the other store", id, uuid.UUID(s.identity.StoreID))
+	case s.checkVersion(s.assumedServerInfo(), version) != nil:
+		return s.checkVersion(s.assumedServerInfo(), version)
+	case revision-version != s.revisionOffset:
 		return misconfigured("what all instances agree on was changed; restart this instance")
 	}
-	var faults []string
+	var problems []string
 	if s.replicated && standbys == "" {
-		faults = append(faults, "synchronous_standby_names is empty, so no commit waits for a standby; name the standbys, or give them up with AdoptReplicated or pawl migrate --no-replicated")
+		problems = append(problems, "synchronous_standby_names is empty, so no commit waits for a standby; "+
+			"name the standbys, or give them up with AdoptReplicated or pawl migrate --no-replicated")
 	}
 	for i, p := range s.settings {
-		switch _, want := p.compared(); {
+		switch _, want := p.checkExpr(); {
 		case values[i] == want:
-		case p.name == readOnly:
-			_ = on.conn.Close(ctx) // only a new connection looks for the primary
+		case p.name == readOnlySetting:
+			_ = sess.conn.Close(ctx) // only a new connection searches for the primary
 			return errReadOnly
 		default:
-			faults = append(faults, fmt.Sprintf("%s is %q and must be %q; "+
-				"remove it from the settings of the role, the database, and the server", p.shown(), values[i], want))
+			problems = append(problems, fmt.Sprintf("%s is %q and must be %q; "+
+				"remove it from the settings of the role, the database, and the server",
+				p.displayName(), values[i], want))
 		}
 	}
-	if faults == nil {
+	if problems == nil {
 		return nil
 	}
-	if on.single { // the next connection gets the right settings again
-		_ = on.conn.Close(ctx)
+	if sess.autocommit { // a new connection gets Pawl's settings again
+		_ = sess.conn.Close(ctx)
 	}
-	return &driver.Error{Class: driver.ErrMisconfigured, Text: strings.Join(faults, "; ")}
+	return &driver.Error{Class: driver.ErrMisconfigured, Text: strings.Join(problems, "; ")}
 }

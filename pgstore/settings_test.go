@@ -41,7 +41,9 @@ SELECT name, unnest(CASE vartype
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (s [3]string, err error) { return s, row.Scan(&s[0], &s[1], &s[2]) })
+	all, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (s [3]string, err error) {
+		return s, row.Scan(&s[0], &s[1], &s[2])
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +72,7 @@ func TestCase_CA22_EachSetting(t *testing.T) {
 		refused := map[string]bool{}
 		for i, s := range unusual(t, dsn) {
 			name, value := s[0], s[1]
-			known := slices.ContainsFunc(needed(major*10000, 0), func(n setting) bool { return n.name == name })
+			known := slices.ContainsFunc(pawlSettings(major*10000, 0), func(n setting) bool { return n.name == name })
 			if !known && major != pgtest.Newest(t) {
 				continue // there are hundreds, and the versions hardly differ
 			}
@@ -84,14 +86,19 @@ func TestCase_CA22_EachSetting(t *testing.T) {
 				}
 			}
 			escaped := strings.NewReplacer(" ", `\ `).Replace(value)
-			p.works(t, what+" in the connection string", name, usual, refused, pgtest.With(dsn, role, "options=-c "+name+"="+escaped))
+			p.works(t, what+" in the connection string", name, usual, refused,
+				pgtest.With(dsn, role, "options=-c "+name+"="+escaped))
 		}
 		var got []string
 		for name := range refused {
 			got = append(got, name)
 		}
 		slices.Sort(got)
-		if diff := cmp.Diff([]string{"default_transaction_read_only", "session_replication_role", "zero_damaged_pages"}, got); diff != "" {
+		if diff := cmp.Diff([]string{
+			"default_transaction_read_only",
+			"session_replication_role",
+			"zero_damaged_pages",
+		}, got); diff != "" {
 			t.Errorf("the settings that Open refuses (-want +got):\n%s", diff)
 		}
 	})
@@ -137,37 +144,41 @@ func (p *place) works(t *testing.T, what, name string, usual *Store, refused map
 		return
 	}
 	there, err := usual.Find(t.Context(), n.ID)
-	if diff := cmp.Diff(there.Operation, here.Operation); diff != "" || err != nil || here.Operation.Caller.Principal != n.Caller.Principal {
+	if diff := cmp.Diff(there.Operation, here.Operation); diff != "" || err != nil ||
+		here.Operation.Caller.Principal != n.Caller.Principal {
 		t.Errorf("%s: the same operation is another one (error = %v):\n%s", what, err, diff)
 	}
 }
 
-// TestComfort: sessions have the settings that only prevent outages and slowness, whatever the role has.
-func TestComfort(t *testing.T) {
+// TestSessionsGetTuningSettings: sessions have the settings that only prevent outages and slowness, whatever
+// the role has.
+func TestSessionsGetTuningSettings(t *testing.T) {
 	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{},
 		"options=-c jit=on -c idle_session_timeout=1h -c idle_in_transaction_session_timeout=0")
 	var got string
-	err := s.pool.QueryRow(t.Context(), `SELECT concat_ws(' ', current_setting('jit'), current_setting('idle_session_timeout'),
+	err := s.pool.QueryRow(t.Context(),
+		`SELECT concat_ws(' ', current_setting('jit'), current_setting('idle_session_timeout'),
 		current_setting('idle_in_transaction_session_timeout'))`).Scan(&got)
 	if want := "off 0 5s"; got != want || err != nil {
 		t.Errorf("the settings are %q, want %q; error = %v", got, want, err)
 	}
 }
 
-// TestForeignFunctions: functions with the same names as the server's, in a schema of the search_path, have no
-// effect [A4, A11].
-func TestForeignFunctions(t *testing.T) {
+// TestFunctionsInSearchPathHaveNoEffect: functions with the same names as the server's, in a schema of the
+// search_path, have no effect [A4, A11].
+func TestFunctionsInSearchPathHaveNoEffect(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	p.open(t, Options{})
-	p.exec(t, "CREATE FUNCTION @@.statement_timestamp() RETURNS timestamptz LANGUAGE sql AS $$SELECT timestamptz '1999-12-31'$$")
+	p.exec(t, "CREATE FUNCTION @@.statement_timestamp() RETURNS timestamptz LANGUAGE sql "+
+		"AS $$SELECT timestamptz '1999-12-31'$$")
 	s := p.open(t, Options{}, "options=-c search_path="+p.schema+",pg_catalog")
 	if o := mustAdmit(t, s, keyed(s)); o.CreatedAt.Year() < 2000 {
 		t.Errorf("the operation was created at %v", o.CreatedAt)
 	}
 }
 
-// TestDriverRefuses: what the driver can't encode is an internal error, and no outage.
-func TestDriverRefuses(t *testing.T) {
+// TestEncodingFailureIsAnInternalError: what the driver can't encode is an internal error, and no outage.
+func TestEncodingFailureIsAnInternalError(t *testing.T) {
 	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{})
 	_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: math.MaxInt}, addTakeover)
 	wantError(t, err, "", "the driver refused")
@@ -196,7 +207,8 @@ func TestCheckWrites(t *testing.T) {
 	if f, err := s.Check(t.Context()); err != nil || len(f.Problems) > 0 {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	const committed = "SELECT count(*) FROM @@.meta WHERE xmax::text <> $1 AND pg_xact_status(xmax::text::xid8) = 'committed'"
+	const committed = "SELECT count(*) FROM @@.meta " +
+		"WHERE xmax::text <> $1 AND pg_xact_status(xmax::text::xid8) = 'committed'"
 	if p.count(t, committed, before) != 1 {
 		t.Error("Check committed no write")
 	}

@@ -14,14 +14,15 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file shows a transaction of pgx as one of database/sql. Pawl begins and ends it as always, and pgx's own driver
-// sends the function's statements on the same connection, so the watcher sees them.
+// This file presents a pgx transaction as a *sql.Tx. Pawl begins and ends the transaction as usual. pgx's own
+// database/sql driver sends the function's statements on the same connection, so txGuard checks them too.
 
-// TxStores implements driver.MultiTxStore, so that ExecuteTx and the middleware can also pass a *sql.Tx. The rules of
-// [Store.InTx] apply to it.
+// TxStores returns a view of the store whose transactions have the type *sql.Tx, so that ExecuteTx and the HTTP
+// middleware can pass one to your function. The rules of [Store.InTx] apply to it. TxStores implements
+// [driver.MultiTxStore].
 func (s *Store) TxStores() []driver.Store { return []driver.Store{sqlStore{s}} }
 
-// sqlStore is a store whose transactions are those of database/sql.
+// A sqlStore is a view of a Store whose transactions have the type *sql.Tx.
 type sqlStore struct{ *Store }
 
 var (
@@ -32,126 +33,132 @@ var (
 func (s sqlStore) Itself(other driver.Store) bool { return other == driver.Store(s) }
 
 func (s sqlStore) InTx(ctx context.Context, do func(context.Context, *sql.Tx, driver.Writer) error) error {
-	loan := &sqlLoan{store: s.Store}
-	return s.inTx(ctx, loan.acquire, func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {
-		return loan.run(tx, func(tx *sql.Tx) error { return do(ctx, tx, in) })
+	conn := &sqlConn{store: s.Store}
+	return s.runInTx(ctx, conn.acquire, func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {
+		return conn.run(tx, func(tx *sql.Tx) error { return do(ctx, tx, in) })
 	})
 }
 
 func (s sqlStore) PerformTx(
 	ctx context.Context, n driver.NewOperation, write func(context.Context, *sql.Tx, driver.Operation) ([]byte, error),
 ) (time.Time, bool, error) {
-	loan := &sqlLoan{store: s.Store}
-	return s.performTx(ctx, loan.acquire, n, func(ctx context.Context, tx pgx.Tx, o driver.Operation) (result []byte, err error) {
-		err = loan.run(tx, func(tx *sql.Tx) error {
-			result, err = write(ctx, tx, o)
-			return err
+	conn := &sqlConn{store: s.Store}
+	return s.performTx(ctx, conn.acquire, n,
+		func(ctx context.Context, tx pgx.Tx, o driver.Operation) (result []byte, err error) {
+			err = conn.run(tx, func(tx *sql.Tx) error {
+				result, err = write(ctx, tx, o)
+				return err
+			})
+			return result, err
 		})
-		return result, err
-	})
 }
 
-// sqlLoan is one connection of the pool, for one transaction. To database/sql, it is a connection, and that connection's
-// only transaction.
-type sqlLoan struct {
+// A sqlConn adapts one pooled connection to database/sql for one transaction. It acts as both the driver's
+// connection and that connection's only transaction.
+type sqlConn struct {
 	driverConn
-	store *Store
-	tx    pgx.Tx
-	over  atomic.Bool // the function has returned
+	store    *Store
+	tx       pgx.Tx
+	finished atomic.Bool // whether the user's function has returned
 }
 
 type driverConn = *stdlib.Conn
 
-// acquire gets the connection through pgx's driver, which can't wrap one that it hasn't acquired.
-func (l *sqlLoan) acquire(ctx context.Context) (borrowed, error) {
-	conn, err := l.store.connector.Connect(ctx)
+// acquire is a connSource. It uses pgx's database/sql driver, which can only wrap a connection that it has
+// acquired itself.
+func (c *sqlConn) acquire(ctx context.Context) (pooledConn, error) {
+	conn, err := c.store.connector.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	l.driverConn = conn.(driverConn)
-	return l, nil
+	c.driverConn = conn.(driverConn)
+	return c, nil
 }
 
-// Release implements borrowed.
-func (l *sqlLoan) Release() { _ = l.driverConn.Close() } // it returns the connection to the pool, and can't fail
+// Release returns the connection to the pool, which can't fail.
+func (c *sqlConn) Release() { _ = c.driverConn.Close() }
 
-// run calls do. Afterwards, and after a panic, it closes the rows that do left open, and makes its *sql.Tx unusable.
-func (l *sqlLoan) run(tx pgx.Tx, do func(*sql.Tx) error) error {
-	l.tx = tx
-	// If this context could end, database/sql would use the connection from a goroutine of its own.
-	shown, err := l.store.loansDB.BeginTx(context.WithValue(context.Background(), loanKey{}, l), nil)
+// run calls do with a *sql.Tx for tx. Afterward, even after a panic, it closes any rows that do left open, and
+// makes the *sql.Tx unusable.
+func (c *sqlConn) run(tx pgx.Tx, do func(*sql.Tx) error) error {
+	c.tx = tx
+	// The context must never end, or database/sql would roll back from another goroutine, and use the
+	// connection concurrently.
+	sqlTx, err := c.store.sqlDB.BeginTx(context.WithValue(context.Background(), sqlConnKey{}, c), nil)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		l.over.Store(true)
-		_ = shown.Rollback() // it reaches no server
+		c.finished.Store(true)
+		_ = sqlTx.Rollback() // finished is set, so this sends nothing to the server
 	}()
-	return do(shown)
+	return do(sqlTx)
 }
 
-func (l *sqlLoan) BeginTx(context.Context, sqldriver.TxOptions) (sqldriver.Tx, error) { return l, nil }
+func (c *sqlConn) BeginTx(context.Context, sqldriver.TxOptions) (sqldriver.Tx, error) { return c, nil }
 
-func (l *sqlLoan) Close() error { return nil }
+func (c *sqlConn) Close() error { return nil }
 
-// Commit is the function's own, so the watcher closes the connection instead.
-func (l *sqlLoan) Commit() error { return l.tx.Commit(context.Background()) }
+// Commit is called only if the user's function tries to commit. txGuard then closes the connection.
+func (c *sqlConn) Commit() error { return c.tx.Commit(context.Background()) }
 
-func (l *sqlLoan) Rollback() error {
-	if l.over.Load() {
+func (c *sqlConn) Rollback() error {
+	if c.finished.Load() {
 		return nil
 	}
-	return l.tx.Rollback(context.Background())
+	return c.tx.Rollback(context.Background())
 }
 
-// PrepareContext lets the server check a statement, and gives it no name. Behind a pooler, a name could stay in the
-// session. pgx keeps its own prepared statements anyway.
-func (l *sqlLoan) PrepareContext(ctx context.Context, query string) (sqldriver.Stmt, error) {
-	description, err := l.Conn().Prepare(ctx, "", query)
+// PrepareContext has the server validate a statement, but leaves it unnamed, because a pooler could pass a
+// named statement on to other clients. pgx caches its own prepared statements anyway.
+func (c *sqlConn) PrepareContext(ctx context.Context, query string) (sqldriver.Stmt, error) {
+	description, err := c.Conn().Prepare(ctx, "", query)
 	if err != nil {
 		return nil, err
 	}
-	return statement{conn: l.driverConn, sql: query, parameters: len(description.ParamOIDs)}, nil
+	return sqlStmt{conn: c.driverConn, sql: query, parameters: len(description.ParamOIDs)}, nil
 }
 
-type statement struct {
+// A sqlStmt is a database/sql prepared statement that passes its SQL text to pgx for each execution.
+type sqlStmt struct {
 	conn       driverConn
 	sql        string
 	parameters int
 }
 
-func (s statement) NumInput() int { return s.parameters }
+func (s sqlStmt) NumInput() int { return s.parameters }
 
-func (s statement) Close() error { return nil }
+func (s sqlStmt) Close() error { return nil }
 
-func (s statement) ExecContext(ctx context.Context, args []sqldriver.NamedValue) (sqldriver.Result, error) {
+func (s sqlStmt) ExecContext(ctx context.Context, args []sqldriver.NamedValue) (sqldriver.Result, error) {
 	return s.conn.ExecContext(ctx, s.sql, args)
 }
 
-func (s statement) QueryContext(ctx context.Context, args []sqldriver.NamedValue) (sqldriver.Rows, error) {
+func (s sqlStmt) QueryContext(ctx context.Context, args []sqldriver.NamedValue) (sqldriver.Rows, error) {
 	return s.conn.QueryContext(ctx, s.sql, args)
 }
 
-// database/sql calls only the two methods with a context.
-func (statement) Exec([]sqldriver.Value) (sqldriver.Result, error) { return nil, errors.ErrUnsupported }
+// Exec and Query are never called, because database/sql prefers the methods that take a context.
+func (sqlStmt) Exec([]sqldriver.Value) (sqldriver.Result, error) { return nil, errors.ErrUnsupported }
 
-func (statement) Query([]sqldriver.Value) (sqldriver.Rows, error) { return nil, errors.ErrUnsupported }
+func (sqlStmt) Query([]sqldriver.Value) (sqldriver.Rows, error) { return nil, errors.ErrUnsupported }
 
-// loanKey is the context key of the loan that loanConnector returns.
-type loanKey struct{}
+// sqlConnKey is the context key of the sqlConn that sqlConnector returns.
+type sqlConnKey struct{}
 
-// loanConnector opens no connection, and returns the loan of its caller.
-type loanConnector struct{}
+// A sqlConnector opens no connections. It returns the sqlConn from its caller's context.
+type sqlConnector struct{}
 
-func (loanConnector) Connect(ctx context.Context) (sqldriver.Conn, error) {
-	return ctx.Value(loanKey{}).(*sqlLoan), nil
+func (sqlConnector) Connect(ctx context.Context) (sqldriver.Conn, error) {
+	return ctx.Value(sqlConnKey{}).(*sqlConn), nil
 }
 
-func (loanConnector) Driver() sqldriver.Driver { return stdlib.GetDefaultDriver() }
+func (sqlConnector) Driver() sqldriver.Driver { return stdlib.GetDefaultDriver() }
 
-// openLoans prepares the store for transactions of database/sql.
-func (s *Store) openLoans() {
-	s.connector = stdlib.GetPoolConnector(s.lent)
-	s.loansDB = sql.OpenDB(loanConnector{})
-	s.loansDB.SetMaxIdleConns(0) // so each transaction connects, in its caller's goroutine
+// openSQLDB sets up the store for database/sql transactions.
+func (s *Store) openSQLDB() {
+	s.connector = stdlib.GetPoolConnector(s.userTxPool)
+	s.sqlDB = sql.OpenDB(sqlConnector{})
+	// Without idle connections, each transaction calls Connect, in its caller's goroutine.
+	s.sqlDB.SetMaxIdleConns(0)
 }

@@ -12,39 +12,50 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// noStandby is only a warning, so that an instance can start while its standby does.
-const noStandby = "no synchronous standby is connected, so PostgreSQL confirms no write; start one that synchronous_standby_names names"
+// noStandbyWarning is a warning instead of an error, so that an instance can start while its standby is still
+// starting.
+const noStandbyWarning = "no synchronous standby is connected, so PostgreSQL confirms no write; " +
+	"start one that synchronous_standby_names names"
 
-const checkStandby = "; each commit waits for a standby, so check that one is connected and keeps up"
+const standbyAdvice = "; each commit waits for a standby, so check that one is connected and keeps up"
 
-// lacksStandby reports whether each commit waits for a standby that isn't there.
-func (s *Store) lacksStandby(ctx context.Context, on session) (lacks bool, _ error) {
+// lacksStandby reports whether commits wait for a synchronous standby, and none is connected. It returns false
+// if the role can't determine that. It also updates s.syncReplication.
+func (s *Store) lacksStandby(ctx context.Context, sess session) (lacks bool, _ error) {
 	var named, visible bool
-	err := on.run(ctx, step{sql: s.sql["standbys"], row: func(rows pgx.Rows) error { return rows.Scan(&named, &visible) }})
+	err := sess.run(ctx, statement{
+		sql:     s.sql["standbys"],
+		scanRow: func(rows pgx.Rows) error { return rows.Scan(&named, &visible) },
+	})
 	if err != nil {
 		return false, err
 	}
-	s.synchronous.Store(named)
+	s.syncReplication.Store(named)
 	if !named || !visible {
 		return false, nil
 	}
-	err = on.run(ctx, step{sql: s.sql["no_standby"], row: func(rows pgx.Rows) error { return rows.Scan(&lacks) }})
+	err = sess.run(ctx, statement{
+		sql:     s.sql["no_standby"],
+		scanRow: func(rows pgx.Rows) error { return rows.Scan(&lacks) },
+	})
 	return lacks, err
 }
 
-// suspectStandby names the standby in the error of a call that waited in vain. PostgreSQL doesn't say why a commit takes long, and
-// other calls then wait for its locks or its connection.
-func (s *Store) suspectStandby(err error) error {
-	if err == nil || !s.synchronous.Load() {
+// addStandbyAdvice appends standbyAdvice to a timeout or overload error, if commits wait for a standby.
+// PostgreSQL doesn't report why a commit is slow, and a blocked commit also makes other calls wait for its
+// locks or its connection. Other errors are returned unchanged.
+func (s *Store) addStandbyAdvice(err error) error {
+	if err == nil || !s.syncReplication.Load() {
 		return err
 	}
 	e, ok := err.(*driver.Error)
 	if !ok || e.Class != driver.ErrUnavailable && e.Class != driver.ErrNotConfirmed {
 		return err
 	}
-	waited := e.Reason == rules.ReasonOverloaded || errors.Is(e, context.DeadlineExceeded) || pgconn.Timeout(e) || timedOut(e)
-	if !waited || e.Reason == rules.ReasonUnreachable || strings.HasSuffix(e.Text, checkStandby) {
+	waited := e.Reason == rules.ReasonOverloaded || errors.Is(e, context.DeadlineExceeded) || pgconn.Timeout(e) ||
+		isStatementCanceled(e)
+	if !waited || e.Reason == rules.ReasonUnreachable || strings.HasSuffix(e.Text, standbyAdvice) {
 		return err
 	}
-	return &driver.Error{Class: e.Class, Reason: e.Reason, Text: e.Text + checkStandby, Cause: e.Cause}
+	return &driver.Error{Class: e.Class, Reason: e.Reason, Text: e.Text + standbyAdvice, Cause: e.Cause}
 }

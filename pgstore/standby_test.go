@@ -9,8 +9,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// TestWithoutStandby: each call that waits in vain names the standby, and a migration says what it may have changed.
-func TestWithoutStandby(t *testing.T) {
+// TestTimeoutErrorsMentionMissingStandby: each call that waits in vain names the standby, and a migration says
+// what it may have changed.
+func TestTimeoutErrorsMentionMissingStandby(t *testing.T) {
 	r := startReplicated(t, pgtest.Newest(t))
 	s := r.open(t, Options{Replicated: true})
 	known := mustAdmit(t, s, keyed(s))

@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-func TestSuite(t *testing.T) {
+func TestStoreSuitePasses(t *testing.T) {
 	each(t, func(t *testing.T, major int, dsn string) {
 		storetest.Run(t, harness(dsn))
 		if major == pgtest.Newest(t) {

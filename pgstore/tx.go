@@ -15,133 +15,173 @@ import (
 
 var _ driver.TxPerformer[pgx.Tx] = (*Store)(nil)
 
-// InTx implements driver.TxStore. do's own statements run with the settings of the role and of the connection
-// string, such as search_path, and at their isolation level; see [WithIsolation].
+// InTx runs do in a transaction, and commits if do returns nil. Writes through in are part of the same
+// transaction. It implements [driver.TxStore]; applications call pawl.ExecuteTx instead.
 //
-// If do changes a setting or the role, the change ends with the transaction. If do commits
-// by itself, that commit fails. After that, or after a rollback, each statement fails. Don't use tx after do returned.
+// The statements that do sends through tx run with the settings of the role and the connection string, such as
+// search_path, and at their isolation level; see [WithIsolation]. If do changes a setting or the role, the
+// change ends with the transaction. If do tries to commit, that commit fails. After such an attempt, or after a
+// rollback, every statement fails. Don't use tx after do has returned.
 //
-// Transactions leave a quarter of the pool, and at least one connection, to the store's own calls. If a transaction gets no
-// connection within Timings.StoreCallTimeout, do isn't called, and the error is ErrNotConfirmed.
+// Transactions leave a quarter of the pool, and at least one connection, to the store's own calls. If a
+// transaction gets no connection within Timings.StoreCallTimeout, InTx doesn't call do, and returns
+// ErrNotConfirmed.
 func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx pgx.Tx, in driver.Writer) error) error {
-	return s.inTx(ctx, s.fromPool, do)
+	return s.runInTx(ctx, s.acquireFromUserTxPool, do)
 }
 
-func (s *Store) inTx(ctx context.Context, from source, do func(context.Context, pgx.Tx, driver.Writer) error) error {
-	t := &transaction{s: s, from: from}
-	frozen := true
-	first := step{sql: "SELECT now(), " + readOnlySetting + ", " + s.lending.usual, take: func(c columns) {
-		t.begun = c.bytes()
-		frozen = c.text() != "off"
-	}}
-	return t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]step, error) {
-		if frozen {
-			_ = tx.Conn().Close(ctx) // only a new connection looks for the primary
-			return nil, classify(errReadOnly, driver.ErrNotConfirmed)
+func (s *Store) runInTx(
+	ctx context.Context, source connSource, do func(context.Context, pgx.Tx, driver.Writer) error,
+) error {
+	t := &userTx{s: s, source: source}
+	readOnly := true
+	first := statement{
+		sql: "SELECT now(), " + readOnlyExpr + ", " + s.userTxSQL.applyUserSettings,
+		readRow: func(c columns) {
+			t.startedAt = c.bytes()
+			readOnly = c.text() != "off"
+		},
+	}
+	return t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]statement, error) {
+		if readOnly {
+			_ = tx.Conn().Close(ctx) // only a new connection searches for the primary
+			return nil, classifyError(errReadOnly, driver.ErrNotConfirmed)
 		}
-		ours := append(slices.Clone(s.settings), setting{name: readOnly, value: "off"}) // do can change its session's default
-		on := session{conn: tx.Conn(), begin: []step{s.set(ours, true)}, commit: []step{s.usual}, cancel: []step{s.usual}}
-		return nil, do(ctx, tx, inTx{s, on})
+		// The Writer applies Pawl's settings before each of its calls, and the user's afterward. Here Pawl's
+		// settings include the read-only default, because do can change that for its session.
+		settings := append(slices.Clone(s.settings), setting{name: readOnlySetting, value: "off"})
+		sess := session{
+			conn:     tx.Conn(),
+			begin:    []statement{s.setStatement(settings, true)},
+			commit:   []statement{s.setUserSettings},
+			rollback: []statement{s.setUserSettings},
+		}
+		return nil, do(ctx, tx, txWriter{s, sess})
 	})
 }
 
-// errNotAdmitted rolls back a transaction that has written nothing.
+// errNotAdmitted makes performTx roll back a transaction whose admission inserted nothing.
 var errNotAdmitted = errors.New("not admitted")
 
-// Itself implements driver.TxPerformer.
+// Itself reports whether other is this store, as opposed to a wrapper that embeds it. It implements
+// [driver.TxPerformer].
 func (s *Store) Itself(other driver.Store) bool { return other == driver.Store(s) }
 
-// PerformTx implements driver.TxPerformer, with one round trip before write and one after it. The rules of [Store.InTx] apply.
+// PerformTx admits an operation, calls write, and records its result as a success, all in one transaction. It
+// returns the time at which the operation settled. If it returns false and no error, the operation wasn't
+// admitted, and write didn't run.
+//
+// It takes one round trip before write and one after it. The rules of [Store.InTx] apply. PerformTx implements
+// [driver.TxPerformer].
 func (s *Store) PerformTx(
-	ctx context.Context, n driver.NewOperation, write func(ctx context.Context, tx pgx.Tx, o driver.Operation) ([]byte, error),
+	ctx context.Context, n driver.NewOperation,
+	write func(ctx context.Context, tx pgx.Tx, o driver.Operation) ([]byte, error),
 ) (time.Time, bool, error) {
-	return s.performTx(ctx, s.fromPool, n, write)
+	return s.performTx(ctx, s.acquireFromUserTxPool, n, write)
 }
 
 func (s *Store) performTx(
-	ctx context.Context, from source, n driver.NewOperation, write func(context.Context, pgx.Tx, driver.Operation) ([]byte, error),
+	ctx context.Context, source connSource, n driver.NewOperation,
+	write func(context.Context, pgx.Tx, driver.Operation) ([]byte, error),
 ) (time.Time, bool, error) {
-	a := s.admission(n)
+	a := s.newAdmission(n)
 	if a == nil {
 		return time.Time{}, false, nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
-	end, err := s.writes.takeTurn(waiting, a.id, a.lost) // the transaction locks the row
+	waitCtx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
+	// The transaction will hold the row's lock, so keep other requests for the row out of batches.
+	unlock, err := s.writes.lockRow(waitCtx, a.id, a.lostClass)
 	cancel()
 	if err != nil {
-		return time.Time{}, false, s.suspectStandby(err)
+		return time.Time{}, false, s.addStandbyAdvice(err)
 	}
-	defer end()
-	t := &transaction{s: s, from: from}
-	first := step{sql: s.sql[a.name+"_tx"], args: a.args, take: func(c columns) {
-		a.take(c)
-		t.begun = slices.Clone(c[3])
+	defer unlock()
+	t := &userTx{s: s, source: source}
+	first := statement{sql: s.sql[a.name+"_tx"], args: a.args, readRow: func(c columns) {
+		a.acceptRow(c)
+		t.startedAt = slices.Clone(c[3])
 	}}
 	var settled time.Time
-	err = t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]step, error) {
+	err = t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]statement, error) {
 		if !a.found {
-			if err := s.fault(ctx, session{conn: tx.Conn()}); err != nil {
-				return nil, classify(err, a.lost)
+			if err := s.checkSession(ctx, session{conn: tx.Conn()}); err != nil {
+				return nil, classifyError(err, a.lostClass)
 			}
 			return nil, errNotAdmitted
 		}
 		result, err := write(ctx, tx, a.operation())
-		return []step{{sql: s.sql["succeed"], values: [][]byte{a.id[:], result}, take: func(c columns) { settled = c.time() }}}, err
+		return []statement{{
+			sql:        s.sql["succeed"],
+			binaryArgs: [][]byte{a.id[:], result},
+			readRow:    func(c columns) { settled = c.time() },
+		}}, err
 	})
 	switch {
-	case errors.Is(err, errNotAdmitted), isConflict(err) && !a.found: // a rival's row is newer than the transaction's snapshot
+	// A conflict during the admission means that a competing request's row is newer than the snapshot.
+	case errors.Is(err, errNotAdmitted), isConflict(err) && !a.found:
 		return time.Time{}, false, nil
 	case err != nil:
-		return time.Time{}, false, err // the commit may still be answered
+		return time.Time{}, false, err // the commit may still be running, so don't read settled
 	}
 	return settled, true, nil
 }
 
-// transaction is a transaction in which the caller's function runs.
-type transaction struct {
-	s       *Store
-	from    source
-	conn    borrowed
-	on      session
-	begun   []byte   // the server's now(), which tells this transaction from one that the function began
-	saved   [][]byte // the parameters of lending.restore
-	changed bool     // see watcher
-	stopped bool     // the watcher closed the connection
+// A userTx is a transaction in which a user's function runs, on one of Pawl's connections.
+//
+// The function could commit, roll back, or change the session. None of that may commit its writes without the
+// operation's row, weaken the commit, or affect the session's next user. So begin opens a cursor that makes any
+// commit fail, txGuard checks the function's SQL while it runs, and commit restores and verifies the session
+// before it commits. This protects against bugs, not against a malicious function. See
+// docs/internals/decisions/0014-protect-the-commit-and-session-in-executetx.md.
+type userTx struct {
+	s      *Store
+	source connSource
+	conn   pooledConn
+	sess   session
+	// startedAt is the server's now(). It distinguishes this transaction from one that the function began.
+	startedAt      []byte
+	savedSettings  [][]byte // result of userTxSQL.save; nil unless the session is shared
+	sessionChanged bool     // txGuard saw the function change a shared session
+	closedByGuard  bool     // txGuard closed the connection
 }
 
-// reset returns the statements that undo all settings of the function.
-func (t *transaction) reset() []step {
-	if t.saved != nil && !t.changed {
+// resetStatements returns RESET ALL, which undoes the function's settings. For a shared session, it does so
+// only if txGuard saw a change, because RESET ALL also erases the operator's custom settings.
+func (t *userTx) resetStatements() []statement {
+	if t.savedSettings != nil && !t.sessionChanged {
 		return nil
 	}
-	return []step{{sql: "RESET ALL"}}
+	return []statement{{sql: "RESET ALL"}}
 }
 
-// run begins the transaction with the statement first, calls do, and commits together with the statements that do returns.
-func (t *transaction) run(ctx context.Context, first step, do func(context.Context, pgx.Tx) ([]step, error)) (err error) {
-	const lost = driver.ErrNotConfirmed
-	level, err := namedIsolation(ctx)
+// run begins the transaction with the statement first, and calls do. It then runs the statements that do
+// returns, and commits. If do fails, panics, or exceeds userTxTimeout, run rolls back.
+func (t *userTx) run(
+	ctx context.Context, first statement, do func(context.Context, pgx.Tx) ([]statement, error),
+) (err error) {
+	const lostClass = driver.ErrNotConfirmed
+	level, err := isolationFromContext(ctx)
 	if err != nil {
 		return err
 	}
-	t.conn, err = t.s.acquireFrom(ctx, t.from, borrower, lost)
+	t.conn, err = t.s.acquireFrom(ctx, t.source, workloadUserTx, lostClass)
 	if err != nil {
-		return t.s.suspectStandby(err)
+		return t.s.addStandbyAdvice(err)
 	}
-	t.on = t.s.withNames(t.s.session(t.conn.Conn()), t.s.lending.confirm, t.s.sql["succeed"])
+	t.sess = t.s.withNames(t.s.newSession(t.conn.Conn()), t.s.userTxSQL.verifyAndRestore, t.s.sql["succeed"])
 	committing := false
 	defer func() {
 		if !committing { // also after a panic
 			_ = t.end(ctx, t.rollBack)
 		}
 	}()
-	limited, cancel := context.WithTimeout(ctx, t.s.longestFunction)
+	limited, cancel := context.WithTimeout(ctx, t.s.userTxTimeout)
 	defer cancel()
 	tx, err := t.begin(limited, level, first)
 	if err != nil {
-		return classify(err, lost)
+		return classifyError(err, lostClass)
 	}
-	tx.Conn().PgConn().CustomData()[watched] = t
+	tx.Conn().PgConn().CustomData()[userTxKey] = t
 	last, err := do(limited, tx)
 	if err == nil {
 		err = limited.Err() // too late to commit
@@ -149,145 +189,165 @@ func (t *transaction) run(ctx context.Context, first step, do func(context.Conte
 	server, _ := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case err != nil && limited.Err() != nil:
-		const text = "the transaction took longer than the caller, AdmissionBound, or transaction_timeout allows, and was rolled back; "
-		return &driver.Error{Class: lost, Text: text + "repeat the request", Cause: err}
-	case t.stopped, err == nil && tx.Conn().PgConn().TxStatus() != 'T', server != nil && strings.Contains(server.Message, onlyPawl):
-		return endedByFunction()
+		const text = "the transaction took longer than the caller, AdmissionBound, or transaction_timeout allows, " +
+			"and was rolled back; "
+		return &driver.Error{Class: lostClass, Text: text + "repeat the request", Cause: err}
+	case t.closedByGuard,
+		err == nil && tx.Conn().PgConn().TxStatus() != 'T',
+		server != nil && strings.Contains(server.Message, commitBlockedText):
+		return newEndedByFunctionError()
 	case isConflict(err):
-		return conflict(err)
+		return newConflictError(err)
 	case err != nil:
 		return err
 	}
 	committing = true
 	err = t.end(ctx, func(ctx context.Context) error { return t.commit(ctx, last) })
 	if isConflict(err) {
-		return conflict(err)
+		return newConflictError(err)
 	}
 	return err
 }
 
-func endedByFunction() error {
-	return driver.Errorf(driver.ErrNotConfirmed, "the function ended the transaction, or ignored an error in it; return the error instead, or nil to commit")
+func newEndedByFunctionError() error {
+	return driver.Errorf(driver.ErrNotConfirmed,
+		"the function ended the transaction, or ignored an error in it; return the error instead, or nil to commit")
 }
 
-// begin is the round trip before the function.
-func (t *transaction) begin(ctx context.Context, level pgx.TxIsoLevel, first step) (pgx.Tx, error) {
+// begin sends the round trip that precedes the user's function. If level is "", the transaction uses the
+// isolation level that the session would have without Pawl.
+func (t *userTx) begin(ctx context.Context, level pgx.TxIsoLevel, first statement) (pgx.Tx, error) {
 	s, conn := t.s, t.conn.Conn()
 	if level == "" {
-		level, _ = conn.PgConn().CustomData()[usualIsolation].(pgx.TxIsoLevel)
+		level, _ = conn.PgConn().CustomData()[defaultIsolationKey].(pgx.TxIsoLevel)
 	}
 	batch := &pgx.Batch{}
 	batch.BeginTx(pgx.TxOptions{IsoLevel: level, AccessMode: pgx.ReadWrite}) // [A14]
-	steps := make([]step, 0, 6)
+	stmts := make([]statement, 0, 6)
 	if level != pgx.ReadCommitted {
-		steps = append(steps, step{sql: s.sql["lock_before_snapshot"]})
+		stmts = append(stmts, statement{sql: s.sql["lock_before_snapshot"]})
 	}
-	if s.lending.save != "" {
-		steps = append(steps, step{sql: s.lending.save, take: func(c columns) { t.saved = [][]byte{c.bytes()} }})
+	if s.userTxSQL.save != "" {
+		stmts = append(stmts, statement{
+			sql:     s.userTxSQL.save,
+			readRow: func(c columns) { t.savedSettings = [][]byte{c.bytes()} },
+		})
 	}
 	if s.server.pooled {
-		steps = append(steps, s.ours)
-	} else if _, err := conn.Prepare(ctx, s.sql["succeed"], s.sql["succeed"]); err != nil { // the function's role may not be allowed to
+		stmts = append(stmts, s.setPawlSettings)
+		// Prepare the final statement now, because the function can switch to a role that isn't allowed to.
+	} else if _, err := conn.Prepare(ctx, s.sql["succeed"], s.sql["succeed"]); err != nil {
 		return nil, err
 	}
-	steps = append(steps, step{sql: noCommit}, first)
+	stmts = append(stmts, statement{sql: declareCommitBlocker}, first)
 
-	if t.on.named != nil {
-		steps[len(steps)-1].values = encode(first.args)
-		if err := t.on.exchange(ctx, []step{{sql: batch.QueuedQueries[0].SQL}}, steps); err != nil {
+	if t.sess.namedTx != nil {
+		stmts[len(stmts)-1].binaryArgs = encodeArgs(first.args)
+		if err := t.sess.sendBinary(ctx, []statement{{sql: batch.QueuedQueries[0].SQL}}, stmts); err != nil {
 			return nil, err
 		}
-		// pgx can't send these names, and makes a pgx.Tx only for a transaction of its own. An empty batch needs no round trip.
-		steps, batch.QueuedQueries = nil, nil
+		// pgx can't run these named statements, but creates a pgx.Tx only for a batch that begins a
+		// transaction. Send it an emptied batch, which needs no round trip.
+		stmts, batch.QueuedQueries = nil, nil
 	}
-	for _, st := range steps {
-		queued := batch.Queue(st.sql, st.args...)
-		if st.take != nil {
-			queued.Query(step{row: read(st.take)}.read)
+	for _, stmt := range stmts {
+		queued := batch.Queue(stmt.sql, stmt.args...)
+		if stmt.readRow != nil {
+			queued.Query(statement{scanRow: scanColumns(stmt.readRow)}.scanAll)
 		}
 	}
 	results := conn.SendBatch(ctx, batch)
 	return results.Tx(), results.Close()
 }
 
-// commit is the round trip after the function.
-func (t *transaction) commit(ctx context.Context, last []step) error {
-	s, on := t.s, t.on
-	back := []step{
-		{sql: "SET CONSTRAINTS ALL IMMEDIATE"}, // deferred triggers are the caller's code too: they need its settings, and can change them
-		{sql: "CLOSE ALL"},
+// commit sends the round trip that follows the user's function. It restores and verifies the session, runs
+// last, and commits.
+func (t *userTx) commit(ctx context.Context, last []statement) error {
+	s, sess := t.s, t.sess
+	cleanup := []statement{
+		// Run deferred triggers now. They are the user's code too, so they need the user's settings, and can
+		// change them.
+		{sql: "SET CONSTRAINTS ALL IMMEDIATE"},
+		{sql: "CLOSE ALL"}, // closes the cursor that blocks the commit
 	}
-	back = append(append(back, t.reset()...), step{sql: s.lending.confirm, values: append(t.saved, t.begun)}) // [A3, A11]
+	// The commit must use Pawl's settings, and be durable [A3, A11].
+	cleanup = append(append(cleanup, t.resetStatements()...), statement{
+		sql:        s.userTxSQL.verifyAndRestore,
+		binaryArgs: append(t.savedSettings, t.startedAt),
+	})
 	if s.server.pooled {
-		back = append(back, s.ours)
+		cleanup = append(cleanup, s.setPawlSettings)
 	}
-	err := on.exchange(ctx, back, last, on.commit)
+	err := sess.sendBinary(ctx, cleanup, last, sess.commit)
 	if err == nil || t.rollBack(ctx) != nil {
 		return err
 	}
-	if server, ok := errors.AsType[*pgconn.PgError](err); ok && server.Code == "22012" && server.Where == "" { // the division in confirm
-		if err = s.fault(ctx, on); err == nil {
-			err = endedByFunction()
+	// A division by zero outside any function is the failed check in verifyAndRestore.
+	if server, ok := errors.AsType[*pgconn.PgError](err); ok && server.Code == "22012" && server.Where == "" {
+		if err = s.checkSession(ctx, sess); err == nil {
+			err = newEndedByFunctionError()
 		}
 	}
 	return err
 }
 
-// rollBack ends the transaction. It also restores the session, which the function can have changed through PgConn.
-func (t *transaction) rollBack(ctx context.Context) error {
-	on := t.s.session(t.conn.Conn())
-	var restore []step
-	if t.begun != nil { // else the function didn't run
-		restore = append(t.reset(), step{sql: t.s.lending.restore, values: t.saved})
+// rollBack rolls back the transaction. It also restores the session, because the function can have made changes
+// through PgConn that outlast a rollback. If that fails, it closes the connection.
+func (t *userTx) rollBack(ctx context.Context) error {
+	sess := t.s.newSession(t.conn.Conn())
+	var restore []statement
+	if t.startedAt != nil { // otherwise, the function didn't run
+		restore = append(t.resetStatements(), statement{sql: t.s.userTxSQL.restore, binaryArgs: t.savedSettings})
 	}
-	on.single = false // a failed transaction can't prepare statements
-	err := on.exchange(ctx, on.cancel, restore)
+	sess.autocommit = false // a failed transaction can't prepare statements, so send text
+	err := sess.sendBinary(ctx, sess.rollback, restore)
 	if err != nil {
-		_ = on.conn.Close(ctx)
+		_ = sess.conn.Close(ctx)
 	}
 	return err
 }
 
-// end ends the transaction with do, and gives its connection back.
-func (t *transaction) end(ctx context.Context, do func(context.Context) error) error {
-	delete(t.conn.Conn().PgConn().CustomData(), watched)
-	err := await(ctx, driver.ErrNotConfirmed, func() error {
-		defer t.s.release(t.conn, borrower)
-		err := t.s.finish(t.conn.Conn(), do)
-		if t.changed && !t.s.server.pooled { // only a new session gets the custom settings again that RESET ALL has erased
+// end ends the transaction by calling do, and releases its connection. do continues even if ctx ends.
+func (t *userTx) end(ctx context.Context, do func(context.Context) error) error {
+	delete(t.conn.Conn().PgConn().CustomData(), userTxKey)
+	err := runDetached(ctx, driver.ErrNotConfirmed, func() error {
+		defer t.s.release(t.conn, workloadUserTx)
+		err := t.s.runWithDeadline(t.conn.Conn(), do)
+		// RESET ALL has erased the session's custom settings, and only a new session gets them again.
+		if t.sessionChanged && !t.s.server.pooled {
 			_ = t.conn.Conn().Close(context.WithoutCancel(ctx))
 		}
-		return classify(err, driver.ErrNotConfirmed)
+		return classifyError(err, driver.ErrNotConfirmed)
 	})
-	return t.s.suspectStandby(err)
+	return t.s.addStandbyAdvice(err)
 }
 
-// inTx is a driver.Writer in the caller's transaction.
-type inTx struct {
-	s  *Store
-	on session
+// A txWriter is the driver.Writer of InTx. Its calls run in the user's transaction.
+type txWriter struct {
+	s    *Store
+	sess session
 }
 
-func (t inTx) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
-	return t.s.admit(n, func(r *request) error { return classify(t.s.alone(ctx, t.on, r), r.lost) })
+func (t txWriter) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+	return t.s.admit(n, func(r *rowRequest) error { return classifyError(t.s.runRequest(ctx, t.sess, r), r.lostClass) })
 }
 
-func (t inTx) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
-	find, k := t.s.find(&id)
-	err := t.s.alone(ctx, t.on, find)
-	return *k, classify(err, find.lost)
+func (t txWriter) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+	find, k := t.s.newFindRequest(&id)
+	err := t.s.runRequest(ctx, t.sess, find)
+	return *k, classifyError(err, find.lostClass)
 }
 
-func (t inTx) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	return decideWith(id, decide, func(r *request) error {
-		lock, next := t.s.lockFor(r)
-		steps, found, err := t.on.lock(ctx, lock, next)
+func (t txWriter) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+	return sendChange(id, decide, func(r *rowRequest) error {
+		lock, next := t.s.splitChange(r)
+		stmts, found, err := t.sess.beginWithLock(ctx, lock, next)
 		switch {
 		case err == nil && !found:
-			err = t.s.fault(ctx, t.on)
-		case err == nil && len(steps) > 0:
-			err = t.on.send(ctx, steps, t.on.commit)
+			err = t.s.checkSession(ctx, t.sess)
+		case err == nil && len(stmts) > 0:
+			err = t.sess.send(ctx, stmts, t.sess.commit)
 		}
-		return classify(err, driver.ErrUnavailable)
+		return classifyError(err, driver.ErrUnavailable)
 	})
 }

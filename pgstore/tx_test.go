@@ -28,8 +28,8 @@ func admitIn(n driver.NewOperation) func(context.Context, pgx.Tx, driver.Writer)
 	}
 }
 
-// TestInTx: the caller's own write and the operation are one commit, or nothing.
-func TestInTx(t *testing.T) {
+// TestInTxCommitsAllOrNothing: the caller's own write and the operation are one commit, or nothing.
+func TestInTxCommitsAllOrNothing(t *testing.T) {
 	each(t, func(t *testing.T, _ int, dsn string) {
 		p := newPlace(t, dsn)
 		s := p.open(t, Options{}, "pool_max_conns=2", "options=-c search_path="+p.schema+" -c TimeZone=Asia/Tokyo")
@@ -42,7 +42,8 @@ func TestInTx(t *testing.T) {
 					return err
 				}
 				// Unqualified, and with the caller's own settings.
-				if _, err := tx.Exec(ctx, "INSERT INTO credits (zone) VALUES (current_setting('TimeZone') || current_setting('enable_seqscan'))"); err != nil {
+				if _, err := tx.Exec(ctx, "INSERT INTO credits (zone) VALUES (current_setting('TimeZone') "+
+					"|| current_setting('enable_seqscan'))"); err != nil {
 					return err
 				}
 				if k, err := in.Find(ctx, n.ID); err != nil || k.Operation == nil || k.Operation.Takeovers != 1 {
@@ -54,7 +55,8 @@ func TestInTx(t *testing.T) {
 				t.Errorf("InTx returned %v, want %v", err, fail)
 			}
 			wrote := p.count(t, "SELECT count(*) FROM @@.credits WHERE zone = 'Asia/Tokyoon'") - rows
-			if _, ok, err := s.Admit(t.Context(), n); err != nil || ok != (fail != nil) || wrote != map[bool]int{true: 1}[fail == nil] {
+			if _, ok, err := s.Admit(t.Context(), n); err != nil || ok != (fail != nil) ||
+				wrote != map[bool]int{true: 1}[fail == nil] {
 				t.Errorf("after %v: %d rows written, admitted again = %v, error = %v", fail, wrote, ok, err)
 			}
 		}
@@ -69,8 +71,10 @@ func TestInTx(t *testing.T) {
 func TestInTxSettings(t *testing.T) {
 	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{}, "pool_max_conns=2")
 	for _, sql := range []string{
-		"SET LOCAL synchronous_commit = off", "SET synchronous_commit = off", "SET search_path = public", "SET client_encoding = LATIN1",
-		"SET default_transaction_isolation = serializable", "SET statement_timeout = 0", "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY",
+		"SET LOCAL synchronous_commit = off", "SET synchronous_commit = off", "SET search_path = public",
+		"SET client_encoding = LATIN1",
+		"SET default_transaction_isolation = serializable", "SET statement_timeout = 0",
+		"SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY",
 	} {
 		n := keyed(s)
 		err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {
@@ -91,9 +95,9 @@ func TestInTxSettings(t *testing.T) {
 	mustAdmit(t, s, keyed(s)) // on a new connection
 }
 
-// TestInTxEnds: a transaction that was ended, that failed, or that takes too long commits nothing, and doesn't
-// count as confirmed.
-func TestInTxEnds(t *testing.T) {
+// TestEndedTransactionCommitsNothing: a transaction that was ended, that failed, or that takes too long commits
+// nothing, and doesn't count as confirmed.
+func TestEndedTransactionCommitsNothing(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 500 * time.Millisecond}}, "pool_max_conns=2")
 	for what, spoil := range map[string]func(context.Context, pgx.Tx) error{
@@ -102,9 +106,15 @@ func TestInTxEnds(t *testing.T) {
 			_, err := tx.Conn().Exec(ctx, "ROLLBACK; SET ROLE pg_monitor")
 			return err
 		},
-		"a statement fails": func(ctx context.Context, tx pgx.Tx) error { _, _ = tx.Exec(ctx, "SELECT 1/0"); return nil },
-		"too long":          func(ctx context.Context, tx pgx.Tx) error { _, err := tx.Exec(ctx, "SELECT pg_sleep(60)"); return err },
-		"idle too long":     func(ctx context.Context, _ pgx.Tx) error { <-ctx.Done(); return nil },
+		"a statement fails": func(ctx context.Context, tx pgx.Tx) error {
+			_, _ = tx.Exec(ctx, "SELECT 1/0")
+			return nil
+		},
+		"too long": func(ctx context.Context, tx pgx.Tx) error {
+			_, err := tx.Exec(ctx, "SELECT pg_sleep(60)")
+			return err
+		},
+		"idle too long": func(ctx context.Context, _ pgx.Tx) error { <-ctx.Done(); return nil },
 	} {
 		n := keyed(s)
 		err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {

@@ -3,7 +3,7 @@ CREATE TABLE IF NOT EXISTS pawl.guarded_kinds (
     kind text COLLATE "C" PRIMARY KEY
 );
 
--- The requests for approval. record is the whole request with its answers, as JSON. The other columns are for finding it.
+-- The approval requests. record is the whole request with its decisions, as JSON. The other columns are for queries.
 CREATE TABLE IF NOT EXISTS pawl.requests (
     id                uuid        PRIMARY KEY,                   -- of its grant and its operation
     kind              text        COLLATE "C" NOT NULL,
@@ -20,7 +20,8 @@ CREATE TABLE IF NOT EXISTS pawl.requests (
     notice_failed     boolean     NOT NULL,
     record            text        COLLATE "C" NOT NULL
 );
--- Each index has a condition that only its own statements repeat, so that a plan for an empty table can't choose another one.
+-- Each index has a condition that only its intended statements include, so that a plan that was made for an empty
+-- table can't choose the wrong index.
 CREATE INDEX IF NOT EXISTS requests_newest ON pawl.requests (asked_at, id) WHERE asked_at > '-infinity';
 CREATE INDEX IF NOT EXISTS requests_open ON pawl.requests (stage, asked_at, id) WHERE stage > 0 AND kind <> '';
 CREATE INDEX IF NOT EXISTS requests_asker ON pawl.requests (principal, tenant) WHERE stage = 1 AND principal <> '';

@@ -1,4 +1,4 @@
--- The places that free approvals took. Each call for a place deletes those of the same count that are free again.
+-- The quota slots that auto-approvals have consumed. Each attempt to consume one deletes its quota's expired slots.
 CREATE TABLE IF NOT EXISTS pawl.places (
     count_id   bytea       NOT NULL CHECK (length(count_id) = 32),
     taken_at   timestamptz NOT NULL,

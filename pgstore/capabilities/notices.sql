@@ -1,5 +1,5 @@
--- The events that a receiver must still be told, and those that would be found again. In the row with the ID 0, due_at is a
--- place in the operations: all that were created before it have a notice.
+-- The undelivered notifications, and delivered ones that the search would otherwise find again. In the row with the
+-- ID 0, due_at is the search's cursor: all operations that were created before it already have a notification.
 CREATE TABLE IF NOT EXISTS pawl.notices (
     operation_id uuid        NOT NULL,
     event        text        COLLATE "C" NOT NULL,

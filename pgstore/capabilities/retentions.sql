@@ -1,11 +1,11 @@
--- The kinds whose operations under keys are deleted before retain_operations [P6].
+-- The kinds whose operations under idempotency keys are deleted before retain_operations [P6].
 CREATE TABLE IF NOT EXISTS pawl.retentions (
     kind      text        COLLATE "C" PRIMARY KEY,
     retention interval    NOT NULL,
-    swept_to  timestamptz NOT NULL DEFAULT 'epoch'               -- the purge has seen the operations that were created until then
+    swept_to  timestamptz NOT NULL DEFAULT 'epoch'               -- cursor: the purge has read all operations up to here
 );
 
--- The operations that the purge has seen and not yet deleted, and when it looks at each again. Usually, there are few.
+-- The operations that the purge has read but not yet deleted, and when it checks each again. There are usually few.
 CREATE TABLE IF NOT EXISTS pawl.expiring (
     operation_id uuid        PRIMARY KEY,
     due_at       timestamptz NOT NULL

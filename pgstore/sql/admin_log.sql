@@ -1,7 +1,7 @@
--- Lists the admin log, the newest first.
+-- Lists the audit log, newest first.
 --
 -- $1 kinds, or null  $2 hashes of tenants, or null  $3 and $4 time and ID of the last row of the previous page, or null
--- $5 the greatest number of rows
+-- $5 maximum number of rows
 SELECT e.at, e.id, e.type, e.actor, e.operation_id, e.kind, e.tenant_hash, e.change
   FROM pawl.admin_log AS e
  WHERE (SELECT @session FROM pawl.meta AS m WHERE m.one)                 -- [A1, A11]

@@ -1,7 +1,8 @@
--- Inserts operations under idempotency keys, which uses up the keys [A2]. Each row that it returns is an admission.
+-- Inserts operations for idempotency keys, which uses the keys [A2]. It returns a row for each admitted
+-- operation.
 --
--- If another transaction is inserting the same ID, this statement waits: if that one commits, this one inserts
--- nothing, and if it rolls back, this one inserts its row.
+-- If another transaction is inserting the same ID, this statement waits for it. If that transaction commits,
+-- this statement inserts nothing. If it rolls back, this statement inserts its row.
 @admission NULL::timestamptz
   FROM @requests
  WHERE n.kind <> ALL (@guarded)                                          -- [Q5]

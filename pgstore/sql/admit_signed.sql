@@ -1,4 +1,4 @@
--- As admit_key.sql, under grants that another issuer signed.
+-- Like admit_key.sql, for grants that another issuer signed.
 @admission n.expires_at
   FROM @requests
  WHERE n.issued_at >= n.epoch_since                                      -- [A12]

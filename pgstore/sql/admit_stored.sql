@@ -1,4 +1,5 @@
--- As admit_key.sql, under grants that this store issued.
+-- Like admit_key.sql, for grants that this store issued. A kind that requires approval needs the grant that its
+-- request's final approval created.
 @admission g.expires_at
   FROM @requests
   JOIN pawl.grants AS g ON g.id = n.id AND @among(g.id)

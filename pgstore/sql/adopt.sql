@@ -1,7 +1,8 @@
--- Replaces what all instances agree on. A longer lifetime applies only to grants that are issued from now on: an earlier one
--- may have been revoked, and its row deleted, in the belief that it had expired [P1].
+-- Replaces the shared settings. A longer maximum lifetime applies only to grants that are issued from now on.
+-- An earlier grant may have been revoked, and its row purged because the old maximum implied that it had
+-- expired [P1].
 --
--- $1 replicated  $2 to $9 what all instances agree on  $10 grants of other issuers from before this time are refused
+-- $1 replicated  $2 to $9 the shared timings  $10 other issuers' grants from before this time are rejected
 UPDATE pawl.meta AS m
    SET revision = m.revision + 1, replicated = $1::boolean, admission_bound = $2::interval, replication_wait_bound = $3::interval,
        clock_step_bound = $4::interval, admission_leeway = $5::interval, issue_skew = $6::interval, purge_margin = $7::interval,

@@ -1,5 +1,5 @@
--- Finds out whether another session is building or dropping an index of the store. Autovacuum takes the same lock on the table,
--- but has no role, and gives way by itself.
+-- Determines whether another session is building or dropping an index of the store. Autovacuum takes the same
+-- table lock, but is ignored: it has no role, and yields the lock automatically.
 SELECT EXISTS (
        SELECT FROM pg_locks AS l JOIN pg_stat_activity AS a ON a.pid = l.pid
         WHERE l.mode = 'ShareUpdateExclusiveLock' AND l.granted AND a.usesysid IS NOT NULL AND a.datname = current_database()

@@ -1,4 +1,5 @@
--- Writes the new states of operations that this transaction has locked. Each parameter is an array with a value for each of them.
+-- Writes the new states of operations that this transaction has locked. Each parameter is an array with a value
+-- for each of them.
 UPDATE pawl.operations AS o
    SET status = n.status, result = n.result, reason = n.reason, settled_at = n.settled_at, settled_by = n.settled_by,
        fence = n.fence, owned_since = n.owned_since, lease_until = n.lease_until, recover_at = n.recover_at,

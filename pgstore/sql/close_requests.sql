@@ -1,4 +1,4 @@
--- Takes up to $1 requests that expired or started out of the indexes of open ones. That only keeps lists fast.
+-- Removes up to $1 expired or started requests from the indexes of open requests. This only keeps lists fast.
 UPDATE pawl.requests SET stage = 0
  WHERE id = ANY (ARRAY(
        SELECT r.id FROM pawl.requests AS r

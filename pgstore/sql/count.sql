@@ -1,6 +1,6 @@
 -- Counts the operations that need attention.
 --
--- $1 for how long stalled operations have been due
+-- $1 how long an operation must have been due for recovery to count as stalled
 SELECT count(*), count(*) FILTER (WHERE o.status IN (30, 40)),
        count(*) FILTER (WHERE o.status IN (10, 20) AND o.recover_at <= statement_timestamp() - $1::interval),
        coalesce(statement_timestamp() - min(o.created_at), '0'),

@@ -1,7 +1,8 @@
--- Counts the requests that are expiring, that have expired, and whose notice failed.
+-- Counts the approval requests that are about to expire, that have expired, and whose notification failed.
 --
--- $1 the longest time of expiring  $2 the period of expiries  $3 how many requests are searched for them
--- $4 for how long a notice can be due and still count
+-- $1 the longest remaining time that counts as expiring  $2 the period in which expiries count
+-- $3 how many of the newest requests to search for expiries  $4 how long a notification can be due and still
+-- count
 WITH newest AS MATERIALIZED (
     SELECT r.id, r.answer_by FROM pawl.requests AS r
      WHERE r.asked_at > '-infinity'

@@ -1,6 +1,6 @@
--- Counts the notices of operations that failed.
+-- Counts the notifications about operations whose delivery failed.
 --
--- $1 for how long a notice can be due and still count
+-- $1 how long a notification can be due and still count
 SELECT count(*)
   FROM pawl.notices AS n
  WHERE n.due_at > statement_timestamp() - $1::interval AND n.problem <> ''

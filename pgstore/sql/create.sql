@@ -1,6 +1,6 @@
 -- Creates the store, unless another instance did so.
 --
--- $1 store ID  $2 realm  $3 secret  $4 token key  $5 replicated  $6 to $13 what all instances agree on
+-- $1 store ID  $2 realm  $3 secret  $4 token key  $5 replicated  $6 to $13 the shared settings
 INSERT INTO pawl.meta (
        store_id, realm, secret, token_key, replicated,
        admission_bound, replication_wait_bound, clock_step_bound, admission_leeway, issue_skew, purge_margin,

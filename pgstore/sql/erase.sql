@@ -1,4 +1,5 @@
--- Empties what identifies people in an operation that this transaction has locked, in its log, and in its grant.
+-- Erases the personal data of an operation that this transaction has locked and of its log, and deletes its
+-- grant.
 --
 -- $1 ID  $2 hashes
 WITH log AS (

@@ -1,12 +1,12 @@
--- Inserts notices that are missing, and returns a row for each.
+-- Inserts the missing notifications, and returns a row for each.
 --
--- Admissions can appear later than others that are newer, but not later than the bounds allow. So the search for operations
--- that settle stays so far behind the present, and begins at the place that it reached. A group of requests has up to four
--- statements, each with the same bound. Two searches at the same time find
--- the same; the place never goes back.
--- The first search goes back a minute, because the sender may have started a moment later than the gate.
+-- The search for the event 'settled' reads operations in order of creation, from a cursor that is stored in the
+-- row with the ID 0. An admission can become visible after a newer one, but only within the configured bounds,
+-- so the search stays that far behind the current time. The factor 4 is the most statements in a batch, each of
+-- which can take admission_bound. Concurrent searches find the same rows, and the cursor never moves backward.
+-- The first search starts a minute in the past, because the sender may have started a moment after the gate.
 --
--- $1 events  $2 about how many operations that settle
+-- $1 events  $2 approximate number of operations to read for 'settled'
 WITH here AS MATERIALIZED (
     SELECT statement_timestamp() - (4 * m.admission_bound + m.replication_wait_bound + m.clock_step_bound) AS until
       FROM pawl.meta AS m WHERE m.one AND @session                       -- [A1, A3, A11]
@@ -25,7 +25,7 @@ WITH here AS MATERIALIZED (
 )
 INSERT INTO pawl.notices (operation_id, event, due_at)
 SELECT f.id, f.event, statement_timestamp() - f.before
-  FROM (SELECT '00000000-0000-0000-0000-000000000000'::uuid AS id, 'settled' AS event, interval '1 minute' AS before -- the place, in the first search
+  FROM (SELECT '00000000-0000-0000-0000-000000000000'::uuid AS id, 'settled' AS event, interval '1 minute' AS before -- creates the cursor
          UNION ALL
         SELECT p.id, 'settled', '0' FROM page AS p
          UNION ALL

@@ -1,4 +1,4 @@
--- Reads the time, and the state of a receiver. See put_pace.sql.
+-- Reads the current time, and a receiver's rate limit state. See put_pace.sql.
 --
 -- $1 receiver
 SELECT statement_timestamp(),

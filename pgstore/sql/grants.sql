@@ -1,7 +1,7 @@
--- Lists grants with their operations, the newest first.
+-- Lists grants with their operations, newest first.
 --
 -- $1 kinds, or null  $2 tenants, or null  $3 and $4 time and ID of the last row of the previous page, or null
--- $5 the greatest number of rows
+-- $5 maximum number of rows
 SELECT g.id, statement_timestamp(), m.epoch, m.epoch_since, @known
   FROM pawl.grants AS g
   JOIN pawl.meta AS m ON m.one AND @session                              -- [A1, A11]

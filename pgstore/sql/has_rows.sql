@@ -1,2 +1,2 @@
--- Finds out whether a store was in use, although the table meta is empty.
+-- Determines whether a store was in use, although the table meta is empty.
 SELECT EXISTS (SELECT FROM pawl.operations) OR EXISTS (SELECT FROM pawl.grants)

@@ -1,4 +1,4 @@
--- As lock.sql, for a group. The time in the last row is read after all waits [O4].
+-- Like lock.sql, for a batch. The time in the last row is read after all waits for locks [O4].
 --
 -- $1 IDs
 SELECT o.id, clock_timestamp(), @operation

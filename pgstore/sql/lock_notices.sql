@@ -1,6 +1,8 @@
--- Locks notices that weren't accepted, the next due first, and skips those that somebody else has locked.
+-- Locks undelivered notifications in the order in which they are due, and skips those that another transaction
+-- has locked.
 --
--- $1 events, or null  $2 true: those that are due now; false: those of events that happened  $3 the greatest number of rows
+-- $1 events, or null  $2 true: only those that are due now; false: all whose event has happened
+-- $3 maximum number of rows
 WITH locked AS MATERIALIZED (
     SELECT n.event, n.attempts, n.problem, n.due_at, o.*
       FROM pawl.notices AS n

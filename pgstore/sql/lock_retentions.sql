@@ -1,2 +1,2 @@
--- Waits for other changes of retentions. A row that is missing can't be locked.
+-- Serializes changes of retention periods. It locks the table, because a missing row can't be locked.
 LOCK TABLE pawl.retentions IN SHARE ROW EXCLUSIVE MODE

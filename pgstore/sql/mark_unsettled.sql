@@ -1,6 +1,6 @@
--- Marks unsettled operations as called many times, and ends their ownership [A12].
+-- Marks unsettled operations as possibly called many times, and ends their current ownership [A12].
 --
--- $1 how many permissions to add
+-- $1 number of outstanding call permits to add
 UPDATE pawl.operations
    SET standing = standing + $1::integer, fence = fence + 1, lease_until = least(lease_until, clock_timestamp())
  WHERE status < 50

@@ -1,5 +1,5 @@
--- As match_operations.sql, through the indexes operations_action and operations_unsettled. Both are read in one snapshot, so an
--- operation that settles meanwhile is found once. $6 is the greatest number of rows.
+-- Like match_operations.sql, through the indexes operations_action and operations_unsettled. Both are read in
+-- one snapshot, so an operation that settles meanwhile is found once. $6 is maximum number of rows.
 SELECT @found_operation
   FROM (SELECT * FROM pawl.operations AS r
          WHERE r.status >= 50 AND r.kind <> ''

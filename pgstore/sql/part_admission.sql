@@ -1,4 +1,4 @@
--- The beginning of each admission. After it follows the grant's expiry.
+-- The start of each admission statement. The statement continues with the value of grant_expiry.
 INSERT INTO pawl.operations (
        id, issuer, namespace, name, kind, details, identity_provider, tenant, principal, scopes, generation,
        created_at, owned_since, lease_until, recover_at, call_by, status, fence, standing, permitted, grant_expiry)

@@ -1,7 +1,7 @@
--- Selects one page of the operations o, the newest first.
+-- Selects one page of the operations o, newest first.
 --
 -- $1 statuses, or null  $2 kinds, or null  $3 tenants, or null  $4 issuers, or null  $5 stalled for, or zero
--- $6 and $7 time and ID of the last row of the previous page, or null  $8 the greatest number of rows
+-- $6 and $7 time and ID of the last row of the previous page, or null  $8 maximum number of rows
 (SELECT @session FROM pawl.meta AS m WHERE m.one)                        -- [A1, A11]
 AND ($1::smallint[] IS NULL OR o.status = ANY ($1::smallint[]))
 AND ($2::text[] IS NULL OR o.kind = ANY ($2::text[]))

@@ -1,4 +1,4 @@
--- Reads what is known about the requests in the table page.
+-- Reads the requests in the CTE page, with their operations and grants.
 SELECT statement_timestamp(), m.epoch, m.epoch_since, @known, r.record
   FROM page AS r
   JOIN pawl.meta AS m ON m.one AND @session                              -- [A1, A11]

@@ -1,5 +1,5 @@
--- Replaces part_admission.sql in the caller's transaction. The row is committed as a success or not at all, so it is inserted
--- as one. Then succeed.sql changes no column that an index has.
+-- Replaces part_admission.sql in a user's transaction. The row is committed as a success or not at all, so it
+-- is inserted as a success. succeed.sql then changes no indexed column.
 INSERT INTO pawl.operations (
        id, issuer, namespace, name, kind, details, identity_provider, tenant, principal, scopes, generation,
        created_at, owned_since, lease_until, settled_at, call_by, status, result, fence, standing, permitted, grant_expiry)

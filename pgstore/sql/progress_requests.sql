@@ -1,4 +1,5 @@
--- Those of the requests with the IDs $1 that wait, unless they have an operation.
+-- Returns those of the IDs $1 whose request is pending. The caller overrides this for an ID that has an
+-- operation.
 SELECT r.id
   FROM pawl.requests AS r
  WHERE r.id = ANY ($1::uuid[]) AND r.stage = 1 AND r.stage_until > statement_timestamp()

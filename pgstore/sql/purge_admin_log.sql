@@ -1,6 +1,6 @@
--- Deletes old entries of the admin log.
+-- Deletes old entries of the audit log.
 --
--- $1 their retention  $2 the greatest number of rows
+-- $1 their retention  $2 maximum number of rows
 DELETE FROM pawl.admin_log
  WHERE (at, id) IN (
     SELECT e.at, e.id FROM pawl.admin_log AS e

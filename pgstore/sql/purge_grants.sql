@@ -1,7 +1,7 @@
--- Deletes grants that expired long ago and have no operation [I1]. It returns how many, and for how long the next one has
--- been due.
+-- Deletes grants that have no operation and expired more than retain_operations ago [I1]. It returns their
+-- number, and how long the next one has been due.
 --
--- $1 the greatest number of rows  $2 the minimum time for which they must have been due
+-- $1 maximum number of rows  $2 the minimum time for which they must have been due
 WITH due AS MATERIALIZED (
     SELECT g.id, g.expires_at
       FROM pawl.grants AS g

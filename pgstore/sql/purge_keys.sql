@@ -1,7 +1,8 @@
--- Deletes the noted operations that are past their kind's retention, with their logs [P4, P6]. It puts off those that aren't
--- yet, and forgets the notes of all others. It returns what purge_operations.sql does.
+-- Processes the due rows of the table expiring. It deletes the operations that are past their kind's retention
+-- period, with their logs [P4, P6]. It postpones the rows of operations that aren't yet, and removes all other
+-- rows. It returns the same columns as purge_operations.sql.
 --
--- $1 the greatest number of rows
+-- $1 maximum number of rows
 WITH due AS MATERIALIZED (
     SELECT e.operation_id AS id, e.due_at
       FROM pawl.expiring AS e
@@ -18,7 +19,7 @@ WITH due AS MATERIALIZED (
      WHERE o.id = ANY ((SELECT t.ids FROM taken AS t)::uuid[]) AND @forgettable
        AND (SELECT r.retention FROM pawl.retentions AS r WHERE r.kind = o.kind) IS NOT NULL
 ), chosen AS MATERIALIZED (
-    SELECT ARRAY(SELECT o.id FROM pawl.operations AS o                   -- the lock reads each row again, which can have changed
+    SELECT ARRAY(SELECT o.id FROM pawl.operations AS o                   -- locking rereads each row, which may have changed
                   WHERE o.id = ANY (ARRAY(SELECT j.id FROM judged AS j WHERE j.at <= statement_timestamp()))
                     AND @forgettable AND @due <= statement_timestamp()
                     FOR UPDATE OF o SKIP LOCKED) AS ids

@@ -1,4 +1,4 @@
--- As purge_grants.sql, for requests that have no operation and no grant.
+-- Like purge_grants.sql, for requests that have no operation and no grant.
 WITH kept AS MATERIALIZED (
     SELECT statement_timestamp() - m.retain_operations AS since FROM pawl.meta AS m WHERE m.one AND @session -- [A11]
 ), due AS MATERIALIZED (

@@ -1,4 +1,5 @@
--- Writes a request. $15 says that this transaction has locked its row. Without a row, another one has just inserted it.
+-- Inserts or updates an approval request. $15 is whether this transaction has locked the row. If it hasn't, and
+-- another transaction has just inserted the row, the statement writes nothing and returns no row.
 INSERT INTO pawl.requests
 VALUES ($1::uuid, $2::text, $3::text, $4::text, $5::text, $6::timestamptz, $7::timestamptz, $8::timestamptz, $9::bigint,
         $10::smallint, $11::timestamptz, $12::timestamptz, $13::boolean, $14::text)

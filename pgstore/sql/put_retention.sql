@@ -1,6 +1,7 @@
--- Sets the retention of a kind. After a shorter one, the purge looks again at the operations that it has put off.
+-- Sets a kind's retention period. If the period gets shorter, the postponed rows of the table expiring become
+-- due, so that the purge evaluates them again.
 --
--- $1 kind  $2 retention  $3 whether it was longer
+-- $1 kind  $2 retention period  $3 whether the previous period was longer
 WITH again AS (
     UPDATE pawl.expiring SET due_at = statement_timestamp()
      WHERE $3::boolean AND due_at > '-infinity' AND due_at > statement_timestamp()

@@ -1,5 +1,6 @@
--- Locks out instances that don't know a rule. The first release reads version only when it starts, but compares revision in
--- each statement. Later ones compare the difference of both, which stays the same here.
+-- Raises the schema version, which locks out the instances that don't support a rule. Version 0.1 reads version
+-- only at startup, but checks revision in each statement. Later versions check the difference of the two, which
+-- this statement keeps constant.
 --
 -- $1 the version that the rule needs
 UPDATE pawl.meta AS m

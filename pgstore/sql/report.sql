@@ -1,5 +1,5 @@
--- Writes the outcomes of operations that are as their first owner left them. Where nothing is written, the rules in package
--- rules decide.
+-- Saves the outcomes of operations that are unchanged since their admission. For any other operation, it writes
+-- nothing, and the caller falls back to Change and the logic in package rules.
 UPDATE pawl.operations AS o
    SET status = n.status, result = n.result, reason = n.reason,
        lease_until = least(o.lease_until, statement_timestamp()),
@@ -10,6 +10,6 @@ UPDATE pawl.operations AS o
   FROM @rows(id uuid, fence bigint, owned_since timestamptz, status smallint, result bytea, reason text, pause interval)
  WHERE o.id = n.id AND @among(o.id)
    AND o.fence = n.fence AND o.owned_since = n.owned_since               -- [O1]
-   AND o.status + 0 = 10                                                 -- [M3] without the +, the planner reads all unsettled ones
+   AND o.status + 0 = 10                                                 -- [M3] "+ 0" stops the planner from scanning all unsettled rows
    AND o.standing <= 1                                                   -- [M3]
 RETURNING o.id

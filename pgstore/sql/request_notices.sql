@@ -1,6 +1,6 @@
--- Lists requests by the time of their next notice.
+-- Lists approval requests by the time of their next notification.
 --
--- $1 true: those whose notice failed; false: those whose notice is due  $2 the greatest number of rows
+-- $1 true: those whose notification failed; false: those whose notification is due  $2 maximum number of rows
 WITH page AS MATERIALIZED (
     SELECT * FROM pawl.requests AS r
      WHERE r.notice_at <= CASE WHEN $1::boolean THEN 'infinity' ELSE statement_timestamp() END AND r.notice_failed >= $1::boolean

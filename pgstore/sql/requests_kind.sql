@@ -1,4 +1,4 @@
--- As requests_principal.sql, for kinds.
+-- Like requests_principal.sql, for kinds.
 WITH page AS MATERIALIZED (
     SELECT r.*
       FROM (SELECT DISTINCT unnest($1::text[]) AS kind) AS wanted,

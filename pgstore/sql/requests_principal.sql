@@ -1,4 +1,4 @@
--- As requests.sql, through the index requests_principal. It reads at most one page for each principal.
+-- Like requests.sql, through the index requests_principal. It reads at most one page for each principal.
 WITH page AS MATERIALIZED (
     SELECT r.*
       FROM (SELECT DISTINCT unnest($3::text[]) AS principal) AS wanted,

@@ -1,4 +1,4 @@
--- As requests_principal.sql, for tenants.
+-- Like requests_principal.sql, for tenants.
 WITH page AS MATERIALIZED (
     SELECT r.*
       FROM (SELECT DISTINCT unnest($2::text[]) AS tenant) AS wanted,

@@ -1,5 +1,5 @@
--- Sets the times of a revocation that was just inserted. The insert may have waited for another one, and its times are from
--- before that. The row is kept from the write [R3].
+-- Updates the timestamps of a revocation that was just inserted. The insert may have waited for another
+-- transaction, and its timestamps are from before that wait. The retention period must start at the write [R3].
 --
 -- $1 ID
 UPDATE pawl.operations AS o

@@ -1,5 +1,5 @@
--- Changes settings, for the transaction or for the session, and returns them in the server's spelling. It never weakens
--- synchronous_commit = remote_apply.
+-- Applies settings for the transaction or the session, and returns their values as the server formats them. It
+-- never weakens synchronous_commit = remote_apply.
 --
 -- $1 names  $2 values  $3 only for the transaction
 SELECT pg_catalog.set_config(s.name,

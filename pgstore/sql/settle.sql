@@ -1,4 +1,4 @@
--- report.sql for final outcomes, which are nearly all.
+-- A cheaper form of report.sql for final outcomes, which are the common case.
 UPDATE pawl.operations AS o
    SET status = n.status, result = n.result, reason = n.reason,
        lease_until = least(o.lease_until, statement_timestamp()),

@@ -1,4 +1,4 @@
--- As skip_requests.sql, for operations.
+-- Like skip_requests.sql, for operations.
 SELECT (SELECT r.created_at
           FROM pawl.operations AS r
          WHERE r.created_at > '-infinity'

@@ -1,4 +1,5 @@
--- The time of the request that follows the $3 newest ones from the time $1 until before $2, or null.
+-- Returns the timestamp at which a scan of requests stops. Among the requests from time $1 until before time
+-- $2, it skips the $3 newest, and returns the time of the next one, or null.
 SELECT (SELECT r.asked_at
           FROM pawl.requests AS r
          WHERE r.asked_at > '-infinity'

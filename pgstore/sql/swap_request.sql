@@ -1,6 +1,7 @@
--- Writes requests that were read without a lock, each along with its new grant if that has an issued_at [Q4]. It returns the IDs
--- that it wrote. It skips a request that has changed since the read, whose operation was created or deleted since then, or whose
--- requester may have reached max_waiting. If a grant has appeared, the statement fails.
+-- Writes approval requests that were read without a lock (compare-and-swap), each with its new grant if
+-- issued_at isn't null [Q4]. It returns the IDs that it wrote. It skips a request that has changed since the
+-- read, whose operation was created or deleted since then, or whose requester may have reached max_waiting. If
+-- a grant was inserted in the meantime, the statement fails.
 WITH allowed AS MATERIALIZED (
     SELECT n.*
       FROM @rows(id uuid, kind text, identity_provider text, tenant text, principal text, asked_at timestamptz, answer_by timestamptz, approved_at timestamptz, asked_in bigint, stage smallint, stage_until timestamptz, notice_at timestamptz, notice_failed boolean, record text, read_hash bytea, read_operation boolean, max_waiting bigint, waiting_in_batch bigint, issuer text, namespace text, name text, approved_by text, for_provider text, for_tenant text, for_principal text, grant_kind text, details text, issued_at timestamptz, expires_at timestamptz, issued_in bigint)

@@ -1,12 +1,13 @@
--- Notes the next operations under keys of a kind that are old enough for its retention. No index has the kind, so it reads all
--- operations in the order of their creation, each once. It returns whether there can be more.
+-- Adds to the table expiring the next operations of a kind that use idempotency keys and are older than its
+-- retention period. No index covers the kind, so it reads all operations once, in order of creation, from the
+-- cursor swept_to. It returns whether more may remain.
 --
 -- $1 kind  $2 about how many operations to read
 WITH kept AS MATERIALIZED (
     SELECT r.retention, r.swept_to
       FROM pawl.retentions AS r
      WHERE r.kind = $1::text AND (SELECT @session FROM pawl.meta AS m WHERE m.one) -- [A11]
-       AND (SELECT true FROM pawl.expiring AS e                          -- the notes must not pile up while the purge is behind
+       AND (SELECT true FROM pawl.expiring AS e                          -- don't add rows while the purge is behind
              WHERE e.due_at > '-infinity' AND e.due_at <= statement_timestamp() ORDER BY e.due_at LIMIT 1 OFFSET $2::bigint) IS NULL
        FOR UPDATE SKIP LOCKED
 ), page AS MATERIALIZED (

@@ -1,7 +1,7 @@
--- Locks operations that are due for recovery, the longest due first, and skips those that somebody else has locked [O2].
--- The time is read after any wait [O4].
+-- Locks operations that are due for recovery, the longest due first, and skips those that another transaction
+-- has locked [O2]. The time is read after any wait [O4].
 --
--- $1 kinds, or null  $2 tenants, or null  $3 issuers, or null  $4 the greatest number of rows
+-- $1 kinds, or null  $2 tenants, or null  $3 issuers, or null  $4 maximum number of rows
 WITH locked AS MATERIALIZED (
     SELECT * FROM pawl.operations AS o
      WHERE (SELECT @session FROM pawl.meta AS m WHERE m.one)             -- [A1, A3, A11]

@@ -1,6 +1,8 @@
--- Deletes the places of a count that are free again, and takes one. Without a row, the store counts nothing.
+-- Deletes a quota's expired slots, and consumes a slot if one is free. It returns 1 if the request has a slot,
+-- and 0 if the quota is used up. It returns no row if quotas aren't enabled or the session condition is false.
 --
--- $1 count  $2 ID  $3 the number of places  $4 period  $5 how long an ID keeps its place  $6 the version that the rule needs
+-- $1 quota ID  $2 request ID  $3 number of slots  $4 period  $5 how long a request can reuse its slot
+-- $6 the schema version that enables quotas
 WITH counting AS MATERIALIZED (
     SELECT statement_timestamp() AS now, statement_timestamp() - $4::interval AS since
       FROM pawl.meta AS m

@@ -1,5 +1,5 @@
--- Reads the other requests of one identity and kind that wait. If they are fewer than the limit, none of their rules can have
--- reached it, and no record is sent.
+-- Reads a requester's other pending requests of one kind. If there are fewer than the limit, no rule can have
+-- reached it, so the statement returns no records.
 --
 -- $1 ID  $2 identity provider  $3 tenant  $4 principal  $5 kind  $6 limit
 SELECT w.record

@@ -14,18 +14,21 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestGivenSettingsStay: a transaction keeps what the operator gives each session, and still undoes what its function hides.
-func TestGivenSettingsStay(t *testing.T) {
+// TestOperatorsSessionSettingsArePreserved: a transaction keeps what the operator gives each session, and still
+// undoes what its function hides.
+func TestOperatorsSessionSettingsArePreserved(t *testing.T) {
 	const given = "SET app.tenant = acme; SET work_mem = 777"
 	major := pgtest.Newest(t)
 	server := pgtest.Shared(t, major)
 	ways := map[string]func(*place) string{"connect_query": func(p *place) string {
 		c := parsed(t, p.dsn)
-		return server.Pooler(t, p.dsn, "default_pool_size = 1", "[databases]", fmt.Sprintf("%s = host=%s auth_user=postgres connect_query='%s'", c.Database, c.Host, given))
+		return server.Pooler(t, p.dsn, "default_pool_size = 1",
+			"[databases]", fmt.Sprintf("%s = host=%s auth_user=postgres connect_query='%s'", c.Database, c.Host, given))
 	}}
 	if major >= 17 {
 		ways["a login trigger"] = func(p *place) string {
-			p.exec(t, "CREATE FUNCTION give() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN "+given+"; END$$; CREATE EVENT TRIGGER give ON login EXECUTE FUNCTION give()")
+			p.exec(t, "CREATE FUNCTION give() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN "+given+
+				"; END$$; CREATE EVENT TRIGGER give ON login EXECUTE FUNCTION give()")
 			return p.dsn
 		}
 	}
@@ -36,7 +39,12 @@ func TestGivenSettingsStay(t *testing.T) {
 CREATE PROCEDURE hidden() LANGUAGE plpgsql AS $$BEGIN SET synchronous_commit = off; SET work_mem = 99;
 	SET IntervalStyle = iso_8601; SET ROLE pg_monitor; END$$`)
 		execute, before := executeTx(t, s), sessionOf(t, s)
-		for _, sql := range []string{"UPDATE credits\nSET n = 1", "SET LOCAL app.tenant = other", "SELECT set_config('app.tenant', 'other', true)", "CALL hidden()"} {
+		for _, sql := range []string{
+			"UPDATE credits\nSET n = 1",
+			"SET LOCAL app.tenant = other",
+			"SELECT set_config('app.tenant', 'other', true)",
+			"CALL hidden()",
+		} {
 			wantError(t, execute(running(sql)), "")
 			failed := execute(running(sql + "; SELECT 1/0"))
 			if after := sessionOf(t, s); failed == nil || after != before || !strings.Contains(after, "acme") {

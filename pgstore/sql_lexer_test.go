@@ -17,11 +17,16 @@ import (
 func TestEndsTransaction(t *testing.T) {
 	const function = "CREATE OR REPLACE PROCEDURE p() BEGIN ATOMIC "
 	statements := []string{
-		"", "COMMIT", "end", "Abort", "ROLLBACK", "ROLLBACK WORK AND CHAIN", "ROLLBACK TO s", "rollback transaction/**/to savepoint s",
-		"PREPARE TRANSACTION 'x'; ROLLBACK", "PREPARE transaction AS SELECT; DEALLOCATE transaction", "SELECT CASE WHEN true THEN 1 END",
-		function + "END", function + "SELECT CASE WHEN true THEN 1 END; END", "DO $$BEGIN NULL; END$$", "SELECT 1 AS a$$", "SELECT 1 AS é1$a$",
-		`SELECT ';end'`, `SELECT '\'`, `SELECT '\';end'`, `SELECT e'''\';end'`, `SELECT E'\\'`, `SELECT name'\'`, "SELECT E'' --'\n'\\';end'",
-		`SELECT 1 AS "';end"""`, "SELECT $é1$ $$;end' $é1$", "SELECT '--', '/*'", "SELECT begin atomic FROM (SELECT 1 AS begin) AS b",
+		"", "COMMIT", "end", "Abort", "ROLLBACK", "ROLLBACK WORK AND CHAIN", "ROLLBACK TO s",
+		"rollback transaction/**/to savepoint s",
+		"PREPARE TRANSACTION 'x'; ROLLBACK", "PREPARE transaction AS SELECT; DEALLOCATE transaction",
+		"SELECT CASE WHEN true THEN 1 END",
+		function + "END", function + "SELECT CASE WHEN true THEN 1 END; END", "DO $$BEGIN NULL; END$$",
+		"SELECT 1 AS a$$", "SELECT 1 AS é1$a$",
+		`SELECT ';end'`, `SELECT '\'`, `SELECT '\';end'`, `SELECT e'''\';end'`, `SELECT E'\\'`, `SELECT name'\'`,
+		"SELECT E'' --'\n'\\';end'",
+		`SELECT 1 AS "';end"""`, "SELECT $é1$ $$;end' $é1$", "SELECT '--', '/*'",
+		"SELECT begin atomic FROM (SELECT 1 AS begin) AS b",
 	}
 	spaces := []string{"", "\n\t", "--';end\n", "--\r", "/*/*'*/;end--*/"}
 	each(t, func(t *testing.T, _ int, dsn string) {
@@ -29,7 +34,8 @@ func TestEndsTransaction(t *testing.T) {
 		pick := func(from []string) string { return from[random.IntN(len(from))] }
 		for i := range 1000 {
 			sql, escapes := pick(spaces)+pick(statements)+pick(spaces)+";"+pick(spaces)+pick(statements), i%2 == 0
-			p.exec(t, fmt.Sprintf("BEGIN; SET LOCAL standard_conforming_strings = %v; SET LOCAL work_mem = 77; SAVEPOINT s", !escapes))
+			p.exec(t, fmt.Sprintf(
+				"BEGIN; SET LOCAL standard_conforming_strings = %v; SET LOCAL work_mem = 77; SAVEPOINT s", !escapes))
 			_, _ = p.side.Exec(t.Context(), sql)
 			if p.side.PgConn().TxStatus() != 'E' {
 				ended := p.count(t, "SELECT count(*) WHERE current_setting('work_mem') = '77kB'") == 0
@@ -45,7 +51,8 @@ func TestEndsTransaction(t *testing.T) {
 	})
 }
 
-// TestFunctionEndsTransaction: however a function tries to end the transaction, it commits nothing, and changes no session [A2, A3].
+// TestFunctionEndsTransaction: however a function tries to end the transaction, it commits nothing, and changes
+// no session [A2, A3].
 func TestFunctionEndsTransaction(t *testing.T) {
 	const write = "INSERT INTO public.credits DEFAULT VALUES"
 	ends := map[string]function{
@@ -67,7 +74,8 @@ func TestFunctionEndsTransaction(t *testing.T) {
 		},
 		"before a copy": func(ctx context.Context, tx pgx.Tx) error {
 			copyRow := func() error {
-				_, err := tx.CopyFrom(ctx, pgx.Identifier{"public", "credits"}, []string{"n"}, pgx.CopyFromRows([][]any{{1}}))
+				_, err := tx.CopyFrom(ctx, pgx.Identifier{"public", "credits"}, []string{"n"},
+					pgx.CopyFromRows([][]any{{1}}))
 				return err
 			}
 			return errors.Join(copyRow(), running("rollback")(ctx, tx), copyRow())
@@ -81,7 +89,8 @@ func TestFunctionEndsTransaction(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				p.exec(t, "DELETE FROM credits; DELETE FROM @@.operations")
 				err := execute(func(ctx context.Context, tx pgx.Tx) error {
-					return errors.Join(running(write)(ctx, tx), end(ctx, tx), running(write)(ctx, tx), running("COMMIT")(ctx, tx))
+					return errors.Join(running(write)(ctx, tx), end(ctx, tx), running(write)(ctx, tx),
+						running("COMMIT")(ctx, tx))
 				})
 				wantError(t, err, driver.ErrNotConfirmed, "the function ended")
 				n := p.count(t, "SELECT (SELECT count(*) FROM credits) + count(*) FROM @@.operations")
@@ -101,8 +110,14 @@ func TestHarmlessRollbacks(t *testing.T) {
 			_ = pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return running("SELECT 1/0")(ctx, tx) })
 			return pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return running("SELECT '; COMMIT'")(ctx, tx) })
 		}), "")
-		for _, end := range []function{running("ROLLBACK;"), func(ctx context.Context, tx pgx.Tx) error { return tx.Rollback(ctx) }} {
-			if err := execute(func(ctx context.Context, tx pgx.Tx) error { wantError(t, end(ctx, tx), ""); return mine }); !errors.Is(err, mine) {
+		for _, end := range []function{
+			running("ROLLBACK;"),
+			func(ctx context.Context, tx pgx.Tx) error { return tx.Rollback(ctx) },
+		} {
+			if err := execute(func(ctx context.Context, tx pgx.Tx) error {
+				wantError(t, end(ctx, tx), "")
+				return mine
+			}); !errors.Is(err, mine) {
 				t.Errorf("the error is %v, want the function's", err)
 			}
 		}

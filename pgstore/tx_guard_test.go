@@ -18,8 +18,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// bothWays runs a test with direct connections, and behind PgBouncer with these settings. The store is opened at via, and the
-// test looks at p.
+// bothWays runs a test with direct connections, and behind PgBouncer with these settings. The store is opened
+// at via, and the test looks at p.
 func bothWays(t *testing.T, major int, test func(t *testing.T, p, via *place), settings ...string) {
 	for _, way := range []string{"direct", "behind PgBouncer"} {
 		t.Run(way, func(t *testing.T) {
@@ -44,7 +44,7 @@ func running(sql string) function {
 	}
 }
 
-// unwatched sends SQL that the watcher doesn't see.
+// unwatched sends SQL that txGuard doesn't see.
 func unwatched(sql string) function {
 	return func(ctx context.Context, tx pgx.Tx) error { return tx.Conn().PgConn().Exec(ctx, sql).Close() }
 }
@@ -67,15 +67,16 @@ func executeTx(t *testing.T, s driver.Store) func(function) error {
 			Under:  core.Under{Type: core.UnderKey, Name: uuid.NewString()},
 			Caller: driver.Caller{Principal: "ana"}, Intent: driver.Intent{Kind: "credit.create", Details: "{}"},
 		}
-		_, err = core.ExecuteTx(t.Context(), g, r, nil, func(ctx context.Context, tx pgx.Tx, _ core.Call) (rules.Outcome, error) {
-			return rules.Outcome{Type: rules.OutcomeSucceeded}, f(ctx, tx)
-		})
+		_, err = core.ExecuteTx(t.Context(), g, r, nil,
+			func(ctx context.Context, tx pgx.Tx, _ core.Call) (rules.Outcome, error) {
+				return rules.Outcome{Type: rules.OutcomeSucceeded}, f(ctx, tx)
+			})
 		return err
 	}
 }
 
-// roundTrips counts on the wire how often do waits for the server. The first run prepares statements, and the pool can ping a
-// connection in any run, so the least of three counts.
+// roundTrips counts on the wire how often do waits for the server. The first run prepares statements, and the
+// pool can ping a connection in any run, so the least of three counts.
 func roundTrips(n *pgtest.Network, do func()) int32 {
 	var trips atomic.Int32
 	n.Disturb(func([]byte) error { trips.Add(1); return nil }, nil)
@@ -88,7 +89,9 @@ func TestExecuteTxRoundTrips(t *testing.T) {
 		var network pgtest.Network
 		execute := executeTx(t, via.open(t, Options{dial: network.Dial}, "pool_max_conns=2"))
 		p.exec(t, "CREATE TABLE credits ()")
-		if n := roundTrips(&network, func() { wantError(t, execute(running("INSERT INTO credits DEFAULT VALUES")), "") }); n != 3 {
+		if n := roundTrips(&network, func() {
+			wantError(t, execute(running("INSERT INTO credits DEFAULT VALUES")), "")
+		}); n != 3 {
 			t.Errorf("there are %d round trips, want two and the function's own", n)
 		}
 	})
@@ -97,7 +100,8 @@ func TestExecuteTxRoundTrips(t *testing.T) {
 // sessionOf describes the only session that a store has used, as its next user finds it.
 func sessionOf(t *testing.T, s *Store) (all string) {
 	t.Helper()
-	err := s.pool.QueryRow(t.Context(), `SELECT concat_ws(' ', session_user, current_user, nullif(current_setting('app.tenant', true), ''),
+	err := s.pool.QueryRow(t.Context(),
+		`SELECT concat_ws(' ', session_user, current_user, nullif(current_setting('app.tenant', true), ''),
 		(SELECT count(*) FROM pg_cursors WHERE is_holdable), (SELECT md5(string_agg(setting, ' ' ORDER BY name)) FROM pg_settings WHERE name !~ '\.'))`).Scan(&all)
 	if err != nil {
 		t.Fatal(err)
@@ -105,28 +109,34 @@ func sessionOf(t *testing.T, s *Store) (all string) {
 	return all
 }
 
-// TestFunctionChangesSession: whatever a function sets, and however it ends, its write and the operation are one durable commit or
-// nothing, and the session's next user finds no change [A3, A11].
+// TestFunctionChangesSession: whatever a function sets, and however it ends, its write and the operation are
+// one durable commit or nothing, and the session's next user finds no change [A3, A11].
 func TestFunctionChangesSession(t *testing.T) {
 	mine := errors.New("mine")
 	ends := map[string]struct {
 		do   function
 		want error
 	}{
-		"returns":             {running(""), nil},
-		"closes its cursors":  {running("CLOSE ALL"), nil},
-		"returns an error":    {func(context.Context, pgx.Tx) error { return mine }, mine},
-		"panics":              {func(context.Context, pgx.Tx) error { panic("mine") }, errPanicked},
-		"commits":             {func(ctx context.Context, tx pgx.Tx) error { return tx.Commit(ctx) }, driver.ErrNotConfirmed},
+		"returns":            {running(""), nil},
+		"closes its cursors": {running("CLOSE ALL"), nil},
+		"returns an error":   {func(context.Context, pgx.Tx) error { return mine }, mine},
+		"panics":             {func(context.Context, pgx.Tx) error { panic("mine") }, errPanicked},
+		"commits": {
+			func(ctx context.Context, tx pgx.Tx) error { return tx.Commit(ctx) },
+			driver.ErrNotConfirmed,
+		},
 		"commits and goes on": {unwatched("COMMIT; BEGIN"), driver.ErrNotConfirmed},
 		"rolls back":          {unwatched("ROLLBACK; SET ROLE pg_monitor; SET work_mem = 77"), driver.ErrNotConfirmed},
 		"begins again":        {unwatched("ROLLBACK; SET ROLE pg_monitor; COMMIT; BEGIN"), driver.ErrNotConfirmed},
 	}
 	changes := []string{
-		"SET synchronous_commit = off", "SET LOCAL synchronous_commit = off", "SET client_min_messages = error", "SET client_encoding = LATIN1",
-		"SET ROLE pg_monitor", "SET LOCAL ROLE pg_monitor", "SET SESSION AUTHORIZATION pg_monitor", "SET search_path = ''", "RESET ALL",
+		"SET synchronous_commit = off", "SET LOCAL synchronous_commit = off", "SET client_min_messages = error",
+		"SET client_encoding = LATIN1",
+		"SET ROLE pg_monitor", "SET LOCAL ROLE pg_monitor", "SET SESSION AUTHORIZATION pg_monitor",
+		"SET search_path = ''", "RESET ALL",
 		"SELECT set_config('app.tenant', 'acme', false)", "-- a note\nset work_mem to 77",
-		"SET app.tenant = acme", "SET TimeZone = 'Europe/Oslo'", "SET session_replication_role = replica", "DECLARE c CURSOR WITH HOLD FOR SELECT 1",
+		"SET app.tenant = acme", "SET TimeZone = 'Europe/Oslo'", "SET session_replication_role = replica",
+		"DECLARE c CURSOR WITH HOLD FOR SELECT 1",
 	}
 	each(t, func(t *testing.T, major int, _ string) {
 		bothWays(t, major, func(t *testing.T, p, via *place) {
@@ -142,9 +152,12 @@ func TestFunctionChangesSession(t *testing.T) {
 					if err == nil {
 						committed++
 					}
-					credits, operations := p.count(t, "SELECT count(*) FROM credits"), p.count(t, "SELECT count(*) FROM @@.operations")
-					if after := sessionOf(t, s); !errors.Is(err, end.want) || credits != committed || operations != committed || after != before {
-						t.Fatalf("%s, then it %s: error = %v, want %v; %d credits and %d operations, want %d; the session is %q, want %q",
+					credits, operations := p.count(t, "SELECT count(*) FROM credits"),
+						p.count(t, "SELECT count(*) FROM @@.operations")
+					if after := sessionOf(t, s); !errors.Is(err, end.want) || credits != committed ||
+						operations != committed || after != before {
+						t.Fatalf("%s, then it %s: error = %v, want %v; %d credits and %d operations, want %d; "+
+							"the session is %q, want %q",
 							change, name, err, end.want, credits, operations, committed, after, before)
 					}
 				}
@@ -154,9 +167,11 @@ func TestFunctionChangesSession(t *testing.T) {
 }
 
 // durableOnly refuses the last statement before a commit, unless that commit will be durable.
-const durableOnly = `ALTER TABLE @@.operations ADD CHECK (current_setting('synchronous_commit') = 'on' AND current_setting('client_min_messages') = 'warning')`
+const durableOnly = `ALTER TABLE @@.operations ADD CHECK (current_setting('synchronous_commit') = 'on' ` +
+	`AND current_setting('client_min_messages') = 'warning')`
 
-// TestDeferredTrigger: the caller's deferred trigger runs with the function's settings, and can't weaken the commit [A3].
+// TestDeferredTrigger: the caller's deferred trigger runs with the function's settings, and can't weaken the
+// commit [A3].
 func TestDeferredTrigger(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		s := via.open(t, Options{}, "pool_max_conns=2")
@@ -166,7 +181,8 @@ CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
 CREATE CONSTRAINT TRIGGER audit AFTER INSERT ON credits INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION audit()`)
 		before := sessionOf(t, s)
 		wantError(t, executeTx(t, s)(running("SET LOCAL app.tenant = acme; INSERT INTO credits DEFAULT VALUES")), "")
-		if n, after := p.count(t, "SELECT count(*) FROM audit WHERE tenant = 'acme'"), sessionOf(t, s); n != 1 || after != before {
+		if n, after := p.count(t, "SELECT count(*) FROM audit WHERE tenant = 'acme'"), sessionOf(t, s); n != 1 ||
+			after != before {
 			t.Errorf("the trigger wrote %d rows, want 1; the session is %q, want %q", n, after, before)
 		}
 	}, "default_pool_size = 1")
@@ -208,7 +224,10 @@ func TestServerChangesDuringFunction(t *testing.T) {
 	p := newPlace(t, server.Database(t))
 	execute := executeTx(t, p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}}))
 	for _, name := range []string{"fsync", "full_page_writes"} {
-		wantError(t, execute(func(context.Context, pgx.Tx) error { server.Reload(t, name, "off"); return nil }), driver.ErrMisconfigured, name)
+		wantError(t, execute(func(context.Context, pgx.Tx) error {
+			server.Reload(t, name, "off")
+			return nil
+		}), driver.ErrMisconfigured, name)
 		wantError(t, execute(func(context.Context, pgx.Tx) error { panic("it ran") }), driver.ErrMisconfigured, name)
 		server.Reload(t, name, "on")
 	}

@@ -22,13 +22,14 @@ func wantPlace(t *testing.T, s *Store, id byte, want bool) {
 	}
 }
 
-// TestCountsTable: an instance that started before the migration needs no restart. Once the rule is on, nothing replaces a
-// lost table.
-func TestCountsTable(t *testing.T) {
+// TestQuotaTableIsAddedLiveAndNeverRecreated: an instance that started before the migration needs no restart.
+// Once the rule is on, nothing replaces a lost table.
+func TestQuotaTableIsAddedLiveAndNeverRecreated(t *testing.T) {
 	server := pgtest.Shared(t, pgtest.Newest(t))
 	ctx, p, app := t.Context(), newPlace(t, server.Database(t)), server.Role(t)
 	options, instance := &Options{Schema: p.schema}, &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
-	grant := "GRANT USAGE ON SCHEMA @@ TO " + app + "; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO " + app
+	grant := "GRANT USAGE ON SCHEMA @@ TO " + app +
+		"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO " + app
 	p.open(t, Options{})
 	p.exec(t, "DROP TABLE @@.places; "+grant)
 	s, other := instance.open(t, Options{}), instance.open(t, Options{})
@@ -54,7 +55,11 @@ func TestCountsTable(t *testing.T) {
 	everyCall(t, other)
 
 	p.exec(t, "DROP TABLE @@.places")
-	for _, err := range []error{errorOf(s.TakePlace(ctx, placeFor(s, 2, 1))), Migrate(ctx, p.dsn, options), errorOf(p.try(t, Options{}))} {
+	for _, err := range []error{
+		errorOf(s.TakePlace(ctx, placeFor(s, 2, 1))),
+		Migrate(ctx, p.dsn, options),
+		errorOf(p.try(t, Options{})),
+	} {
 		wantError(t, err, driver.ErrMisconfigured, "the rule for counts is on", "restore a backup")
 	}
 	p.exec(t, Migration(p.schema))
@@ -63,7 +68,7 @@ func TestCountsTable(t *testing.T) {
 	says(t, facts.Problems, "the rule for counts is on")
 }
 
-func TestFreePlacesAreDeleted(t *testing.T) {
+func TestExpiredQuotaSlotsAreDeleted(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
 	s := p.open(t, Options{})
 	wantError(t, s.RequireCounting(t.Context()), "")
@@ -76,8 +81,8 @@ func TestFreePlacesAreDeleted(t *testing.T) {
 	}
 }
 
-// TestPlacesOfManyInstances takes places on the server's own clock, directly and through PgBouncer.
-func TestPlacesOfManyInstances(t *testing.T) {
+// TestInstancesShareOneQuota takes places on the server's own clock, directly and through PgBouncer.
+func TestInstancesShareOneQuota(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
 		stores := make([]*Store, 5)
 		for i := range stores {

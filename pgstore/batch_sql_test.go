@@ -16,8 +16,9 @@ type difference struct {
 	report    func(*driver.Report)
 }
 
-// TestMembersKeepTheirValues: a row has the values of its own request, whichever of them the others in its group share [A9].
-func TestMembersKeepTheirValues(t *testing.T) {
+// TestBatchItemsKeepTheirOwnValues: a row has the values of its own request, whichever of them the others in
+// its group share [A9].
+func TestBatchItemsKeepTheirOwnValues(t *testing.T) {
 	differences := map[string]difference{
 		"nothing":           {},
 		"identity provider": {admission: func(n *driver.NewOperation) { n.Caller.IdentityProvider = "other" }},
@@ -50,7 +51,9 @@ func (g *grouping) stored(t *testing.T, id driver.OperationID) driver.Operation 
 }
 
 // admitAlike admits three operations in one group. differ changes one of them, and can be nil.
-func (g *grouping) admitAlike(t *testing.T, what string, differ func(*driver.NewOperation)) (admitted []driver.Operation) {
+func (g *grouping) admitAlike(
+	t *testing.T, what string, differ func(*driver.NewOperation),
+) (admitted []driver.Operation) {
 	members := []driver.NewOperation{keyed(g.s), keyed(g.s), keyed(g.s)}
 	if differ != nil {
 		differ(&members[1])
@@ -87,7 +90,8 @@ func (g *grouping) reportAlike(t *testing.T, what string, admitted []driver.Oper
 	g.together(t, func() {}, calls...)
 	for _, r := range reports {
 		if got := g.stored(t, r.ID); got.Status != r.Status || got.Reason != r.Reason {
-			t.Errorf("another %s: the row is %s with the reason %q, want %s with %q", what, got.Status, got.Reason, r.Status, r.Reason)
+			t.Errorf("another %s: the row is %s with the reason %q, want %s with %q",
+				what, got.Status, got.Reason, r.Status, r.Reason)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-func TestPace(t *testing.T) {
+func TestExtraBatchLimitFollowsLatency(t *testing.T) {
 	const us, ms = time.Microsecond, time.Millisecond
 	for _, c := range []struct {
 		name           string
@@ -19,28 +19,28 @@ func TestPace(t *testing.T) {
 		want           int
 	}{
 		{name: "the same host", distance: 50 * us, took: 60 * us, want: 0},
-		{name: "a distant server", distance: 2 * ms, took: 2100 * us, want: mostExtra},
+		{name: "a distant server", distance: 2 * ms, took: 2100 * us, want: maxExtraBatches},
 		{name: "a distant server with much work, or slow commits", distance: 2 * ms, took: 20 * ms, want: 0},
 		{name: "the same host, which was busy at the start", distance: 5 * ms, took: 400 * us, want: 0},
 	} {
-		p := pace{distance: c.distance}
+		p := latencyStats{roundTrip: c.distance}
 		for range 50 {
-			p.note(c.took)
+			p.record(c.took)
 		}
-		if got := p.extra(); got != c.want {
+		if got := p.extraBatchLimit(); got != c.want {
 			t.Errorf("%s: %d extra groups, want %d", c.name, got, c.want)
 		}
 	}
 }
 
-// TestPaceKeepsAGap: only the first extra group can follow another group immediately.
-func TestPaceKeepsAGap(t *testing.T) {
-	p := pace{distance: time.Hour, formed: time.Now()}
-	if p.gapLeft(0) > 0 || p.gapLeft(1) <= 0 {
+// TestExtraBatchesAreSpacedOut: only the first extra group can follow another group immediately.
+func TestExtraBatchesAreSpacedOut(t *testing.T) {
+	p := latencyStats{roundTrip: time.Hour, lastFormedAt: time.Now()}
+	if p.remainingGap(0) > 0 || p.remainingGap(1) <= 0 {
 		t.Error("immediately after a group, the first extra one must be allowed, and no other")
 	}
-	p.formed = p.formed.Add(-time.Hour)
-	if left := p.gapLeft(mostExtra - 1); left > 0 {
+	p.lastFormedAt = p.lastFormedAt.Add(-time.Hour)
+	if left := p.remainingGap(maxExtraBatches - 1); left > 0 {
 		t.Errorf("after a whole round trip, %v of the gap are left", left)
 	}
 }
@@ -50,10 +50,10 @@ func distantStore(t *testing.T, network *pgtest.Network, p *place) *Store {
 	network.Disturb(func([]byte) error { time.Sleep(time.Millisecond); return nil }, nil)
 	tm := timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 20 * time.Second}
 	s := p.open(t, Options{Timings: tm, dial: network.Dial}, "pool_max_conns=6")
-	if s.distance < time.Millisecond {
-		t.Fatalf("the store has measured a round trip of %v", s.distance)
+	if s.roundTrip < time.Millisecond {
+		t.Fatalf("the store has measured a round trip of %v", s.roundTrip)
 	}
-	s.writes.pace.distance = time.Second
+	s.writes.latency.roundTrip = time.Second
 	return s
 }
 
@@ -63,9 +63,10 @@ func startDistant(t *testing.T) *grouping {
 	return g
 }
 
-// holdRequests makes the server seem a second away. Each request then sends a value on held, and waits until release is closed.
+// holdRequests makes the server seem a second away. Each request then sends a value on held, and waits until
+// release is closed.
 func (g *grouping) holdRequests() (held, release chan struct{}) {
-	g.s.writes.pace = pace{distance: time.Second}
+	g.s.writes.latency = latencyStats{roundTrip: time.Second}
 	held, release = make(chan struct{}), make(chan struct{})
 	g.network.Disturb(func([]byte) error {
 		held <- struct{}{}
@@ -75,8 +76,9 @@ func (g *grouping) holdRequests() (held, release chan struct{}) {
 	return held, release
 }
 
-// TestExtraGroups: while no response arrives, requests use half of the pool, and the others wait [G2].
-func TestExtraGroups(t *testing.T) {
+// TestExtraGroupsUseAtMostHalfOfThePool: while no response arrives, requests use half of the pool, and the
+// others wait [G2].
+func TestExtraGroupsUseAtMostHalfOfThePool(t *testing.T) {
 	g := startDistant(t)
 	owned := mustAdmit(t, g.s, keyed(g.s))
 
@@ -86,7 +88,7 @@ func TestExtraGroups(t *testing.T) {
 		all.Go(g.admits(t, keyed(g.s), true, ""))
 		<-held
 		g.s.writes.mu.Lock()
-		g.s.writes.pace.formed = time.Time{} // the gap is over
+		g.s.writes.latency.lastFormedAt = time.Time{} // the gap is over
 		g.s.writes.mu.Unlock()
 	}
 	for i := range 5 {
@@ -100,7 +102,7 @@ func TestExtraGroups(t *testing.T) {
 	awaitQueue(&g.s.writes, 0, false)
 	for extra := 1; extra != 0; runtime.Gosched() {
 		g.s.writes.mu.Lock()
-		extra = g.s.writes.extra
+		extra = g.s.writes.extraInFlight
 		g.s.writes.mu.Unlock()
 	}
 }
@@ -117,8 +119,9 @@ func TestExtraGroupAfterTheGap(t *testing.T) {
 		<-held
 	}
 	g.s.writes.mu.Lock()
-	if extra := g.s.writes.extra; extra != 2 {
-		t.Errorf("%d extra groups are under way, want 2", extra) // the third request has waited until the queue was relieved
+	if extra := g.s.writes.extraInFlight; extra != 2 {
+		// The third request has waited until the queue bypassed its stalled batch.
+		t.Errorf("%d extra groups are under way, want 2", extra)
 	}
 	g.s.writes.mu.Unlock()
 	g.network.Disturb(nil, nil)
@@ -126,7 +129,8 @@ func TestExtraGroupAfterTheGap(t *testing.T) {
 	all.Wait()
 }
 
-// TestRaceInExtraGroups: requests under one ID meet in groups that are under way at the same time. One is admitted [A2].
+// TestRaceInExtraGroups: requests under one ID meet in groups that are under way at the same time. One is
+// admitted [A2].
 func TestRaceInExtraGroups(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
 		var network pgtest.Network

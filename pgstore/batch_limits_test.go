@@ -12,14 +12,15 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestStatementsOfAGroup: a group with each kind of write has no more statements than find_notices.sql waits for. Otherwise, an
-// operation could appear behind the search, and get no notice.
-func TestStatementsOfAGroup(t *testing.T) {
+// TestGroupStaysWithinStatementLimit: a group with each kind of write has no more statements than
+// find_notices.sql waits for. Otherwise, an operation could appear behind the search, and get no notice.
+func TestGroupStaysWithinStatementLimit(t *testing.T) {
 	g := startGrouping(t)
-	if !strings.Contains(g.s.sql["find_notices"], fmt.Sprintf("(%d * m.admission_bound", mostStatements)) {
-		t.Errorf("find_notices.sql doesn't count on %d statements; released instances do", mostStatements)
+	if !strings.Contains(g.s.sql["find_notices"], fmt.Sprintf("(%d * m.admission_bound", maxStatementsPerBatch)) {
+		t.Errorf("find_notices.sql doesn't count on %d statements; released instances do", maxStatementsPerBatch)
 	}
-	g.exec(t, "UPDATE @@.meta SET epoch_since = now() - interval '1 hour'") // a new store refuses signed grants at first
+	// A new store refuses signed grants at first.
+	g.exec(t, "UPDATE @@.meta SET epoch_since = now() - interval '1 hour'")
 	var calls []func()
 	var reported []driver.OperationID
 	for _, status := range []driver.Status{driver.Succeeded, driver.Unknown, driver.Failed} {
@@ -30,19 +31,21 @@ func TestStatementsOfAGroup(t *testing.T) {
 		report := succeeded(mustAdmit(t, g.s, keyed(g.s)))
 		report.Status = status
 		reported = append(reported, report.ID)
-		calls = append(calls, g.admits(t, keyed(g.s), true, ""), g.admits(t, issued(t, g.s), true, ""), g.admits(t, signed, true, ""), func() {
-			if ok, err := g.s.Report(t.Context(), report); !ok || err != nil {
-				t.Errorf("reported = %v, error = %v", ok, err)
-			}
-		})
+		calls = append(calls, g.admits(t, keyed(g.s), true, ""), g.admits(t, issued(t, g.s), true, ""),
+			g.admits(t, signed, true, ""), func() {
+				if ok, err := g.s.Report(t.Context(), report); !ok || err != nil {
+					t.Errorf("reported = %v, error = %v", ok, err)
+				}
+			})
 	}
-	covered := map[string]bool{"find": true, "swap_request": true, "settle": true} // of other queues, and a form of report
+	// Of other queues, and a form of report.
+	covered := map[string]bool{"find": true, "swap_request": true, "settle": true}
 	g.together(t, func() {
 		g.s.writes.mu.Lock()
 		defer g.s.writes.mu.Unlock()
-		group := slices.SortedFunc(slices.Values(g.s.writes.waiting), compare)
-		if n := len(g.s.statements(group)); n > mostStatements {
-			t.Errorf("the group has %d statements, want at most %d", n, mostStatements)
+		group := slices.SortedFunc(slices.Values(g.s.writes.pending), compareRequests)
+		if n := len(g.s.batchStatements(group)); n > maxStatementsPerBatch {
+			t.Errorf("the group has %d statements, want at most %d", n, maxStatementsPerBatch)
 		}
 		for _, r := range group {
 			covered[r.name] = true
@@ -53,14 +56,16 @@ func TestStatementsOfAGroup(t *testing.T) {
 			t.Errorf("a group can have the statement %s; add its request to this test", name)
 		}
 	}
-	const right = "SELECT count(*) FROM @@.operations WHERE id = ANY ($1) AND status > 10 AND (status < 50) = (settled_at IS NULL AND recover_at IS NOT NULL)"
+	const right = "SELECT count(*) FROM @@.operations WHERE id = ANY ($1) AND status > 10 " +
+		"AND (status < 50) = (settled_at IS NULL AND recover_at IS NOT NULL)"
 	if n := g.count(t, right, reported); n != len(reported) {
 		t.Errorf("%d outcomes were written as their status needs, want %d", n, len(reported))
 	}
 }
 
-// TestRunningInstanceObeysFirstRule: an instance that started before the first rule obeys it, alone and in a group [Q5, Q6].
-func TestRunningInstanceObeysFirstRule(t *testing.T) {
+// TestRunningInstanceEnforcesFirstRule: an instance that started before the first rule obeys it, alone and in a
+// group [Q5, Q6].
+func TestRunningInstanceEnforcesFirstRule(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		g := &grouping{place: p}
 		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})

@@ -27,7 +27,13 @@ type twoHosts struct {
 func newTwoHosts(t *testing.T, acceptsConnections bool) *twoHosts {
 	socket := parsed(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	kind, path := pgconn.NetworkAddress(socket.Host, socket.Port)
-	h := &twoHosts{place: &place{schema: "pawl", dsn: "postgres://postgres@/" + socket.Database + "?host=/first,/second&connect_timeout=3600&pool_max_conns=1"}}
+	h := &twoHosts{
+		place: &place{
+			schema: "pawl",
+			dsn: "postgres://postgres@/" + socket.Database +
+				"?host=/first,/second&connect_timeout=3600&pool_max_conns=1",
+		},
+	}
 	h.options.Timings = timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: time.Hour}
 	h.options.dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		switch {
@@ -44,7 +50,7 @@ func newTwoHosts(t *testing.T, acceptsConnections bool) *twoHosts {
 	return h
 }
 
-func TestVanishedHost(t *testing.T) {
+func TestUnresponsiveHostIsAbandonedForNewPrimary(t *testing.T) {
 	for _, accepts := range []bool{false, true} {
 		t.Run(fmt.Sprint("accepts connections: ", accepts), func(t *testing.T) {
 			t.Parallel()
@@ -87,12 +93,12 @@ func TestHostIsKept(t *testing.T) {
 		}
 		s := h.open(t, h.options)
 		mustAdmit(t, s, keyed(s))
-		s.unwatch()
+		s.stopMonitor()
 		h.vanished.Store(true)
 		h.second.SetDown(alone)
 		h.first.Disturb(nil, func([]byte) error { // while the connection waits
-			s.lookout.look(t.Context())
-			s.lookout.look(t.Context())
+			s.hostMonitor.checkHosts(t.Context())
+			s.hostMonitor.checkHosts(t.Context())
 			return nil
 		})
 		mustAdmit(t, s, keyed(s))
@@ -103,16 +109,24 @@ func TestHostIsKept(t *testing.T) {
 
 // TestUnreachableHost: if a zone's route is gone, new connections fail immediately, but established ones keep waiting.
 func TestUnreachableHost(t *testing.T) {
-	for cause, want := range map[syscall.Errno]bool{syscall.EHOSTUNREACH: true, syscall.ENETUNREACH: true, syscall.EHOSTDOWN: true, syscall.EMFILE: false} {
-		config, err := parse("host=/first", func(context.Context, string, string) (net.Conn, error) { return nil, &net.OpError{Err: cause} })
+	for cause, want := range map[syscall.Errno]bool{
+		syscall.EHOSTUNREACH: true,
+		syscall.ENETUNREACH:  true,
+		syscall.EHOSTDOWN:    true,
+		syscall.EMFILE:       false,
+	} {
+		config, err := parseDSN("host=/first", func(context.Context, string, string) (net.Conn, error) {
+			return nil, &net.OpError{Err: cause}
+		})
 		wantError(t, err, "")
-		if got := newLookout(config).isSilent(t.Context(), endpoint{}); got != want {
+		if got := newHostMonitor(config).isUnresponsive(t.Context(), endpoint{}); got != want {
 			t.Errorf("%v: silent = %v", cause, got)
 		}
 	}
 }
 
-// TestPrimaryAppearsDuringOpen: a host that Open has tried becomes the primary, while Open waits for one that has vanished.
+// TestPrimaryAppearsDuringOpen: a host that Open has tried becomes the primary, while Open waits for one that
+// has vanished.
 func TestPrimaryAppearsDuringOpen(t *testing.T) {
 	h := newTwoHosts(t, false)
 	h.dsn = strings.Replace(h.dsn, "/first,/second", "/second,/first", 1)

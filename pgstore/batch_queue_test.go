@@ -28,7 +28,8 @@ type grouping struct {
 
 func startGrouping(t *testing.T) *grouping {
 	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
-	g.s = g.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial}) // no limit of the server's helps
+	// No limit of the server's helps.
+	g.s = g.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
 	return g
 }
 
@@ -39,7 +40,7 @@ func (g *grouping) together(t *testing.T, begin func(), calls ...func()) {
 }
 
 // behind is together for any queue. The group waits for first.
-func (g *grouping) behind(q *queue, first, begin func(), calls ...func()) {
+func (g *grouping) behind(q *batchQueue, first, begin func(), calls ...func()) {
 	held, release := make(chan struct{}, 1), make(chan struct{})
 	g.network.Disturb(func([]byte) error { held <- struct{}{}; <-release; return nil }, nil)
 	var wg sync.WaitGroup
@@ -57,10 +58,10 @@ func (g *grouping) behind(q *queue, first, begin func(), calls ...func()) {
 }
 
 // awaitQueue returns when so many requests wait for the one that is under way, if any.
-func awaitQueue(q *queue, waiting int, busy bool) {
+func awaitQueue(q *batchQueue, waiting int, busy bool) {
 	for done := false; !done; {
 		q.mu.Lock()
-		done = len(q.waiting) == waiting && q.busy == busy
+		done = len(q.pending) == waiting && q.busy == busy
 		q.mu.Unlock()
 	}
 }
@@ -80,8 +81,8 @@ func (g *grouping) admits(t *testing.T, n driver.NewOperation, want bool, class 
 
 func nothing() {}
 
-// TestGroup: each member of a group gets its own answer, whatever happens to the others.
-func TestGroup(t *testing.T) {
+// TestGroupReturnsEachItemsOwnResult: each member of a group gets its own answer, whatever happens to the others.
+func TestGroupReturnsEachItemsOwnResult(t *testing.T) {
 	g := startGrouping(t)
 	used, unknown := issued(t, g.s), keyed(g.s)
 	mustAdmit(t, g.s, used)
@@ -99,7 +100,8 @@ func TestGroup(t *testing.T) {
 	ctx, leave := context.WithCancel(t.Context())
 	gone := make(chan struct{})
 	g.together(t, func() { leave(); <-gone },
-		g.admits(t, issued(t, g.s), true, ""), g.admits(t, used, false, ""), g.admits(t, unknown, false, ""), g.admits(t, issued(t, g.s), true, ""),
+		g.admits(t, issued(t, g.s), true, ""), g.admits(t, used, false, ""),
+		g.admits(t, unknown, false, ""), g.admits(t, issued(t, g.s), true, ""),
 		g.admits(t, keyed(g.s), true, ""), g.admits(t, keyed(g.s), true, ""),
 		report(reported, true), report(lost, false),
 		func() {
@@ -111,8 +113,8 @@ func TestGroup(t *testing.T) {
 	mustAdmit(t, g.s, left) // it wasn't sent
 }
 
-// TestNothingWritten: an error has a reason only if its request didn't leave the process.
-func TestNothingWritten(t *testing.T) {
+// TestErrorHasReasonOnlyIfRequestWasNotSent: an error has a reason only if its request didn't leave the process.
+func TestErrorHasReasonOnlyIfRequestWasNotSent(t *testing.T) {
 	g := startGrouping(t)
 	sent, unsent := keyed(g.s), keyed(g.s)
 	ctx, leave := context.WithCancel(t.Context())
@@ -147,19 +149,20 @@ func TestGroupOfReads(t *testing.T) {
 	one, other := keyed(g.s), keyed(g.s)
 	mustAdmit(t, g.s, one)
 	mustAdmit(t, g.s, other)
-	known := map[*request]*driver.Known{}
+	known := map[*rowRequest]*driver.Known{}
 	for _, id := range []driver.OperationID{one.ID, other.ID, one.ID, {}, one.ID} {
-		find, k := g.s.find(&id)
-		find.since, known[find] = time.Now(), k
-		g.s.reads.waiting = append(g.s.reads.waiting, find)
+		find, k := g.s.newFindRequest(&id)
+		find.enqueuedAt, known[find] = time.Now(), k
+		g.s.reads.pending = append(g.s.reads.pending, find)
 	}
-	group := g.s.reads.next()
-	g.s.reads.write(group)
+	group := g.s.reads.nextBatch()
+	g.s.reads.executeBatch(group)
 	if len(group) != len(known) {
 		t.Errorf("the group has %d members, want all %d", len(group), len(known))
 	}
 	for r, k := range known {
-		if o := k.Operation; !r.found || r.err != nil || (o == nil) != (r.id == driver.OperationID{}) || o != nil && o.ID != r.id {
+		if o := k.Operation; !r.found || r.err != nil || (o == nil) != (r.id == driver.OperationID{}) ||
+			o != nil && o.ID != r.id {
 			t.Errorf("a request for %s got %+v, %v", r.id, o, r.err)
 		}
 	}
@@ -220,9 +223,9 @@ func TestGroupWithoutResponse(t *testing.T) {
 	}
 }
 
-// TestRefusedGroup: if the server refuses a group because of one member, nothing of it was written, and it is
-// sent again in parts. What the server had answered before doesn't count.
-func TestRefusedGroup(t *testing.T) {
+// TestRejectedGroupIsRetriedInParts: if the server refuses a group because of one member, nothing of it was
+// written, and it is sent again in parts. What the server had answered before doesn't count.
+func TestRejectedGroupIsRetriedInParts(t *testing.T) {
 	g := startGrouping(t)
 	g.exec(t, `ALTER TABLE @@.operations ADD CONSTRAINT broken CHECK (reason <> 'broken');
 CREATE SEQUENCE @@.tries;
@@ -299,31 +302,34 @@ func TestGroupWithLockedRow(t *testing.T) { // [G1]
 		t.Errorf("%d operations were changed once, want %d", n, len(ids))
 	}
 	if n := g.count(t, "SELECT count(DISTINCT xmin::text) FROM @@.operations WHERE id = ANY ($1)", ids); n > 20 {
-		t.Errorf("the changes took %d commits, want about 10: 3 for the parts of each size, and 1 for the locked row", n)
+		t.Errorf("the changes took %d commits, want about 10: 3 for the parts of each size, and 1 for the locked row",
+			n)
 	}
 }
 
-// TestOutage: requests whose callers left during an outage don't run after it.
-func TestOutage(t *testing.T) {
+// TestCanceledRequestsDoNotRunAfterOutage: requests whose callers left during an outage don't run after it.
+func TestCanceledRequestsDoNotRunAfterOutage(t *testing.T) {
 	g := startGrouping(t)
 	late, inTime := keyed(g.s), keyed(g.s)
 	g.together(t, func() {
 		g.s.writes.mu.Lock()
 		defer g.s.writes.mu.Unlock()
-		first := g.s.writes.waiting[0]
-		first.since = first.since.Add(-g.s.identity.Timings.StoreCallTimeout)
+		first := g.s.writes.pending[0]
+		first.enqueuedAt = first.enqueuedAt.Add(-g.s.identity.Timings.StoreCallTimeout)
 	}, g.admits(t, late, false, driver.ErrNotConfirmed), g.admits(t, inTime, true, ""))
 	if n := g.count(t, "SELECT count(*) FROM @@.operations"); n != 2 {
 		t.Errorf("there are %d operations, want the first one and one of the two that waited", n)
 	}
 }
 
-// TestLockedRow: requests that wait for another transaction leave connections for the others, and hold up no group. The pooler has
-// fewer sessions than the store has connections.
-func TestLockedRow(t *testing.T) {
+// TestLockedRowDoesNotExhaustThePool: requests that wait for another transaction leave connections for the
+// others, and hold up no group. The pooler has fewer sessions than the store has connections.
+func TestLockedRowDoesNotExhaustThePool(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 20 * time.Second}}, "pool_max_conns=8")
-		wait := func(q *queue, lock string, id driver.OperationID, request func() error) {
+		s := via.open(t, Options{
+			Timings: timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 20 * time.Second},
+		}, "pool_max_conns=8")
+		wait := func(q *batchQueue, lock string, id driver.OperationID, request func() error) {
 			competitor := p.hold(t, lock, id)
 			var repeats sync.WaitGroup
 			const count = 50
@@ -332,12 +338,13 @@ func TestLockedRow(t *testing.T) {
 			}
 			for waiting := 0; waiting < count && !t.Failed(); runtime.Gosched() {
 				q.mu.Lock()
-				if turn := q.locked[id]; turn != nil {
-					waiting = turn.requests
+				if turn := q.rowLocks[id]; turn != nil {
+					waiting = turn.refs
 				}
 				q.mu.Unlock()
 			}
-			const atServer = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+			const atServer = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() " +
+				"AND wait_event_type = 'Lock'"
 			p.await(t, atServer)
 			for range 10 {
 				wantError(t, s.Change(t.Context(), mustAdmit(t, s, keyed(s)).ID, addTakeover), "")
@@ -355,11 +362,19 @@ func TestLockedRow(t *testing.T) {
 			return err
 		})
 		wait(&s.writes, rowOf, inTx.ID, func() error {
-			_, _, err := s.PerformTx(t.Context(), inTx, func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) { return []byte{}, nil })
+			_, _, err := s.PerformTx(t.Context(), inTx,
+				func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) {
+					return []byte{}, nil
+				})
 			return err
 		})
 		wait(&s.writes, rowOf, grant.ID, func() error {
-			_, err := s.Revoke(t.Context(), driver.Revocation{StoreID: grant.StoreID, ID: grant.ID, Use: grant.Use, ExpiresAt: time.Now()})
+			_, err := s.Revoke(t.Context(), driver.Revocation{
+				StoreID:   grant.StoreID,
+				ID:        grant.ID,
+				Use:       grant.Use,
+				ExpiresAt: time.Now(),
+			})
 			return err
 		})
 		const lock = "SELECT FROM @@.operations WHERE id = $1 FOR UPDATE"
@@ -368,9 +383,10 @@ func TestLockedRow(t *testing.T) {
 	}, "default_pool_size = 2")
 }
 
-// TestOneCommit: admissions that wait share a transaction, and so do changes, also behind a pooler. A decision's error or panic
-// reaches only its own caller, and the decision of a caller that left isn't made.
-func TestOneCommit(t *testing.T) {
+// TestQueuedWritesShareOneCommit: admissions that wait share a transaction, and so do changes, also behind a
+// pooler. A decision's error or panic reaches only its own caller, and the decision of a caller that left isn't
+// made.
+func TestQueuedWritesShareOneCommit(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		g := &grouping{place: p}
 		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
@@ -390,28 +406,37 @@ func TestOneCommit(t *testing.T) {
 		}
 		ctx, leave := context.WithCancel(t.Context())
 		left, missing := make(chan struct{}), change(keyed(g.s).ID, driver.ErrNotFound)
-		g.behind(&g.s.changes, missing, func() { leave(); <-left }, change(ids[0], ""), change(ids[1], ""), missing, func() {
+		g.behind(&g.s.changes, missing, func() {
+			leave()
+			<-left
+		}, change(ids[0], ""), change(ids[1], ""), missing, func() {
 			defer close(left)
 			wantError(t, g.s.Change(ctx, ids[2], addTakeover), driver.ErrUnavailable)
 		}, func() {
 			defer func() { _ = recover() }()
-			t.Error("no panic:", g.s.Change(t.Context(), ids[3], func(driver.Operation, time.Time) (driver.Change, error) { panic("mine") }))
+			t.Error("no panic:",
+				g.s.Change(t.Context(), ids[3], func(driver.Operation, time.Time) (driver.Change, error) {
+					panic("mine")
+				}))
 		})
-		if n, changed := p.count(t, commits, ids[:2]), p.count(t, "SELECT sum(takeovers) FROM @@.operations"); n != 1 || changed != 2 {
+		if n, changed := p.count(t, commits, ids[:2]), p.count(t, "SELECT sum(takeovers) FROM @@.operations"); n != 1 ||
+			changed != 2 {
 			t.Errorf("%d changes took %d commits, want 2 in 1", changed, n)
 		}
 	})
 }
 
-// TestSilentServer: the server vanishes without a word, and another one takes its place. The store soon gives up the connections to
-// the first one, whether a group waits there or the pool asks if they are alive, as after a second without work.
-func TestSilentServer(t *testing.T) {
+// TestUnresponsiveConnectionsAreAbandoned: the server vanishes without a word, and another one takes its place.
+// The store soon gives up the connections to the first one, whether a group waits there or the pool asks if
+// they are alive, as after a second without work.
+func TestUnresponsiveConnectionsAreAbandoned(t *testing.T) {
 	for _, idle := range []time.Duration{0, 1100 * time.Millisecond} {
 		t.Run(fmt.Sprint("idle for ", idle), func(t *testing.T) {
 			t.Parallel()
 			var network pgtest.Network
 			tm := timings.Timings{StoreCallTimeout: time.Second}
-			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{Timings: tm, dial: network.Dial}, "pool_max_conns=4")
+			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
+				Options{Timings: tm, dial: network.Dial}, "pool_max_conns=4")
 			t.Cleanup(func() { network.SetDown(true) }) // so that Close needn't wait
 			var all []*pgxpool.Conn
 			for range 4 {
@@ -428,7 +453,7 @@ func TestSilentServer(t *testing.T) {
 			network.Silence()
 			start := time.Now()
 			for admitted := false; !admitted; {
-				if time.Since(start) > s.patience()/2 {
+				if time.Since(start) > s.connTimeout()/2 {
 					t.Fatal("all requests wait for a dead connection")
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), tm.StoreCallTimeout)

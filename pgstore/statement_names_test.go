@@ -57,9 +57,14 @@ func wholeLife(t *testing.T, s *Store) {
 	wantError(t, perform(t.Context(), s, keyed(s), running("SELECT")), "")
 }
 
-// TestNames: the sessions of a pooler can lack or lose the statements at any time, and have those of another store.
-func TestNames(t *testing.T) {
-	settings := []string{"server_round_robin = 1", "server_reset_query_always = 1", "pool_mode = session\ndefault_pool_size = 30"}
+// TestNamedStatementsSurvivePoolerSessionChanges: the sessions of a pooler can lack or lose the statements at
+// any time, and have those of another store.
+func TestNamedStatementsSurvivePoolerSessionChanges(t *testing.T) {
+	settings := []string{
+		"server_round_robin = 1",
+		"server_reset_query_always = 1",
+		"pool_mode = session\ndefault_pool_size = 30",
+	}
 	if poolerTracks(t) {
 		settings = append(settings, "max_prepared_statements = 0", "max_prepared_statements = 2")
 	}
@@ -67,10 +72,13 @@ func TestNames(t *testing.T) {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, "default_pool_size = 3", setting)
 			other := newPlace(t, p.dsn)
-			patient := Options{Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: 20 * time.Second}}
+			patient := Options{
+				Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: 20 * time.Second},
+			}
 			stores := []*Store{
 				via.open(t, patient, "pool_max_conns=4"),
-				via.open(t, patient, "pool_max_conns=4", "default_query_exec_mode=cache_describe"), // as a released version
+				// As a released version.
+				via.open(t, patient, "pool_max_conns=4", "default_query_exec_mode=cache_describe"),
 				(&place{dsn: via.dsn, schema: other.schema}).open(t, patient, "pool_max_conns=4"),
 			}
 			var all sync.WaitGroup
@@ -113,9 +121,9 @@ func neighbor(t *testing.T, dsn string, do func(conn *pgx.Conn, n int) error) (s
 	}
 }
 
-// TestNamesBesideOtherPrograms: some programs remove all statements of a session, and others fill the pooler's list of them. Each
-// call of Pawl succeeds, and the programs get their own responses.
-func TestNamesBesideOtherPrograms(t *testing.T) {
+// TestNamedStatementsCoexistWithOtherClients: some programs remove all statements of a session, and others fill
+// the pooler's list of them. Each call of Pawl succeeds, and the programs get their own responses.
+func TestNamedStatementsCoexistWithOtherClients(t *testing.T) {
 	sending := func(sql string) func(*pgx.Conn, int) error {
 		return func(conn *pgx.Conn, _ int) error { return conn.PgConn().Exec(t.Context(), sql).Close() }
 	}
@@ -157,8 +165,9 @@ func TestNamesBesideOtherPrograms(t *testing.T) {
 	}
 }
 
-// TestNamesAreUsed: a session reads each statement once, unless the connection string forbids prepared statements.
-func TestNamesAreUsed(t *testing.T) {
+// TestSessionPreparesEachStatementOnce: a session reads each statement once, unless the connection string
+// forbids prepared statements.
+func TestSessionPreparesEachStatementOnce(t *testing.T) {
 	const reused = "SELECT count(*) FROM pg_prepared_statements WHERE generic_plans + custom_plans >= 3"
 	_, via := behindPooler(t, "default_pool_size = 1")
 	for _, c := range []struct {
@@ -175,19 +184,23 @@ func TestNamesAreUsed(t *testing.T) {
 	}
 }
 
-// TestMissInTheMiddle: a group's admission succeeds, and its next statement is missing. Before the group is sent again, a rival
-// takes the ID. The first answer must not count [A2].
-func TestMissInTheMiddle(t *testing.T) {
+// TestRolledBackAdmissionDoesNotCountAfterMiss: a group's admission succeeds, and its next statement is
+// missing. Before the group is sent again, a rival takes the ID. The first answer must not count [A2].
+func TestRolledBackAdmissionDoesNotCountAfterMiss(t *testing.T) {
 	settings := []string{"default_pool_size = 1"}
 	if poolerTracks(t) {
 		settings = append(settings, "max_prepared_statements = 0")
 	}
 	p, via := behindPooler(t, settings...)
 	g := &grouping{place: p}
-	g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial}, "pool_max_conns=1")
+	g.s = via.open(t, Options{
+		Timings: timings.Timings{AdmissionBound: time.Hour},
+		dial:    g.network.Dial,
+	}, "pool_max_conns=1")
 	wholeLife(t, g.s)
 	o, n := mustAdmit(t, g.s, keyed(g.s)), keyed(g.s)
-	if _, err := g.s.pool.Exec(t.Context(), "DEALLOCATE "+g.s.names.of("", g.s.sql["settle_one"])); err != nil {
+	if _, err := g.s.pool.Exec(t.Context(),
+		"DEALLOCATE "+g.s.statementNames.nameOf("", g.s.sql["settle_one"])); err != nil {
 		t.Fatal(err)
 	}
 	repeats := 0
@@ -208,8 +221,8 @@ func TestMissInTheMiddle(t *testing.T) {
 	}
 }
 
-// TestNamesWithoutResponse: a transaction whose response is lost isn't sent again [A6].
-func TestNamesWithoutResponse(t *testing.T) {
+// TestNamedTransactionIsNotResentAfterLostResponse: a transaction whose response is lost isn't sent again [A6].
+func TestNamedTransactionIsNotResentAfterLostResponse(t *testing.T) {
 	var network pgtest.Network
 	p, via := behindPooler(t)
 	s := via.open(t, Options{dial: network.Dial})
@@ -219,7 +232,8 @@ func TestNamesWithoutResponse(t *testing.T) {
 	p.await(t, "SELECT (count(*) = 2)::integer FROM @@.operations")
 }
 
-// TestFunctionDeallocates: a function that removes all statements commits. If Pawl can't see that, only its repeat does.
+// TestFunctionDeallocates: a function that removes all statements commits. If Pawl can't see that, only its
+// repeat does.
 func TestFunctionDeallocates(t *testing.T) {
 	p, via := behindPooler(t, "default_pool_size = 1")
 	s := via.open(t, Options{})
@@ -229,7 +243,7 @@ func TestFunctionDeallocates(t *testing.T) {
 		wantError(t, perform(t.Context(), s, keyed(s), running(sql)), "")
 		wholeLife(t, s)
 	}
-	if !s.names.inUse() {
+	if !s.statementNames.isEnabled() {
 		t.Error("the store has stopped using names")
 	}
 	n, calls := keyed(s), 0
@@ -244,8 +258,9 @@ func TestFunctionDeallocates(t *testing.T) {
 	}
 }
 
-// TestOutdatedName: a statement whose columns have changed doesn't stay in a session, where it would fail each time.
-func TestOutdatedName(t *testing.T) {
+// TestOutdatedStatementIsPreparedAgain: a statement whose columns have changed doesn't stay in a session, where
+// it would fail each time.
+func TestOutdatedStatementIsPreparedAgain(t *testing.T) {
 	p, via := behindPooler(t, "default_pool_size = 1")
 	s := via.open(t, Options{}, "pool_max_conns=1")
 	wholeLife(t, s)
@@ -253,20 +268,20 @@ func TestOutdatedName(t *testing.T) {
 	wholeLife(t, s)
 }
 
-// TestNamesPause: names aren't used for a while if most transactions miss one.
-func TestNamesPause(t *testing.T) {
-	var n names
-	for range 10 * mostMisses {
-		n.count(1)
-		n.count(-1)
+// TestStatementNamesPauseAfterManyMisses: names aren't used for a while if most transactions miss one.
+func TestStatementNamesPauseAfterManyMisses(t *testing.T) {
+	var n statementNames
+	for range 10 * maxMisses {
+		n.addMisses(1)
+		n.addMisses(-1)
 	}
-	if !n.inUse() {
+	if !n.isEnabled() {
 		t.Error("there is a pause, although only half of the transactions have missed a statement")
 	}
-	for range mostMisses {
-		n.count(1)
+	for range maxMisses {
+		n.addMisses(1)
 	}
-	if n.inUse() {
+	if n.isEnabled() {
 		t.Error("there is no pause")
 	}
 }

@@ -1,0 +1,214 @@
+package pgstore
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// serverInfo is a snapshot of the server's configuration, and of the store's tables as the role sees them.
+type serverInfo struct {
+	version         int // such as 180004
+	versionText     string
+	pid             uint32
+	standby         bool
+	encoding        string
+	fsync           string
+	fullPages       string
+	userValues      []string // values of userSettingNames before Pawl changed them
+	isolation       string   // default_transaction_isolation before Pawl changed it
+	canReadCatalogs bool     // whether the role may run given.sql
+	canCreate       bool     // whether the role may create the store's tables
+	tables          []string // the store's tables that exist
+	indexes         []string // the valid indexes of those tables
+	unlogged        []string // tables that aren't written to the WAL
+	forbidden       []string // base tables that the role may not read or write
+	rowSecured      []string // base tables whose row-level security applies to the role
+	database        string
+	durable         bool // whether the operator declared durableStorageParam
+	pooled          bool // whether a connection pooler is in between
+
+	disabled map[string]string // maps each disabled capability to the reason
+}
+
+// readServerInfo queries the server, and refreshes the store's list of valid indexes.
+func (s *Store) readServerInfo(ctx context.Context, sess session) (v serverInfo, err error) {
+	err = sess.run(ctx, statement{
+		sql:  s.sql["server"],
+		args: []any{userSettingNames(), s.tables()},
+		scanRow: func(rows pgx.Rows) error {
+			return rows.Scan(&v.version, &v.versionText, &v.pid, &v.standby, &v.encoding, &v.fsync, &v.fullPages,
+				&v.userValues, &v.canReadCatalogs, &v.canCreate, &v.tables, &v.unlogged, &v.forbidden,
+				&v.rowSecured, &v.database, &v.isolation, &v.indexes)
+		},
+	})
+	// A pooler reports a process ID of its own when a client connects, which differs from the backend's.
+	v.pooled, v.durable = v.pid != sess.conn.PgConn().PID(), s.durable
+	v.findDisabled(s.capabilities)
+	if err == nil {
+		s.indexes.Store(new(v.indexes))
+	}
+	return v, err
+}
+
+// hasBaseTables reports whether all tables exist that every store needs.
+func (v serverInfo) hasBaseTables() bool {
+	return !slices.ContainsFunc(baseTables(), func(name string) bool { return !slices.Contains(v.tables, name) })
+}
+
+// findProblems returns the reasons why the store can't be used on this server, each with its remedy.
+func (v serverInfo) findProblems(schema string) (all []string) {
+	problem := func(is bool, format string, args ...any) {
+		if is {
+			all = append(all, fmt.Sprintf(format, args...))
+		}
+	}
+	problem(v.version < 150000, "the server is PostgreSQL %s; use 15 or later", v.versionText)
+	// All instances must write to the same server [A1].
+	problem(v.standby, "the connection string leads to a standby; connect to the primary")
+	// Another encoding could change the bytes of an ID [A5].
+	problem(v.encoding != "UTF8", "the database's encoding is %s; use a database with the encoding UTF8", v.encoding)
+	// A confirmed commit must survive a crash [A3].
+	const notDurable = "%s is off, so a crash can lose used grants; turn it on in the server's settings, " +
+		"or if the storage keeps each commit without it, as Neon's does, add " + durableStorageParam +
+		"=true to the connection string"
+	problem(v.fsync != "on" && !v.durable, notDurable, "fsync")
+	problem(v.fullPages != "on" && !v.durable, notDurable, "full_page_writes")
+	// If the database's name has a stray character, the real store is probably in the database without it [A1].
+	stray := spelling.Stray(v.database)
+	problem(len(v.tables) == 0 && stray != "",
+		"the database's name %q has %s, and the database has no store; remove the character", v.database, stray)
+	problem(len(v.tables) == 0 && !v.canCreate,
+		"the schema %s has no tables, and the role may not create them; let its owner run pawl migrate", schema)
+	problem(len(v.tables) > 0 && !v.hasBaseTables(),
+		"the schema %s has only the tables %s; "+
+			"restore a backup, or use another schema", schema, strings.Join(v.tables, ", "))
+	problem(len(v.unlogged) > 0, "a crash empties the unlogged tables %s; ALTER TABLE … SET LOGGED",
+		strings.Join(v.unlogged, ", "))
+	problem(len(v.forbidden) > 0, "the role may not read and write the tables %s; "+grantAdvice,
+		strings.Join(v.forbidden, ", "))
+	problem(len(v.rowSecured) > 0, "row-level security applies to the role in the tables %s; "+rowSecurityAdvice,
+		strings.Join(v.rowSecured, ", "))
+	return all
+}
+
+// collectFacts returns the problems, warnings, settings, and operation counts of an existing store.
+func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts, err error) {
+	v, err := s.readServerInfo(ctx, sess)
+	if err != nil {
+		return f, err
+	}
+	t := s.identity.Timings
+	f.Problems = v.findProblems(s.options.Schema)
+	f.Guarantee = "all instances that connect to this server share the store; " +
+		"a used grant stays used after a crash of the server, but not after a failover"
+	if s.replicated {
+		f.Guarantee = "all instances that connect to this server share the store; " +
+			"a used grant stays used after a crash of the server, and after a failover to a synchronous standby"
+	}
+	f.Settings = []string{"server_version = " + v.versionText, "server_encoding = " + v.encoding}
+	for _, p := range s.settings {
+		f.Settings = append(f.Settings, p.displayName()+" = "+p.value)
+	}
+	f.Settings = append(f.Settings, "the isolation level of your functions in ExecuteTx = "+s.server.isolation)
+	f.Declared = []string{
+		fmt.Sprintf("ReplicationWaitBound = %v: the longest wait for a standby", t.ReplicationWaitBound),
+		fmt.Sprintf("ClockStepBound = %v: the largest step of the server's clock, also at a failover",
+			t.ClockStepBound),
+	}
+	if v.durable {
+		f.Declared = append(f.Declared,
+			fmt.Sprintf("%s = true: the storage keeps each commit, with fsync %s and full_page_writes %s",
+				durableStorageParam, v.fsync, v.fullPages))
+	}
+	if stray := spelling.Stray(v.database); stray != "" {
+		f.Warnings = append(f.Warnings, fmt.Sprintf("the database's name %q has %s; "+
+			"check that no program uses a second store under the name without it", v.database, stray))
+	}
+	for _, c := range s.capabilities {
+		if err := v.checkCapability(c.name); err != nil {
+			f.Warnings = append(f.Warnings, err.Error())
+		}
+	}
+	if v.pooled {
+		f.Warnings = append(f.Warnings,
+			"a pooler is in between, so each transaction also sets its settings; connect directly to be faster")
+	}
+	standbyMissing, err := s.lacksStandby(ctx, sess)
+	if err != nil {
+		return f, err
+	}
+	if standbyMissing {
+		f.Warnings = append(f.Warnings, noStandbyWarning)
+	}
+	err = sess.run(ctx, statement{
+		sql:  s.sql["count"],
+		args: []any{rules.StalledAfter(t)},
+		scanRow: func(rows pgx.Rows) error {
+			return rows.Scan(&f.Unsettled, &f.Waiting, &f.Stalled, &f.Oldest, &f.OldestWaiting, &f.OldestOpen)
+		},
+	})
+	if err != nil {
+		return f, err
+	}
+	m, err := s.readMeta(ctx, sess)
+	if err != nil {
+		return f, err
+	}
+	// This detects that an enabled rule's tables were lost while this instance was running.
+	if m != nil && s.checkVersion(v, m.version) != nil {
+		f.Problems = append(f.Problems, s.checkVersion(v, m.version).Error())
+	}
+	if m != nil && m.version >= approvalsVersion { // without an approval rule, there are no requests to search
+		f.Warnings = append(f.Warnings, indexWarnings(v.missingIndexes(m.version))...)
+	}
+	problem, err := s.findSessionProblem(ctx, sess)
+	if problem != "" {
+		f.Problems = append(f.Problems, problem)
+	}
+	return f, err
+}
+
+// Check verifies that the store can commit a write, and reports the deployment's settings, problems, and
+// warnings. It implements [driver.Store].
+func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
+	return withSession(ctx, s, driver.ErrUnavailable, func(ctx context.Context, sess session) (driver.Facts, error) {
+		written := false
+		err := sess.run(ctx, statement{
+			sql:     s.sql["confirm"],
+			scanRow: func(pgx.Rows) error { written = true; return nil },
+		})
+		if err == nil && !written {
+			err = s.checkSession(ctx, sess)
+		}
+		if err != nil {
+			return driver.Facts{}, err
+		}
+		return s.collectFacts(ctx, sess)
+	})
+}
+
+// Stats returns statistics about the store's connections, in the format of database/sql. Package telemetry
+// exports them as metrics.
+func (s *Store) Stats() sql.DBStats {
+	stats := sql.DBStats{WaitCount: s.waitCount.Load(), WaitDuration: time.Duration(s.waitNanos.Load())}
+	for _, pool := range s.pools() {
+		p := pool.Stat()
+		stats.MaxOpenConnections += int(p.MaxConns())
+		stats.OpenConnections += int(p.TotalConns())
+		stats.InUse += int(p.AcquiredConns())
+		stats.Idle += int(p.IdleConns())
+		stats.WaitCount += p.EmptyAcquireCount()
+		stats.WaitDuration += p.EmptyAcquireWaitTime()
+	}
+	return stats
+}
