@@ -58,7 +58,7 @@ pool_mode = transaction
 		tb.Fatal(err)
 	}
 	pooled := With(dsnOfServer, "", "host="+dir)
-	err = waitUntil("PgBouncer answers", func() bool {
+	err = waitUntil("PgBouncer accepts connections", func() bool {
 		conn, err := pgx.Connect(tb.Context(), pooled)
 		return err == nil && conn.Close(tb.Context()) == nil
 	})

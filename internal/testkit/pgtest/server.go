@@ -115,7 +115,7 @@ func (s *Server) start() (err error) {
 	if err != nil {
 		return err
 	}
-	err = waitUntil("PostgreSQL answers", func() bool {
+	err = waitUntil("PostgreSQL accepts queries", func() bool {
 		return s.process.hasExited() || s.exec("postgres", "SELECT") == nil
 	})
 	if err == nil && s.process.hasExited() {
