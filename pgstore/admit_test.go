@@ -203,7 +203,7 @@ func TestCase_CA9_EachPoint(t *testing.T) {
 		}()
 		<-reached
 		cancel()
-		wantError(t, <-done, driver.ErrNotConfirmed, "repeat it")
+		wantError(t, <-done, driver.ErrNotConfirmed, "retry it")
 		network.Disturb(nil, nil)
 		close(release)
 		for { // the statement runs on
@@ -236,7 +236,7 @@ func TestCase_CA11_OtherViolations(t *testing.T) {
 			if what == "another unique index" {
 				p.exec(t, "UPDATE @@.operations SET principal = 'ana'")
 			}
-			refuses(t, s, keyed(s), "", "PostgreSQL refused")
+			refuses(t, s, keyed(s), "", "PostgreSQL rejected")
 			if rows := p.count(t, "SELECT count(*) FROM @@.operations"); rows != 1 {
 				t.Errorf("%s: there are %d rows, want 1", what, rows)
 			}

@@ -79,7 +79,7 @@ func (r *rowRequest) acceptRow(row columns) {
 
 // errBatchRejected means that a request wrote nothing and must be retried outside a batch. Either the server
 // rejected its batch, possibly because of another request, or its row is in rowLocks.
-var errBatchRejected = errors.New("the server refused the group")
+var errBatchRejected = errors.New("the server rejected the batch")
 
 // compareRequests orders requests by statement name, and then by ID.
 func compareRequests(a, b *rowRequest) int {

@@ -107,7 +107,7 @@ func TestGroupReturnsEachItemsOwnResult(t *testing.T) {
 		func() {
 			defer close(gone)
 			_, _, err := g.s.Admit(ctx, left)
-			wantError(t, err, driver.ErrNotConfirmed, "repeat it")
+			wantError(t, err, driver.ErrNotConfirmed, "retry it")
 			wantReason(t, err, rules.ReasonOverloaded)
 		})
 	mustAdmit(t, g.s, left) // it wasn't sent
@@ -236,7 +236,7 @@ CREATE TRIGGER once BEFORE INSERT ON @@.operations FOR EACH ROW EXECUTE FUNCTION
 	once.Caller.Principal, report.Reason = "once", "broken"
 	g.together(t, nothing, g.admits(t, keyed(g.s), true, ""), g.admits(t, once, false, ""), func() {
 		ok, err := g.s.Report(t.Context(), report) // the last statement of the group
-		wantError(t, err, "", "PostgreSQL refused")
+		wantError(t, err, "", "PostgreSQL rejected")
 		if ok {
 			t.Error("the outcome was reported")
 		}

@@ -66,7 +66,7 @@ func runDetached(ctx context.Context, lostClass driver.Class, work func() error)
 func newAbandonedError(ctx context.Context, lostClass driver.Class) error {
 	return &driver.Error{
 		Class: lostClass,
-		Text:  "the caller stopped waiting; the request can still take effect; repeat it",
+		Text:  "the caller stopped waiting; the request can still take effect; retry it",
 		Cause: context.Cause(ctx),
 	}
 }

@@ -144,13 +144,13 @@ func (s *Store) maxSupportedVersion(v serverInfo) (version int, obstacle string)
 	version = 1
 	for _, c := range s.capabilities {
 		if c.ruleVersion > 0 && v.disabled[c.name] != "" {
-			return version, fmt.Sprintf("the rule for %s is on, and this instance can't use its tables %s; "+
+			return version, fmt.Sprintf("the rule for %s is enabled, but this instance can't use its tables %s; "+
 				"restore a backup if they are lost, or else %s, and restart",
 				c.name, strings.Join(c.tables, ", "), grantAdvice)
 		}
 		version = max(version, c.ruleVersion)
 	}
-	return version, "a rule is on that this version of Pawl doesn't know; upgrade Pawl"
+	return version, "a rule is enabled that this version of Pawl doesn't support; upgrade Pawl"
 }
 
 // assumedServerInfo returns the state at startup, which this instance's statements were built for, but with
@@ -176,8 +176,8 @@ func (s *Store) checkVersion(v serverInfo, version int) error {
 // subject to the rule.
 func (s *Store) enableRule(ctx context.Context, version int, rows ...statement) error {
 	if newest, _ := s.maxSupportedVersion(s.assumedServerInfo()); version > newest {
-		return misconfigured("the rule's tables were missing or forbidden when this instance started; " +
-			"do what pawl check says, and restart")
+		return misconfigured("the rule's tables were missing or inaccessible when this instance started; " +
+			"fix the problems that pawl check reports, and restart")
 	}
 	raise := statement{sql: s.sql["raise_version"], args: []any{version}, scanRow: func(pgx.Rows) error { return nil }}
 	return s.lockAndWrite(ctx, workloadDefault, raise, func() []statement {

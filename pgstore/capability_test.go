@@ -126,7 +126,7 @@ func TestRuleLocksOutInstancesThatCannotApplyIt(t *testing.T) {
 		wantError(t, p.open(t, laterVersion()).enableRule(ctx, limitsRule), "")
 	}
 	everyCall(t, later)
-	for s, why := range map[*Store]string{present: "upgrade Pawl", withoutRights: "the rule for limits is on"} {
+	for s, why := range map[*Store]string{present: "upgrade Pawl", withoutRights: "the rule for limits is enabled"} {
 		refuses(t, s, keyed(s), driver.ErrMisconfigured, why)
 		refuses(t, s, issued(t, later), driver.ErrMisconfigured, why)
 		_, _, err := s.PerformTx(ctx, keyed(s), func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) {
@@ -143,10 +143,10 @@ func TestRuleLocksOutInstancesThatCannotApplyIt(t *testing.T) {
 	}
 
 	p.exec(t, "DROP TABLE @@.limits")
-	wantError(t, p.upgrade(t), driver.ErrMisconfigured, "the rule for limits is on", "restore a backup")
+	wantError(t, p.upgrade(t), driver.ErrMisconfigured, "the rule for limits is enabled", "restore a backup")
 	facts, err := later.Check(ctx)
 	wantError(t, err, "")
-	says(t, facts.Problems, "the rule for limits is on")
+	says(t, facts.Problems, "the rule for limits is enabled")
 }
 
 // TestRuleWaitsForAdmissions: no admission that began without the rule commits after the rule is on.

@@ -46,7 +46,7 @@ func (s *Store) buildPoolConfig(ctx context.Context, dsn string) (*pgxpool.Confi
 			if err != nil || now.Password == "" || os.Getenv("PGPASSWORD") != "" ||
 				now.Host != c.Host || now.User != c.User {
 				return "", misconfigured(
-					"the files or variables that complete the connection string no longer give this password")
+					"the password file or the environment no longer provides a password for this host and user")
 			}
 			return now.Password, nil
 		})

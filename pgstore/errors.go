@@ -43,7 +43,7 @@ const grantAdvice = "run the GRANT statements at the end of the SQL of pgstore.M
 
 // rowSecurityAdvice ends the errors about row-level security. Pawl accepts no policy, because a hidden row
 // would look like an unused grant.
-const rowSecurityAdvice = "let the owner run ALTER TABLE … DISABLE ROW LEVEL SECURITY for each of Pawl's tables"
+const rowSecurityAdvice = "as the tables' owner, run ALTER TABLE … DISABLE ROW LEVEL SECURITY for each of Pawl's tables"
 
 // strayCharHint returns a suffix for an error message if name has a stray character, such as an invisible one.
 // Otherwise, it returns "". what is the phrase that refers to the name.
@@ -68,34 +68,34 @@ func classifyError(err error, lostClass driver.Class) error {
 		return &driver.Error{
 			Class:  lostClass,
 			Reason: "not_replicated",
-			Text:   "the wait for a standby was canceled, so a failover can lose the request; repeat it",
+			Text:   "the wait for a standby was canceled, so a failover can lose the request; retry it",
 		}
 	case errors.Is(err, errStatementLost):
 		return &driver.Error{
 			Class: lostClass,
-			Text:  "the pooler's session has lost a prepared statement, and nothing was written; repeat the request",
+			Text:  "the pooler's session has lost a prepared statement, and nothing was written; retry the request",
 			Cause: err,
 		}
 	case errors.As(err, &server) && server.Code == "42501" && server.Routine == "check_enable_rls":
 		return misconfigured("row-level security applies to the role: %s; "+rowSecurityAdvice, server.Message)
 	case errors.As(err, &server) && server.Code == "42501":
-		return misconfigured("the role lacks a right: %s; "+grantAdvice, server.Message)
+		return misconfigured("the role lacks a privilege: %s; "+grantAdvice, server.Message)
 	case errors.As(err, &server) && (server.Code == "42P01" || server.Code == "3F000"):
 		return misconfigured("the store's tables are gone: %s; restore a backup", server.Message)
 	case errors.As(err, &server) && (server.Code == "26000" || server.Code == "42P05"):
-		return misconfigured("a pooler gives each transaction another session; " +
+		return misconfigured("a connection pooler runs each transaction in a different session; " +
 			"add default_query_exec_mode=cache_describe to the connection string")
 	case errors.As(err, &server) && server.Code == "08P01" && !isTransient(server):
-		return misconfigured("the pooler refuses Pawl's statements: %s; use the pool mode transaction or session",
+		return misconfigured("the pooler rejected Pawl's statements: %s; use the pool mode transaction or session",
 			server.Message)
 	case errors.As(err, &server) && server.SeverityUnlocalized == "ERROR" && !isTransient(server):
-		return fmt.Errorf("PostgreSQL refused a statement of the store: %w", err)
+		return fmt.Errorf("PostgreSQL rejected one of the store's statements: %w", err)
 	case server == nil && !isOutage(err):
-		return fmt.Errorf("the driver refused a statement of the store: %w", err)
+		return fmt.Errorf("the driver rejected one of the store's statements: %w", err)
 	}
 	return &driver.Error{
 		Class: lostClass,
-		Text:  "PostgreSQL didn't confirm the request (" + summarizeError(err) + "); repeat it",
+		Text:  "PostgreSQL didn't confirm the request (" + summarizeError(err) + "); retry it",
 		Cause: err,
 	}
 }
@@ -121,7 +121,7 @@ func classifyAcquireError(err error, lostClass driver.Class) error {
 func newOverloadedError(lostClass driver.Class, cause error) error {
 	return &driver.Error{
 		Class: lostClass, Reason: rules.ReasonOverloaded, Cause: cause,
-		Text: "the request didn't get its turn at PostgreSQL in time, and nothing was written; repeat it",
+		Text: "the request timed out in the queue for PostgreSQL, and nothing was written; retry it",
 	}
 }
 
@@ -194,7 +194,7 @@ func summarizeError(err error) string {
 	case server != nil && isDemoted(server):
 		return errStandby.Error()
 	case server != nil && (strings.HasPrefix(server.Code, "28") || isPoolerLoginError(server)):
-		return "the login was refused, SQLSTATE " + server.Code
+		return "the login was rejected, SQLSTATE " + server.Code
 	case server != nil:
 		return "SQLSTATE " + server.Code
 	case errors.Is(err, errStandby):
@@ -223,13 +223,13 @@ func explainConnectError(err error, to *pgx.ConnConfig) error {
 		return misconfigured("%v; if it was moved, connect to the new one; otherwise, turn that setting off",
 			errReadOnly)
 	case errors.Is(err, errStandby) && !several:
-		return misconfigured("the connection string leads to a standby; connect to the primary, or name all servers")
+		return misconfigured("the connection string leads to a standby; connect to the primary, or list all servers")
 	case errors.As(err, &server) && isPoolerLoginError(server):
-		return misconfigured("the pooler refuses the login: %s; "+
+		return misconfigured("the pooler rejected the login: %s; "+
 			"correct the connection string or the password, or the pooler's users and databases%s",
 			server.Message, hints)
 	case server != nil && !isTransient(server):
-		return misconfigured("PostgreSQL refuses the connection: %s (SQLSTATE %s); "+
+		return misconfigured("PostgreSQL rejected the connection: %s (SQLSTATE %s); "+
 			"correct the connection string, or the role's settings%s", server.Message, server.Code, hints)
 	case isNotPrimary(err):
 		return &driver.Error{

@@ -94,7 +94,7 @@ func TestChangedPassword(t *testing.T) {
 		save("first")
 		s := p.open(t, o, parameter)
 		server.Exec(t, "ALTER ROLE "+role+" PASSWORD 'second'")
-		refuses(t, s, keyed(s), driver.ErrNotConfirmed, "the login was refused")
+		refuses(t, s, keyed(s), driver.ErrNotConfirmed, "the login was rejected")
 		save("second")
 		mustAdmit(t, s, keyed(s))
 		save("")

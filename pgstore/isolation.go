@@ -58,7 +58,7 @@ func newConflictError(cause error) error {
 		Class:  driver.ErrNotConfirmed,
 		Reason: reasonConflict,
 		Text: "the transaction conflicted with another one (" + summarizeError(cause) +
-			"), and nothing was committed; repeat the request",
+			"), and nothing was committed; retry the request",
 		Cause: cause,
 	}
 }

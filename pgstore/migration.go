@@ -30,7 +30,7 @@ func Migration(schema string) string {
 		"BEGIN READ WRITE;\n"+migrationSQL(capabilities())+`
 COMMIT;
 
--- If your program connects as another role, such as app, that one needs these rights, also after tables were added:
+-- If your application connects as another role, such as app, grant it these privileges, and again after tables are added:
 --   GRANT USAGE ON SCHEMA pawl TO app;
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA pawl TO app;
 

@@ -115,7 +115,7 @@ func TestWriteSkew(t *testing.T) { // [A14]
 					if err == nil {
 						continue
 					}
-					wantError(t, err, driver.ErrNotConfirmed, "repeat the request")
+					wantError(t, err, driver.ErrNotConfirmed, "retry the request")
 					wantReason(t, err, "serialization")
 					if server, ok := errors.AsType[*pgconn.PgError](err); !ok || server.Code != "40001" {
 						t.Errorf("the error has lost its cause: %v", err)

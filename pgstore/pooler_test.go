@@ -110,7 +110,7 @@ func TestPoolerRefusesLogin(t *testing.T) {
 		pooled := server.Pooler(t, dsn, "auth_type = "+method)
 		for _, wrong := range []string{pgtest.With(pooled, "", "password=wrong"), pgtest.With(pooled, "no_such_role")} {
 			_, err := Open(t.Context(), wrong, nil)
-			wantError(t, err, driver.ErrMisconfigured, "the pooler refuses the login")
+			wantError(t, err, driver.ErrMisconfigured, "the pooler rejected the login")
 		}
 	}
 }

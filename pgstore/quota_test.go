@@ -60,12 +60,12 @@ func TestQuotaTableIsAddedLiveAndNeverRecreated(t *testing.T) {
 		Migrate(ctx, p.dsn, options),
 		errorOf(p.try(t, Options{})),
 	} {
-		wantError(t, err, driver.ErrMisconfigured, "the rule for counts is on", "restore a backup")
+		wantError(t, err, driver.ErrMisconfigured, "the rule for counts is enabled", "restore a backup")
 	}
 	p.exec(t, Migration(p.schema))
 	facts, err := s.Check(ctx)
 	wantError(t, err, "")
-	says(t, facts.Problems, "the rule for counts is on")
+	says(t, facts.Problems, "the rule for counts is enabled")
 }
 
 func TestExpiredQuotaSlotsAreDeleted(t *testing.T) {

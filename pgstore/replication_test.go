@@ -102,7 +102,7 @@ func TestCallerLeavesTheWait(t *testing.T) {
 	}()
 	r.hung(t, 1)
 	cancel()
-	wantError(t, <-done, driver.ErrNotConfirmed, "repeat it")
+	wantError(t, <-done, driver.ErrNotConfirmed, "retry it")
 	r.hung(t, 1)
 	if k, err := s.Find(t.Context(), n.ID); err != nil || k.Operation != nil {
 		t.Errorf("while the commit waits, there is %+v, error = %v", k.Operation, err)
@@ -184,7 +184,7 @@ func TestCase_CA7_Unreachable(t *testing.T) {
 	s := p.open(t, Options{})
 	mustAdmit(t, s, keyed(s))
 	server.Stop(t)
-	refuses(t, s, keyed(s), driver.ErrNotConfirmed, "repeat it")
+	refuses(t, s, keyed(s), driver.ErrNotConfirmed, "retry it")
 	server.Restart(t)
 	admitted(t, s, keyed(s))
 }

@@ -61,7 +61,7 @@ func waitForSlot(ctx context.Context, slots chan<- struct{}, lostClass driver.Cl
 	case <-ctx.Done():
 		return &driver.Error{
 			Class: lostClass, Reason: rules.ReasonOverloaded, Cause: ctx.Err(),
-			Text: "another transaction has locked the operation, and nothing was written; repeat the request",
+			Text: "another transaction has locked the operation, and nothing was written; retry the request",
 		}
 	}
 }

@@ -88,11 +88,11 @@ func (v serverInfo) findProblems(schema string) (all []string) {
 	problem(len(v.tables) == 0 && stray != "",
 		"the database's name %q has %s, and the database has no store; remove the character", v.database, stray)
 	problem(len(v.tables) == 0 && !v.canCreate,
-		"the schema %s has no tables, and the role may not create them; let its owner run pawl migrate", schema)
+		"the schema %s has no tables, and the role may not create them; run pawl migrate as its owner", schema)
 	problem(len(v.tables) > 0 && !v.hasBaseTables(),
 		"the schema %s has only the tables %s; "+
 			"restore a backup, or use another schema", schema, strings.Join(v.tables, ", "))
-	problem(len(v.unlogged) > 0, "a crash empties the unlogged tables %s; ALTER TABLE … SET LOGGED",
+	problem(len(v.unlogged) > 0, "a crash empties the unlogged tables %s; run ALTER TABLE … SET LOGGED for each",
 		strings.Join(v.unlogged, ", "))
 	problem(len(v.forbidden) > 0, "the role may not read and write the tables %s; "+grantAdvice,
 		strings.Join(v.forbidden, ", "))
@@ -132,7 +132,7 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 	}
 	if stray := spelling.Stray(v.database); stray != "" {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("the database's name %q has %s; "+
-			"check that no program uses a second store under the name without it", v.database, stray))
+			"check that no application uses a second store under the name without it", v.database, stray))
 	}
 	for _, c := range s.capabilities {
 		if err := v.checkCapability(c.name); err != nil {
@@ -141,7 +141,8 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 	}
 	if v.pooled {
 		f.Warnings = append(f.Warnings,
-			"a pooler is in between, so each transaction also sets its settings; connect directly to be faster")
+			"a connection pooler is in use, so each transaction must apply Pawl's settings; "+
+				"a direct connection is faster")
 	}
 	standbyMissing, err := s.lacksStandby(ctx, sess)
 	if err != nil {

@@ -257,12 +257,12 @@ func (s *Store) checkSession(ctx context.Context, sess session) error {
 	case s.checkVersion(s.assumedServerInfo(), version) != nil:
 		return s.checkVersion(s.assumedServerInfo(), version)
 	case revision-version != s.revisionOffset:
-		return misconfigured("what all instances agree on was changed; restart this instance")
+		return misconfigured("the store's timings or replication setting changed; restart this instance")
 	}
 	var problems []string
 	if s.replicated && standbys == "" {
 		problems = append(problems, "synchronous_standby_names is empty, so no commit waits for a standby; "+
-			"name the standbys, or give them up with AdoptReplicated or pawl migrate --no-replicated")
+			"list the standbys there, or stop requiring one with pawl migrate --no-replicated (in Go, AdoptReplicated)")
 	}
 	for i, p := range s.settings {
 		switch _, want := p.checkExpr(); {

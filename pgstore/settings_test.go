@@ -181,7 +181,7 @@ func TestFunctionsInSearchPathHaveNoEffect(t *testing.T) {
 func TestEncodingFailureIsAnInternalError(t *testing.T) {
 	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{})
 	_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: math.MaxInt}, addTakeover)
-	wantError(t, err, "", "the driver refused")
+	wantError(t, err, "", "the driver rejected")
 }
 
 // TestFsyncOffWhileRunning: no later admission is confirmed, because a crash could lose it.

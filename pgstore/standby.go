@@ -15,7 +15,7 @@ import (
 // noStandbyWarning is a warning instead of an error, so that an instance can start while its standby is still
 // starting.
 const noStandbyWarning = "no synchronous standby is connected, so PostgreSQL confirms no write; " +
-	"start one that synchronous_standby_names names"
+	"start one that is listed in synchronous_standby_names"
 
 const standbyAdvice = "; each commit waits for a standby, so check that one is connected and keeps up"
 

@@ -191,7 +191,7 @@ func (t *userTx) run(
 	case err != nil && limited.Err() != nil:
 		const text = "the transaction took longer than the caller, AdmissionBound, or transaction_timeout allows, " +
 			"and was rolled back; "
-		return &driver.Error{Class: lostClass, Text: text + "repeat the request", Cause: err}
+		return &driver.Error{Class: lostClass, Text: text + "retry the request", Cause: err}
 	case t.closedByGuard,
 		err == nil && tx.Conn().PgConn().TxStatus() != 'T',
 		server != nil && strings.Contains(server.Message, commitBlockedText):
