@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -140,15 +141,19 @@ func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error 
 			return classifyError(err, driver.ErrUnavailable)
 		}
 	}
+	logWaiting := sync.OnceFunc(func() {
+		s.options.Logger.InfoContext(ctx, "waiting for an index build of another or an interrupted migration")
+	})
 	for {
-		missing, err := s.buildNextIndex(ctx, sess)
+		missing, err := s.buildNextIndex(ctx, sess, logWaiting)
 		var code string
 		if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 			code = e.Code
 		}
 		switch {
 		case code == "42501": // the role doesn't own the tables
-			s.options.Logger.WarnContext(ctx, indexWarnings(missing)[0], "realm", s.identity.Realm)
+			s.options.Logger.WarnContext(ctx, "no index was built, because this role doesn't own the tables; "+
+				"run pawl migrate as their owner", "realm", s.identity.Realm)
 			return nil
 		case code == "40P01" || code == "42P07" || code == "23505": // a concurrent migration started the same build
 		case err != nil || len(missing) == 0:
@@ -157,9 +162,9 @@ func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error 
 	}
 }
 
-// buildNextIndex builds one missing index, or sleeps briefly if another session is building one. It returns the
-// indexes that were missing beforehand.
-func (s *Store) buildNextIndex(ctx context.Context, sess session) (missing []index, err error) {
+// buildNextIndex builds one missing index, or calls onWait and sleeps briefly if another session is building one. It
+// returns the indexes that were missing beforehand.
+func (s *Store) buildNextIndex(ctx context.Context, sess session, onWait func()) (missing []index, err error) {
 	// An unfinished index is invalid both during its build and after an interruption. Only the lock on the
 	// table distinguishes the two.
 	building := false
@@ -179,11 +184,13 @@ func (s *Store) buildNextIndex(ctx context.Context, sess session) (missing []ind
 		return nil, nil
 	}
 	if building {
+		onWait()
 		wait.Sleep(ctx, 200*time.Millisecond)
 		return missing, ctx.Err()
 	}
 	next := missing[0]
-	s.options.Logger.InfoContext(ctx, "building an index; instances can keep running", "index", next.name)
+	s.options.Logger.InfoContext(ctx, "starting an index build, which waits for older transactions to end; "+
+		"instances can keep running", "index", next.name)
 	for _, sql := range []string{
 		"DROP INDEX CONCURRENTLY IF EXISTS pawl." + next.name,
 		next.createSQL("CONCURRENTLY"),

@@ -1,7 +1,9 @@
 package pgstore
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
@@ -107,8 +109,8 @@ func TestMigrationBuildsIndexesConcurrently(t *testing.T) {
 		interrupted := make(chan error)
 		go func() { interrupted <- migrate() }()
 		p.await(t, "SELECT count(pg_cancel_backend(pid)) "+waiting)
-		if err := <-interrupted; err == nil {
-			t.Error("the canceled migration reports no error")
+		if err := <-interrupted; !strings.Contains(fmt.Sprint(err), "migrate again") {
+			t.Errorf("the canceled migration doesn't report that it is incomplete: %v", err)
 		}
 		if n := p.count(t, "SELECT count(*) FROM pg_index WHERE NOT indisvalid"); n != 1 {
 			t.Fatalf("the canceled migration left %d invalid indexes, want 1", n)
@@ -139,7 +141,12 @@ func TestOnlyTheOwnerBuildsIndexes(t *testing.T) {
 	app := &place{dsn: pgtest.With(p.dsn, role), schema: p.schema}
 	s := app.open(t, Options{})
 	askAndAnswer(t, deskOn(t, s), "1", true)
-	wantError(t, Migrate(t.Context(), app.dsn, &Options{Schema: p.schema}), "")
+	var log bytes.Buffer
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	wantError(t, Migrate(t.Context(), app.dsn, &Options{Schema: p.schema, Logger: logger}), "")
+	if !strings.Contains(log.String(), "no index was built") {
+		t.Errorf("the migration doesn't report that it built nothing:\n%s", &log)
+	}
 	if !warnsOfIndexes(t, s) {
 		t.Error("Check doesn't warn about the missing index")
 	}
