@@ -15,21 +15,28 @@ import (
 // changeAll erases, releases, and invalidates in a store that prepareChanges has prepared.
 func changeAll(t *testing.T, s *Store) []error {
 	ctx := t.Context()
-	return []error{s.Erase(ctx, driver.OperationID{1}, []byte("hashes")), s.Release(ctx, "pay"), errorOf(s.RaiseEpoch(ctx))}
+	return []error{
+		s.Erase(ctx, driver.OperationID{1}, []byte("hashes")),
+		s.Release(ctx, "pay"),
+		errorOf(s.RaiseEpoch(ctx)),
+	}
 }
 
 func prepareChanges(t *testing.T, s *Store) {
 	t.Helper()
 	i := issuance(s, "ticket")
-	r := driver.Revocation{StoreID: i.StoreID, ID: driver.OperationID{1}, Use: i.Use, Intent: i.Intent, For: i.For, ExpiresAt: time.Now()}
+	r := driver.Revocation{
+		StoreID: i.StoreID, ID: driver.OperationID{1}, Use: i.Use, Intent: i.Intent, For: i.For, ExpiresAt: time.Now(),
+	}
 	if err := errors.Join(errorOf(s.Revoke(t.Context(), r)), s.Guard(t.Context(), []string{"pay"})); err != nil {
 		t.Fatal(err)
 	}
 }
 
-const countChanges = `SELECT (SELECT count(erased) FROM pawl_operations) + (SELECT 1 - count(*) FROM pawl_guarded_kinds) + epoch FROM pawl_meta`
+const countChanges = `SELECT (SELECT count(erased) FROM pawl_operations) + ` +
+	`(SELECT 1 - count(*) FROM pawl_guarded_kinds) + epoch FROM pawl_meta`
 
-func TestNoChangeWithoutItsEntry(t *testing.T) { // [L1]
+func TestChangeFailsIfItsAuditEntryFails(t *testing.T) { // [L1]
 	path := newPath(t)
 	s := openStore(t, path, nil, hooks{})
 	prepareChanges(t, s)
@@ -39,7 +46,7 @@ func TestNoChangeWithoutItsEntry(t *testing.T) { // [L1]
 	}
 }
 
-func TestAdminLogTable(t *testing.T) {
+func TestMissingAuditLogTableOnlyWarns(t *testing.T) {
 	ctx, path := driver.WithActor(t.Context(), "nina"), newPath(t)
 	var log strings.Builder
 	o := Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
@@ -61,7 +68,8 @@ func TestAdminLogTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, err := s.AdminLog(ctx, driver.AdminFilter{})
-	if err != nil || len(page.Items) != 1 || page.Items[0].By != "nina" || page.Items[0].Change != "PurgeMargin from 1m0s to 1h0m0s" {
+	if err != nil || len(page.Items) != 1 || page.Items[0].By != "nina" ||
+		page.Items[0].Change != "PurgeMargin from 1m0s to 1h0m0s" {
 		t.Errorf("the migration that adds the table has recorded %+v, error = %v", page.Items, err)
 	}
 }

@@ -13,18 +13,20 @@ import (
 
 var _ driver.Approver = (*Store)(nil)
 
-// hasRequests reports whether a kind was ever guarded. Until then, the tables of approvals are empty or missing.
-func (t *txn) hasRequests() bool { return t.rule >= approvalsRule }
+// hasRequests reports whether any kind has ever required approval. Until then, the tables for approvals are
+// empty or missing.
+func (t *txn) hasRequests() bool { return t.schemaVersion >= approvalsVersion }
 
-// Guard implements driver.Approver. If the store is older than approvals, Guard adds their tables.
+// Guard implements [driver.Approver]. It makes the kinds require approval. The first call on a store creates any
+// missing tables for approvals, and permanently locks out versions of Pawl that don't support them.
 func (s *Store) Guard(ctx context.Context, kinds []string) error {
-	names := list(kinds)
+	names := jsonList(kinds)
 	return s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
 		if !t.hasRequests() {
 			if _, err := t.ExecContext(t.ctx, approvalsSchema, nil); err != nil {
 				return err
 			}
-			if err := t.turnOn(approvalsRule); err != nil { // [Q6]
+			if err := t.enableRule(approvalsVersion); err != nil { // [Q6]
 				return err
 			}
 		}
@@ -32,20 +34,21 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 	})
 }
 
-// Release implements driver.Approver.
+// Release implements [driver.Approver]. It stops requiring approval for a kind.
 func (s *Store) Release(ctx context.Context, kind string) error {
 	return s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
 		guarded, err := t.guardedKinds()
 		if err != nil || !slices.Contains(guarded, kind) {
 			return err
 		}
-		if err := t.record(rules.ReleaseEntry(ctx, kind), s.writer.log); err != nil {
+		if err := t.writeAuditEntry(rules.ReleaseEntry(ctx, kind), s.writer.log); err != nil {
 			return err
 		}
 		return t.changeGuarded("delete_guarded", kind)
 	})
 }
 
+// changeGuarded runs a statement that changes the guarded kinds, and invalidates their cache.
 func (t *txn) changeGuarded(name string, kinds any) (err error) {
 	if t.hasRequests() {
 		t.cached.guarded = nil
@@ -54,7 +57,7 @@ func (t *txn) changeGuarded(name string, kinds any) (err error) {
 	return err
 }
 
-// Guarded implements driver.Approver.
+// Guarded implements [driver.Approver]. It returns the kinds that require approval, sorted.
 func (s *Store) Guarded(ctx context.Context) (kinds []string, err error) {
 	err = s.read(ctx, func(t *txn) error {
 		kinds, err = t.guardedKinds()
@@ -63,11 +66,12 @@ func (s *Store) Guarded(ctx context.Context) (kinds []string, err error) {
 	return slices.Clone(kinds), err
 }
 
-// guardedKinds reads the kinds only after the file has changed, so that most admissions need no statement for them.
+// guardedKinds returns the kinds that require approval. They are cached with the metadata, so most admissions
+// need no query for them.
 func (t *txn) guardedKinds() ([]string, error) {
 	if t.hasRequests() && t.cached.guarded == nil {
 		kinds := []string{}
-		if err := t.each("list_guarded", func(r *row) { kinds = append(kinds, r.text()) }); err != nil {
+		if err := t.forEach("list_guarded", func(r *row) { kinds = append(kinds, r.text()) }); err != nil {
 			return nil, err
 		}
 		t.cached.guarded = kinds
@@ -75,10 +79,10 @@ func (t *txn) guardedKinds() ([]string, error) {
 	return t.cached.guarded, nil
 }
 
-func (t *txn) request(id driver.OperationID) (q *driver.Request, err error) {
+func (t *txn) findRequest(id driver.OperationID) (q *driver.Request, err error) {
 	record := ""
 	if t.hasRequests() {
-		err = t.each("find_request", func(r *row) { record = r.text() }, id[:])
+		err = t.forEach("find_request", func(r *row) { record = r.text() }, id[:])
 	}
 	if record != "" && json.Unmarshal([]byte(record), &q) != nil {
 		return nil, fmt.Errorf("the request %s is damaged", id)
@@ -86,26 +90,30 @@ func (t *txn) request(id driver.OperationID) (q *driver.Request, err error) {
 	return q, err
 }
 
-// Consider implements driver.Approver. decide must not call the store.
-func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+// Consider implements [driver.Approver]. It calls decide with the records under an ID, and atomically saves the
+// resulting approval request with its grant or revocation. decide can be called more than once, and must not
+// call the store.
+func (s *Store) Consider(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
 	k, err := s.Find(ctx, id)
 	if err != nil {
 		return k, err
 	}
-	step, refused := decide(k)
-	if refused != nil || step.Request == nil { // most calls retry a request, and needn't wait for the write lock
-		return k, refused
+	step, decideErr := decide(k)
+	if decideErr != nil || step.Request == nil { // most calls are retries that write nothing, so skip the lock
+		return k, decideErr
 	}
 	k, err = write(ctx, s, driver.ErrUnavailable, func(t *txn) (driver.Known, error) {
-		k, err := t.known(id)
+		k, err := t.findKnown(id)
 		if err != nil {
 			return k, err
 		}
 		var step driver.Step
-		if step, refused = decide(k); refused != nil || step.Request == nil || step.StoreID != t.identity.StoreID {
+		if step, decideErr = decide(k); decideErr != nil || step.Request == nil || step.StoreID != t.identity.StoreID {
 			return k, nil
 		}
-		if full, err := t.tooMany(step); full || err != nil {
+		if full, err := t.hasTooManyPending(step); full || err != nil {
 			return k, err
 		}
 		return k.After(step), t.writeRequest(k, k.After(step))
@@ -113,10 +121,12 @@ func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func
 	if err != nil {
 		return k, err
 	}
-	return k, refused
+	return k, decideErr
 }
 
-func (t *txn) tooMany(step driver.Step) (bool, error) {
+// hasTooManyPending reports whether the requester already has step.MaxWaiting other pending requests under the
+// same rule.
+func (t *txn) hasTooManyPending(step driver.Step) (bool, error) {
 	if step.MaxWaiting <= 0 {
 		return false, nil
 	}
@@ -126,7 +136,7 @@ func (t *txn) tooMany(step driver.Step) (bool, error) {
 			waiting++
 		}
 	}
-	err := t.each("list_asked", count, micros(t.now), t.epoch.Number, q.ID[:],
+	err := t.forEach("list_asked", count, micros(t.now), t.epoch.Number, q.ID[:],
 		q.For.IdentityProvider, q.For.Tenant, q.For.Principal, q.Intent.Kind, int64(step.MaxWaiting))
 	return waiting >= step.MaxWaiting, err
 }
@@ -137,8 +147,10 @@ func (t *txn) writeRequest(before, k driver.Known) error {
 	stage, until := k.Stage()
 	record, err := json.Marshal(q)
 	if err == nil {
-		_, err = t.write("replace_request", q.ID[:], q.Intent.Kind, q.For.IdentityProvider, q.For.Tenant, q.For.Principal,
-			micros(q.AskedAt), micros(q.AnswerBy), q.Epoch, int64(stage), micros(until), micros(q.NoticeAt), q.Problem != "", string(record))
+		_, err = t.write("replace_request",
+			q.ID[:], q.Intent.Kind, q.For.IdentityProvider, q.For.Tenant, q.For.Principal,
+			micros(q.AskedAt), micros(q.AnswerBy), q.Epoch, int64(stage), micros(until),
+			micros(q.NoticeAt), q.Problem != "", string(record))
 	}
 	if err == nil && before.Grant != nil {
 		_, err = t.write("delete_grant", q.ID[:])
@@ -147,26 +159,30 @@ func (t *txn) writeRequest(before, k driver.Known) error {
 		_, err = t.write("insert_grant", grantColumns(*k.Grant)...)
 	}
 	if err == nil && k.Operation != before.Operation {
-		_, err = t.insert(*k.Operation)
+		_, err = t.insertOperation(*k.Operation)
 	}
 	if err != nil {
 		return err
 	}
-	return t.catchUpSometimes(q.ID)
+	return t.maybeAdvanceIndex(q.ID)
 }
 
-// CountWaiting implements driver.Approver.
+// CountWaiting implements [driver.Approver]. It returns the number of pending approval requests and the age of
+// the oldest one.
 func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, err error) {
 	err = s.readList(ctx, func(t *txn) error {
 		if !t.hasRequests() {
 			return nil
 		}
-		return t.each("count_waiting", func(r *row) { n, oldest = int(r.int()), time.Duration(r.int())*time.Microsecond }, micros(t.now), t.epoch.Number)
+		return t.forEach("count_waiting", func(r *row) {
+			n, oldest = int(r.int()), time.Duration(r.int())*time.Microsecond
+		}, micros(t.now), t.epoch.Number)
 	})
 	return n, oldest, err
 }
 
-// maintainRequests keeps the indexes of open requests small, because an admission doesn't write to its request. It also updates
+// maintainRequests removes expired and started requests from the indexes of open requests. Neither an expiry nor
+// an admission updates the request's row, so the indexes would otherwise keep growing. It also updates
 // pawl_request_index.
 func (s *Store) maintainRequests(ctx context.Context) error {
 	const chunk int64 = 1000

@@ -10,7 +10,8 @@ import (
 
 var _ driver.BacklogCounter = (*Store)(nil)
 
-// CountBacklog implements driver.BacklogCounter.
+// CountBacklog implements [driver.BacklogCounter]. It counts approval requests that are about to expire or that
+// expired within period, and notifications whose delivery failed.
 func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b driver.Backlog, err error) {
 	err = s.readList(ctx, func(t *txn) error {
 		abandoned := micros(t.now.Add(-rules.AbandonedAfter))
@@ -20,17 +21,17 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b drive
 				b.Expired = int(r.int())
 				b.Undelivered = int(r.int())
 			}
-			err := t.each("count_backlog", scan, micros(t.now), t.epoch.Number, rules.ExpiringWithin.Microseconds(),
+			err := t.forEach("count_backlog", scan, micros(t.now), t.epoch.Number, rules.ExpiringWithin.Microseconds(),
 				period.Microseconds(), int64(rules.BacklogReads), abandoned)
 			if err != nil {
 				return err
 			}
 		}
-		hasNotices, err := t.has(t.ctx, notices())
+		hasNotices, err := t.hasTables(t.ctx, notificationsCapability())
 		if err != nil || !hasNotices {
 			return err
 		}
-		return t.each("count_undelivered", func(r *row) { b.Undelivered += int(r.int()) }, abandoned)
+		return t.forEach("count_undelivered", func(r *row) { b.Undelivered += int(r.int()) }, abandoned)
 	})
 	return b, err
 }

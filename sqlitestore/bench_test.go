@@ -29,7 +29,10 @@ func BenchmarkOperation(b *testing.B) {
 						r.Use.Issuer, r.Terms = "", driver.TermsNone
 						o, ok, err := s.Admit(context.Background(), r)
 						if ok {
-							ok, err = s.Report(context.Background(), driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: []byte("done")})
+							ok, err = s.Report(context.Background(), driver.Report{
+								ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince,
+								Status: driver.Succeeded, Result: []byte("done"),
+							})
 						}
 						if !ok || err != nil {
 							b.Errorf("%v %v", ok, err)

@@ -12,117 +12,134 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// capability is a part of the store with tables of its own. The rest works without them, unless its rule is on. See
+// A capability is an optional feature with its own tables. If they are missing, only that feature is disabled.
+//
+// Some capabilities have a rule: data that forbids admissions, such as the kinds that require approval. An
+// instance that ignored a rule would allow too much. Enabling a rule therefore raises the store's schema version,
+// which locks out older versions of Pawl and makes the capability's tables required. See
 // docs/internals/decisions/0013-add-new-tables-instead-of-changing-released-ones.md.
 type capability struct {
-	name   string
-	tables []string
-	schema string // creates them
-	purge  string // the statement that deletes the rows of purged operations; optional
-	rule   int    // the store's version from which each instance needs the tables; 0 if there is no rule
+	name        string
+	tables      []string
+	schema      string // the SQL that creates the tables
+	purge       string // optional statement that deletes the rows that belong to purged operations
+	ruleVersion int    // the schema version that enables its rule; 0 if it has no rule
 }
 
 //go:embed capabilities/notices.sql
-var noticesSchema string
+var notificationsSchema string
 
-func notices() capability {
-	return capability{name: "notices", tables: []string{"pawl_notices"}, schema: noticesSchema, purge: "purge_notices"}
+func notificationsCapability() capability {
+	return capability{
+		name: "notices", tables: []string{"pawl_notices"}, schema: notificationsSchema, purge: "purge_notices",
+	}
 }
 
 //go:embed capabilities/approvals.sql
 var approvalsSchema string
 
-const approvalsRule = 2
+const approvalsVersion = 2
 
-func approvals() capability {
+func approvalsCapability() capability {
 	return capability{
 		name: "approvals", tables: []string{"pawl_guarded_kinds", "pawl_requests"}, schema: approvalsSchema,
-		purge: "purge_used_requests", rule: approvalsRule,
+		purge: "purge_used_requests", ruleVersion: approvalsVersion,
 	}
 }
 
 //go:embed capabilities/counts.sql
-var countsSchema string
+var quotasSchema string
 
-const countsRule = 3
+const quotasVersion = 3
 
-func counts() capability {
-	return capability{name: "counts", tables: []string{"pawl_places"}, schema: countsSchema, rule: countsRule}
+func quotasCapability() capability {
+	return capability{
+		name: "counts", tables: []string{"pawl_places"}, schema: quotasSchema, ruleVersion: quotasVersion,
+	}
 }
 
 //go:embed capabilities/admin_log.sql
 var adminLogSchema string
 
-func adminLog() capability {
+func adminLogCapability() capability {
 	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: adminLogSchema}
 }
 
 //go:embed capabilities/retentions.sql
 var retentionsSchema string
 
-func retentions() capability {
+func retentionsCapability() capability {
 	return capability{name: "retentions", tables: []string{"pawl_retentions"}, schema: retentionsSchema}
 }
 
 //go:embed capabilities/request_index.sql
 var requestIndexSchema string
 
-func requestIndex() capability {
+func requestIndexCapability() capability {
 	return capability{
-		name: "indexed searches of approval requests", tables: []string{"pawl_request_index", "pawl_request_index_progress"},
-		schema: requestIndexSchema, purge: "purge_used_index_rows",
+		name:   "indexed searches of approval requests",
+		tables: []string{"pawl_request_index", "pawl_request_index_progress"},
+		schema: requestIndexSchema,
+		purge:  "purge_used_index_rows",
 	}
 }
 
-// capabilities returns all capabilities, the oldest first.
+// capabilities returns all capabilities, oldest first.
 func capabilities() []capability {
-	return []capability{notices(), approvals(), counts(), adminLog(), retentions(), requestIndex()}
+	return []capability{
+		notificationsCapability(), approvalsCapability(), quotasCapability(),
+		adminLogCapability(), retentionsCapability(), requestIndexCapability(),
+	}
 }
 
-func (h hooks) capabilities() []capability { return append(capabilities(), h.later...) }
+func (h hooks) capabilities() []capability { return append(capabilities(), h.futureCapabilities...) }
 
-// has reports whether the file has any of a capability's tables.
-func (c *conn) has(ctx context.Context, part capability) (found bool, err error) {
-	err = c.query(ctx, "find_tables", func(*row) { found = true }, list(part.tables))
+// hasTables reports whether the file has any of a capability's tables.
+func (c *conn) hasTables(ctx context.Context, part capability) (found bool, err error) {
+	err = c.query(ctx, "find_tables", func(*row) { found = true }, jsonList(part.tables))
 	return found, err
 }
 
-// off returns the error of a capability without its tables.
-func (c capability) off() error {
-	return driver.Errorf(driver.ErrMisconfigured, "%s are off, because %s is missing; run pawl migrate", c.name, strings.Join(c.tables, ", "))
+// disabledError returns the error for an optional capability whose tables are missing.
+func (c capability) disabledError() error {
+	return driver.Errorf(driver.ErrMisconfigured, "%s are off, because %s is missing; run pawl migrate",
+		c.name, strings.Join(c.tables, ", "))
 }
 
-// obeys reports whether a capability has a rule that is on.
-func (t *txn) obeys(c capability) bool { return c.rule > 0 && c.rule <= t.rule }
+// isRequired reports whether the store's schema version requires the capability's tables.
+func (t *txn) isRequired(c capability) bool {
+	return c.ruleVersion > 0 && c.ruleVersion <= t.schemaVersion
+}
 
-// lost returns the error of a rule without its tables.
-func (c capability) lost() error {
+// lostTablesError returns the error for a required capability whose tables are missing.
+func (c capability) lostTablesError() error {
 	return driver.Errorf(driver.ErrMisconfigured, "the rule for %s is on, and %s is missing; restore a backup",
 		c.name, strings.Join(c.tables, ", "))
 }
 
-// need returns an error if a capability is off. It looks each time, so that a repair needs no restart.
-func (t *txn) need(c capability) error {
-	if has, err := t.has(t.ctx, c); has || err != nil {
+// requireCapability returns an error if the capability's tables are missing. It doesn't cache the result, so that a
+// migration takes effect without a restart.
+func (t *txn) requireCapability(c capability) error {
+	if has, err := t.hasTables(t.ctx, c); has || err != nil {
 		return err
 	}
-	if t.obeys(c) {
-		return c.lost()
+	if t.isRequired(c) {
+		return c.lostTablesError()
 	}
-	return c.off()
+	return c.disabledError()
 }
 
-// sortCapabilities returns the capabilities that are on and off. If a rule is on without its tables, it returns an
-// error, because empty tables in their place would allow what the rule forbids.
-func (t *txn) sortCapabilities(h hooks) (on, off []capability, err error) {
+// partitionCapabilities returns the capabilities whose tables exist (on) and those whose tables don't (off). It
+// returns an error if required tables are missing, because recreating them empty would lift their restrictions.
+func (t *txn) partitionCapabilities(h hooks) (on, off []capability, err error) {
 	for _, c := range h.capabilities() {
-		switch has, err := t.has(t.ctx, c); {
+		switch has, err := t.hasTables(t.ctx, c); {
 		case err != nil:
 			return nil, nil, err
 		case has:
 			on = append(on, c)
-		case t.obeys(c):
-			return nil, nil, c.lost()
+		case t.isRequired(c):
+			return nil, nil, c.lostTablesError()
 		default:
 			off = append(off, c)
 		}
@@ -130,9 +147,9 @@ func (t *txn) sortCapabilities(h hooks) (on, off []capability, err error) {
 	return on, off, nil
 }
 
-// addCapabilities creates the tables of the capabilities that are off.
+// addCapabilities creates the missing tables of optional capabilities.
 func (t *txn) addCapabilities(h hooks) error {
-	_, off, err := t.sortCapabilities(h)
+	_, off, err := t.partitionCapabilities(h)
 	for _, c := range off {
 		if err == nil {
 			_, err = t.ExecContext(t.ctx, c.schema, nil)
@@ -141,36 +158,41 @@ func (t *txn) addCapabilities(h hooks) error {
 	return err
 }
 
-// turnOn locks out all instances that don't know a rule, when the transaction commits.
-func (t *txn) turnOn(rule int) error {
-	t.rule = max(t.rule, rule)
-	return t.agree(t.identity.Timings)
+// enableRule raises the schema version to at least version. When the transaction commits, instances that
+// don't support that version's rule are locked out, even if they are running.
+func (t *txn) enableRule(version int) error {
+	t.schemaVersion = max(t.schemaVersion, version)
+	return t.saveTimings(t.identity.Timings)
 }
 
-// ruled wraps the agreement of a store with a rule. The first release knows no Version, but it decodes this text again
-// whenever it changes. Before isn't a time, so each of its calls fails with an error that quotes the sentence.
-const ruled = `{"Version":%d,"Former":[{"Before":"` + unknownRule + `"}],"Agreement":%s}`
+// versionedFormat wraps the stored timings once the schema version has been raised. It is designed to lock out
+// version 0.1, which ignores Version but decodes this JSON whenever it changes. Before isn't a valid time, so
+// every call of version 0.1 fails with an error that quotes unknownVersionMessage.
+const versionedFormat = `{"Version":%d,"Former":[{"Before":"` + unknownVersionMessage + `"}],"Agreement":%s}`
 
-const unknownRule = "a rule is on that this version of Pawl doesn't know; upgrade Pawl"
+// unknownVersionMessage is stored in the file, as part of versionedFormat.
+const unknownVersionMessage = "a rule is on that this version of Pawl doesn't know; upgrade Pawl"
 
-// encode returns the text that the store keeps. rule is the newest rule that is on, or 0.
-func (a agreement) encode(rule int) (string, error) {
+// encode returns the value of pawl_meta.timings. version is the schema version, or 0 if it was never raised.
+func (a storedTimings) encode(version int) (string, error) {
 	text, err := json.Marshal(a)
-	if rule > 0 {
-		return fmt.Sprintf(ruled, rule, text), err
+	if version > 0 {
+		return fmt.Sprintf(versionedFormat, version, text), err
 	}
 	return string(text), err
 }
 
-// decode reverses encode. It refuses a rule that this program doesn't know.
-func decode(text string, h hooks) (a agreement, rule int, err error) {
+// decodeTimings reverses encode. It returns ErrMisconfigured for a schema version that this build doesn't support.
+func decodeTimings(text string, h hooks) (a storedTimings, version int, err error) {
 	wrapped := struct {
 		Version   int
 		Agreement json.RawMessage
 	}{Agreement: []byte(text)}
 	err = json.Unmarshal([]byte(text), &wrapped)
-	if rule = wrapped.Version; rule != 0 && !slices.ContainsFunc(h.capabilities(), func(c capability) bool { return c.rule == rule }) {
-		return a, 0, driver.Errorf(driver.ErrMisconfigured, "the tables have the version %d: "+unknownRule, rule)
+	if version = wrapped.Version; version != 0 &&
+		!slices.ContainsFunc(h.capabilities(), func(c capability) bool { return c.ruleVersion == version }) {
+		return a, 0, driver.Errorf(driver.ErrMisconfigured,
+			"the tables have the version %d: "+unknownVersionMessage, version)
 	}
 	if err == nil {
 		err = json.Unmarshal(wrapped.Agreement, &a)
@@ -178,5 +200,5 @@ func decode(text string, h hooks) (a agreement, rule int, err error) {
 	if err != nil {
 		return a, 0, fmt.Errorf("the store's timings: %w", err)
 	}
-	return a, rule, nil
+	return a, version, nil
 }

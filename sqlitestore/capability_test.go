@@ -13,7 +13,10 @@ import (
 
 // laterVersion has one more capability, with a rule.
 func laterVersion() hooks {
-	return hooks{later: []capability{{name: "limits", tables: []string{"pawl_limits"}, schema: "CREATE TABLE pawl_limits (kind TEXT);", rule: 99}}}
+	return hooks{futureCapabilities: []capability{{
+		name: "limits", tables: []string{"pawl_limits"},
+		schema: "CREATE TABLE pawl_limits (kind TEXT);", ruleVersion: 99,
+	}}}
 }
 
 // migrated migrates a store and opens it.
@@ -27,7 +30,7 @@ func migrated(t *testing.T, path string, h hooks) *Store {
 
 func turnOnLimits(t *testing.T, s *Store) {
 	t.Helper()
-	if err := s.run(t.Context(), driver.ErrUnavailable, func(x *txn) error { return x.turnOn(99) }); err != nil {
+	if err := s.run(t.Context(), driver.ErrUnavailable, func(x *txn) error { return x.enableRule(99) }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -44,7 +47,7 @@ func wantMisconfigured(t *testing.T, says string, errs ...error) {
 }
 
 // Without its table, only the capability is off. Both kinds of migration turn it on again for a running instance.
-func TestCapabilityOff(t *testing.T) {
+func TestMissingTablesDisableOnlyTheirCapability(t *testing.T) {
 	_, printed, _ := strings.Cut(Migration(), "needs only the statements below.")
 	for _, migrate := range []func(string, hooks){
 		func(path string, h hooks) { migrated(t, path, h) },
@@ -59,7 +62,8 @@ func TestCapabilityOff(t *testing.T) {
 		const off = "notices are off, because pawl_notices is missing; run pawl migrate"
 		wantMisconfigured(t, off, errorOf(s.TakeNotices(ctx, nil, 1, time.Second)), errorOf(s.Notices(ctx, 1)),
 			errorOf(s.RetryNotices(ctx)), s.AnswerNotice(ctx, driver.Notice{}, "", 0))
-		if f, err := Inspect(ctx, path); err != nil || f.Problems != nil || !strings.Contains(fmt.Sprint(f.Warnings), off) {
+		if f, err := Inspect(ctx, path); err != nil || f.Problems != nil ||
+			!strings.Contains(fmt.Sprint(f.Warnings), off) {
 			t.Errorf("Inspect found %+v, error = %v; want only a warning", f, err)
 		}
 		if issue(t, s, "a"); !admitted(t, s, "a") {
@@ -80,16 +84,18 @@ func TestCapabilityOff(t *testing.T) {
 }
 
 // A rule stops each instance that doesn't know it or can't read it, and no other.
-func TestRule(t *testing.T) {
+func TestRuleLocksOutOnlyIncompatibleInstances(t *testing.T) {
 	ctx, path := t.Context(), newPath(t)
 	present, later := openStore(t, path, nil, hooks{}), migrated(t, path, laterVersion())
 	if issue(t, present, "a", "b"); !admitted(t, present, "a") {
 		t.Error("new tables stop an instance that doesn't know them")
 	}
 	turnOnLimits(t, openStore(t, path, nil, laterVersion()))
-	openStore(t, path, &Options{AdoptTimings: true, Timings: timings.Timings{PurgeMargin: time.Hour}}, laterVersion()) // keeps the rule
+	// Keeps the rule.
+	openStore(t, path, &Options{AdoptTimings: true, Timings: timings.Timings{PurgeMargin: time.Hour}}, laterVersion())
 	_, _, err := present.Admit(ctx, request(present, "b"))
-	wantMisconfigured(t, "upgrade Pawl", err, errorOf(present.Check(ctx)), errorOf(Open(ctx, path, nil)), errorOf(Inspect(ctx, path)))
+	wantMisconfigured(t, "upgrade Pawl",
+		err, errorOf(present.Check(ctx)), errorOf(Open(ctx, path, nil)), errorOf(Inspect(ctx, path)))
 	if !admitted(t, later, "b") {
 		t.Error("the rule stops an instance that knows it")
 	}
@@ -97,7 +103,9 @@ func TestRule(t *testing.T) {
 		t.Errorf("with a rule, the stored PurgeMargin is %v", got)
 	}
 	execute(t, path, "DROP TABLE pawl_limits")
-	wantMisconfigured(t, "the rule for limits is on", errorOf(open(ctx, path, nil, laterVersion())), migrate(ctx, path, nil, laterVersion()), errorOf(later.Check(ctx)))
+	wantMisconfigured(t, "the rule for limits is on",
+		errorOf(open(ctx, path, nil, laterVersion())), migrate(ctx, path, nil, laterVersion()),
+		errorOf(later.Check(ctx)))
 }
 
 // The released version works beside new tables. A rule locks it out, also while it runs.

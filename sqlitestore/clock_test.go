@@ -14,7 +14,7 @@ import (
 
 // The host's clock was a year ahead for a while. Time would stand still in the store for that year: a grant
 // wouldn't expire, and no lease would end. So the store refuses, and names both times.
-func TestClockStandsStill(t *testing.T) { // [A4, E6]
+func TestClockBehindLastWriteStopsTheStore(t *testing.T) { // [A4, E6]
 	path := newPath(t)
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	h := hooks{clock: func() time.Time { return now }}
@@ -44,12 +44,14 @@ func TestClockStandsStill(t *testing.T) { // [A4, E6]
 		{"InTx", txErr, driver.ErrNotConfirmed},
 		{"Open", openErr, driver.ErrMisconfigured},
 	} {
-		if driver.ClassOf(got.err) != got.class || !strings.Contains(got.err.Error(), "2026-01-01") || !strings.Contains(got.err.Error(), "2027-01-01") {
+		if driver.ClassOf(got.err) != got.class || !strings.Contains(got.err.Error(), "2026-01-01") ||
+			!strings.Contains(got.err.Error(), "2027-01-01") {
 			t.Errorf("%s returned %v, want %v with both times", got.call, got.err, got.class)
 		}
 	}
 	execute(t, path, "UPDATE pawl_meta SET clock = 4102444800000000") // Inspect has the host's real clock
-	if facts, err := Inspect(t.Context(), path); err != nil || !strings.Contains(strings.Join(facts.Problems, ""), "2100-01-01") {
+	if facts, err := Inspect(t.Context(), path); err != nil ||
+		!strings.Contains(strings.Join(facts.Problems, ""), "2100-01-01") {
 		t.Errorf("Inspect found the problems %q, and returned %v", facts.Problems, err)
 	}
 }
@@ -81,14 +83,18 @@ func TestAdoptClock(t *testing.T) { // [A4, A12, E5, E6]
 		}
 	}
 	issue(t, s, "renewed")
-	due, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 10}, func(o driver.Operation, _ time.Time) (driver.Change, error) {
+	due, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 10}, func(
+		o driver.Operation, _ time.Time,
+	) (driver.Change, error) {
 		return driver.Change{Write: true, Next: o}, nil
 	})
 	windows := map[string]time.Duration{}
 	for _, o := range due {
 		windows[o.Use.Name] = o.CallBy.Sub(now)
 	}
-	if diff := cmp.Diff(map[string]time.Duration{"before": time.Hour - time.Minute, "key": 0}, windows); err != nil || diff != "" {
+	if diff := cmp.Diff(
+		map[string]time.Duration{"before": time.Hour - time.Minute, "key": 0}, windows,
+	); err != nil || diff != "" {
 		t.Errorf("TakeOver returned %v, and other operations or call windows (-want +got):\n%s", err, diff)
 	}
 	now = now.Add(time.Hour + s.Identity().Timings.AdmissionLeeway)

@@ -19,18 +19,18 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// statements holds the SQL, one statement a file.
+// statements holds the store's SQL, with one statement in each file.
 //
 //go:embed sql/*.sql
 var statements embed.FS
 
-// connector opens connections to one file.
+// A connector opens and checks connections to the store's file.
 type connector struct {
-	path     string
-	opened   os.FileInfo   // the file that the store has opened; nil before
-	patience time.Duration // how long to wait for another connection's lock
-	first    bool          // prepare the file for the others
-	modeOf   string        // create the file if necessary, with the mode of this one
+	path         string
+	opened       os.FileInfo   // identifies the file that the store opened; nil while it is opening
+	lockTimeout  time.Duration // how long to wait for another connection's lock
+	enableWAL    bool          // switch the file to write-ahead logging; set for the store's first connection
+	modeTemplate string        // if set, create a missing file with the permissions of the file at this path
 }
 
 // Connect implements database/sql's driver.Connector. Only InTx can commit on these connections.
@@ -39,14 +39,15 @@ func (f connector) Connect(ctx context.Context) (sqldriver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.guard()
+	c.installCommitGuard()
 	return c, nil
 }
 
 // Driver implements database/sql's driver.Connector.
 func (connector) Driver() sqldriver.Driver { return &sqlite.Driver{} }
 
-// connect opens a connection, and checks that it can't lose what it acknowledges.
+// connect opens a connection and verifies that its commits are durable. It returns errMoved if the path no
+// longer refers to the file that the store opened.
 func (f connector) connect(ctx context.Context) (*conn, error) {
 	if f.opened != nil && !sameFile(f.path, f.opened) {
 		return nil, errMoved
@@ -55,8 +56,8 @@ func (f connector) connect(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = c.verify(ctx); err == nil {
-		c.beside, err = f.beside()
+	if err = c.verifyDurability(ctx); err == nil {
+		c.walFiles, err = f.statWALFiles()
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -64,13 +65,14 @@ func (f connector) connect(ctx context.Context) (*conn, error) {
 	return c, nil
 }
 
+// open opens a connection without verifying its settings. It retries while the file is locked.
 func (f connector) open(ctx context.Context) (c *conn, err error) {
 	var settings []string
-	if f.first {
-		settings = []string{"journal_mode(WAL)"} // the file remembers it
+	if f.enableWAL {
+		settings = []string{"journal_mode(WAL)"} // persistent, so later connections don't have to set it
 	}
-	err = f.whenFree(ctx, func() error {
-		if err := f.findBeside(ctx); err != nil {
+	err = f.retryWhileBusy(ctx, func() error {
+		if err := f.checkWALFilesExist(ctx); err != nil {
 			return err
 		}
 		raw, err := f.dial(ctx, settings...)
@@ -78,7 +80,8 @@ func (f connector) open(ctx context.Context) (c *conn, err error) {
 			return err
 		}
 		c = newConn(raw)
-		if err := c.query(ctx, "PRAGMA schema_version", func(*row) {}); err != nil { // the first read opens the log
+		// SQLite opens the write-ahead log (WAL) on the first read.
+		if err := c.query(ctx, "PRAGMA schema_version", func(*row) {}); err != nil {
 			return errors.Join(err, c.Close())
 		}
 		return nil
@@ -86,43 +89,44 @@ func (f connector) open(ctx context.Context) (c *conn, err error) {
 	return c, err
 }
 
-// findBeside reports an error if another process has the file open, and its log or its index of the log isn't
-// here. They were deleted, or that process knows the file by another path. Either way, it has uses that this
-// connection wouldn't see [A2].
-func (f connector) findBeside(ctx context.Context) error {
-	if _, err := f.beside(); err == nil || f.modeOf != "" {
+// checkWALFilesExist returns errWALMissing if another process has the file open, but the -wal or -shm file isn't
+// next to it. Either they were deleted, or that process opened the file under another path. In both cases, a
+// new connection wouldn't see the grants that the other process has marked as used [A2].
+func (f connector) checkWALFilesExist(ctx context.Context) error {
+	if _, err := f.statWALFiles(); err == nil || f.modeTemplate != "" {
 		return nil
 	}
-	// The last process that closes the file deletes both. So now, a connection must get the file alone.
+	// The last process to close the file deletes both files. Their absence is therefore normal only if no
+	// process has the file open, in which case an exclusive lock succeeds.
 	c, err := f.dial(ctx, "locking_mode(EXCLUSIVE)")
 	if err == nil {
 		err = c.Close()
 	}
 	if isBusy(err) {
-		return fmt.Errorf("%w: %w", errNoLog, err)
+		return fmt.Errorf("%w: %w", errWALMissing, err)
 	}
-	return nil // dial meets any other error again
+	return nil // the caller's own dial reports any other error
 }
 
-// dial opens a connection with the settings that the guarantees need, and others.
+// dial opens a driver connection with the given pragmas, followed by those that the guarantees depend on.
 func (f connector) dial(ctx context.Context, settings ...string) (sqldriver.Conn, error) {
 	q := url.Values{
 		"mode":    {"rw"},
 		"_txlock": {"immediate"},
 		"_pragma": append(settings,
-			"busy_timeout(0)",   // whenFree waits
-			"synchronous(FULL)", // a commit is on the disk before it is acknowledged [A3]
-			"fullfsync(ON)",     // the same on macOS
+			"busy_timeout(0)",   // retryWhileBusy waits instead
+			"synchronous(FULL)", // flush each commit to disk before acknowledging it [A3]
+			"fullfsync(ON)",     // macOS needs this to flush
 			"checkpoint_fullfsync(ON)",
 		),
 	}
-	if f.modeOf != "" {
+	if f.modeTemplate != "" {
 		q.Set("mode", "rwc")
-		q.Set("modeof", f.modeOf)
+		q.Set("modeof", f.modeTemplate)
 	}
 	name := filepath.ToSlash(f.path)
 	if !strings.HasPrefix(name, "/") {
-		name = "/" + name // a drive letter
+		name = "/" + name // the path starts with a Windows drive letter
 	}
 	opener, err := sqlite.NewConnector((&url.URL{Scheme: "file", Path: name, RawQuery: q.Encode()}).String())
 	if err != nil {
@@ -131,15 +135,15 @@ func (f connector) dial(ctx context.Context, settings ...string) (sqldriver.Conn
 	return opener.Connect(ctx)
 }
 
-// lock begins a transaction that writes.
-func (f connector) lock(ctx context.Context, c *conn) error {
-	return f.whenFree(ctx, func() error {
+// beginWrite starts a write transaction on c. It waits up to lockTimeout for the write lock.
+func (f connector) beginWrite(ctx context.Context, c *conn) error {
+	return f.retryWhileBusy(ctx, func() error {
 		_, err := c.exec(context.Background(), "BEGIN IMMEDIATE")
 		return err
 	})
 }
 
-// engineConn is what database/sql uses of a connection.
+// engineConn lists the methods of the SQLite driver's connection that the store and database/sql use.
 type engineConn interface {
 	sqldriver.Conn
 	sqldriver.ConnPrepareContext
@@ -152,24 +156,26 @@ type engineConn interface {
 	sqlite.FileControl
 }
 
-// conn is one connection with its prepared statements. The store calls the engine's driver directly,
-// because database/sql takes longer than the engine. One goroutine at a time uses a conn.
+// A conn is one SQLite connection with its prepared statements and cached metadata. The store calls the SQLite
+// driver directly, because database/sql's overhead exceeds the time that SQLite needs for a statement. A conn
+// isn't safe for concurrent use.
 type conn struct {
 	engineConn
-	beside   []os.FileInfo // what connector.beside returned
-	stage    atomic.Int32  // of a transaction that is lent to a caller
-	prepared map[string]sqldriver.Stmt
-	args     []sqldriver.NamedValue // of the last statement
-	keep     bool                   // the present transaction keeps the store's time
-	cached   meta                   // was read last
-	version  uint32                 // of the file, if cached was up to date after the last commit; otherwise 0
+	walFiles    []os.FileInfo // identifies the -wal and -shm files that the connection opened
+	txState     atomic.Int32  // the state of a caller's transaction; see installCommitGuard
+	prepared    map[string]sqldriver.Stmt
+	args        []sqldriver.NamedValue // a buffer that bindArgs reuses
+	saveTime    bool                   // the current transaction must save the store's time
+	cached      meta                   // the metadata that was read last
+	dataVersion uint32                 // SQLite's data version at which cached was current, or 0 if unknown
 }
 
 func newConn(raw sqldriver.Conn) *conn {
 	return &conn{engineConn: raw.(engineConn), prepared: map[string]sqldriver.Stmt{}}
 }
 
-// Close closes the statements first, because they would keep the engine's connection open.
+// Close closes the connection. It closes the prepared statements first, because SQLite would otherwise keep the
+// connection open.
 func (c *conn) Close() error {
 	var errs []error
 	for _, s := range c.prepared {
@@ -178,8 +184,8 @@ func (c *conn) Close() error {
 	return errors.Join(append(errs, c.engineConn.Close())...)
 }
 
-// verify reads back what the guarantees depend on [A11].
-func (c *conn) verify(ctx context.Context) error {
+// verifyDurability checks the SQLite version and reads back the settings that the guarantees depend on [A11].
+func (c *conn) verifyDurability(ctx context.Context) error {
 	var version, journal string
 	var synchronous int64
 	err := errors.Join(
@@ -195,13 +201,15 @@ func (c *conn) verify(ctx context.Context) error {
 		return fmt.Errorf("%w: SQLite %s can lose commits; build with 3.53 or later", errUnsafe, version)
 	}
 	if journal != "wal" || synchronous < 2 {
-		return fmt.Errorf("%w: journal_mode is %s and synchronous is %d; the store needs wal and 2 (FULL)", errUnsafe, journal, synchronous)
+		return fmt.Errorf("%w: journal_mode is %s and synchronous is %d; the store needs wal and 2 (FULL)",
+			errUnsafe, journal, synchronous)
 	}
 	return nil
 }
 
-// statement prepares a statement once. name is that of a file in sql, or a short statement itself.
-func (c *conn) statement(ctx context.Context, name string) (sqldriver.Stmt, error) {
+// prepareStatement returns a prepared statement, and caches it. name is either the base name of a file in the
+// sql directory, or the SQL text itself.
+func (c *conn) prepareStatement(ctx context.Context, name string) (sqldriver.Stmt, error) {
 	if s := c.prepared[name]; s != nil {
 		return s, nil
 	}
@@ -217,7 +225,7 @@ func (c *conn) statement(ctx context.Context, name string) (sqldriver.Stmt, erro
 	return s, nil
 }
 
-func (c *conn) arguments(args []any) []sqldriver.NamedValue {
+func (c *conn) bindArgs(args []any) []sqldriver.NamedValue {
 	c.args = c.args[:0]
 	for i, a := range args {
 		c.args = append(c.args, sqldriver.NamedValue{Ordinal: i + 1, Value: a})
@@ -225,18 +233,19 @@ func (c *conn) arguments(args []any) []sqldriver.NamedValue {
 	return c.args
 }
 
-// remember notes after a commit that cached is up to date, unless the transaction kept the time.
-func (c *conn) remember() {
-	if !c.keep {
-		c.version, _ = c.FileControlDataVersion("main") // 0 after an error
+// markCacheCurrent is called after a commit. It records the file's data version, so that the next transaction
+// can skip reading pawl_meta. If the transaction saved the store's time, the cache is stale, so it does nothing.
+func (c *conn) markCacheCurrent() {
+	if !c.saveTime {
+		c.dataVersion, _ = c.FileControlDataVersion("main") // 0 after an error
 	}
 }
 
-// unchanged reports whether cached is up to date, because no other connection has committed since remember. The
-// present transaction must have the write lock.
-func (c *conn) unchanged() bool {
-	was := c.version
-	c.version = 0
+// isCacheCurrent reports whether c.cached is still valid, which is the case if no other connection has committed
+// since markCacheCurrent. It clears that mark. The current transaction must hold the write lock.
+func (c *conn) isCacheCurrent() bool {
+	was := c.dataVersion
+	c.dataVersion = 0
 	if was == 0 {
 		return false
 	}
@@ -246,11 +255,11 @@ func (c *conn) unchanged() bool {
 
 // exec runs a statement and returns how many rows it changed.
 func (c *conn) exec(ctx context.Context, name string, args ...any) (int64, error) {
-	s, err := c.statement(ctx, name)
+	s, err := c.prepareStatement(ctx, name)
 	if err != nil {
 		return 0, err
 	}
-	r, err := s.(sqldriver.StmtExecContext).ExecContext(ctx, c.arguments(args))
+	r, err := s.(sqldriver.StmtExecContext).ExecContext(ctx, c.bindArgs(args))
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", name, err)
 	}
@@ -259,11 +268,11 @@ func (c *conn) exec(ctx context.Context, name string, args ...any) (int64, error
 
 // query runs a statement and calls read for each row of its result.
 func (c *conn) query(ctx context.Context, name string, read func(*row), args ...any) (err error) {
-	s, err := c.statement(ctx, name)
+	s, err := c.prepareStatement(ctx, name)
 	if err != nil {
 		return err
 	}
-	rows, err := s.(sqldriver.StmtQueryContext).QueryContext(ctx, c.arguments(args))
+	rows, err := s.(sqldriver.StmtQueryContext).QueryContext(ctx, c.bindArgs(args))
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -280,17 +289,17 @@ func (c *conn) query(ctx context.Context, name string, read func(*row), args ...
 	}
 }
 
-// whenFree calls do again while another connection holds the lock that it needs. The engine's own way to
-// wait sleeps ever longer, and lets others pass.
-func (f connector) whenFree(ctx context.Context, do func() error) error {
+// retryWhileBusy calls do, and retries for up to lockTimeout while another connection holds the lock that it
+// needs. It replaces SQLite's busy handler, whose growing delays let newer waiters take the lock first.
+func (f connector) retryWhileBusy(ctx context.Context, do func() error) error {
 	err := do()
 	if !isBusy(err) {
 		return err
 	}
 	waited := wait.Start()
-	pauses := wait.Backoff{First: time.Millisecond / 16, Longest: time.Millisecond, Jitter: true}
-	for isBusy(err) && waited.Elapsed() < f.patience {
-		if !pauses.Sleep(ctx, nil) {
+	backoff := wait.Backoff{First: time.Millisecond / 16, Longest: time.Millisecond, Jitter: true}
+	for isBusy(err) && waited.Elapsed() < f.lockTimeout {
+		if !backoff.Sleep(ctx, nil) {
 			return ctx.Err()
 		}
 		err = do()

@@ -14,33 +14,38 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// outage is why the store can't confirm anything now, as callers may read it.
-type outage string
+// An outageError explains why the store can't confirm calls at the moment. Its text is safe to show to callers.
+type outageError string
 
 // Error implements error.
-func (o outage) Error() string { return string(o) }
+func (o outageError) Error() string { return string(o) }
 
 const (
-	errMoved  outage = "the file, or the -wal or -shm file beside it, was moved, deleted, or replaced while the store was open; stop all processes that use it, and start them again"
-	errNoLog  outage = "another process has the file open, but its -wal and -shm files aren't beside it: they were deleted, or that process uses another path; stop that process, which saves what they have, and use one path"
-	errLocked outage = "another process held the write lock"
-	errUnsafe outage = "unsafe connection"
-	errEnded  outage = "nothing was written, because the transaction ended before its function did; return each error of a statement, and run no COMMIT or ROLLBACK"
+	errMoved outageError = "the file, or the -wal or -shm file beside it, was moved, deleted, or replaced " +
+		"while the store was open; stop all processes that use it, and start them again"
+	errWALMissing outageError = "another process has the file open, but its -wal and -shm files aren't beside it: " +
+		"they were deleted, or that process uses another path; " +
+		"stop that process, which saves what they have, and use one path"
+	errLocked  outageError = "another process held the write lock"
+	errUnsafe  outageError = "unsafe connection"
+	errTxEnded outageError = "nothing was written, because the transaction ended before its function did; " +
+		"return each error of a statement, and run no COMMIT or ROLLBACK"
 )
 
-// errUncertain is the error of a commit that can have happened.
-var errUncertain = errors.New("the commit was not acknowledged")
+// errCommitUncertain wraps the error of a commit that may still have taken effect.
+var errCommitUncertain = errors.New("the commit was not acknowledged")
 
-// unbegun is the error of a call whose transaction never began, so that nothing was written.
-type unbegun struct{ error }
+// A notStartedError wraps the error of a call whose transaction never started. It proves that nothing was written.
+type notStartedError struct{ error }
 
-// Unwrap returns why the transaction didn't begin.
-func (u unbegun) Unwrap() error { return u.error }
+// Unwrap returns the reason that the transaction didn't start.
+func (u notStartedError) Unwrap() error { return u.error }
 
-// reasonOf returns the exact reason of an outage, if it is certain that nothing was written.
+// reasonOf returns the driver.Error reason for an outage in which nothing was written. It returns "" if the call
+// may have written something.
 func reasonOf(err error) string {
 	switch {
-	case !errors.As(err, new(unbegun)):
+	case !errors.As(err, new(notStartedError)):
 		return ""
 	case isBusy(err), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return rules.ReasonOverloaded
@@ -48,8 +53,8 @@ func reasonOf(err error) string {
 	return rules.ReasonUnreachable
 }
 
-// code returns the primary result code of an engine's error, and 0 for any other error.
-func code(err error) int {
+// resultCode returns the primary result code of a SQLite error, and 0 for any other error.
+func resultCode(err error) int {
 	if e, ok := errors.AsType[*sqlite.Error](err); ok {
 		return e.Code() & 0xff
 	}
@@ -58,50 +63,55 @@ func code(err error) int {
 
 // isBusy reports whether another connection held the lock. Nothing was written.
 func isBusy(err error) bool {
-	c := code(err)
+	c := resultCode(err)
 	return c == sqlite3.SQLITE_BUSY || c == sqlite3.SQLITE_PROTOCOL
 }
 
-// isOutage reports whether the store couldn't be reached or didn't answer, so that the same call can
-// succeed later. Anything else, such as a violated constraint, is an internal error [A7].
+// isOutage reports whether err is a transient failure, so that a retry can succeed. Anything else, such as a
+// constraint violation, is an internal error [A7].
 func isOutage(err error) bool {
-	switch code(err) {
-	case sqlite3.SQLITE_BUSY, sqlite3.SQLITE_PROTOCOL, sqlite3.SQLITE_LOCKED, sqlite3.SQLITE_NOMEM, sqlite3.SQLITE_READONLY,
-		sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_FULL, sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_PERM:
+	switch resultCode(err) {
+	case sqlite3.SQLITE_BUSY, sqlite3.SQLITE_PROTOCOL, sqlite3.SQLITE_LOCKED, sqlite3.SQLITE_NOMEM,
+		sqlite3.SQLITE_READONLY, sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_FULL,
+		sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_PERM:
 		return true
 	}
-	for _, known := range []error{errUncertain, context.Canceled, context.DeadlineExceeded, sql.ErrTxDone, sql.ErrConnDone, sqldriver.ErrBadConn} {
+	for _, known := range []error{
+		errCommitUncertain, context.Canceled, context.DeadlineExceeded,
+		sql.ErrTxDone, sql.ErrConnDone, sqldriver.ErrBadConn,
+	} {
 		if errors.Is(err, known) {
 			return true
 		}
 	}
-	return errors.As(err, new(outage))
+	return errors.As(err, new(outageError))
 }
 
-// answer gives an outage the class of the call that met it.
-func answer(err error, class driver.Class) error {
+// classifyError converts an outage into a driver.Error of the given class. It leaves an error that already has a
+// class unchanged, and wraps any other error as an internal error without a class.
+func classifyError(err error, class driver.Class) error {
 	switch {
 	case err == nil || driver.ClassOf(err) != "":
 		return err
 	case isOutage(err):
 		return &driver.Error{
 			Class: class, Reason: reasonOf(err), Cause: err,
-			Text: "the SQLite store didn't confirm the call: " + explain(err) + "; repeat the same call",
+			Text: "the SQLite store didn't confirm the call: " + describeOutage(err) + "; repeat the same call",
 		}
 	}
 	return fmt.Errorf("sqlitestore: %w", err)
 }
 
-// explain returns what callers may read of an outage.
-func explain(err error) string {
-	var known outage
+// describeOutage returns a description that is safe to show to callers. It omits SQLite's own message.
+func describeOutage(err error) string {
+	var known outageError
 	switch {
 	case errors.As(err, &known):
 		return known.Error()
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return "the caller stopped waiting, or the time limit passed"
 	}
-	switch code(err) {
+	switch resultCode(err) {
 	case sqlite3.SQLITE_BUSY:
 		return errLocked.Error()
 	case sqlite3.SQLITE_FULL:
@@ -115,21 +125,22 @@ func explain(err error) string {
 	case sqlite3.SQLITE_CORRUPT:
 		return "it is damaged"
 	}
-	return fmt.Sprintf("SQLite result code %d", code(err))
+	return fmt.Sprintf("SQLite result code %d", resultCode(err))
 }
 
-// misconfigured gives its class to what prevented a store from opening, unless the same call can succeed
-// later.
-func misconfigured(err error) error {
-	switch code(err) {
-	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM, sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_CORRUPT:
+// classifyOpenError classifies an error that prevented the store from opening: as ErrMisconfigured if an operator
+// has to fix it, and as ErrUnavailable if a retry can succeed.
+func classifyOpenError(err error) error {
+	switch resultCode(err) {
+	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM, sqlite3.SQLITE_CANTOPEN,
+		sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_CORRUPT:
 		return &driver.Error{
 			Class: driver.ErrMisconfigured, Cause: err,
-			Text: "the file can't be used as a store: " + explain(err) + "; check its path, its folder, and the rights of this user",
+			Text: "the file can't be used as a store: " + describeOutage(err) + "; check its path, its folder, and the rights of this user",
 		}
 	}
-	if errors.Is(err, errUnsafe) || errors.Is(err, errNoLog) || errors.Is(err, errNoIdentity) {
+	if errors.Is(err, errUnsafe) || errors.Is(err, errWALMissing) || errors.Is(err, errNoIdentity) {
 		return driver.Errorf(driver.ErrMisconfigured, "%w", err)
 	}
-	return answer(err, driver.ErrUnavailable)
+	return classifyError(err, driver.ErrUnavailable)
 }

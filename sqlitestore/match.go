@@ -10,7 +10,8 @@ import (
 
 var _ driver.Matcher = (*Store)(nil)
 
-// Match implements driver.Matcher.
+// Match implements [driver.Matcher]. It finds approval requests or operations by their intent, for duplicate
+// warnings. If the search stopped at p.Limit rows, end is the time of the last row that it read.
 func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Match, end time.Time, err error) {
 	if err := p.Validate(); err != nil {
 		return nil, end, err
@@ -24,8 +25,8 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 
 func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err error) {
 	match := func(name string, more ...any) error {
-		args := append([]any{list(p.Tenants), list(p.Kinds), list(p.Details)}, more...)
-		return t.each(name, func(r *row) { found = append(found, r.match()) }, args...)
+		args := append([]any{jsonList(p.Tenants), jsonList(p.Kinds), jsonList(p.Details)}, more...)
+		return t.forEach(name, func(r *row) { found = append(found, r.match()) }, args...)
 	}
 	switch {
 	case p.Of == driver.AllRequests && !t.hasRequests():
@@ -38,7 +39,7 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 	if !p.Before.IsZero() {
 		before = p.Before.UnixMicro()
 	}
-	scanFrom := since // the index has the earlier rows
+	scanFrom := since // rows from this time on are scanned; earlier ones are looked up in the request index
 	if p.UseIndex && p.Of == driver.AllRequests {
 		progress, err := t.indexProgress()
 		if err != nil {
@@ -46,14 +47,17 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 		}
 		scanFrom = max(since, progress.indexedUntil)
 	}
-	if err := t.each("skip_"+string(p.Of), func(r *row) { end = r.time() }, scanFrom, before, int64(p.Limit-1)); err != nil {
+	if err := t.forEach("skip_"+string(p.Of), func(r *row) {
+		end = r.time()
+	}, scanFrom, before, int64(p.Limit-1)); err != nil {
 		return nil, end, err
 	}
 	if err := match("match_"+string(p.Of), max(scanFrom, end.UnixMicro()), before); err != nil {
 		return nil, end, err
 	}
-	if end.IsZero() && scanFrom > since { // with an end, the caller continues from there
-		err = match("match_indexed_requests", since, min(scanFrom, before), list(t.actionHashes(p.Tenants, p.Kinds, p.Details)))
+	if end.IsZero() && scanFrom > since { // if the scan hit its limit, the caller continues from end instead
+		err = match("match_indexed_requests",
+			since, min(scanFrom, before), jsonList(t.actionHashes(p.Tenants, p.Kinds, p.Details)))
 	}
 	return found, end, err
 }

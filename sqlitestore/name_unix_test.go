@@ -15,7 +15,7 @@ import (
 )
 
 // However people and editors save the name of a store, it never becomes a second store [A1].
-func TestNamesAsPeopleSaveThem(t *testing.T) {
+func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
 	for range 40 {
@@ -43,8 +43,10 @@ func TestNamesAsPeopleSaveThem(t *testing.T) {
 		var log strings.Builder
 		s := openStore(t, saved, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, hooks{})
 		facts, err := Inspect(t.Context(), saved)
-		if s.identity.StoreID != first.identity.StoreID || !strings.Contains(log.String(), character) || !strings.Contains(fmt.Sprint(facts.Warnings), character) {
-			t.Errorf("the store named %q must open with a warning; it logs %q and warns %q, error = %v", saved, &log, facts.Warnings, err)
+		if s.identity.StoreID != first.identity.StoreID || !strings.Contains(log.String(), character) ||
+			!strings.Contains(fmt.Sprint(facts.Warnings), character) {
+			t.Errorf("the store named %q must open with a warning; it logs %q and warns %q, error = %v",
+				saved, &log, facts.Warnings, err)
 		}
 	}
 }

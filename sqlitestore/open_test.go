@@ -136,7 +136,8 @@ func TestDamagedStores(t *testing.T) { // [A11]
 		if says == "has no store" {
 			continue // Open creates one
 		}
-		if _, err := Open(t.Context(), path, nil); driver.ClassOf(err) != driver.ErrMisconfigured || !strings.Contains(err.Error(), says) {
+		if _, err := Open(t.Context(), path, nil); driver.ClassOf(err) != driver.ErrMisconfigured ||
+			!strings.Contains(err.Error(), says) {
 			t.Errorf("after %q, Open returned %v, want ErrMisconfigured and %q", damage, err, says)
 		}
 		if after := number(t, path, "SELECT count(*) FROM sqlite_schema"); after != before {
@@ -267,7 +268,8 @@ func TestAgreedTimings(t *testing.T) {
 			s.Close()
 		}
 	}
-	if facts, err := first.Check(t.Context()); err != nil || !strings.Contains(strings.Join(facts.Warnings, ""), "restart this one") {
+	if facts, err := first.Check(t.Context()); err != nil ||
+		!strings.Contains(strings.Join(facts.Warnings, ""), "restart this one") {
 		t.Errorf("a running store warns %q, and returns the error %v", facts.Warnings, err)
 	}
 }
@@ -294,7 +296,8 @@ func TestRaisedLifetime(t *testing.T) { // [A4]
 		n.Terms, n.IssuedAt = driver.TermsSigned, now.Add(-c.issued)
 		n.ExpiresAt = n.IssuedAt.Add(c.longest + 1)
 		if _, ok, err := s.Admit(t.Context(), n); ok || err != nil {
-			t.Errorf("a grant issued %v ago for more than %v was admitted, or the error is %v", c.issued, c.longest, err)
+			t.Errorf("a grant issued %v ago for more than %v was admitted, or the error is %v",
+				c.issued, c.longest, err)
 		}
 		n.ExpiresAt = n.IssuedAt.Add(c.longest)
 		if _, ok, err := s.Admit(t.Context(), n); !ok || err != nil {

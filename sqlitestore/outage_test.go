@@ -21,7 +21,7 @@ func TestCase_CF8_FullDisk(t *testing.T) { // [A6]
 	issue(t, s, grants...)
 	// The limit is the engine's, and ends with the connection. It can't be less than the present size.
 	err := s.run(t.Context(), "", func(x *txn) error {
-		return x.each("PRAGMA max_page_count = 1", func(*row) {})
+		return x.forEach("PRAGMA max_page_count = 1", func(*row) {})
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,8 @@ func TestErrorAtTheCommit(t *testing.T) { // [A6]
 		}})
 		issue(t, s, "ticket-1")
 		fail = true
-		if _, ok, err := s.Admit(t.Context(), request(s, "ticket-1")); ok || driver.ReasonOf(err) != string(driver.ErrNotConfirmed) {
+		if _, ok, err := s.Admit(t.Context(), request(s, "ticket-1")); ok ||
+			driver.ReasonOf(err) != string(driver.ErrNotConfirmed) {
 			t.Errorf("Admit returned %v and %v, want ErrNotConfirmed without another reason", ok, err)
 		}
 		if admitted(t, s, "ticket-1") == happened {
@@ -91,7 +92,8 @@ func TestReplacedFile(t *testing.T) { // [A3]
 		_, _, err := s.Admit(t.Context(), request(s, "ticket-1"))
 		_, findErr := s.Find(t.Context(), driver.OperationID{})
 		txErr := s.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error { return nil })
-		if driver.ClassOf(err) != driver.ErrNotConfirmed || driver.ClassOf(findErr) != driver.ErrUnavailable || driver.ClassOf(txErr) != driver.ErrNotConfirmed {
+		if driver.ClassOf(err) != driver.ErrNotConfirmed || driver.ClassOf(findErr) != driver.ErrUnavailable ||
+			driver.ClassOf(txErr) != driver.ErrNotConfirmed {
 			t.Errorf("after the file was %s, the errors are %v, %v, and %v", what, err, findErr, txErr)
 		}
 		wantReason(t, err, rules.ReasonUnreachable)
@@ -113,8 +115,8 @@ func TestReplacedFile(t *testing.T) { // [A3]
 	}
 }
 
-// After an error, the writer has no connection. A backup that replaces the file then must not pass for it, although a file system
-// can give it the number of the deleted file.
+// After an error, the writer has no connection. A backup that replaces the file then must not pass for it,
+// although a file system can give it the number of the deleted file.
 func TestFileReplacedDuringOutage(t *testing.T) { // [A2]
 	path := newPath(t)
 	fail := false
@@ -189,7 +191,8 @@ func TestDeletedLog(t *testing.T) { // [A2, A3]
 			_, _, err = s.Admit(t.Context(), request(s, "ticket-2"))
 			_, findErr := s.Find(t.Context(), driver.OperationID{})
 			txErr := s.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error { return nil })
-			if driver.ClassOf(err) != driver.ErrNotConfirmed || driver.ClassOf(findErr) != driver.ErrUnavailable || driver.ClassOf(txErr) != driver.ErrNotConfirmed {
+			if driver.ClassOf(err) != driver.ErrNotConfirmed || driver.ClassOf(findErr) != driver.ErrUnavailable ||
+				driver.ClassOf(txErr) != driver.ErrNotConfirmed {
 				t.Errorf("without %v, the errors are %v, %v, and %v", deleted, err, findErr, txErr)
 			}
 		}
@@ -197,7 +200,8 @@ func TestDeletedLog(t *testing.T) { // [A2, A3]
 			t.Fatal(err)
 		}
 		if s := openStore(t, path, nil, hooks{}); admitted(t, s, "ticket-1") || !admitted(t, s, "ticket-2") {
-			t.Errorf("after %v was deleted and the process ended, a used grant is unused, or an unused one is used", deleted)
+			t.Errorf("after %v was deleted and the process ended, "+
+				"a used grant is unused, or an unused one is used", deleted)
 		}
 	}
 }
@@ -331,10 +335,10 @@ func TestUnsafeJournalMode(t *testing.T) { // [A11]
 		t.Error("RaiseEpoch succeeded")
 	}
 	fail = false
-	if err := s.writer.held.Close(); err != nil { // SQLite would refuse the change
+	if err := s.writer.inodePin.Close(); err != nil { // SQLite would refuse the change
 		t.Fatal(err)
 	}
-	s.writer.held = nil
+	s.writer.inodePin = nil
 	execute(t, path, "PRAGMA journal_mode = DELETE")
 	if _, _, err := s.Admit(t.Context(), request(s, "ticket-1")); driver.ClassOf(err) != driver.ErrNotConfirmed {
 		t.Errorf("Admit returned %v, want ErrNotConfirmed", err)
@@ -352,7 +356,8 @@ func TestLockedFile(t *testing.T) {
 	issue(t, s, "ticket-1")
 	other := openStore(t, path, nil, hooks{})
 	err := other.run(t.Context(), "", func(*txn) error {
-		if _, _, err := s.Admit(t.Context(), request(s, "ticket-1")); driver.ClassOf(err) != driver.ErrNotConfirmed || !strings.Contains(err.Error(), "write lock") {
+		if _, _, err := s.Admit(t.Context(), request(s, "ticket-1")); driver.ClassOf(err) != driver.ErrNotConfirmed ||
+			!strings.Contains(err.Error(), "write lock") {
 			t.Errorf("Admit returned %v, want ErrNotConfirmed because of the write lock", err)
 		}
 		if _, err := s.Find(t.Context(), driver.OperationID{}); err != nil {
@@ -412,14 +417,16 @@ func TestBusyProcessIsFair(t *testing.T) {
 func TestRequestsDontWaitForever(t *testing.T) {
 	held, free := make(chan struct{}), make(chan struct{})
 	hold := false
-	s := openStore(t, newPath(t), &Options{Timings: timings.Timings{StoreCallTimeout: 50 * time.Millisecond}}, hooks{commit: func(commit func() error) error {
-		if hold {
-			hold = false
-			close(held)
-			<-free
-		}
-		return commit()
-	}})
+	s := openStore(t, newPath(t),
+		&Options{Timings: timings.Timings{StoreCallTimeout: 50 * time.Millisecond}},
+		hooks{commit: func(commit func() error) error {
+			if hold {
+				hold = false
+				close(held)
+				<-free
+			}
+			return commit()
+		}})
 	issue(t, s, "ticket-1", "ticket-2")
 	hold = true
 	first := make(chan error, 1)
@@ -429,7 +436,8 @@ func TestRequestsDontWaitForever(t *testing.T) {
 	}()
 	<-held
 	time.AfterFunc(200*time.Millisecond, func() { close(free) })
-	if _, ok, err := s.Admit(context.Background(), request(s, "ticket-2")); ok || driver.ClassOf(err) != driver.ErrNotConfirmed {
+	if _, ok, err := s.Admit(context.Background(), request(s, "ticket-2")); ok ||
+		driver.ClassOf(err) != driver.ErrNotConfirmed {
 		t.Errorf("Admit returned %v and %v, want ErrNotConfirmed", ok, err)
 	}
 	if err := <-first; err != nil {

@@ -13,18 +13,18 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// realPath returns the one name of a file. Its log and its locks are beside it under that name, so all
-// processes must use the same.
-func realPath(path string) (string, error) {
-	refuse := func(err error) (string, error) {
+// resolvePath returns the absolute path of the store's file, with symbolic links resolved. SQLite derives the
+// names of the -wal and -shm files from the path, so all processes must use the same path.
+func resolvePath(path string) (string, error) {
+	reject := func(err error) (string, error) {
 		return "", driver.Errorf(driver.ErrMisconfigured, "the path %q can't be used: %w", path, err)
 	}
 	if path == "" || path == ":memory:" || strings.HasPrefix(path, "file:") || strings.ContainsRune(path, 0) {
-		return refuse(errors.New("give the plain path of a file; for a store in memory, use memstore"))
+		return reject(errors.New("give the plain path of a file; for a store in memory, use memstore"))
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {
-		return refuse(err)
+		return reject(err)
 	}
 	real, err := filepath.EvalSymlinks(path)
 	if errors.Is(err, fs.ErrNotExist) { // a new file
@@ -37,17 +37,17 @@ func realPath(path string) (string, error) {
 				err = fmt.Errorf("%w; %q has %s", err, name, stray)
 			}
 		}
-		return refuse(err)
+		return reject(err)
 	}
 	if info, err := os.Stat(real); err == nil && !info.Mode().IsRegular() {
-		return refuse(errors.New("it isn't a file"))
+		return reject(errors.New("it isn't a file"))
 	}
 	return real, nil
 }
 
-// misspelled describes a character at an end of the file's name that is probably there by mistake, or returns "".
-// The name is never trimmed, because the real store can have it.
-func misspelled(path string) string {
+// describeNameTypo describes a quote or an invisible character at either end of the file's name, or returns "".
+// Pawl never trims such a character, because the real store's name might contain it.
+func describeNameTypo(path string) string {
 	name := filepath.Base(path)
 	if stray := spelling.Stray(name); stray != "" {
 		return fmt.Sprintf("the file's name %q has %s", name, stray)
@@ -55,43 +55,45 @@ func misspelled(path string) string {
 	return ""
 }
 
-// refuseNew reports an error if a new store at a path would probably be a second one beside the real one [A1].
-func refuseNew(path string) error {
-	if flaw := misspelled(path); flaw != "" {
+// checkNewName returns an error if the file's name looks like a typo. A new store with that name would probably
+// be a second store next to the real one, and each would accept the same keys [A1].
+func checkNewName(path string) error {
+	if flaw := describeNameTypo(path); flaw != "" {
 		return driver.Errorf(driver.ErrMisconfigured, "%s, and no store has this name; remove the character", flaw)
 	}
 	return nil
 }
 
-// nameWarnings returns what is doubtful about the name of a store that exists.
+// nameWarnings returns a warning if the name of an existing store looks like a typo.
 func nameWarnings(path string) []string {
-	if flaw := misspelled(path); flaw != "" {
+	if flaw := describeNameTypo(path); flaw != "" {
 		return []string{flaw + "; check that no program uses a second store under the name without it"}
 	}
 	return nil
 }
 
-// protected reports an error if SQLite's locks and log can't protect a file, or a new file in its folder.
-func protected(path string) error {
-	on := path
+// checkLocation returns an error if SQLite's locking and WAL wouldn't work at path. If the file doesn't exist,
+// it checks the directory.
+func checkLocation(path string) error {
+	existing := path
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		on = filepath.Dir(path)
-		info, err = os.Stat(on)
+		existing = filepath.Dir(path)
+		info, err = os.Stat(existing)
 	}
 	if err != nil {
 		return driver.Errorf(driver.ErrMisconfigured, "the file can't be used: %w", err)
 	}
-	v, err := volumeOf(on)
+	v, err := volumeOf(existing)
 	if err != nil {
 		return err
 	}
-	return v.refuse(path, info)
+	return v.checkSafe(path, info)
 }
 
-// links returns how many names a file has, if the system tells.
-func links(file os.FileInfo) uint64 {
-	// Only Unix has this field, with a type that differs.
+// hardLinkCount returns the number of hard links to a file, or 1 if the operating system doesn't report it.
+func hardLinkCount(file os.FileInfo) uint64 {
+	// Use reflection, because only Unix has this field, and its type varies by platform.
 	if system := reflect.Indirect(reflect.ValueOf(file.Sys())); system.Kind() == reflect.Struct {
 		if n := system.FieldByName("Nlink"); n.IsValid() {
 			return n.Uint()
@@ -100,32 +102,33 @@ func links(file os.FileInfo) uint64 {
 	return 1
 }
 
-// volume is the file system that a store is on.
+// A volume describes the file system that holds the store.
 type volume struct {
-	name     string
-	shared   bool // another host may have it mounted too
-	local    bool // it is known to belong to one host; an unknown one is neither shared nor local
-	volatile bool // it is in memory
-	root     bool // the path itself is where it is mounted
+	name      string
+	shared    bool // another host may also have it mounted
+	local     bool // known to belong to one host; an unrecognized file system is neither shared nor local
+	volatile  bool // held in memory
+	mountRoot bool // the path itself is a mount point
 }
 
-// refuse reports an error if SQLite can't protect a file there [A1]. SQLite keeps the log and the locks of
-// the readers beside the file, under the name by which it was opened.
-func (v volume) refuse(path string, on os.FileInfo) error {
+// checkSafe returns an error if two processes could open the file without sharing its WAL and its locks [A1].
+// SQLite keeps them next to the file, under the name that was used to open it. info describes the file, or its
+// directory if the file doesn't exist yet.
+func (v volume) checkSafe(path string, info os.FileInfo) error {
 	switch {
 	case v.shared:
 		return driver.Errorf(driver.ErrMisconfigured, "%s is on %s, which several hosts can share, and SQLite can't; move the store to a local disk or a named volume of Docker, or use PostgreSQL", path, v.name)
-	case on.IsDir(): // the file is new
+	case info.IsDir(): // the file is new
 		return nil
-	case v.root:
+	case v.mountRoot:
 		return driver.Errorf(driver.ErrMisconfigured, "%s is mounted without its folder, so that each mount has a log of its own; mount the folder", path)
-	case links(on) > 1:
+	case hardLinkCount(info) > 1:
 		return driver.Errorf(driver.ErrMisconfigured, "%s has several names (hard links), and SQLite protects it only under one; remove the others", path)
 	}
 	return nil
 }
 
-// warnings returns what is doubtful about a file system that isn't refused.
+// warnings returns the risks of a file system that checkSafe accepts.
 func (v volume) warnings() []string {
 	switch {
 	case v.volatile:
@@ -136,15 +139,16 @@ func (v volume) warnings() []string {
 	return nil
 }
 
-// sameStat is sameFile on any system.
-func sameStat(path string, file os.FileInfo) bool {
+// sameFileByStat is the portable implementation of sameFile.
+func sameFileByStat(path string, file os.FileInfo) bool {
 	now, err := os.Stat(path)
 	return err == nil && os.SameFile(file, now)
 }
 
-// beside returns the files that SQLite keeps beside the file while a process has it open: the log, which has
-// what isn't in the file yet, and the index of the log, which also has the locks of the processes.
-func (f connector) beside() ([]os.FileInfo, error) {
+// statWALFiles returns the two files that SQLite keeps next to the database while any process has it open. The
+// write-ahead log (-wal) holds the commits that aren't in the database file yet. Its index (-shm) also holds the
+// processes' locks.
+func (f connector) statWALFiles() ([]os.FileInfo, error) {
 	log, err := os.Stat(f.path + "-wal")
 	if err != nil {
 		return nil, err
@@ -153,10 +157,11 @@ func (f connector) beside() ([]os.FileInfo, error) {
 	return []os.FileInfo{log, index}, err
 }
 
-// inPlace reports an error if a path names another file than the connection has open. What is committed to a
-// deleted file is acknowledged and lost [A3].
-func (f connector) inPlace(c *conn) error {
-	if !sameFile(f.path, f.opened) || !sameFile(f.path+"-wal", c.beside[0]) || !sameFile(f.path+"-shm", c.beside[1]) {
+// checkFilesUnmoved returns errMoved if the database, -wal, or -shm path no longer refers to the file that c has
+// open. A commit to a deleted file would be acknowledged and then lost [A3].
+func (f connector) checkFilesUnmoved(c *conn) error {
+	if !sameFile(f.path, f.opened) ||
+		!sameFile(f.path+"-wal", c.walFiles[0]) || !sameFile(f.path+"-shm", c.walFiles[1]) {
 		return errMoved
 	}
 	return nil

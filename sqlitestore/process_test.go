@@ -167,7 +167,8 @@ func TestCase_CA6_KilledAtAnyMoment(t *testing.T) { // [A2, A3]
 			}
 		}
 	}
-	if problems := number(t, path, "SELECT count(*) FROM pragma_integrity_check WHERE integrity_check <> 'ok'"); problems > 0 {
+	if problems := number(t, path,
+		"SELECT count(*) FROM pragma_integrity_check WHERE integrity_check <> 'ok'"); problems > 0 {
 		t.Errorf("the file has %d problems", problems)
 	}
 }
@@ -177,7 +178,9 @@ func TestCase_CA8_KilledAfterTheCommit(t *testing.T) { // [A3, A6]
 	s := openStore(t, path, nil, hooks{})
 	for _, name := range names("ticket-", 10) {
 		issue(t, s, name)
-		if _, err := start(t, task{Name: "die after the commit", Path: path, Names: []string{name}}).rest(); err == nil {
+		if _, err := start(t, task{
+			Name: "die after the commit", Path: path, Names: []string{name},
+		}).rest(); err == nil {
 			t.Fatal("the process wasn't killed")
 		}
 		k, err := s.Find(t.Context(), request(s, name).ID)

@@ -9,13 +9,16 @@ import (
 
 var _ driver.Watcher = (*Store)(nil)
 
-// Progress implements driver.Watcher.
-func (s *Store) Progress(ctx context.Context, ids []driver.OperationID) (map[driver.OperationID]driver.Progress, error) {
+// Progress implements [driver.Watcher]. For each ID, it returns the operation's status, or whether an approval
+// request is pending. It omits IDs that have neither.
+func (s *Store) Progress(
+	ctx context.Context, ids []driver.OperationID,
+) (map[driver.OperationID]driver.Progress, error) {
 	texts := make([]string, len(ids))
 	for i, id := range ids {
 		texts[i] = hex.EncodeToString(id[:])
 	}
-	all := list(texts)
+	all := jsonList(texts)
 	found := make(map[driver.OperationID]driver.Progress, len(ids))
 	waiting := func(r *row) { found[driver.OperationID(r.blob())] = driver.Progress{Waiting: true} }
 	started := func(r *row) {
@@ -24,11 +27,11 @@ func (s *Store) Progress(ctx context.Context, ids []driver.OperationID) (map[dri
 	}
 	err := s.read(ctx, func(t *txn) error {
 		if t.hasRequests() {
-			if err := t.each("progress_requests", waiting, all, micros(t.now), t.epoch.Number); err != nil {
+			if err := t.forEach("progress_requests", waiting, all, micros(t.now), t.epoch.Number); err != nil {
 				return err
 			}
 		}
-		return t.each("progress_operations", started, all)
+		return t.forEach("progress_operations", started, all)
 	})
 	if err != nil {
 		return nil, err

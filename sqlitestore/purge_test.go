@@ -44,10 +44,11 @@ func TestCase_CC8_PurgeUnderLoad(t *testing.T) { // [P4]
 	if err := <-ended; err != nil || deleted != rows {
 		t.Errorf("%d of %d rows were deleted, and the error is %v", deleted, rows, err)
 	}
-	if least := rows / purgeChunk / 4; len(with) < least {
+	if least := rows / purgeBatchSize / 4; len(with) < least {
 		t.Errorf("only %d admissions had their turn during the purge, want %d or more", len(with), least)
 	}
-	t.Logf("p99 of %d admissions: %v without a purge; of %d: %v with one", len(without), p99(without), len(with), p99(with))
+	t.Logf("p99 of %d admissions: %v without a purge; of %d: %v with one",
+		len(without), p99(without), len(with), p99(with))
 }
 
 // admissions admits operations one by one, as long as more says so, and returns how long each took.
@@ -70,9 +71,9 @@ func p99(took []time.Duration) time.Duration {
 }
 
 // A purge joins the transactions of others, and deletes more rows than they insert. Without others, it has its own.
-func TestPurgeKeepsPace(t *testing.T) { // [P4]
+func TestPurgeDeletesFasterThanOthersInsert(t *testing.T) { // [P4]
 	path := newPath(t)
-	s := openStore(t, path, nil, hooks{rest: time.Hour}) // it waits for the others
+	s := openStore(t, path, nil, hooks{purgeDelay: time.Hour}) // it waits for the others
 	dueOperations(t, path, 200)
 	grants := names("ticket-", 20)
 	issue(t, s, grants...)
@@ -83,20 +84,21 @@ func TestPurgeKeepsPace(t *testing.T) { // [P4]
 	}
 	waiting(s, len(grants))
 	all.Go(func() {
-		r, err := s.purge(context.Background(), 1000)
+		r, err := s.purgeBatch(context.Background(), 1000)
 		if r.Operations <= len(grants)/2 || r.Operations > len(grants) || !r.More || err != nil {
 			t.Errorf("beside %d calls, a purge returned %+v and %v", len(grants), r, err)
 		}
 	})
 	for joined := false; !joined; time.Sleep(time.Millisecond) {
 		s.writer.mu.Lock()
-		joined = len(s.writer.joining) > 0
+		joined = len(s.writer.piggybacked) > 0
 		s.writer.mu.Unlock()
 	}
 	release()
 	all.Wait()
-	if r, err := openStore(t, path, nil, hooks{}).purge(t.Context(), 1000); r.Operations != purgeChunk || err != nil {
-		t.Errorf("alone, a purge returned %+v and %v, want %d operations", r, err, purgeChunk)
+	if r, err := openStore(t, path, nil, hooks{}).purgeBatch(t.Context(), 1000); r.Operations != purgeBatchSize ||
+		err != nil {
+		t.Errorf("alone, a purge returned %+v and %v, want %d operations", r, err, purgeBatchSize)
 	}
 }
 
@@ -111,7 +113,7 @@ func dueOperations(t *testing.T, path string, n int) {
 
 // After a step back of the host's clock, the store's time is at most a second behind the last operation, and not at all
 // behind a purge.
-func TestKeptTime(t *testing.T) { // [P1]
+func TestSavedTimeBoundsABackwardClockStep(t *testing.T) { // [P1]
 	path := newPath(t)
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := openStore(t, path, nil, hooks{clock: func() time.Time { return now }})
@@ -156,7 +158,9 @@ func TestCase_CC12_ClockStepsBack(t *testing.T) { // [P1]
 	if _, ok, err := s.Admit(t.Context(), n); !ok || err != nil {
 		t.Fatalf("Admit returned %v and %v", ok, err)
 	}
-	if ok, err := s.Report(t.Context(), driver.Report{ID: n.ID, Fence: 1, OwnedSince: now, Status: driver.Succeeded}); !ok || err != nil {
+	if ok, err := s.Report(t.Context(), driver.Report{
+		ID: n.ID, Fence: 1, OwnedSince: now, Status: driver.Succeeded,
+	}); !ok || err != nil {
 		t.Fatalf("Report returned %v and %v", ok, err)
 	}
 	now = now.Add(s.Identity().Timings.RetainOperations + time.Second)

@@ -10,21 +10,23 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file maintains pawl_request_index. Older versions write requests without updating it, so no write of a request can be relied
-// on to do so. Instead, the index catches up in the order of asked_at, and records how far it has got. A query uses the index up to
-// that point, and scans the requests after it. This misses nothing, because a request always gets the store's present time, which
-// never goes back within an epoch [Q13].
+// This file maintains pawl_request_index, a table that serves as an index of the approval requests.
+//
+// Older versions write requests without updating that table, so it can't rely on being updated with each write.
+// Instead, it catches up in the order of asked_at, and records its progress. A query uses the index up to that
+// point, and scans the newer requests. This misses nothing, because a request's asked_at is the store's current
+// time, which never goes back within an epoch [Q13].
 
-// indexChunk is how many requests one transaction indexes or checks, while admissions wait for it.
-const indexChunk int64 = 256
+// indexBatchSize limits the requests that one transaction indexes or checks, because it blocks admissions.
+const indexBatchSize int64 = 256
 
 // indexProgress is the row of pawl_request_index_progress. Its times are in microseconds.
 type indexProgress struct {
-	exists       bool // the file has the tables
-	indexedUntil int64
+	exists       bool  // the file has the index's tables
+	indexedUntil int64 // with indexedID, the position up to which all requests are indexed
 	indexedID    []byte
-	failedFrom   int64
-	sweptID      []byte
+	failedFrom   int64  // no request whose notification is due earlier has a failed notification
+	sweptID      []byte // the cursor of sweepIndex
 }
 
 func noProgress() indexProgress {
@@ -33,17 +35,18 @@ func noProgress() indexProgress {
 
 func (p indexProgress) started() bool { return p.indexedUntil != math.MinInt64 }
 
-// indexProgress returns how far the index has caught up. Without its tables, or in a new epoch, it covers nothing.
+// indexProgress returns how far the index has caught up. If its tables are missing, or the epoch has changed
+// since it was updated, it covers nothing.
 func (t *txn) indexProgress() (p indexProgress, err error) {
 	p = noProgress()
 	if !t.hasRequests() {
 		return p, nil
 	}
-	p.exists, err = t.has(t.ctx, requestIndex())
+	p.exists, err = t.hasTables(t.ctx, requestIndexCapability())
 	if err != nil || !p.exists {
 		return p, err
 	}
-	err = t.each("find_index_progress", func(r *row) {
+	err = t.forEach("find_index_progress", func(r *row) {
 		p.indexedUntil = r.int()
 		p.indexedID = r.blob()
 		p.failedFrom = r.int()
@@ -52,12 +55,12 @@ func (t *txn) indexProgress() (p indexProgress, err error) {
 	return p, err
 }
 
-func (t *txn) saveProgress(p indexProgress) error {
+func (t *txn) saveIndexProgress(p indexProgress) error {
 	_, err := t.write("put_index_progress", t.epoch.Number, p.indexedUntil, p.indexedID, p.failedFrom, p.sweptID)
 	return err
 }
 
-// The fields of a request that the index has. The hashes in existing files depend on these strings.
+// The indexed fields of a request. These strings are hashed into existing files, so they must not change.
 const (
 	byPrincipal = "principal"
 	byTenant    = "tenant"
@@ -65,7 +68,7 @@ const (
 	byDetails   = "details"
 )
 
-// indexHash returns the hash of a field's value. It is keyed, so that nobody can choose values that collide.
+// indexHash returns the hash of a field's value. It is keyed, so that an attacker can't choose values that collide.
 func (t *txn) indexHash(field, value string) int64 {
 	sum := rules.KeyedHash(t.identity.Secret, "request index "+field, value)
 	return int64(binary.BigEndian.Uint64(sum[:]))
@@ -85,8 +88,8 @@ func (t *txn) actionHashes(tenants, kinds, details []string) []int64 {
 	return hashes
 }
 
-// catchUp indexes the next requests, and reports whether more remain.
-func (t *txn) catchUp() (more bool, _ error) {
+// advanceIndex indexes the next batch of requests, and reports whether more remain.
+func (t *txn) advanceIndex() (more bool, _ error) {
 	p, err := t.indexProgress()
 	if err != nil || !p.exists {
 		return false, err
@@ -95,16 +98,16 @@ func (t *txn) catchUp() (more bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	moreNotices, err := t.skipUnfailedNotices(&p)
+	moreNotices, err := t.advanceFailedFrom(&p)
 	if err != nil {
 		return false, err
 	}
-	return moreRequests || moreNotices, t.saveProgress(p)
+	return moreRequests || moreNotices, t.saveIndexProgress(p)
 }
 
 func (t *txn) indexRequests(p *indexProgress) (more bool, _ error) {
 	var rows [][]any
-	err := t.each("find_unindexed", func(r *row) {
+	err := t.forEach("find_unindexed", func(r *row) {
 		p.indexedUntil, p.indexedID = r.int(), r.blob()
 		principal, tenant, kind, details := r.text(), r.text(), r.text(), r.text()
 		rows = append(rows, []any{
@@ -112,7 +115,7 @@ func (t *txn) indexRequests(p *indexProgress) (more bool, _ error) {
 			t.indexHash(byPrincipal, principal), t.indexHash(byTenant, tenant), t.indexHash(byKind, kind),
 			t.actionHashes([]string{tenant}, []string{kind}, []string{details})[0],
 		})
-	}, p.indexedUntil, p.indexedID, micros(t.now), indexChunk)
+	}, p.indexedUntil, p.indexedID, micros(t.now), indexBatchSize)
 	if err != nil {
 		return false, err
 	}
@@ -121,32 +124,35 @@ func (t *txn) indexRequests(p *indexProgress) (more bool, _ error) {
 			return false, err
 		}
 	}
-	return int64(len(rows)) == indexChunk, nil
+	return int64(len(rows)) == indexBatchSize, nil
 }
 
-// skipUnfailedNotices advances failedFrom up to the first failed notice. Without a sender, every request keeps its notice, and a
-// list of the failed ones would read them all. A notice that fails later is due again after the present time.
-func (t *txn) skipUnfailedNotices(p *indexProgress) (more bool, _ error) {
+// advanceFailedFrom advances p.failedFrom up to the first failed notification. If no sender is running, every
+// request has a pending notification, and listing the failed ones would have to read them all. Skipping is safe,
+// because a notification that fails later gets a due time in the future.
+func (t *txn) advanceFailedFrom(p *indexProgress) (more bool, _ error) {
 	before, read, failed := p.failedFrom, int64(0), false
-	err := t.each("next_request_notices", func(r *row) {
+	err := t.forEach("next_request_notices", func(r *row) {
 		if !failed {
 			read++
 			p.failedFrom, failed = r.int(), r.int() != 0
 		}
-	}, before, micros(t.now), indexChunk)
-	return read == indexChunk && p.failedFrom > before, err
+	}, before, micros(t.now), indexBatchSize)
+	return read == indexBatchSize && p.failedFrom > before, err
 }
 
-// catchUpSometimes indexes the newest requests after about one in 64 writes, so that the scans stay short even if no gate purges.
-func (t *txn) catchUpSometimes(written driver.OperationID) error {
+// maybeAdvanceIndex advances the index after about one in 64 writes, chosen by the request's ID. That keeps scans
+// short even if no instance runs the purge.
+func (t *txn) maybeAdvanceIndex(written driver.OperationID) error {
 	if written[0]%64 != 0 {
 		return nil
 	}
-	_, err := t.catchUp()
+	_, err := t.advanceIndex()
 	return err
 }
 
-// sweepIndex checks the next IDs in the index, and deletes the rows of requests that an older version has purged or erased.
+// sweepIndex checks the next batch of IDs in the index, and deletes the rows of requests that an older version
+// has purged or erased.
 func (t *txn) sweepIndex() error {
 	p, err := t.indexProgress()
 	if err != nil || !p.exists {
@@ -154,13 +160,13 @@ func (t *txn) sweepIndex() error {
 	}
 	var gone [][]byte
 	var read int64
-	err = t.each("next_index_ids", func(r *row) {
+	err = t.forEach("next_index_ids", func(r *row) {
 		read++
 		p.sweptID = r.blob()
 		if r.int() == 0 {
 			gone = append(gone, p.sweptID)
 		}
-	}, p.sweptID, indexChunk)
+	}, p.sweptID, indexBatchSize)
 	if err != nil {
 		return err
 	}
@@ -169,36 +175,38 @@ func (t *txn) sweepIndex() error {
 			return err
 		}
 	}
-	if read < indexChunk { // start over
+	if read < indexBatchSize { // start over
 		p.sweptID = []byte{}
 	}
-	return t.saveProgress(p)
+	return t.saveIndexProgress(p)
 }
 
 // removeFromIndex deletes the rows of a request, if the file has the index.
 func (t *txn) removeFromIndex(id driver.OperationID) error {
-	if has, err := t.has(t.ctx, requestIndex()); err != nil || !has {
+	if has, err := t.hasTables(t.ctx, requestIndexCapability()); err != nil || !has {
 		return err
 	}
 	_, err := t.write("delete_index_rows", id[:])
 	return err
 }
 
-// updateIndex lets the index catch up completely. It pauses between its transactions, so that other processes get the write lock.
+// updateIndex indexes all remaining requests, and then sweeps one batch. It sleeps between transactions, so that
+// other processes can take the write lock.
 func (s *Store) updateIndex(ctx context.Context) error {
 	for {
-		more, err := write(ctx, s, driver.ErrUnavailable, (*txn).catchUp)
+		more, err := write(ctx, s, driver.ErrUnavailable, (*txn).advanceIndex)
 		if err != nil {
 			return err
 		}
 		if !more {
 			return s.run(ctx, driver.ErrUnavailable, (*txn).sweepIndex)
 		}
-		wait.Sleep(ctx, purgeRest) // if ctx ends, the next write fails
+		wait.Sleep(ctx, purgeDelay) // if ctx ends, the next write fails
 	}
 }
 
-// rebuildIndex is updateIndex for a migration. It starts over if an earlier request is missing, as after an import with SQL.
+// rebuildIndex is updateIndex for a migration. It starts over if the index lacks a request that it should cover,
+// for example after an import with SQL.
 func (s *Store) rebuildIndex(ctx context.Context) error {
 	hasRequests, incomplete := false, false
 	err := s.read(ctx, func(t *txn) error {
@@ -207,13 +215,15 @@ func (s *Store) rebuildIndex(ctx context.Context) error {
 		if err != nil || !p.started() {
 			return err
 		}
-		return t.each("find_index_gap", func(*row) { incomplete = true }, p.indexedUntil)
+		return t.forEach("find_index_gap", func(*row) { incomplete = true }, p.indexedUntil)
 	})
 	if err != nil || !hasRequests {
 		return err
 	}
 	if incomplete {
-		if err := s.run(ctx, driver.ErrUnavailable, func(t *txn) error { return t.saveProgress(noProgress()) }); err != nil {
+		if err := s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
+			return t.saveIndexProgress(noProgress())
+		}); err != nil {
 			return err
 		}
 	}

@@ -119,11 +119,11 @@ func TestSlowListsLeaveConnectionsForActions(t *testing.T) {
 			})
 		}()
 	}
-	for range listConnections {
+	for range maxListConnections {
 		<-reading
 	}
 	abandon()
-	for range poolSize - listConnections {
+	for range poolSize - maxListConnections {
 		if err := <-ended; err == nil {
 			t.Error("a list got a connection beyond the limit")
 		}
@@ -131,7 +131,7 @@ func TestSlowListsLeaveConnectionsForActions(t *testing.T) {
 	_, err := s.Find(t.Context(), driver.OperationID{})
 	close(finish)
 	must(t, err)
-	for range listConnections {
+	for range maxListConnections {
 		<-ended
 	}
 }

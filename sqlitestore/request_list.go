@@ -9,14 +9,14 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Requests implements driver.Approver.
+// Requests implements [driver.Approver]. It returns a page of approval requests, newest first.
 func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driver.Page[driver.Known], err error) {
-	at, id, err := after(f.Cursor)
+	at, id, err := parseCursor(f.Cursor)
 	if err != nil {
 		return page, err
 	}
 	read := s.readList
-	if f.Stage == driver.StageApproved { // these actions wait to be started [Q9]
+	if f.Stage == driver.StageApproved { // approved actions start from this list, so don't queue it [Q9]
 		read = s.read
 	}
 	err = read(ctx, func(t *txn) error {
@@ -24,7 +24,7 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driv
 		if err != nil {
 			return err
 		}
-		page.Items, err = t.knownAt(found)
+		page.Items, err = t.findKnownAt(found)
 		return err
 	})
 	return driver.PageOf(page.Items, f.Limit, func(k driver.Known) driver.Position {
@@ -32,11 +32,14 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driv
 	}), err
 }
 
-// listRequests returns the positions of a page's requests and of the one after it. The page starts after the time at and the ID id.
+// listRequests returns the positions of the page that follows the cursor (at, id), plus one more if there is a
+// next page. If it can use the request index, it scans only the requests that aren't indexed yet.
 func (t *txn) listRequests(f driver.RequestFilter, at int64, id []byte) ([]driver.Position, error) {
 	limit := driver.PageSize(f.Limit) + 1
 	page := func(name string, at int64, id []byte, more ...any) ([]driver.Position, error) {
-		return t.positions(name, append([]any{at, id, list(f.Kinds), list(f.Tenants), list(f.Principals), int64(limit)}, more...)...)
+		return t.queryPositions(name, append([]any{
+			at, id, jsonList(f.Kinds), jsonList(f.Tenants), jsonList(f.Principals), int64(limit),
+		}, more...)...)
 	}
 	if f.Stage != 0 {
 		return page("list_open_requests", at, id, int64(f.Stage), micros(t.now), t.epoch.Number)
@@ -67,7 +70,8 @@ func (t *txn) listRequests(f driver.RequestFilter, at int64, id []byte) ([]drive
 	return found[:min(len(found), limit)], nil
 }
 
-// indexedField returns the field by which the index finds a filter's requests, and its values. The field is empty for all requests.
+// indexedField returns the field to look up in the index for a filter, and the filter's values for it. field is
+// empty if the filter restricts none of the indexed fields.
 func indexedField(f driver.RequestFilter) (field string, values []string) {
 	switch {
 	case f.Principals != nil:
@@ -80,19 +84,21 @@ func indexedField(f driver.RequestFilter) (field string, values []string) {
 	return "", nil
 }
 
-// positions runs a statement that returns a time and an ID for each of some requests.
-func (t *txn) positions(name string, args ...any) (found []driver.Position, err error) {
+// queryPositions runs a query that returns the time and ID of requests.
+func (t *txn) queryPositions(name string, args ...any) (found []driver.Position, err error) {
 	if !t.hasRequests() {
 		return nil, nil
 	}
-	err = t.each(name, func(r *row) { found = append(found, driver.Position{At: r.time(), ID: driver.OperationID(r.blob())}) }, args...)
+	err = t.forEach(name, func(r *row) {
+		found = append(found, driver.Position{At: r.time(), ID: driver.OperationID(r.blob())})
+	}, args...)
 	return found, err
 }
 
-// knownAt returns what is known under the ID of each position.
-func (t *txn) knownAt(positions []driver.Position) (found []driver.Known, _ error) {
+// findKnownAt calls findKnown for the ID of each position.
+func (t *txn) findKnownAt(positions []driver.Position) (found []driver.Known, _ error) {
 	for _, p := range positions {
-		k, err := t.known(p.ID)
+		k, err := t.findKnown(p.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +107,8 @@ func (t *txn) knownAt(positions []driver.Position) (found []driver.Known, _ erro
 	return found, nil
 }
 
-// RequestNotices implements driver.Approver.
+// RequestNotices implements [driver.Approver]. It returns up to limit approval requests whose notification is
+// due. If failed is true, it instead returns those whose notification failed, whether or not a retry is due.
 func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) (found []driver.Known, err error) {
 	read := s.read
 	if failed {
@@ -116,11 +123,11 @@ func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) (fou
 			}
 			from, until = progress.failedFrom, math.MaxInt64
 		}
-		positions, err := t.positions("list_request_notices", until, failed, int64(limit), from)
+		positions, err := t.queryPositions("list_request_notices", until, failed, int64(limit), from)
 		if err != nil {
 			return err
 		}
-		found, err = t.knownAt(positions)
+		found, err = t.findKnownAt(positions)
 		return err
 	})
 	return found, err

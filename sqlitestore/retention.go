@@ -10,17 +10,20 @@ import (
 
 var _ driver.Retainer = (*Store)(nil)
 
-// RetainKeys implements driver.Retainer. If the store is older than retentions by kind, run [Migrate] first.
+// RetainKeys implements [driver.Retainer]. It sets how long a kind's operations with idempotency keys are kept.
+// A retention of zero restores the default. If the store predates this feature, run [Migrate] first.
 func (s *Store) RetainKeys(ctx context.Context, kind string, retention time.Duration) error {
 	return s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
-		if err := t.need(retentions()); err != nil {
+		if err := t.requireCapability(retentionsCapability()); err != nil {
 			return err
 		}
 		before, err := t.retentionsByKind()
 		if err != nil || before[kind] == retention {
 			return err
 		}
-		if err := t.record(rules.RetentionEntry(ctx, kind, before[kind], retention), s.writer.log); err != nil {
+		if err := t.writeAuditEntry(
+			rules.RetentionEntry(ctx, kind, before[kind], retention), s.writer.log,
+		); err != nil {
 			return err
 		}
 		if retention == 0 {
@@ -32,7 +35,7 @@ func (s *Store) RetainKeys(ctx context.Context, kind string, retention time.Dura
 	})
 }
 
-// KeyRetentions implements driver.Retainer.
+// KeyRetentions implements [driver.Retainer]. It returns the retention periods that RetainKeys has set, by kind.
 func (s *Store) KeyRetentions(ctx context.Context) (byKind map[string]time.Duration, err error) {
 	err = s.read(ctx, func(t *txn) error {
 		byKind, err = t.retentionsByKind()
@@ -42,7 +45,7 @@ func (s *Store) KeyRetentions(ctx context.Context) (byKind map[string]time.Durat
 }
 
 func (t *txn) retentionsByKind() (map[string]time.Duration, error) {
-	all, err := t.retentions()
+	all, err := t.listRetentions()
 	byKind := map[string]time.Duration{}
 	for _, r := range all {
 		byKind[r.kind] = r.length
@@ -50,55 +53,61 @@ func (t *txn) retentionsByKind() (map[string]time.Duration, error) {
 	return byKind, err
 }
 
-// retention is the retention of one kind.
+// A retention is one kind's own retention period, and the purge's progress for that kind.
 type retention struct {
 	kind    string
 	length  time.Duration
-	sweptTo int64 // in microseconds; the purge is done with the operations that were settled until then
+	sweptTo int64 // the purge has processed all operations settled up to this time, in microseconds
 }
 
-func (t *txn) retentions() (all []retention, err error) {
-	if has, err := t.has(t.ctx, retentions()); !has {
+func (t *txn) listRetentions() (all []retention, err error) {
+	if has, err := t.hasTables(t.ctx, retentionsCapability()); !has {
 		return nil, err
 	}
-	err = t.each("list_retentions", func(r *row) {
-		all = append(all, retention{kind: r.text(), length: time.Duration(r.int()) * time.Microsecond, sweptTo: r.int()})
+	err = t.forEach("list_retentions", func(r *row) {
+		all = append(all, retention{
+			kind:    r.text(),
+			length:  time.Duration(r.int()) * time.Microsecond,
+			sweptTo: r.int(),
+		})
 	})
 	return all, err
 }
 
-// sweepFactor is how many operations a sweep reads for each one that it may delete. Most can be of other kinds.
+// sweepFactor is how many operations a sweep scans for each one that it may delete, because most operations
+// can belong to other kinds.
 const sweepFactor = 32
 
-// dueKeys returns operations that are past their kind's retention. The caller must delete the first limit of them.
-// unread says that the search isn't finished.
-func (t *txn) dueKeys(limit int) (rows []due, unread bool, err error) {
-	all, err := t.retentions()
+// findDueKeys returns operations that are past their kind's own retention period. The caller must delete the
+// first limit rows, because the sweep's cursor has moved past them. unfinished is true if more remain to scan.
+func (t *txn) findDueKeys(limit int) (rows []dueRow, unfinished bool, err error) {
+	all, err := t.listRetentions()
 	if err != nil {
 		return nil, false, err
 	}
 	for _, r := range all {
-		found, more, err := t.sweep(r, max(0, limit-len(rows)))
+		found, more, err := t.sweepKind(r, max(0, limit-len(rows)))
 		if err != nil {
 			return nil, false, err
 		}
-		rows, unread = append(rows, found...), unread || more
+		rows, unfinished = append(rows, found...), unfinished || more
 	}
-	return rows, unread, nil
+	return rows, unfinished, nil
 }
 
-// sweep is dueKeys for one kind. No index has the kind, so sweep reads all operations in the order of their settlement, and
-// remembers its place. It waits at an operation whose call window is still open.
-func (t *txn) sweep(r retention, limit int) (rows []due, unread bool, err error) {
+// sweepKind is findDueKeys for one kind. No index includes the kind, so it scans all operations in settlement
+// order, and saves its cursor. The cursor doesn't pass an operation whose call window is still open.
+func (t *txn) sweepKind(r retention, limit int) (rows []dueRow, unfinished bool, err error) {
 	end := t.now.Add(-r.length).UnixMicro()
-	from := min(r.sweptTo, end) // the retention can have grown, or the clock was set back
-	err = t.each("next_swept", func(next *row) { end, unread = next.int(), true }, from, end, int64(sweepFactor*(limit+1)))
+	from := min(r.sweptTo, end) // the retention may have been extended, or the clock set back
+	err = t.forEach("next_swept", func(next *row) { end, unfinished = next.int(), true },
+		from, end, int64(sweepFactor*(limit+1)))
 	if err != nil {
 		return nil, false, err
 	}
 	stopped := false
-	err = t.each("find_keys", func(found *row) {
-		key, settled := due{row: found.int(), since: found.time()}, found.int()
+	err = t.forEach("find_keys", func(found *row) {
+		key, settled := dueRow{row: found.int(), since: found.time()}, found.int()
 		if stopped {
 			return
 		}
@@ -106,7 +115,7 @@ func (t *txn) sweep(r retention, limit int) (rows []due, unread bool, err error)
 			rows = append(rows, key)
 		}
 		if key.since.After(t.now) || len(rows) > limit {
-			stopped, end, unread = true, settled-1, false
+			stopped, end, unfinished = true, settled-1, false
 		}
 	}, from, end, r.kind, r.length.Microseconds(), t.identity.Timings.PurgeMargin.Microseconds(), int64(limit)+1)
 	if err != nil || limit == 0 {
@@ -115,5 +124,5 @@ func (t *txn) sweep(r retention, limit int) (rows []due, unread bool, err error)
 	if end != r.sweptTo {
 		_, err = t.write("update_swept", r.kind, end)
 	}
-	return rows, unread, err
+	return rows, unfinished, err
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// TestSweepKeepsItsPlace: the search for a kind's keys reads old operations once, and not again after a restart [P4].
-func TestSweepKeepsItsPlace(t *testing.T) {
+// The search for a kind's keys reads old operations once, and not again after a restart [P4].
+func TestSweepResumesFromItsCursor(t *testing.T) {
 	path := newPath(t)
 	s := openStore(t, path, nil, hooks{})
 	old := time.Now().Add(-48 * time.Hour).UnixMicro()
@@ -31,7 +31,8 @@ FROM numbers`, old))
 	}
 
 	execute(t, path, "DROP TABLE pawl_retentions")
-	wantMisconfigured(t, "pawl_retentions is missing; run pawl migrate", s.RetainKeys(t.Context(), "mail.send", time.Hour))
+	wantMisconfigured(t, "pawl_retentions is missing; run pawl migrate",
+		s.RetainKeys(t.Context(), "mail.send", time.Hour))
 	if _, err := s.Purge(t.Context(), 1000); err != nil {
 		t.Errorf("without the table, the purge returned the error %v", err)
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// row is a row of a result. Each method returns the next column. The tables are STRICT, so that a column
-// has its type.
-type row struct{ left []sqldriver.Value }
+// A row decodes one result row. Each method consumes the next column, or the next several columns, and returns
+// the zero value for NULL. The tables are STRICT, so a column always has its declared type.
+type row struct{ remaining []sqldriver.Value }
 
 func (r *row) value() sqldriver.Value {
-	v := r.left[0]
-	r.left = r.left[1:]
+	v := r.remaining[0]
+	r.remaining = r.remaining[1:]
 	return v
 }
 
@@ -45,6 +45,7 @@ func (r *row) time() time.Time {
 	return time.Time{}
 }
 
+// micros converts a time to its stored form: microseconds since 1970, or NULL for the zero time.
 func micros(t time.Time) any {
 	if t.IsZero() {
 		return nil
@@ -52,7 +53,7 @@ func micros(t time.Time) any {
 	return t.UnixMicro()
 }
 
-// blob makes NULL of a nil slice only.
+// blob converts b to a statement argument. A nil slice becomes NULL, but an empty slice doesn't.
 func blob(b []byte) any {
 	if b == nil {
 		return nil
@@ -60,12 +61,12 @@ func blob(b []byte) any {
 	return b
 }
 
-// list returns a filter's field as JSON, and NULL if it selects all.
-func list[T any](values []T) any {
+// jsonList encodes values as a JSON array for json_each. A nil slice becomes NULL, which filters treat as "all".
+func jsonList[T any](values []T) any {
 	if values == nil {
 		return nil
 	}
-	each := make([]any, len(values)) // otherwise, statuses would become a text of bytes
+	each := make([]any, len(values)) // JSON would encode a slice of a byte type, such as statuses, as base64
 	for i, v := range values {
 		each[i] = v
 	}
@@ -73,17 +74,18 @@ func list[T any](values []T) any {
 	return string(text)
 }
 
-// fixed returns the columns of an operation that never change, in the order of the table.
-func fixed(o driver.Operation) []any {
+// immutableColumns returns the columns of an operation that only an erasure changes, in table order.
+func immutableColumns(o driver.Operation) []any {
 	return []any{
 		o.ID[:], o.Use.Issuer, o.Use.Namespace, o.Use.Name, o.Intent.Kind, o.Intent.Details,
-		o.Caller.IdentityProvider, o.Caller.Tenant, o.Caller.Principal, strings.Join(o.Caller.Scopes, "\n"), o.Caller.Generation,
+		o.Caller.IdentityProvider, o.Caller.Tenant, o.Caller.Principal,
+		strings.Join(o.Caller.Scopes, "\n"), o.Caller.Generation,
 		micros(o.CreatedAt), micros(o.GrantExpiry), micros(o.CallBy),
 	}
 }
 
-// mutable returns the other columns of an operation, in the order of the table.
-func mutable(o driver.Operation) []any {
+// mutableColumns returns the remaining columns of an operation, in table order.
+func mutableColumns(o driver.Operation) []any {
 	return []any{
 		int64(o.Status), blob(o.Result), o.Reason, micros(o.SettledAt), o.SettledBy,
 		int64(o.Fence), micros(o.OwnedSince), micros(o.LeaseUntil), micros(o.RecoverAt),
@@ -103,7 +105,8 @@ func (r *row) operation() driver.Operation {
 	}
 	o.Caller.Generation = r.text()
 	o.CreatedAt, o.GrantExpiry, o.CallBy = r.time(), r.time(), r.time()
-	o.Status, o.Result, o.Reason, o.SettledAt, o.SettledBy = driver.Status(r.int()), r.blob(), r.text(), r.time(), r.text()
+	o.Status, o.Result, o.Reason, o.SettledAt, o.SettledBy = driver.Status(r.int()), r.blob(), r.text(),
+		r.time(), r.text()
 	o.Fence, o.OwnedSince, o.LeaseUntil, o.RecoverAt = uint64(r.int()), r.time(), r.time(), r.time()
 	o.Takeovers, o.Standing, o.Permitted = int(r.int()), int(r.int()), uint64(r.int())
 	o.Marks, o.Entries, o.Erased = driver.Marks(r.int()), int(r.int()), r.blob()
@@ -115,7 +118,7 @@ func entryColumns(id driver.OperationID, e driver.Entry) []any {
 }
 
 func (r *row) entry() driver.Entry {
-	r.value() // the operation's ID
+	r.value() // skip the operation's ID
 	return driver.Entry{
 		Number: int(r.int()), At: r.time(), Type: r.text(), Fence: uint64(r.int()),
 		Source: r.text(), Outcome: r.text(), Effect: r.text(), Reason: r.text(),

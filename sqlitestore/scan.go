@@ -6,21 +6,27 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Scan implements driver.Scanner.
+// Scan implements [driver.Scanner]. It returns summaries of operations or grants, newest first.
 func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief, err error) {
 	if _, err := scan.Start(); err != nil {
 		return nil, err
 	}
-	at, id, _ := after(scan.Cursor)
+	at, id, _ := parseCursor(scan.Cursor)
 	err = s.readList(ctx, func(t *txn) error {
-		return t.each("scan_"+string(scan.Of), func(r *row) {
+		return t.forEach("scan_"+string(scan.Of), func(r *row) {
 			rows = append(rows, driver.Brief{
-				Position: driver.Position{At: r.time(), ID: driver.OperationID(r.blob())}, Issuer: r.text(), Name: r.text(),
-				Intent: driver.Intent{Kind: r.text(), Details: r.text()},
-				Caller: driver.Caller{IdentityProvider: r.text(), Tenant: r.text(), Principal: r.text()},
-				Used:   r.int() == 1, Status: driver.Status(r.int()), Marks: driver.Marks(r.int()), RecoverAt: r.time(),
+				Position:  driver.Position{At: r.time(), ID: driver.OperationID(r.blob())},
+				Issuer:    r.text(),
+				Name:      r.text(),
+				Intent:    driver.Intent{Kind: r.text(), Details: r.text()},
+				Caller:    driver.Caller{IdentityProvider: r.text(), Tenant: r.text(), Principal: r.text()},
+				Used:      r.int() == 1,
+				Status:    driver.Status(r.int()),
+				Marks:     driver.Marks(r.int()),
+				RecoverAt: r.time(),
 			})
-		}, at, id, list(scan.Kinds), list(scan.Tenants), list(scan.Issuers), int64(scan.Limit), int64(driver.BriefDetails))
+		}, at, id, jsonList(scan.Kinds), jsonList(scan.Tenants), jsonList(scan.Issuers),
+			int64(scan.Limit), int64(driver.BriefDetails))
 	})
 	return rows, err
 }

@@ -1,5 +1,5 @@
--- The names have the prefix pawl_, because a program's own tables can be in the same file. Text is
--- compared byte by byte [A5]. Times are microseconds since 1970 on the store's clock; NULL is the zero time.
+-- All names start with pawl_, because the application's own tables can share the file. Text is compared byte by
+-- byte [A5]. Times are microseconds since 1970 on the store's clock, and NULL is the zero time.
 
 CREATE TABLE pawl_meta (
     one         INTEGER PRIMARY KEY CHECK (one = 1),
@@ -13,8 +13,8 @@ CREATE TABLE pawl_meta (
     timings     TEXT    NOT NULL  -- what all instances agreed on, as JSON
 ) STRICT;
 
--- A row is the record of one action, or of a revoked grant. The primary key is the only unique rule, so
--- that a second use has nothing else to violate [A2, A7]. The columns up to call_by never change, except
+-- A row records one action, or one revoked grant. The primary key is the only unique constraint, so a
+-- second use can't violate any other [A2, A7]. The columns up to call_by never change, except
 -- that an erasure empties some.
 CREATE TABLE pawl_operations (
     id                BLOB    NOT NULL PRIMARY KEY CHECK (length(id) = 16),

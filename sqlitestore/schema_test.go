@@ -6,25 +6,28 @@ import (
 	"testing"
 )
 
-func TestIDIsTheOnlyUniqueRule(t *testing.T) { // [A2]
+func TestIDIsTheOnlyUniqueConstraint(t *testing.T) { // [A2]
 	path := newPath(t)
 	openStore(t, path, nil, hooks{})
 	if n := number(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') WHERE "unique"`); n != 1 {
 		t.Errorf("pawl_operations has %d unique rules, want only its ID", n)
 	}
-	if n := number(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') AS l JOIN pragma_index_info(l.name) AS i WHERE l."unique" AND i.name = 'id'`); n != 1 {
+	if n := number(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') AS l `+
+		`JOIN pragma_index_info(l.name) AS i WHERE l."unique" AND i.name = 'id'`); n != 1 {
 		t.Error("the unique rule of pawl_operations isn't its ID")
 	}
 }
 
 // No statement reads a whole table, also without statistics: that would show only when the table has grown.
-func TestPlans(t *testing.T) {
+func TestNoStatementScansAWholeTable(t *testing.T) {
 	s := openStore(t, newPath(t), nil, hooks{})
 	files, err := statements.ReadDir("sql")
 	if err != nil || len(files) < 20 {
 		t.Fatalf("there are %d statements, and the error is %v", len(files), err)
 	}
-	harmless := regexp.MustCompile(`^SCAN (pawl_meta|pawl_guarded_kinds|pawl_retentions|sqlite_schema|json_each|others|CONSTANT ROW|4-ROW VALUES|\(subquery)`)
+	harmless := regexp.MustCompile(`^SCAN (pawl_meta|pawl_guarded_kinds|pawl_retentions|` +
+		`sqlite_schema|json_each|others|CONSTANT ROW|4-ROW VALUES|\(subquery)`)
+	commentOrParam := regexp.MustCompile(`--.*|\?\d*`)
 	for _, f := range files {
 		text, err := statements.ReadFile("sql/" + f.Name())
 		if err != nil {
@@ -34,14 +37,17 @@ func TestPlans(t *testing.T) {
 			continue
 		}
 		err = s.read(t.Context(), func(x *txn) error {
-			return x.each("EXPLAIN QUERY PLAN "+regexp.MustCompile(`--.*|\?\d*`).ReplaceAllStringFunc(string(text), func(s string) string {
+			return x.forEach("EXPLAIN QUERY PLAN "+commentOrParam.ReplaceAllStringFunc(string(text), func(
+				s string,
+			) string {
 				if s[0] == '?' {
 					return "NULL"
 				}
 				return ""
 			}), func(r *row) {
-				step := r.left[3].(string)
-				if strings.HasPrefix(step, "SCAN") && !harmless.MatchString(step) || strings.Contains(step, "AUTOMATIC") {
+				step := r.remaining[3].(string)
+				if strings.HasPrefix(step, "SCAN") && !harmless.MatchString(step) ||
+					strings.Contains(step, "AUTOMATIC") {
 					t.Errorf("%s: %s", f.Name(), step)
 				}
 			})

@@ -29,7 +29,7 @@ func (r *responses) commit(commit func() error) error {
 	return err
 }
 
-func TestSuite(t *testing.T) {
+func TestStoreSuite(t *testing.T) {
 	create := func(t *testing.T, tm timings.Timings) storetest.Data {
 		path := filepath.Join(t.TempDir(), "pawl.db")
 		clock := &storetest.Clock{}

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// volumeOf describes the file system that holds path.
 func volumeOf(path string) (volume, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {

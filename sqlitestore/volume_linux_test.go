@@ -21,16 +21,20 @@ func TestNetworkFileSystemsAreRefused(t *testing.T) { // [A1]
 		0x12345678: false,                                       // unknown
 		0xef53:     false, 0x01021994: false, 0x9123683e: false, // ext4, tmpfs, btrfs
 	} {
-		v := classify(number)
-		if err := v.refuse("pawl.db", folder); v.shared != shared || (driver.ClassOf(err) == driver.ErrMisconfigured) != shared {
+		v := classifyFileSystem(number)
+		if err := v.checkSafe("pawl.db", folder); v.shared != shared ||
+			(driver.ClassOf(err) == driver.ErrMisconfigured) != shared {
 			t.Errorf("%#x is %+v and gives %v, want shared = %v", number, v, err, shared)
 		}
 	}
 }
 
 func TestOnlyKnownFileSystemsAreLocal(t *testing.T) {
-	for number, want := range map[uint32]string{0xef53: "", 0x58465342: "", 0x01021994: "in memory", 0x12345678: "unknown file system (0x12345678)"} {
-		if got := strings.Join(classify(number).warnings(), ""); !strings.Contains(got, want) || want == "" && got != "" {
+	for number, want := range map[uint32]string{
+		0xef53: "", 0x58465342: "", 0x01021994: "in memory", 0x12345678: "unknown file system (0x12345678)",
+	} {
+		if got := strings.Join(classifyFileSystem(number).warnings(), ""); !strings.Contains(got, want) ||
+			want == "" && got != "" {
 			t.Errorf("%#x has the warning %q, want %q", number, got, want)
 		}
 	}
@@ -47,7 +51,8 @@ func TestFileThatIsMountedAlone(t *testing.T) { // [A1]
 		t.Fatal(err)
 	}
 	p := start(t, task{Name: "inspect", Path: path}, func(c *exec.Cmd) {
-		with := exec.CommandContext(t.Context(), "unshare", "-rm", "sh", "-c", `mount --bind "$1" "$2" && exec "$0"`, c.Path, file, path)
+		with := exec.CommandContext(t.Context(), "unshare", "-rm", "sh", "-c",
+			`mount --bind "$1" "$2" && exec "$0"`, c.Path, file, path)
 		c.Path, c.Args = with.Path, with.Args
 	})
 	if got := p.hear().Text; !strings.Contains(got, "mount the folder") || !strings.Contains(got, "misconfigured") {

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// volumeOf describes the file system that holds path.
 func volumeOf(path string) (volume, error) {
 	drive := filepath.VolumeName(path)
 	root, err := windows.UTF16PtrFromString(drive + `\`)

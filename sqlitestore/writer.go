@@ -14,67 +14,77 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// SQLite lets one connection write at a time, so each process has one that writes. Whatever waits for it is done
-// in one transaction, and shares one wait for the disk.
+// maxBatchSize limits the queued jobs in one transaction.
+const maxBatchSize = 256
 
-const groupSize = 256
-
-// rank says how long a job may wait, and which jobs go first.
-type rank uint8
+// A priority determines how long a job can wait in the queue, and which jobs run first under overload.
+type priority uint8
 
 const (
-	usual     rank = iota
-	admission      // new work, which is refused if it would wait long
-	owner          // continues an operation that was admitted
+	normalPriority    priority = iota
+	admissionPriority          // creates an operation; has the shortest timeout, so new work is shed first
+	ownerPriority              // continues an existing operation; has the longest timeout, and runs first
 )
 
-// job is what one caller asked for.
+// A job is one caller's write.
 type job struct {
-	ctx   context.Context // only read before the job begins: then it runs to its end [A3]
-	until time.Time       // the job doesn't begin later
-	rank  rank
-	alone bool // its group failed, perhaps because of it
-	run   func(*txn) error
-	done  chan error // has room for the answer, because the caller may have left
+	ctx      context.Context // checked only while the job is queued; a job that has started runs to completion [A3]
+	startBy  time.Time       // the job is rejected if it hasn't started by then
+	priority priority
+	runAlone bool // its batch failed, possibly because of this job
+	run      func(*txn) error
+	done     chan error // buffered, so that the writer doesn't block if the caller has stopped waiting
 }
 
-// writer owns the connection that writes.
+// A writer runs this process's writes on one connection, because SQLite allows only one writer at a time.
+//
+// It uses group commit. Callers add jobs to a queue, and one goroutine, which exists only while there is work,
+// takes the file's write lock and runs a batch of jobs in one transaction. The jobs share one flush to disk, and
+// get their results after the commit. If a job fails, the batch is rolled back, and each job is retried in its
+// own transaction, so a job's function can run twice.
+//
+// Two more mechanisms keep the write lock fair. turn makes batches alternate with this process's InTx
+// transactions, and yieldLock leaves gaps for other processes.
 type writer struct {
 	files connector
 	log   *slog.Logger
 	hooks hooks
 
-	longestGap time.Duration // see pause; an admission must be able to wait that long
+	maxYield time.Duration // limits the gap in yieldLock; must be short enough for an admission to wait
 
-	mu      sync.Mutex // guards the next four
-	queue   []*job
-	joining []*job         // wait for others, and join their transaction
-	busy    bool           // one goroutine writes, and only that one uses conn
-	locked  bool           // that goroutine waits for another process
-	running sync.WaitGroup // of loop
+	mu             sync.Mutex // guards the next four fields
+	queue          []*job
+	piggybacked    []*job         // run with the next batch, but don't start a transaction themselves
+	busy           bool           // the loop goroutine is running; only that goroutine uses conn
+	waitingForLock bool           // the loop goroutine is waiting for another process's write lock
+	running        sync.WaitGroup // tracks the loop goroutine
 
-	conn *conn // nil after an outage
-	held *conn // isn't used; without an open file, another one could get its inode, and look the same [A2]
+	conn *conn // nil after an error, until the next batch reconnects
 
-	// turn is full while a group or a caller's transaction has the file's lock, or asks for it. A channel serves those that
-	// wait in order, so the two alternate. It also guards the three times.
-	turn   chan struct{}
-	got    time.Time // when the last turn got the lock; zero if it didn't
-	paused time.Time // when the lock was last free for a while
-	freed  time.Time // when the last turn ended
+	// inodePin is an idle connection that keeps the file open while conn is nil. Otherwise, a file that
+	// replaced it could get the same inode number, and the replacement would go undetected [A2].
+	inodePin *conn
+
+	// turn is a mutex that a batch or an InTx transaction holds while it has, or waits for, the file's write
+	// lock. It is a channel because channels serve waiters in FIFO order, so batches and transactions
+	// alternate. It also guards the three times below.
+	turn       chan struct{}
+	lockedAt   time.Time // when the last turn acquired the write lock; zero if it didn't
+	yieldedAt  time.Time // when the lock was last free long enough for other processes to take it
+	releasedAt time.Time // when the last turn ended
 }
 
-// hooks are for tests. The zero value does nothing.
+// hooks lets tests inject clocks and faults. The zero value selects the normal behavior.
 type hooks struct {
-	clock  func() time.Time                // replaces time.Now
-	commit func(commit func() error) error // is called instead of each commit
-	rest   time.Duration                   // replaces purgeRest
-	later  []capability                    // of a later version
+	clock              func() time.Time                // replaces time.Now
+	commit             func(commit func() error) error // wraps each commit
+	purgeDelay         time.Duration                   // replaces the constant purgeDelay
+	futureCapabilities []capability                    // simulates a later version of Pawl
 
-	migrating bool // not for tests: opening the store also adds missing tables
+	migrating bool // set by Migrate, not by tests: opening the store also adds missing tables
 }
 
-// now returns the host's time, in microseconds.
+// now returns the host's time in UTC, truncated to microseconds.
 func (h hooks) now() time.Time {
 	clock := time.Now
 	if h.clock != nil {
@@ -83,8 +93,8 @@ func (h hooks) now() time.Time {
 	return time.UnixMicro(clock().UnixMicro()).UTC()
 }
 
-// add lets a goroutine do a job, if possible the one that already writes.
-func (w *writer) add(j *job) {
+// enqueue adds a job to the queue, and starts the loop goroutine if it isn't running.
+func (w *writer) enqueue(j *job) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.queue = append(w.queue, j)
@@ -94,155 +104,161 @@ func (w *writer) add(j *job) {
 	}
 }
 
-// join adds a job that runs after the next others, in their transaction.
-func (w *writer) join(j *job) {
+// piggyback adds a job that runs at the end of the next batch. It doesn't cause a batch to run.
+func (w *writer) piggyback(j *job) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.joining = append(w.joining, j)
+	w.piggybacked = append(w.piggybacked, j)
 }
 
-// withdraw takes a job out of the queue, and answers it. A job that is in a group already stays there.
+// withdraw removes a job from the queue and rejects it. It does nothing if the job is already in a batch.
 func (w *writer) withdraw(j *job, why error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := slices.Index(w.queue, j)
 	if at >= 0 {
 		w.queue = slices.Delete(w.queue, at, at+1)
-		w.refuse(j, why)
+		w.reject(j, why)
 	}
 }
 
-// refuse answers a job that didn't get its turn. The caller holds mu.
-func (w *writer) refuse(j *job, why error) {
-	if w.locked {
+// reject fails a job that never started. The caller must hold mu.
+func (w *writer) reject(j *job, why error) {
+	if w.waitingForLock {
 		why = errors.Join(errLocked, why)
 	}
-	j.done <- unbegun{why}
+	j.done <- notStartedError{why}
 }
 
-// dropLate refuses the jobs that waited too long, or whose callers have left. The caller holds mu.
-func (w *writer) dropLate() {
+// rejectExpired rejects the waiting jobs whose deadline has passed or whose context is done. The caller must
+// hold mu.
+func (w *writer) rejectExpired() {
 	now := time.Now()
 	late := func(j *job) bool {
 		err := j.ctx.Err()
-		if err == nil && now.After(j.until) {
+		if err == nil && now.After(j.startBy) {
 			err = context.DeadlineExceeded
 		}
 		if err != nil {
-			w.refuse(j, err)
+			w.reject(j, err)
 		}
 		return err != nil
 	}
 	w.queue = slices.DeleteFunc(w.queue, late)
-	w.joining = slices.DeleteFunc(w.joining, late)
+	w.piggybacked = slices.DeleteFunc(w.piggybacked, late)
 }
 
-// goesOn reports whether a job waits. If none does, another goroutine can write.
-func (w *writer) goesOn() bool {
+// stayBusyIfQueued reports whether any job is queued. If not, it clears busy, so the loop goroutine must exit,
+// and the next enqueue starts a new one.
+func (w *writer) stayBusyIfQueued() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.busy = len(w.queue) > 0
 	return w.busy
 }
 
-// waitsForLock notes that another process has the lock, and reports whether a job still waits for it.
-func (w *writer) waitsForLock() bool {
-	if !w.mu.TryLock() { // behind a crowd of callers, the writer would miss the moment in which the lock is free
+// keepWaitingForLock is called while another process holds the write lock. It rejects expired jobs, and reports
+// whether any queued job still needs the lock.
+func (w *writer) keepWaitingForLock() bool {
+	// Don't block on mu. Behind many callers, the writer would miss the short gaps in which the lock is free.
+	if !w.mu.TryLock() {
 		return true
 	}
 	defer w.mu.Unlock()
-	w.locked = true
-	w.dropLate()
+	w.waitingForLock = true
+	w.rejectExpired()
 	return len(w.queue) > 0
 }
 
-// take returns the next group, which can be empty.
-func (w *writer) take() []*job {
+// nextBatch removes the next batch from the queue and returns it. The batch can be empty.
+func (w *writer) nextBatch() []*job {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.dropLate()
-	w.locked = false
+	w.rejectExpired()
+	w.waitingForLock = false
 	if len(w.queue) == 0 {
 		return nil
 	}
-	if w.queue[0].alone {
-		group := w.queue[:1:1]
+	if w.queue[0].runAlone {
+		batch := w.queue[:1:1]
 		w.queue = w.queue[1:]
-		return group
+		return batch
 	}
-	if len(w.queue) > groupSize {
-		w.queue = rules.OwnersFirst(w.queue, func(j *job) bool { return j.rank == owner })
+	if len(w.queue) > maxBatchSize {
+		w.queue = rules.OwnersFirst(w.queue, func(j *job) bool { return j.priority == ownerPriority })
 	}
-	n := min(groupSize, len(w.queue))
-	group := append(w.queue[:n:n], w.joining...)
-	w.queue, w.joining = w.queue[n:], nil
-	return group
+	n := min(maxBatchSize, len(w.queue))
+	batch := append(w.queue[:n:n], w.piggybacked...)
+	w.queue, w.piggybacked = w.queue[n:], nil
+	return batch
 }
 
-// separate puts the jobs of a group back, so that each one runs by itself.
-func (w *writer) separate(group []*job) {
+// requeueIndividually puts a failed batch back at the front of the queue, so that each job runs in its own
+// transaction.
+func (w *writer) requeueIndividually(batch []*job) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, j := range group {
-		j.alone = true
+	for _, j := range batch {
+		j.runAlone = true
 	}
-	w.queue = slices.Concat(group, w.queue)
+	w.queue = slices.Concat(batch, w.queue)
 }
 
-// loop writes what waits, until that is nothing.
+// loop writes batches until the queue is empty.
 func (w *writer) loop() {
-	for first := true; w.goesOn(); first = false {
+	for first := true; w.stayBusyIfQueued(); first = false {
 		w.turn <- struct{}{}
-		w.pause(!first)
-		w.writeGroup()
+		w.yieldLock(!first)
+		w.writeBatch()
 		w.endTurn()
-		runtime.Gosched() // the callers that have their answers can join the next group
+		runtime.Gosched() // let the callers that just got their results enqueue for the next batch
 	}
 }
 
-func (w *writer) gotLock() { w.got = time.Now() }
+func (w *writer) recordLockAcquired() { w.lockedAt = time.Now() }
 
 func (w *writer) endTurn() {
-	w.freed = time.Now()
+	w.releasedAt = time.Now()
 	<-w.turn
 }
 
-// close ends the writer when everything is written. No call may follow.
+// close waits for the queued jobs, and closes the connections. No job may be added afterward.
 func (w *writer) close() {
 	w.running.Wait()
-	w.mu.Lock() // against a Close at the same time
+	w.mu.Lock() // Close can be called concurrently
 	defer w.mu.Unlock()
 	w.disconnect()
-	w.conn, w.held = w.held, nil
+	w.conn, w.inodePin = w.inodePin, nil
 	w.disconnect()
 }
 
-// writeGroup runs the next group in one transaction, and answers all after the commit. The group forms only when the writer
-// has the lock. Until then, each job can wait as long as its own limit allows.
-func (w *writer) writeGroup() {
+// writeBatch takes the write lock, commits the next batch, and sends each job its result. It selects the batch
+// only after it has the lock, so that until then, each job is subject to its own deadline.
+func (w *writer) writeBatch() {
 	err := w.begin()
 	if err == nil {
-		w.gotLock()
+		w.recordLockAcquired()
 	}
-	group := w.take()
+	batch := w.nextBatch()
 	if err != nil {
-		err = unbegun{err}
+		err = notStartedError{err}
 	} else {
-		err = w.transact(group)
-		if err != nil && len(group) > 1 && !isOutage(err) {
-			w.separate(group) // one of them is at fault, and nothing was written
+		err = w.commitBatch(batch)
+		if err != nil && len(batch) > 1 && !isOutage(err) {
+			w.requeueIndividually(batch) // one job caused the error, and nothing was written
 			return
 		}
 	}
-	if err != nil && len(group) > 0 {
-		w.log.Error("the SQLite store didn't confirm calls", "calls", len(group), "error", err)
+	if err != nil && len(batch) > 0 {
+		w.log.Error("the SQLite store didn't confirm calls", "calls", len(batch), "error", err)
 	}
-	for _, j := range group {
+	for _, j := range batch {
 		j.done <- err
 	}
 }
 
-// begin begins a transaction. It waits for another process's lock as long as any job does.
+// begin starts a write transaction, and reconnects first if necessary. It waits for another process's lock for
+// as long as any job is queued.
 func (w *writer) begin() (err error) {
 	ctx := context.Background()
 	if w.conn == nil {
@@ -252,13 +268,15 @@ func (w *writer) begin() (err error) {
 		}
 	}
 	briefly := w.files
-	briefly.patience = 10 * time.Millisecond
+	briefly.lockTimeout = 10 * time.Millisecond
 	for {
-		if err := w.files.inPlace(w.conn); err != nil {
-			return err // a new connection would begin a new log; this one saves its log when the store closes
+		if err := w.files.checkFilesUnmoved(w.conn); err != nil {
+			// Keep the connection. It copies its WAL into the file when the store closes, whereas a new
+			// connection would start a new WAL.
+			return err
 		}
-		err = briefly.lock(ctx, w.conn)
-		if !isBusy(err) || !w.waitsForLock() {
+		err = briefly.beginWrite(ctx, w.conn)
+		if !isBusy(err) || !w.keepWaitingForLock() {
 			break
 		}
 	}
@@ -268,44 +286,45 @@ func (w *writer) begin() (err error) {
 	return err
 }
 
-// transact runs a group in the transaction that has begun. After an error, it gives up the connection: that undoes what
-// isn't committed.
-func (w *writer) transact(group []*job) (err error) {
-	ctx := context.Background() // a caller's would reach statements that write [A3]
+// commitBatch runs a batch in the open transaction, and commits. After an error, it closes the connection, which
+// rolls back anything that isn't committed.
+func (w *writer) commitBatch(batch []*job) (err error) {
+	ctx := context.Background() // a caller's context could interrupt a write [A3]
 	defer func() {
 		if err != nil {
 			w.disconnect()
 		}
 	}()
-	if len(group) == 0 {
+	if len(batch) == 0 {
 		_, err = w.conn.exec(ctx, "ROLLBACK")
 		return err
 	}
-	runs := make([]func(*txn) error, len(group))
-	for i, j := range group {
+	runs := make([]func(*txn) error, len(batch))
+	for i, j := range batch {
 		runs[i] = j.run
 	}
-	if err := w.conn.run(ctx, w.hooks, runs...); err != nil {
+	if err := w.conn.runJobs(ctx, w.hooks, runs...); err != nil {
 		return err
 	}
-	err = w.hooks.end(func() error {
+	err = w.hooks.runCommit(func() error {
 		_, err := w.conn.exec(ctx, "COMMIT")
 		return err
 	})
 	if err == nil {
-		w.conn.remember()
+		w.conn.markCacheCurrent()
 	}
 	return err
 }
 
-// end commits. After an error, the transaction may have been committed all the same [A6].
-func (h hooks) end(commit func() error) error {
+// runCommit calls commit, through the test hook if there is one. It wraps an error in errCommitUncertain,
+// because the transaction may have committed despite the error [A6].
+func (h hooks) runCommit(commit func() error) error {
 	if h.commit != nil {
 		real := commit
 		commit = func() error { return h.commit(real) }
 	}
 	if err := commit(); err != nil {
-		return fmt.Errorf("%w: %w", errUncertain, err)
+		return fmt.Errorf("%w: %w", errCommitUncertain, err)
 	}
 	return nil
 }
@@ -320,91 +339,95 @@ func (w *writer) disconnect() {
 	w.conn = nil
 }
 
-// pause begins a turn. If crowded is true, it leaves the lock free for a moment after each long stretch without a gap. Other
-// processes ask for it again and again, and would seldom meet the moment between two turns.
+// yieldLock is called at the start of a turn, and prevents this process from starving others. Other processes
+// poll for the write lock, and would rarely hit the instant between two turns. So if turns are running back to
+// back, and the lock hasn't been free for a full gap in the last yieldInterval, yieldLock sleeps for one gap.
 //
-// After a long turn, the moment is longer. The host is then probably so busy that the others ask less often, and their
-// owners have few chances left before their leases end [G1].
-func (w *writer) pause(crowded bool) {
-	const shortestGap, stretch = 2 * time.Millisecond, 50 * time.Millisecond
-	gap := shortestGap
-	if !w.got.IsZero() {
-		gap = max(gap, min((w.freed.Sub(w.got)-stretch)/3, w.longestGap))
+// The gap is longer after a long turn. The host is then probably overloaded, so other processes poll less often,
+// and their owners have few attempts left before their leases expire [G1].
+func (w *writer) yieldLock(backToBack bool) {
+	const minGap, yieldInterval = 2 * time.Millisecond, 50 * time.Millisecond
+	gap := minGap
+	if !w.lockedAt.IsZero() {
+		gap = max(gap, min((w.releasedAt.Sub(w.lockedAt)-yieldInterval)/3, w.maxYield))
 	}
-	w.got = time.Time{}
+	w.lockedAt = time.Time{}
 	now := time.Now()
-	switch free := now.Sub(w.freed); {
+	switch free := now.Sub(w.releasedAt); {
 	case free >= gap:
-		w.paused = now
-	case crowded && now.Sub(w.paused) >= stretch:
+		w.yieldedAt = now
+	case backToBack && now.Sub(w.yieldedAt) >= yieldInterval:
 		time.Sleep(gap - free)
-		w.paused = time.Now()
+		w.yieldedAt = time.Now()
 	}
 }
 
-// run is runAs for a call that is neither an admission nor an owner's.
+// run implements runner. It queues f with normal priority.
 func (s *Store) run(ctx context.Context, class driver.Class, f func(*txn) error) error {
-	return s.runAs(ctx, usual, class, f)
+	return s.runWithPriority(ctx, normalPriority, class, f)
 }
 
-// ranked is a runner whose jobs have a rank.
-type ranked struct {
-	store *Store
-	rank  rank
+// A priorityRunner is a runner that queues its jobs with a given priority.
+type priorityRunner struct {
+	store    *Store
+	priority priority
 }
 
-func (s *Store) as(r rank) ranked { return ranked{store: s, rank: r} }
+func (s *Store) withPriority(p priority) priorityRunner { return priorityRunner{store: s, priority: p} }
 
-func (r ranked) run(ctx context.Context, class driver.Class, f func(*txn) error) error {
-	return r.store.runAs(ctx, r.rank, class, f)
+func (r priorityRunner) run(ctx context.Context, class driver.Class, f func(*txn) error) error {
+	return r.store.runWithPriority(ctx, r.priority, class, f)
 }
 
-// runAs queues f and waits for the commit. If f returns an error, nothing of it is written. If ctx ends, the
-// caller stops waiting.
-func (s *Store) runAs(ctx context.Context, r rank, class driver.Class, f func(*txn) error) error {
-	if err := s.enter(ctx, class); err != nil {
+// runWithPriority queues f and waits for its batch to commit. If f returns an error, none of its writes are
+// committed. An outage is returned as an error of the given class.
+//
+// If ctx is done first, runWithPriority returns immediately. A job that is already in a batch still runs.
+func (s *Store) runWithPriority(ctx context.Context, p priority, class driver.Class, f func(*txn) error) error {
+	if err := s.beginCall(ctx, class); err != nil {
 		return err
 	}
 	defer s.calls.Done()
-	j := s.newJob(ctx, r, f)
-	s.writer.add(j)
-	late := time.NewTimer(s.patience(r))
-	defer late.Stop()
+	j := s.newJob(ctx, p, f)
+	s.writer.enqueue(j)
+	queueTimer := time.NewTimer(s.queueTimeout(p))
+	defer queueTimer.Stop()
 	for {
 		select {
 		case err := <-j.done:
-			return answer(err, class)
-		case <-late.C:
+			return classifyError(err, class)
+		case <-queueTimer.C:
 			s.writer.withdraw(j, context.DeadlineExceeded)
 		case <-ctx.Done():
 			s.writer.withdraw(j, ctx.Err())
-			return answer(j.answerOr(ctx.Err()), class)
+			return classifyError(j.resultOr(ctx.Err()), class)
 		}
 	}
 }
 
-// answerOr returns a job's answer, or err if it has none yet.
-func (j *job) answerOr(err error) error {
+// resultOr returns the job's result if it is available, and otherwise err. It doesn't block.
+func (j *job) resultOr(err error) error {
 	select {
-	case answer := <-j.done:
-		return answer
+	case result := <-j.done:
+		return result
 	default:
 		return err
 	}
 }
 
-func (s *Store) newJob(ctx context.Context, r rank, f func(*txn) error) *job {
-	return &job{ctx: ctx, until: time.Now().Add(s.patience(r)), rank: r, run: f, done: make(chan error, 1)}
+func (s *Store) newJob(ctx context.Context, p priority, f func(*txn) error) *job {
+	return &job{ctx: ctx, startBy: time.Now().Add(s.queueTimeout(p)), priority: p, run: f, done: make(chan error, 1)}
 }
 
-// patience returns how long a job may wait for its turn. Without a limit, it could run long after an outage.
-func (s *Store) patience(r rank) time.Duration {
+// queueTimeout returns how long a job can wait in the queue. Without a limit, a job that was queued during an
+// outage could run long after its caller expected.
+func (s *Store) queueTimeout(p priority) time.Duration {
 	t := &s.identity.Timings
-	switch r {
-	case admission:
+	switch p {
+	case admissionPriority:
 		return t.StoreCallTimeout
-	case owner:
+	case ownerPriority:
 		return rules.WriteBound(t)
 	}
-	return max(t.StoreCallTimeout, t.AdmissionBound) // a caller's transaction can take that long
+	return max(t.StoreCallTimeout, t.AdmissionBound) // an InTx transaction can hold the lock for AdmissionBound
 }

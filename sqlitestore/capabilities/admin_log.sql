@@ -1,4 +1,5 @@
--- Who erased, released, invalidated all grants, or changed the timings. Each row is written with its change.
+-- The audit log: who erased an operation, released a kind, invalidated all grants, or changed the timings. Each row
+-- is written in the same transaction as its change.
 CREATE TABLE IF NOT EXISTS pawl_admin_log (
     at           INTEGER NOT NULL,
     id           BLOB    NOT NULL CHECK (length(id) = 16),

@@ -1,9 +1,9 @@
--- The kinds that run only under the grant of a request [Q5].
+-- The kinds that run only under the grant of an approval request [Q5].
 CREATE TABLE IF NOT EXISTS pawl_guarded_kinds (
     kind TEXT NOT NULL PRIMARY KEY
 ) STRICT, WITHOUT ROWID;
 
--- The requests for approval. record is the whole request with its answers, as JSON. The other columns are for finding it.
+-- Approval requests. record is the whole request with its decisions, as JSON. The other columns are for queries.
 CREATE TABLE IF NOT EXISTS pawl_requests (
     id                BLOB    NOT NULL PRIMARY KEY CHECK (length(id) = 16),
     kind              TEXT    NOT NULL,

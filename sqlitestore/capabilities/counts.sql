@@ -1,4 +1,4 @@
--- The places that free approvals took. Each call for a place deletes those of the same count that are free again.
+-- The quota slots that auto-approvals have consumed. Each attempt to take a slot deletes that quota's expired slots.
 CREATE TABLE IF NOT EXISTS pawl_places (
     count_id   BLOB    NOT NULL CHECK (length(count_id) = 32),
     request_id BLOB    NOT NULL CHECK (length(request_id) = 16),

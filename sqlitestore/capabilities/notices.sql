@@ -1,5 +1,5 @@
--- The events that a receiver must still be told, and those that would be found again. In the row with the ID x'', due_at is
--- a place in the settled operations: all before it have a notice.
+-- Undelivered notifications, and delivered ones that would otherwise be created again. The row with the ID x'' is a
+-- cursor: notifications have been created for all operations that were settled before its due_at.
 CREATE TABLE IF NOT EXISTS pawl_notices (
     operation_id BLOB    NOT NULL,
     event        TEXT    NOT NULL,

@@ -1,4 +1,4 @@
--- The kinds whose operations under keys are deleted before RetainOperations [P6].
+-- The kinds whose operations with idempotency keys are purged earlier than RetainOperations [P6].
 CREATE TABLE IF NOT EXISTS pawl_retentions (
     kind      TEXT    NOT NULL PRIMARY KEY,
     retention INTEGER NOT NULL, -- in microseconds

@@ -1,4 +1,5 @@
--- Takes up to ?2 requests that expired or started by the time ?1 out of the indexes of open ones. That only keeps lists fast.
+-- Removes from the indexes of open requests up to ?2 requests that expired or started by the time ?1.
+-- This only keeps lists fast. Correctness doesn't depend on it.
 UPDATE pawl_requests SET stage = 0
 WHERE rowid IN (
     SELECT rowid

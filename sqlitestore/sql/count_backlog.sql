@@ -1,6 +1,6 @@
--- The requests that are expiring, that have expired, and whose notice failed, at the time ?1 in the epoch ?2.
--- ?3 is the longest time of expiring, ?4 the period of expiries, and ?5 how many requests are searched for them.
--- A failed notice counts if it is due after ?6.
+-- Counts the requests that are about to expire, that expired, and whose notification failed, at time ?1 in epoch ?2.
+-- A request is about to expire in the last quarter of its waiting time, but for at most ?3. Expiries count if they
+-- are in the last period ?4 and among the newest ?5 requests. A failed notification counts if it is due after ?6.
 SELECT (
     SELECT count(*)
     FROM pawl_requests AS r INDEXED BY pawl_requests_open

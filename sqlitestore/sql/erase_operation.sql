@@ -1,4 +1,4 @@
--- The ID remains, and with it the refusal of a second use [A2].
+-- Keeps the row and its ID, so that a second use is still rejected [A2].
 UPDATE pawl_operations
 SET issuer = '', namespace = '', name = '', details = '',
     identity_provider = '', tenant = '', principal = '', scopes = '', generation = '',

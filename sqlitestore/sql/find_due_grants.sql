@@ -1,4 +1,4 @@
--- Grants without an operation that could already be deleted at the time ?1, and since when. ?2 is the retention [I1].
+-- Finds unused grants that can be purged at time ?1, and when each became eligible. ?2 is the retention period [I1].
 SELECT rowid, expires_at + ?2
 FROM pawl_grants
 WHERE expires_at <= ?1 - ?2

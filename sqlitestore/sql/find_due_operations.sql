@@ -1,4 +1,4 @@
--- Operations that may be deleted at the time ?1, and since when.
+-- Finds operations that can be purged at time ?1, and when each became eligible.
 SELECT rowid, max(settled_at + ?2, coalesce(grant_expiry + ?3 + 1, 0))
 FROM pawl_operations
 WHERE settled_at <= ?1 - ?2 -- ?2 is the retention; unsettled rows have no such time [P3]

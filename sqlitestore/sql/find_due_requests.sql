@@ -1,5 +1,5 @@
--- Requests without an operation and a grant that may be deleted at the time ?1, and since when. ?2 is the retention.
--- The search ends at the requests that were submitted a retention period before ?4.
+-- Finds requests with no operation and no grant that can be purged at time ?1, and when each became eligible.
+-- ?2 is the retention period. Only requests submitted at least that long before ?4 are searched.
 SELECT rowid, answer_by + ?2
 FROM pawl_requests AS r
 WHERE asked_at <= ?4 - ?2 AND answer_by <= ?1 - ?2

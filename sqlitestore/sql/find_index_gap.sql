@@ -1,4 +1,4 @@
--- A request from before the time ?1 that isn't in the index.
+-- Finds a request from before time ?1 that is missing from the index.
 SELECT id
 FROM pawl_requests AS r INDEXED BY pawl_requests_listed
 WHERE asked_at < ?1

@@ -1,5 +1,6 @@
--- Inserts notices that are missing, for the events ?2, at the time ?1. Of settled operations, only those from the place to ?3.
--- The first row is the place itself, in the first search. The sender may have started a moment later than the gate.
+-- Inserts the missing notifications for the events ?2, due at time ?1. Settled operations are searched from the
+-- cursor up to ?3. The first SELECT creates the cursor row on first use. It starts a minute in the past, because the
+-- sender may have started slightly later than the gate.
 INSERT INTO pawl_notices (operation_id, event, due_at)
 SELECT id, event, due_at
 FROM (

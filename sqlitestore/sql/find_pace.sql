@@ -1,2 +1,2 @@
--- The state of the receiver ?1. See put_pace.sql.
+-- Reads the rate limit state of receiver ?1. See put_pace.sql.
 SELECT problem FROM pawl_notices WHERE operation_id = x'00' AND event = ?1

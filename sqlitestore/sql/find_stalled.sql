@@ -1,4 +1,4 @@
--- What is due for recovery, the longest due first [O2]. The caller holds the write lock.
+-- Finds operations that are due for recovery, most overdue first [O2]. The caller holds the write lock.
 SELECT *
 FROM pawl_operations
 WHERE settled_at IS NULL AND recover_at <= ?1

@@ -1,4 +1,3 @@
--- One row, one use: the primary key decides whose operation this is [A2]. If the row exists, nothing
--- changes [A7].
+-- The primary key lets only one insert use a grant or key [A2]. If the row already exists, nothing changes [A7].
 INSERT INTO pawl_operations VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT (id) DO NOTHING

@@ -1,4 +1,4 @@
--- One page, the newest first, after the entry with the time ?1 and the ID ?2.
+-- One page, newest first, after the entry with the time ?1 and the ID ?2.
 SELECT at, id, type, actor, operation_id, kind, tenant_hash, change
 FROM pawl_admin_log
 WHERE (at, id) < (?1, ?2)

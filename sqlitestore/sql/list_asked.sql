@@ -1,5 +1,5 @@
--- The requests of one identity and the kind ?7 that wait at the time ?1 in the epoch ?2, without the request ?3. If they are
--- fewer than ?8, none of their rules can be at its limit, and no record is read.
+-- Lists one requester's requests of kind ?7 that are pending at time ?1 in epoch ?2, except request ?3. If there are
+-- fewer than ?8, no rule can have reached its limit, so it reads no records.
 WITH others AS MATERIALIZED (
     SELECT rowid AS number
     FROM pawl_requests AS r INDEXED BY pawl_requests_asker

@@ -1,4 +1,4 @@
--- One page, the newest first, after the grant with the time ?1 and the ID ?2.
+-- One page, newest first, after the grant with the time ?1 and the ID ?2.
 SELECT *
 FROM pawl_grants
 WHERE (issued_at, id) < (?1, ?2)

@@ -1,4 +1,4 @@
--- As list_requests.sql, for the requests that the index has under the hash ?7.
+-- Like list_requests.sql, for the requests that the index has under the hash ?7.
 SELECT i.asked_at, i.id
 FROM pawl_request_index AS i CROSS JOIN pawl_requests AS r ON r.id = i.id AND r.asked_at = i.asked_at
 WHERE i.hash = ?7 AND (i.asked_at, i.id) < (?1, ?2)

@@ -1,4 +1,4 @@
--- As list_requests.sql, of the requests at the stage ?7, at the time ?8 in the epoch ?9.
+-- Like list_requests.sql, of the requests at the stage ?7, at the time ?8 in the epoch ?9.
 SELECT asked_at, id
 FROM pawl_requests AS r INDEXED BY pawl_requests_open
 WHERE (asked_at, id) < (?1, ?2)

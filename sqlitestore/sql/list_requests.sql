@@ -1,4 +1,4 @@
--- One page, the newest first, after the request with the time ?1 and the ID ?2. It ends at the time ?7.
+-- One page, newest first, after the request with the time ?1 and the ID ?2. It ends at the time ?7.
 SELECT asked_at, id
 FROM pawl_requests
 WHERE (asked_at, id) < (?1, ?2) AND asked_at >= ?7

@@ -1,5 +1,5 @@
--- As list_operations.sql, for unsettled operations. They are few among very many, and an index has them
--- together. If ?8 isn't NULL, only open ones that have been due for recovery since then.
+-- Like list_operations.sql, but for unsettled operations, which are rare and adjacent in one index.
+-- If ?8 isn't NULL, it lists only open operations that have been due for recovery since that time.
 SELECT *
 FROM pawl_operations INDEXED BY pawl_operations_due
 WHERE settled_at IS NULL

@@ -1,4 +1,4 @@
--- As match_requests.sql, for the requests that the index has under one of the hashes ?6.
+-- Like match_requests.sql, for the requests that the index has under one of the hashes ?6.
 SELECT r.asked_at, r.id, r.record ->> '$.Use.Issuer', r.tenant, r.kind,
        (SELECT min(key) FROM json_each(?3) WHERE value = r.record ->> '$.Intent.Details'),
        coalesce(o.status, 0), o.settled_at, coalesce(o.settled_by, '')

@@ -1,4 +1,4 @@
--- As match_operations.sql, for the unsettled operations of any time.
+-- Like match_operations.sql, for the unsettled operations of any time.
 SELECT created_at, r.id, issuer, tenant, kind, (SELECT min(key) FROM json_each(?3) WHERE value = r.details),
        status, settled_at, settled_by
 FROM pawl_operations AS r INDEXED BY pawl_operations_due

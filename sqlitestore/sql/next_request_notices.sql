@@ -1,2 +1,2 @@
--- The next ?3 notices of requests from the time ?1 until before ?2, and whether they failed.
+-- Lists the next ?3 notifications about requests that are due from ?1 until before ?2, and whether each failed.
 SELECT notice_at, notice_failed FROM pawl_requests WHERE notice_at >= ?1 AND notice_at < ?2 ORDER BY notice_at LIMIT ?3

@@ -1,4 +1,5 @@
--- Where the next ?2 settled operations end that have no notice yet. Others can still settle at the present time, ?1.
+-- Returns the settlement time of the last of the next ?2 operations after the notification cursor. It excludes the
+-- current time, ?1, because more operations could still settle at that time.
 SELECT max(settled_at)
 FROM (
     SELECT settled_at FROM pawl_operations

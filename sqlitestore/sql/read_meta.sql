@@ -1,3 +1,3 @@
--- What the store says about itself, and when it last kept its time.
+-- Reads the store's metadata, including its saved time.
 SELECT realm, secret, token_key, epoch, epoch_since, timings, clock
 FROM pawl_meta

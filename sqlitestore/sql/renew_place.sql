@@ -1,2 +1,2 @@
--- If the request ?2 took a place of the count ?1 after the time ?4, that place begins again at the time ?3.
+-- If request ?2 took a slot of quota ?1 after time ?4, restarts the period of that slot at time ?3.
 UPDATE pawl_places SET taken_at = ?3 WHERE count_id = ?1 AND request_id = ?2 AND taken_at > ?4

@@ -1,4 +1,4 @@
--- Reads grants in short form, the newest first, after the row with the time ?1 and the ID ?2.
+-- Reads grants as summaries, newest first, after the row with the time ?1 and the ID ?2.
 SELECT issued_at, id, issuer, name, kind, iif(octet_length(details) <= ?7, details, ''), identity_provider, tenant, principal,
        EXISTS (SELECT 1 FROM pawl_operations AS o WHERE o.id = pawl_grants.id), 0, 0, NULL
 FROM pawl_grants INDEXED BY pawl_grants_listed

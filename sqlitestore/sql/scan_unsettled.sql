@@ -1,4 +1,4 @@
--- Reads unsettled operations in short form, the newest first, after the row with the time ?1 and the ID ?2.
+-- Reads unsettled operations as summaries, newest first, after the row with the time ?1 and the ID ?2.
 SELECT created_at, id, issuer, name, kind, iif(octet_length(details) <= ?7, details, ''), identity_provider, tenant, principal,
        0, status, marks, recover_at
 FROM pawl_operations INDEXED BY pawl_operations_due

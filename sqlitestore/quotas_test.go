@@ -29,7 +29,7 @@ func wantPlace(t *testing.T, s *Store, id byte, want bool) {
 }
 
 // A migration adds the table for a running instance. Once the rule is on, nothing replaces a lost one.
-func TestCountsTable(t *testing.T) {
+func TestQuotaTableIsAddedButNeverRecreated(t *testing.T) {
 	ctx, path := t.Context(), newPath(t)
 	openStore(t, path, nil, hooks{})
 	execute(t, path, "DROP TABLE pawl_places")
@@ -51,7 +51,7 @@ func TestCountsTable(t *testing.T) {
 }
 
 // A place that was taken while the clock was ahead is free a day after the clock was adopted, and its row is deleted.
-func TestPlaceFromTheFuture(t *testing.T) {
+func TestFutureQuotaSlotExpiresADayAfterAdoptClock(t *testing.T) {
 	path, now := newPath(t), time.Now().AddDate(1, 0, 0)
 	h := hooks{clock: func() time.Time { return now }}
 	s := openStore(t, path, nil, h)

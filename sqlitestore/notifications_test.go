@@ -20,7 +20,9 @@ func TestAdoptClock_Notices(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ok, err := s.Report(t.Context(), driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed}); !ok || err != nil {
+		if ok, err := s.Report(t.Context(), driver.Report{
+			ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed,
+		}); !ok || err != nil {
 			t.Fatalf("reported = %v, error = %v", ok, err)
 		}
 		now = now.Add(time.Second)

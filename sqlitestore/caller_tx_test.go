@@ -54,8 +54,10 @@ func TestInTxIsOneCommit(t *testing.T) { // [A2]
 				o.Status, o.Result, o.SettledAt = driver.Succeeded, []byte("A-1187"), now
 				return driver.Change{Write: true, Next: o}, nil
 			})
-			if k, findErr := in.Find(ctx, o.ID); findErr != nil || k.Operation.Status != driver.Succeeded || credits() != 0 {
-				t.Errorf("before the commit, Find returned %+v and %v, and others see %d credits", k, findErr, credits())
+			if k, findErr := in.Find(ctx, o.ID); findErr != nil || k.Operation.Status != driver.Succeeded ||
+				credits() != 0 {
+				t.Errorf("before the commit, Find returned %+v and %v, and others see %d credits",
+					k, findErr, credits())
 			}
 			return errors.Join(err, c.after(cancel))
 		})
@@ -85,7 +87,8 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 		"by an interrupted write": {func(ctx context.Context, tx *Tx) error {
 			short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 			defer cancel()
-			return run("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO credits SELECT i FROM n")(short, tx)
+			return run("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "+
+				"INSERT INTO credits SELECT i FROM n")(short, tx)
 		}, true},
 		"by a conflict clause":    {run("INSERT OR ROLLBACK INTO credits VALUES ('A-1'), ('A-1')"), true},
 		"by a commit":             {func(_ context.Context, tx *Tx) error { return tx.Commit() }, true},
@@ -135,7 +138,8 @@ func TestInTxTimeLimit(t *testing.T) { // [A6]
 			<-ctx.Done()
 			return returned
 		})
-		if driver.ClassOf(err) != driver.ErrNotConfirmed || !errors.Is(err, context.DeadlineExceeded) || returned != nil && !errors.Is(err, late) {
+		if driver.ClassOf(err) != driver.ErrNotConfirmed || !errors.Is(err, context.DeadlineExceeded) ||
+			returned != nil && !errors.Is(err, late) {
 			t.Errorf("after %v, InTx returned %v, want ErrNotConfirmed because of the time limit", returned, err)
 		}
 		if n := credits(); n != 0 || !admitted(t, s, "ticket-1") {
@@ -245,7 +249,9 @@ func TestInTxSettings(t *testing.T) { // [A11]
 
 // All kinds of calls at once share one connection, and none waits for another one's.
 func TestCase_CA14_OneConnection(t *testing.T) {
-	s, credits := shop(t, &Options{Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute}}, hooks{})
+	s, credits := shop(t, &Options{
+		Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute},
+	}, hooks{})
 	s.pool.SetMaxOpenConns(1)
 	grants := names("ticket-", 30)
 	issue(t, s, grants...)
@@ -258,9 +264,10 @@ func TestCase_CA14_OneConnection(t *testing.T) {
 			})
 			_, grantsErr := s.Grants(t.Context(), driver.GrantFilter{})
 			_, checkErr := s.Check(t.Context())
-			_, stalledErr := s.TakeOver(t.Context(), driver.Stalled{Limit: 10}, func(driver.Operation, time.Time) (driver.Change, error) {
-				return driver.Change{}, nil
-			})
+			_, stalledErr := s.TakeOver(t.Context(), driver.Stalled{Limit: 10},
+				func(driver.Operation, time.Time) (driver.Change, error) {
+					return driver.Change{}, nil
+				})
 			if err := errors.Join(err, grantsErr, checkErr, stalledErr); err != nil {
 				t.Error(err)
 			}

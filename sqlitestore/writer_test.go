@@ -29,8 +29,8 @@ func owned(t *testing.T, s *Store, name string) driver.Operation {
 	return o
 }
 
-// TestOwnersWaitLonger: while a commit takes as long as the declared bounds allow, an admission is refused, and an owner's writes
-// get their turn.
+// While a commit takes as long as the declared bounds allow, an admission is refused,
+// and an owner's writes get their turn.
 func TestOwnersWaitLonger(t *testing.T) {
 	for _, process := range []string{"this process", "another process"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -53,7 +53,9 @@ func TestOwnersWaitLonger(t *testing.T) {
 			synctest.Wait()
 			all.Go(func() { wantReason(t, s.Change(t.Context(), o.ID, addTakeover), "") })
 			all.Go(func() {
-				_, err := s.Report(t.Context(), driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed})
+				_, err := s.Report(t.Context(), driver.Report{
+					ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed,
+				})
 				wantReason(t, err, "")
 			})
 			all.Go(func() {
@@ -85,7 +87,7 @@ func TestOwnersGoFirst(t *testing.T) {
 		o := owned(t, s, "owned")
 		release := hold(t, s)
 		var all sync.WaitGroup
-		for _, name := range names("ticket-", 2*groupSize) {
+		for _, name := range names("ticket-", 2*maxBatchSize) {
 			all.Go(func() { admitted(t, s, name) })
 		}
 		synctest.Wait()
@@ -104,8 +106,8 @@ func TestOwnersGoFirst(t *testing.T) {
 	})
 }
 
-// TestWritesBetweenTransactions: callers' transactions follow each other without a gap. The store's own writes get their turn, and
-// the transactions that get none are refused.
+// Callers' transactions follow each other without a gap.
+// The store's own writes get their turn, and the transactions that get none are refused.
 func TestWritesBetweenTransactions(t *testing.T) {
 	for _, process := range []string{"this process", "another process"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -152,8 +154,8 @@ func TestFunctionThatHangs(t *testing.T) {
 	})
 }
 
-// TestSlowRivalGetsTheLock: a process with one long turn after the other lets in a rival that seldom gets a CPU [G1].
-func TestSlowRivalGetsTheLock(t *testing.T) {
+// A process with one long turn after the other lets in a rival that seldom gets a CPU [G1].
+func TestSlowProcessStillGetsTheLock(t *testing.T) {
 	const turn, asksEvery = time.Second, 290 * time.Millisecond
 	for name, write := range map[string]func(*testing.T, *Store, driver.Operation) error{
 		"groups": func(t *testing.T, s *Store, o driver.Operation) error {
