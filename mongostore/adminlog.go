@@ -14,30 +14,32 @@ import (
 
 var _ driver.AdminLogger = (*Store)(nil)
 
-// adminEntry is a document in the rows' collection, so that it needs no migration and no further right, and is in each backup.
-// It has none of the fields by which any version of Pawl looks for rows.
+// An adminEntry is the document of an audit log entry. It is in the same collection as the rows, so it needs no
+// migration or extra privilege, and is in every backup. It has none of the fields by which any version of Pawl
+// searches for rows.
 type adminEntry struct {
 	ID    string `bson:"_id"`
 	Seal  seal   `bson:",inline"`
 	Admin driver.AdminEntry
 }
 
-// AdminLog implements driver.AdminLogger.
+// AdminLog implements [driver.AdminLogger]. It returns a page of the audit log, newest first.
 func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page[driver.AdminEntry], error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
 		return driver.Page[driver.AdminEntry]{}, err
 	}
-	before := adminEntryIDs + "~" // after all digits
+	before := adminEntryPrefix + "~" // sorts after every hexadecimal digit
 	if f.Cursor != "" {
 		before = adminEntryID(after)
 	}
-	filter := append(adminEntriesBefore(before), among("admin.kind", f.Kinds)...)
-	filter = append(filter, among("admin.tenanthash", f.TenantHashes)...)
+	filter := append(adminEntriesBefore(before), matchAny("admin.kind", f.Kinds)...)
+	filter = append(filter, matchAny("admin.tenanthash", f.TenantHashes)...)
 	limit := driver.PageSize(f.Limit) + 1
-	entries, err := viewedList(ctx, s, func(ctx context.Context, _ view) (entries []driver.AdminEntry, _ error) {
-		found, err := all[adminEntry](ctx, s.db, doc("find", s.options.Collection, "filter", filter, "sort", doc("_id", -1),
-			"hint", idIndex, "limit", limit, "batchSize", limit+1, "readConcern", doc("level", local)))
+	entries, err := callList(ctx, s, func(ctx context.Context, _ view) (entries []driver.AdminEntry, _ error) {
+		found, err := queryAll[adminEntry](ctx, s.db, doc("find", s.options.Collection, "filter", filter,
+			"sort", doc("_id", -1), "hint", idIndex, "limit", limit, "batchSize", limit+1,
+			"readConcern", doc("level", local)))
 		for _, e := range found {
 			entries = append(entries, e.Admin)
 		}
@@ -46,11 +48,13 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	return driver.PageOf(entries, f.Limit, func(e driver.AdminEntry) driver.Position { return e.Position }), err
 }
 
-func adminEntriesBefore(id string) bson.D { return doc("_id", doc("$gt", adminEntryIDs, "$lt", id)) }
+func adminEntriesBefore(id string) bson.D { return doc("_id", doc("$gt", adminEntryPrefix, "$lt", id)) }
 
-// writeRecorded calls write, and if that takes effect, adds an entry in the same transaction [L1]. Like [Store.write], it returns
-// false if another write came first.
-func (s *Store) writeRecorded(ctx context.Context, v view, e driver.AdminEntry, write func(context.Context) (bool, error)) (bool, error) {
+// writeAudited calls write in a transaction. If the write takes effect, it adds e to the audit log in the same
+// transaction [L1]. Like Store.write, it returns false if another write came first.
+func (s *Store) writeAudited(
+	ctx context.Context, v view, e driver.AdminEntry, write func(context.Context) (bool, error),
+) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
 	defer cancel()
 	session, err := s.client.StartSession()
@@ -65,10 +69,10 @@ func (s *Store) writeRecorded(ctx context.Context, v view, e driver.AdminEntry, 
 	ctx = mongo.NewSessionContext(ctx, session)
 	wrote, err := write(ctx)
 	if wrote && err == nil {
-		err = s.record(ctx, v, e)
+		err = s.insertAuditEntry(ctx, v, e)
 	}
 	if isConflict(err) || hasCode(err, codeWriteConflict) {
-		wait.Sleep(ctx, 20*time.Millisecond) // a transaction doesn't wait for the other write
+		wait.Sleep(ctx, 20*time.Millisecond) // a transaction fails at once on a conflict, so delay the retry
 		return false, nil
 	}
 	if err != nil || !wrote {
@@ -78,11 +82,13 @@ func (s *Store) writeRecorded(ctx context.Context, v view, e driver.AdminEntry, 
 	return err == nil, err
 }
 
-func (s *Store) record(ctx context.Context, v view, e driver.AdminEntry) error {
+func (s *Store) insertAuditEntry(ctx context.Context, v view, e driver.AdminEntry) error {
 	e.At = v.now
-	wrote, err := s.write(ctx, doc("insert", 0, "document", adminEntry{ID: adminEntryID(e.Position), Seal: v.seal(), Admin: e}))
+	wrote, err := s.write(ctx,
+		doc("insert", 0, "document", adminEntry{ID: adminEntryID(e.Position), Seal: v.seal(), Admin: e}))
 	if err == nil && !wrote {
-		return misconfigured("a unique index refuses the entry for the admin log, so nothing was changed; run pawl check")
+		return misconfigured("a unique index refuses the entry for the admin log, so nothing was changed; " +
+			"run pawl check")
 	}
 	return err
 }
@@ -90,5 +96,6 @@ func (s *Store) record(ctx context.Context, v view, e driver.AdminEntry) error {
 func (s *Store) purgeAdminLog(ctx context.Context, v view) error {
 	kept := driver.Position{At: v.now.Add(time.Microsecond - rules.AdminLogRetention(&s.identity.Timings))}
 	old := doc("q", adminEntriesBefore(adminEntryID(kept)), "limit", 0, "hint", idIndex)
-	return run(ctx, s.db, doc("delete", s.options.Collection, "deletes", bson.A{old}, "writeConcern", majority()), nil)
+	return runCommand(ctx, s.db,
+		doc("delete", s.options.Collection, "deletes", bson.A{old}, "writeConcern", majority()), nil)
 }

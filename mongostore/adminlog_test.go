@@ -18,12 +18,14 @@ func noChangeWithoutEntry(t *testing.T, uri string) {
 	must(t, s.Guard(ctx, []string{"other"}))
 	must(t, errorOf(s.RaiseEpoch(ctx)))
 	one := doc("name", "one", "key", doc("admin.by", 1), "unique", true, "sparse", true)
-	must(t, run(ctx, s.db, doc("createIndexes", s.options.Collection, "indexes", bson.A{one}), nil))
+	must(t, runCommand(ctx, s.db, doc("createIndexes", s.options.Collection, "indexes", bson.A{one}), nil))
 
-	for _, err := range []error{s.Erase(ctx, n.ID, []byte("hashes")), s.Release(ctx, "other"), errorOf(s.RaiseEpoch(ctx))} {
+	for _, err := range []error{
+		s.Erase(ctx, n.ID, []byte("hashes")), s.Release(ctx, "other"), errorOf(s.RaiseEpoch(ctx)),
+	} {
 		wantError(t, err, driver.ErrMisconfigured, "a unique index") // the store's regular check can find it first
 	}
-	must(t, run(ctx, s.db, doc("dropIndexes", s.options.Collection, "index", "one"), nil))
+	must(t, runCommand(ctx, s.db, doc("dropIndexes", s.options.Collection, "index", "one"), nil))
 	s, _ = openWired(t, uri, Options{})
 	guarded, err := s.Guarded(ctx)
 	if k := find(t, s, n); err != nil || k.Operation.Erased != nil || k.Epoch.Number != 1 || len(guarded) != 1 {
@@ -39,7 +41,8 @@ func recordedTimings(t *testing.T, uri string) { // [L1]
 	}
 	s, _ := openWired(t, uri, Options{})
 	page, err := s.AdminLog(t.Context(), driver.AdminFilter{})
-	if err != nil || len(page.Items) != 1 || page.Items[0].By != "nina" || page.Items[0].Change != "PurgeMargin from 1m0s to 1h0m0s" {
+	if err != nil || len(page.Items) != 1 || page.Items[0].By != "nina" ||
+		page.Items[0].Change != "PurgeMargin from 1m0s to 1h0m0s" {
 		t.Errorf("got %+v, error = %v", page.Items, err)
 	}
 }

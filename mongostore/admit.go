@@ -8,9 +8,10 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Admit implements driver.Store.
+// Admit implements [driver.Store]. It inserts an operation, which uses its grant or idempotency key. It returns
+// false if the operation already exists or can't be admitted, for example because its grant has expired.
 func (s *Store) Admit(ctx context.Context, n driver.NewOperation) (o driver.Operation, ok bool, err error) {
-	ok, err = callOne(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (ok bool, err error) {
+	ok, err = callSingleWrite(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (ok bool, err error) {
 		o, ok, err = s.admit(ctx, n)
 		return ok, err
 	})
@@ -18,14 +19,16 @@ func (s *Store) Admit(ctx context.Context, n driver.NewOperation) (o driver.Oper
 }
 
 func (s *Store) admit(ctx context.Context, n driver.NewOperation) (o driver.Operation, _ bool, _ error) {
-	ok, err := s.edit(ctx, n.ID, n.Terms != driver.TermsStored, func(r *row, v *view) (bool, error) {
+	ok, err := s.editRow(ctx, n.ID, n.Terms != driver.TermsStored, func(r *row, v *view) (bool, error) {
 		k := s.known(r, *v)
 		if rules.FailedTerm(&s.identity, &n, k, slices.Contains(v.Guarded, n.Intent.Kind)) != "" { // [A7, A9]
 			return false, nil
 		}
 		expiry := rules.GrantExpiry(&n, k)
 		end := expiry.Add(s.identity.Timings.AdmissionLeeway)
-		if n.Terms != driver.TermsNone && end.Before(v.until) && s.options.now == nil { // the shard doesn't know a test's clock
+		// End the seal when the grant's leeway ends, so that the shard rejects a late use. Skip that with a
+		// test's fake clock, which the shard doesn't share.
+		if n.Terms != driver.TermsNone && end.Before(v.until) && s.options.now == nil {
 			v.until = end // [A4]
 		}
 		o = n.At(v.now, expiry)
@@ -38,7 +41,7 @@ func (s *Store) admit(ctx context.Context, n driver.NewOperation) (o driver.Oper
 	return o, true, nil
 }
 
-// known returns what is known about a row, with all that the terms of an admission need.
+// known returns a row's records, including the grant limits that an admission must check.
 func (s *Store) known(r *row, v view) driver.Known {
 	k := r.known(v)
 	if !v.RaisedAt.IsZero() {
@@ -47,10 +50,12 @@ func (s *Store) known(r *row, v view) driver.Known {
 	return k
 }
 
-// Revoke implements driver.Store.
+// Revoke implements [driver.Store]. It saves a revoked operation under the grant's ID, so that the grant can't
+// be used. It returns false if the grant is already used or revoked, or belongs to another store.
 func (s *Store) Revoke(ctx context.Context, revocation driver.Revocation) (bool, error) {
-	return callOne(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
-		return s.edit(ctx, revocation.ID, revocation.Use.Issuer != s.identity.Realm, func(r *row, v *view) (bool, error) {
+	return callSingleWrite(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+		likelyNew := revocation.Use.Issuer != s.identity.Realm // only the store's own grants have a row before use
+		return s.editRow(ctx, revocation.ID, likelyNew, func(r *row, v *view) (bool, error) {
 			if revocation.StoreID != v.StoreID || r.Operation != nil { // [R1]
 				return false, nil
 			}
@@ -60,12 +65,14 @@ func (s *Store) Revoke(ctx context.Context, revocation driver.Revocation) (bool,
 	})
 }
 
-// Issue implements driver.Store.
+// Issue implements [driver.Store]. It saves a grant, or renews an identical grant that was invalidated, and
+// returns the records under the grant's ID. It writes nothing if the ID is taken or the kind requires approval.
 func (s *Store) Issue(ctx context.Context, i driver.Issuance) (k driver.Known, _ error) {
 	err := s.do(ctx, func(ctx context.Context) error {
-		_, err := s.edit(ctx, i.ID, true, func(r *row, v *view) (bool, error) {
+		_, err := s.editRow(ctx, i.ID, true, func(r *row, v *view) (bool, error) {
 			k = r.known(*v)
-			if i.StoreID != v.StoreID || r.Operation != nil || r.Request != nil || slices.Contains(v.Guarded, i.Intent.Kind) {
+			if i.StoreID != v.StoreID || r.Operation != nil || r.Request != nil ||
+				slices.Contains(v.Guarded, i.Intent.Kind) {
 				return false, nil
 			}
 			g := i.At(v.now, v.Epoch.Number)

@@ -12,9 +12,10 @@ import (
 
 var _ driver.BacklogCounter = (*Store)(nil)
 
-// CountBacklog implements driver.BacklogCounter.
+// CountBacklog implements [driver.BacklogCounter]. It counts approval requests that are about to expire or that
+// expired within period, and notifications whose delivery failed.
 func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.Backlog, error) {
-	return viewedList(ctx, s, func(ctx context.Context, v view) (b driver.Backlog, err error) {
+	return callList(ctx, s, func(ctx context.Context, v view) (b driver.Backlog, err error) {
 		b.Expiring, err = s.countResults(ctx, doc("$match", append(v.atStage(driver.StageWaiting), expiring(v)...)))
 		if err != nil {
 			return b, err
@@ -24,7 +25,7 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.
 			doc("$sort", doc(askedAt, -1, "_id", -1)),
 			doc("$limit", rules.BacklogReads),
 			doc("$match", doc(
-				"phase", doc("$in", []phase{phaseAsked, phaseGranted}),
+				"phase", doc("$in", []phase{phaseRequested, phaseGranted}),
 				"since", doc("$gt", v.now.Add(-period), "$lte", v.now),
 			)))
 		if err != nil {
@@ -35,7 +36,8 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.
 	})
 }
 
-// expiring selects the waiting requests that are past rules.ExpiringFrom.
+// expiring selects the requests that are about to expire, as rules.ExpiringFrom defines it. The caller must also
+// select the pending ones.
 func expiring(v view) bson.D {
 	left := doc("$subtract", bson.A{"$stageuntil", v.now})
 	quarter := doc("$divide", bson.A{doc("$subtract", bson.A{"$stageuntil", "$" + askedAt}), 4})
@@ -44,7 +46,8 @@ func expiring(v view) bson.D {
 
 func (s *Store) countUndelivered(ctx context.Context, v view) (int, error) {
 	recent := doc("$gt", v.now.Add(-rules.AbandonedAfter))
-	ofRequests, err := s.countResults(ctx, doc("$match", append(doc("request.noticeat", recent), noticeFailed()...)))
+	ofRequests, err := s.countResults(ctx,
+		doc("$match", append(doc("request.noticeat", recent), notificationFailed()...)))
 	if err != nil {
 		return 0, err
 	}
@@ -55,7 +58,7 @@ func (s *Store) countUndelivered(ctx context.Context, v view) (int, error) {
 	return ofRequests + ofOperations, err
 }
 
-// countResults returns how many documents a pipeline ends with.
+// countResults returns the number of documents that a pipeline produces.
 func (s *Store) countResults(ctx context.Context, stages ...bson.D) (int, error) {
 	found, err := aggregate[struct{ N int }](ctx, s, local, append(stages, doc("$count", "n"))...)
 	if len(found) == 0 {

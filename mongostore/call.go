@@ -15,50 +15,57 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// longestCall limits a call whose context has no deadline.
-const longestCall = time.Minute
+// defaultCommandTimeout limits a command whose context has no deadline.
+const defaultCommandTimeout = time.Minute
 
-// call runs one call of the store's API. If MongoDB doesn't confirm, the error has the class lost.
-func call[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context) (T, error)) (none T, _ error) {
-	if !s.enter() {
-		return none, &driver.Error{Class: lost, Reason: rules.ReasonClosed, Text: "the store is closed"}
+// call runs the body of a Store method. It makes Close wait for do, and classifies do's error. If MongoDB didn't
+// confirm the call, the error has the given class.
+func call[T any](
+	ctx context.Context, s *Store, class driver.Class, do func(context.Context) (T, error),
+) (none T, _ error) {
+	if !s.beginCall() {
+		return none, &driver.Error{Class: class, Reason: rules.ReasonClosed, Text: "the store is closed"}
 	}
 	defer s.running.Done()
-	result, err := do(mongo.NewSessionContext(ctx, nil)) // the caller can be in a transaction of its own
-	return result, classify(err, lost)
+	result, err := do(mongo.NewSessionContext(ctx, nil)) // don't join a transaction that the caller has open
+	return result, classify(err, class)
 }
 
-// callOne is a call that writes at most one row, and ends with the first write that can have taken effect. So if its last
-// command wasn't sent, the error says that nothing was written.
-func callOne[T any](ctx context.Context, s *Store, lost driver.Class, do func(context.Context) (T, error)) (T, error) {
-	return call(ctx, s, lost, func(ctx context.Context) (T, error) {
+// callSingleWrite is like call, for a method that writes at most one row and returns after the first write that
+// may have taken effect. If its last command was never sent, the error can therefore state that nothing was
+// written.
+func callSingleWrite[T any](
+	ctx context.Context, s *Store, class driver.Class, do func(context.Context) (T, error),
+) (T, error) {
+	return call(ctx, s, class, func(ctx context.Context) (T, error) {
 		result, err := do(ctx)
-		return result, nothingBefore(err, lost)
+		return result, classifyUnsent(err, class)
 	})
 }
 
-// nothingBefore is classify for the error of a command before which its call has written nothing.
-func nothingBefore(err error, lost driver.Class) error {
-	reason := whyUnsent(err)
+// classifyUnsent classifies the error of a command that was never sent, and adds a reason that means "nothing
+// was written". It returns any other error unchanged. The call must not have written anything earlier.
+func classifyUnsent(err error, class driver.Class) error {
+	reason := unsentReason(err)
 	if reason == "" {
 		return err
 	}
-	err = classify(err, lost)
-	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == lost {
-		return &driver.Error{Class: lost, Reason: reason, Text: e.Text, Cause: e.Cause}
+	err = classify(err, class)
+	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == class {
+		return &driver.Error{Class: class, Reason: reason, Text: e.Text, Cause: e.Cause}
 	}
 	return err
 }
 
-// whyUnsent returns why a command didn't leave the process, or "" if it can have. That doesn't hold for a commit, which
-// the driver repeats by itself.
-func whyUnsent(err error) string {
+// unsentReason returns the reason that a command was never sent, or "" if it may have been. Don't use it for a
+// commit: the driver retries commits itself, so an earlier attempt may have been sent.
+func unsentReason(err error) string {
 	if err == nil {
 		return ""
 	}
 	network, _ := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.Is(err, errNoTurn), errors.As(err, new(topology.WaitQueueTimeoutError)):
+	case errors.Is(err, errQueueTimeout), errors.As(err, new(topology.WaitQueueTimeoutError)):
 		return rules.ReasonOverloaded
 	case errors.As(err, new(topology.ServerSelectionError)), network != nil && network.Op == "dial":
 		return rules.ReasonUnreachable
@@ -66,8 +73,8 @@ func whyUnsent(err error) string {
 	return ""
 }
 
-// viewed is a call that begins with a view.
-func viewed[T any](ctx context.Context, s *Store, do func(context.Context, view) (T, error)) (T, error) {
+// callWithView is like call, and passes do the current view.
+func callWithView[T any](ctx context.Context, s *Store, do func(context.Context, view) (T, error)) (T, error) {
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (none T, _ error) {
 		v, err := s.view(ctx)
 		if err != nil {
@@ -77,39 +84,41 @@ func viewed[T any](ctx context.Context, s *Store, do func(context.Context, view)
 	})
 }
 
-// viewedList is viewed for a list, which can be slow, and so must not take the connections that actions need. A list also counts
-// as a loan, so that lists and transactions together leave the store's own share of the pool free.
-func viewedList[T any](ctx context.Context, s *Store, do func(context.Context, view) (T, error)) (none T, _ error) {
-	for _, places := range []chan struct{}{s.lists, s.loans} {
-		leave, err := s.occupy(ctx, places)
+// callList is like callWithView, but limits concurrency, so that slow list queries can't take the connections
+// that actions need. A list also takes a transaction slot, so that lists and transactions together leave the
+// store's reserved share of the pool free.
+func callList[T any](ctx context.Context, s *Store, do func(context.Context, view) (T, error)) (none T, _ error) {
+	for _, slots := range []chan struct{}{s.listSlots, s.txSlots} {
+		release, err := s.acquireSlot(ctx, slots)
 		if err != nil {
 			return none, classify(err, driver.ErrUnavailable)
 		}
-		defer leave()
+		defer release()
 	}
-	return viewed(ctx, s, do)
+	return callWithView(ctx, s, do)
 }
 
-// do is a call without a result.
+// do is like call, for a method that returns only an error.
 func (s *Store) do(ctx context.Context, do func(context.Context) error) error {
 	_, err := call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (any, error) { return nil, do(ctx) })
 	return err
 }
 
-// enter makes Close wait for running.Done. It returns false if the store is closed.
-func (s *Store) enter() bool {
+// beginCall registers a call, so that Close waits for it, or returns false if the store is closed. If it returns
+// true, the caller must call s.running.Done.
+func (s *Store) beginCall() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.life.Err() != nil {
+	if s.lifetime.Err() != nil {
 		return false
 	}
 	s.running.Add(1)
 	return true
 }
 
-// run runs a command, and decodes its response into to, unless that is nil.
-func run(ctx context.Context, db *mongo.Database, command bson.D, to any) error {
-	ctx, cancel := limited(ctx)
+// runCommand runs a command, and decodes its response into to, unless that is nil.
+func runCommand(ctx context.Context, db *mongo.Database, command bson.D, to any) error {
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	response := db.RunCommand(ctx, command)
 	if to == nil {
@@ -118,9 +127,9 @@ func run(ctx context.Context, db *mongo.Database, command bson.D, to any) error 
 	return response.Decode(to)
 }
 
-// all runs a command that returns a cursor.
-func all[T any](ctx context.Context, db *mongo.Database, command bson.D) (found []T, _ error) {
-	ctx, cancel := limited(ctx)
+// queryAll runs a command that returns a cursor, and decodes all of its documents.
+func queryAll[T any](ctx context.Context, db *mongo.Database, command bson.D) (found []T, _ error) {
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	cursor, err := db.RunCommandCursor(ctx, command)
 	if err == nil {
@@ -129,15 +138,15 @@ func all[T any](ctx context.Context, db *mongo.Database, command bson.D) (found 
 	return found, err
 }
 
-// limited returns a context with a deadline. The driver sends it to the server as maxTimeMS.
-func limited(ctx context.Context) (context.Context, func()) {
+// withDefaultTimeout adds a deadline to ctx if it has none. The driver sends it to the server as maxTimeMS.
+func withDefaultTimeout(ctx context.Context) (context.Context, func()) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, longestCall)
+	return context.WithTimeout(ctx, defaultCommandTimeout)
 }
 
-// doc returns a document from names and values in turn.
+// doc builds a document from alternating field names and values.
 func doc(pairs ...any) bson.D {
 	d := make(bson.D, len(pairs)/2)
 	for i := range d {

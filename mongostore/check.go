@@ -15,20 +15,20 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// deployment is what an examination found.
+// A deployment describes the MongoDB servers and the store's collection, as examine found them.
 type deployment struct {
 	driver.Facts
-	routed, exists, sharded bool
-	small                   bool        // the secondaries alone can't form a majority
-	collection              bson.Binary // its UUID
-	frozen                  bool        // an operator has blocked writes
-	majority                int         // so many members have each confirmed write, at least
-	concern                 any         // the operator's w, if a majority doesn't meet it already; otherwise nil
+	routed, exists, sharded bool        // whether the server is a router, the collection exists, and it is sharded
+	needsPrimary            bool        // the secondaries alone can't form a majority
+	collection              bson.Binary // the collection's UUID
+	writesBlocked           bool        // an operator has blocked writes with setUserWriteBlockMode
+	majority                int         // the minimum number of members that have each confirmed write
+	extraConcern            any         // the operator's write concern w, or nil if a majority satisfies it
 
-	indexes map[string]bool // those that exist, by name
+	indexes map[string]bool // the names of the existing indexes
 }
 
-type hello struct {
+type helloResponse struct {
 	Msg       string
 	SetName   string        `bson:"setName"`
 	LocalTime bson.DateTime `bson:"localTime"`
@@ -37,23 +37,27 @@ type hello struct {
 	Arbiters  []string
 }
 
-func note(list *[]string, is bool, format string, args ...any) {
-	if is {
+// appendIf appends a formatted message to list if condition is true.
+func appendIf(list *[]string, condition bool, format string, args ...any) {
+	if condition {
 		*list = append(*list, fmt.Sprintf(format, args...))
 	}
 }
 
-// survey examines the deployment, and joins its store if it has one.
-func (s *Store) survey(ctx context.Context) (*deployment, *reading, error) {
+// examineAndLoad examines the deployment, and loads the store's identity. The snapshot is nil if no store exists,
+// or if examine found problems.
+func (s *Store) examineAndLoad(ctx context.Context) (*deployment, *settingsSnapshot, error) {
 	d, err := s.examine(ctx)
 	if err != nil || d.Problems != nil {
 		return d, nil, err
 	}
 	if !d.exists {
-		note(&d.Problems, s.options.MustExist, "%s", s.noStore()) // [A1]
+		appendIf(&d.Problems, s.options.MustExist, "%s", s.noStoreMessage()) // [A1]
 		return d, nil, nil
 	}
-	rows, err := s.search(ctx, doc("_id", doc("$type", "binData")), doc(), 1) // first, because another instance can be creating the store
+	// Look for rows before reading the settings. In the other order, a store that another instance creates in
+	// between would appear to have rows but no settings.
+	rows, err := s.search(ctx, doc("_id", doc("$type", "binData")), doc(), 1)
 	if err != nil {
 		return d, nil, err
 	}
@@ -62,24 +66,26 @@ func (s *Store) survey(ctx context.Context) (*deployment, *reading, error) {
 	case err != nil:
 		return d, nil, err
 	case r != nil:
-		d.Problems = s.join(r.Settings)
+		d.Problems = s.loadIdentity(r.Settings)
 	case len(rows) > 0: // [A2]
 		d.Problems = []string{s.namespace() + " has rows, but lost its settings; restore a backup"}
 	case s.options.MustExist: // [A1]
-		d.Problems = []string{s.noStore()}
+		d.Problems = []string{s.noStoreMessage()}
 	}
 	return d, r, nil
 }
 
-func (s *Store) noStore() string { return rules.NoStore("the collection " + s.namespace()) }
+func (s *Store) noStoreMessage() string { return rules.NoStore("the collection " + s.namespace()) }
 
-// watch notices if the deployment becomes unsafe, or safe again [A11]. No write can check that.
-func (s *Store) watch() {
-	for wait.Sleep(s.life, 5*time.Second) {
-		_, _ = s.examine(s.life) // calls report an outage
+// watchDeployment examines the deployment periodically, to detect when it becomes unsafe, or safe again [A11]. A
+// write can't check that itself.
+func (s *Store) watchDeployment() {
+	for wait.Sleep(s.lifetime, 5*time.Second) {
+		_, _ = s.examine(s.lifetime) // the store's calls report any outage
 	}
 }
 
+// examine checks the settings that the guarantees depend on. Unless it fails, it saves the result in s.deployment.
 func (s *Store) examine(ctx context.Context) (*deployment, error) {
 	d := &deployment{majority: 1, collection: bson.Binary{Subtype: bson.TypeBinaryUUID, Data: make([]byte, 16)}}
 	err := s.examineServer(ctx, d)
@@ -95,48 +101,58 @@ func (s *Store) examine(ctx context.Context) (*deployment, error) {
 	if err == nil && d.exists && d.Problems == nil {
 		err = s.examineConcern(ctx, d)
 	}
-	if old := s.examined.Load(); err == nil && old != nil && s.agreed != nil && !d.collection.Equal(old.collection) {
-		_, err = s.readForAll(ctx, nil) // resharding changes the UUID too, but keeps the store [A1]
+	if old := s.deployment.Load(); err == nil && old != nil && s.agreed != nil && !d.collection.Equal(old.collection) {
+		// The collection has a new UUID. Accept it only if the store is the same, as it is after resharding [A1].
+		_, err = s.refreshSnapshot(ctx, nil)
 	}
 	if err == nil {
-		s.examined.Store(new(*d))
+		s.deployment.Store(new(*d))
 	}
 	return d, err
 }
 
 func (s *Store) examineServer(ctx context.Context, d *deployment) error {
-	var h hello
+	var h helloResponse
 	var build struct {
 		Version string
 		Numbers []int `bson:"versionArray"`
 	}
-	if err := run(ctx, s.db, doc("hello", 1), &h); err != nil {
+	if err := runCommand(ctx, s.db, doc("hello", 1), &h); err != nil {
 		return err
 	}
-	if err := run(ctx, s.db, doc("buildInfo", 1), &build); err != nil {
+	if err := runCommand(ctx, s.db, doc("buildInfo", 1), &build); err != nil {
 		return err
 	}
-	d.Settings = []string{"version = " + build.Version, "collection = " + s.namespace(), "write concern = majority, with the journal", "read concern = linearizable"}
+	d.Settings = []string{
+		"version = " + build.Version,
+		"collection = " + s.namespace(),
+		"write concern = majority, with the journal",
+		"read concern = linearizable",
+	}
 	d.Declared = []string{"the clocks of all servers and routers differ by at most ClockStepBound"}
-	if slices.Compare(build.Numbers, []int{8}) < 0 { // it can lack the next commands too
+	if slices.Compare(build.Numbers, []int{8}) < 0 { // stop here, because it may also lack the next commands
 		d.Problems = []string{"MongoDB " + build.Version + " lacks the command bulkWrite; upgrade to version 8"}
 		return nil
 	}
 	switch d.routed = h.Msg == "isdbgrid"; {
 	case d.routed:
-		d.Guarantee = "all instances share the store, and a used grant stays used after a crash or a failover of any shard, and when its row moves"
-		d.Declared = append(d.Declared, "each shard keeps its data on disk, and has writeConcernMajorityJournalDefault = true; a router doesn't show that")
+		d.Guarantee = "all instances share the store, " +
+			"and a used grant stays used after a crash or a failover of any shard, and when its row moves"
+		d.Declared = append(d.Declared, "each shard keeps its data on disk, "+
+			"and has writeConcernMajorityJournalDefault = true; a router doesn't show that")
 	case h.SetName == "":
-		d.Problems = append(d.Problems, "the server isn't in a replica set, so it has no transactions and no confirmed reads; start it with --replSet, and run rs.initiate()")
+		d.Problems = append(d.Problems, "the server isn't in a replica set, "+
+			"so it has no transactions and no confirmed reads; start it with --replSet, and run rs.initiate()")
 	case !h.Primary:
-		return failure("the server isn't the primary; name all members in the connection string, without directConnection")
+		return outageError("the server isn't the primary; " +
+			"name all members in the connection string, without directConnection")
 	default:
-		return s.examineSet(ctx, d, h)
+		return s.examineReplicaSet(ctx, d, h)
 	}
 	return nil
 }
 
-func (s *Store) examineSet(ctx context.Context, d *deployment, h hello) error {
+func (s *Store) examineReplicaSet(ctx context.Context, d *deployment, h helloResponse) error {
 	var set struct {
 		Config struct {
 			Journal bool `bson:"writeConcernMajorityJournalDefault"`
@@ -145,16 +161,18 @@ func (s *Store) examineSet(ctx context.Context, d *deployment, h hello) error {
 	}
 	var shard struct{ Enabled bool }
 	admin := s.client.Database("admin")
-	err := run(ctx, admin, doc("replSetGetConfig", 1), &set)
-	hidden, err := s.trust(d, err, "replSetGetConfig", "the replica set has writeConcernMajorityJournalDefault = true")
+	err := runCommand(ctx, admin, doc("replSetGetConfig", 1), &set)
+	hidden, err := s.requireTrustIfForbidden(d, err, "replSetGetConfig",
+		"the replica set has writeConcernMajorityJournalDefault = true")
 	if err != nil {
 		return err
 	}
-	err = run(ctx, admin, doc("shardingState", 1), &shard)
-	if _, err := s.trust(d, err, "shardingState", "the replica set isn't part of a sharded cluster"); err != nil {
+	err = runCommand(ctx, admin, doc("shardingState", 1), &shard)
+	if _, err := s.requireTrustIfForbidden(d, err, "shardingState",
+		"the replica set isn't part of a sharded cluster"); err != nil {
 		return err
 	}
-	voters := len(h.Hosts) // there can be more
+	voters := len(h.Hosts) // a lower bound, for when the configuration can't be read
 	if !hidden {
 		voters = -len(h.Arbiters)
 		for _, m := range set.Config.Members {
@@ -163,19 +181,24 @@ func (s *Store) examineSet(ctx context.Context, d *deployment, h hello) error {
 	}
 	d.majority = voters/2 + 1
 	d.Guarantee = "all instances share the store, and a used grant stays used after a crash or a failover"
-	if d.small = voters < 3; voters < 2 {
-		d.Guarantee = "all instances share the store, and a used grant stays used after a crash of the server, but not after the loss of its disk"
+	if d.needsPrimary = voters < 3; voters < 2 {
+		d.Guarantee = "all instances share the store, " +
+			"and a used grant stays used after a crash of the server, but not after the loss of its disk"
 	}
 	d.Settings = append(d.Settings, "replica set = "+h.SetName, fmt.Sprint("voting members with data = ", voters))
-	note(&d.Problems, !hidden && !set.Config.Journal,
-		"writeConcernMajorityJournalDefault is false, so a crash can undo what a read confirmed; set it to true with rs.reconfig()")
-	note(&d.Problems, shard.Enabled, "the replica set is part of a sharded cluster, and can lack rows; connect to the routers")
-	note(&d.Warnings, len(h.Arbiters) > 0, "the replica set has an arbiter, so the loss of one member can stop all admissions; replace it by a member with data")
-	return s.examineFreeze(ctx, d)
+	appendIf(&d.Problems, !hidden && !set.Config.Journal,
+		"writeConcernMajorityJournalDefault is false, so a crash can undo what a read confirmed; "+
+			"set it to true with rs.reconfig()")
+	appendIf(&d.Problems, shard.Enabled,
+		"the replica set is part of a sharded cluster, and can lack rows; connect to the routers")
+	appendIf(&d.Warnings, len(h.Arbiters) > 0,
+		"the replica set has an arbiter, so the loss of one member can stop all admissions; "+
+			"replace it by a member with data")
+	return s.examineWriteBlock(ctx, d)
 }
 
 func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
-	found, err := all[struct {
+	found, err := queryAll[struct {
 		Type    string
 		Info    struct{ UUID bson.Binary }
 		Options struct {
@@ -189,17 +212,21 @@ func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
 	for _, c := range found {
 		o := c.Options
 		d.exists, d.collection = c.Type == "collection", c.Info.UUID
-		note(&d.Problems, !d.exists || o.Capped || o.Collation != nil || o.Expires != nil,
-			"%s must be a plain collection: not capped, and without a collation or an expiry; name another one", s.namespace())
-		note(&d.Problems, !reflect.DeepEqual(o.Validator, validator()) || cmp.Or(o.Level, "strict") != "strict" || o.Action == "warn",
-			`%s lacks the validator that refuses late writes; if it holds your own data, name another collection; only if Pawl created it, run db.runCommand({collMod: %q, validationLevel: "strict", validationAction: "error", validator: %v})`,
+		appendIf(&d.Problems, !d.exists || o.Capped || o.Collation != nil || o.Expires != nil,
+			"%s must be a plain collection: not capped, and without a collation or an expiry; name another one",
+			s.namespace())
+		appendIf(&d.Problems,
+			!reflect.DeepEqual(o.Validator, validator()) || cmp.Or(o.Level, "strict") != "strict" || o.Action == "warn",
+			"%s lacks the validator that refuses late writes; if it holds your own data, name another collection; "+
+				"only if Pawl created it, run "+
+				`db.runCommand({collMod: %q, validationLevel: "strict", validationAction: "error", validator: %v})`,
 			s.namespace(), s.options.Collection, validator())
 	}
 	return err
 }
 
 func (s *Store) examineIndexes(ctx context.Context, d *deployment) error {
-	found, err := all[struct {
+	found, err := queryAll[struct {
 		Name    string
 		Unique  bool
 		Expires any `bson:"expireAfterSeconds"`
@@ -207,38 +234,44 @@ func (s *Store) examineIndexes(ctx context.Context, d *deployment) error {
 	d.indexes = map[string]bool{}
 	for _, i := range found {
 		d.indexes[i.Name] = true
-		note(&d.Problems, i.Expires != nil, "%s is a TTL index, and only Pawl may delete rows; remove it with dropIndex", i.Name) // [P1]
-		note(&d.Problems, i.Unique && i.Name != "_id_", "%s is a unique index, which can refuse valid rows; remove it with dropIndex", i.Name)
+		appendIf(&d.Problems, i.Expires != nil, // [P1]
+			"%s is a TTL index, and only Pawl may delete rows; remove it with dropIndex", i.Name)
+		appendIf(&d.Problems, i.Unique && i.Name != "_id_",
+			"%s is a unique index, which can refuse valid rows; remove it with dropIndex", i.Name)
 	}
 	for _, i := range indexes() {
-		note(&d.Warnings, !d.indexes[i.Name], "the index %s is missing, so some queries read all rows; run pawl migrate", i.Name)
+		appendIf(&d.Warnings, !d.indexes[i.Name],
+			"the index %s is missing, so some queries read all rows; run pawl migrate", i.Name)
 	}
 	return err
 }
 
 func (s *Store) examineShardKey(ctx context.Context, d *deployment) error {
-	found, err := all[struct {
+	found, err := queryAll[struct {
 		Key          bson.D
 		Unsplittable bool
 	}](ctx, s.client.Database("config"), doc("find", "collections", "filter", doc("_id", s.namespace())))
-	hidden, err := s.trust(d, err, "a read of config.collections", `the collection has no other shard key than {"_id":"hashed"}`)
+	hidden, err := s.requireTrustIfForbidden(d, err, "a read of config.collections",
+		`the collection has no other shard key than {"_id":"hashed"}`)
 	if err != nil {
 		return err
 	}
 	if hidden {
-		d.sharded = true // a user who may not read the key may not set it either
+		d.sharded = true // don't try to shard: a user who can't read the shard key can't set it either
 		return nil
 	}
 	if d.sharded = len(found) == 1 && !found[0].Unsplittable; d.sharded {
 		d.Settings = append(d.Settings, fmt.Sprint("shard key = ", found[0].Key))
-		note(&d.Problems, !reflect.DeepEqual(found[0].Key, doc("_id", "hashed")), // [A2]
-			`the shard key is %v, and must be {"_id":"hashed"}, so that one shard decides about each ID; change it with reshardCollection`, found[0].Key)
+		appendIf(&d.Problems, !reflect.DeepEqual(found[0].Key, doc("_id", "hashed")), // [A2]
+			`the shard key is %v, and must be {"_id":"hashed"}, so that one shard decides about each ID; `+
+				"change it with reshardCollection", found[0].Key)
 	}
-	note(&d.Warnings, !d.sharded, "%s isn't sharded, so one shard has all rows; run pawl migrate", s.namespace())
+	appendIf(&d.Warnings, !d.sharded, "%s isn't sharded, so one shard has all rows; run pawl migrate", s.namespace())
 	return nil
 }
 
-// Check implements driver.Store.
+// Check implements [driver.Store]. It examines the deployment, verifies that MongoDB rejects late writes, and
+// reports the store's settings, problems, and counts of unsettled operations.
 func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (driver.Facts, error) {
 		d, err := s.examine(ctx)
@@ -250,31 +283,33 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 		if err != nil {
 			return d.Facts, err
 		}
-		held, err := s.probe(ctx, v)
-		if note(&d.Problems, held != "", "%s", held); err == nil {
-			err = s.count(ctx, &d.Facts, v)
+		problem, err := s.probeValidator(ctx, v)
+		if appendIf(&d.Problems, problem != "", "%s", problem); err == nil {
+			err = s.collectCounts(ctx, &d.Facts, v)
 		}
 		return d.Facts, err
 	})
 }
 
-// count adds the operations that need attention. Its first query also proves that each shard has a majority.
-func (s *Store) count(ctx context.Context, f *driver.Facts, v view) (err error) {
-	note(&f.Warnings, s.unbounded(v) != "", "%s", s.unbounded(v))
+// collectCounts adds the counts and ages of unsettled operations to f. Its first query is linearizable, so it
+// also proves that every shard has a majority.
+func (s *Store) collectCounts(ctx context.Context, f *driver.Facts, v view) (err error) {
+	appendIf(&f.Warnings, s.describeClockSkew(v) != "", "%s", s.describeClockSkew(v))
 	f.Settings = append(f.Settings, "realm = "+v.Realm)
-	f.Unsettled, f.Oldest, err = s.tally(ctx, linearizable, v, createdAt, unsettled())
+	f.Unsettled, f.Oldest, err = s.countWithAge(ctx, linearizable, v, createdAt, unsettled())
 	if err != nil {
 		return err
 	}
-	f.Waiting, f.OldestWaiting, err = s.tally(ctx, local, v, "since", doc("phase", phaseWaiting))
+	f.Waiting, f.OldestWaiting, err = s.countWithAge(ctx, local, v, "since", doc("phase", phaseEscalated))
 	if err != nil {
 		return err
 	}
-	_, f.OldestOpen, err = s.tally(ctx, local, v, createdAt, doc("phase", phaseOpen))
+	_, f.OldestOpen, err = s.countWithAge(ctx, local, v, createdAt, doc("phase", phaseOpen))
 	if err != nil {
 		return err
 	}
 	dueSince := v.now.Add(-rules.StalledAfter(s.identity.Timings))
-	f.Stalled, _, err = s.tally(ctx, local, v, "since", doc("phase", phaseOpen, "since", doc("$lte", dueSince)))
+	f.Stalled, _, err = s.countWithAge(ctx, local, v, "since",
+		doc("phase", phaseOpen, "since", doc("$lte", dueSince)))
 	return err
 }

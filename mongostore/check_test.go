@@ -21,7 +21,8 @@ import (
 func refused(t *testing.T, uri string, o Options, advice string) {
 	t.Helper()
 	wantError(t, errorOf(Open(t.Context(), uri, &o)), driver.ErrMisconfigured, advice)
-	if f, err := Inspect(t.Context(), uri, &o); err != nil || f.Guarantee != "" || !strings.Contains(strings.Join(f.Problems, ""), advice) {
+	if f, err := Inspect(t.Context(), uri, &o); err != nil || f.Guarantee != "" ||
+		!strings.Contains(strings.Join(f.Problems, ""), advice) {
 		t.Errorf("Inspect returned %+v and the error %v, want a problem with %q", f, err, advice)
 	}
 }
@@ -53,7 +54,7 @@ func unsafeCollections(t *testing.T, uri string) { // [A11, P2]
 			o := Options{Collection: command[0].Value.(string), Timings: timings.Timings{AdmissionBound: time.Minute}}
 			s, _ := openWired(t, uri, o)
 			admit(t, s, keyed(s, "key"))
-			must(t, run(t.Context(), s.db, command, nil))
+			must(t, runCommand(t.Context(), s.db, command, nil))
 			if r, err := s.Purge(t.Context(), 1); command[0].Key == "collMod" && err == nil && r.Held == "" {
 				t.Error("purge isn't held")
 			}
@@ -75,7 +76,10 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 			t.Error("instances that started together created different stores")
 		}
 	}
-	longer := Options{Timings: timings.Timings{MaxGrantLifetime: 1000 * time.Hour}, now: func() time.Time { return time.Now().Add(time.Hour) }}
+	longer := Options{
+		Timings: timings.Timings{MaxGrantLifetime: 1000 * time.Hour},
+		now:     func() time.Time { return time.Now().Add(time.Hour) },
+	}
 	refused(t, uri, Options{Realm: "other"}, "Realm")
 	refused(t, uri, longer, "--adopt-timings")
 	longer.AdoptTimings = true
@@ -88,7 +92,7 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 	n.IssuedAt = longer.now()
 	admit(t, s, n)
 
-	must(t, run(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "phases"), nil))
+	must(t, runCommand(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "phases"), nil))
 	for _, want := range []int{1, 0} {
 		if f, err := s.Check(t.Context()); err != nil || len(f.Warnings) != want {
 			t.Errorf("got the warnings %q and the error %v, want %d", f.Warnings, err, want)
@@ -106,8 +110,9 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 		}
 		openWired(t, uri, o)
 	}
-	if len(waits) != 1 || waits[0] != s.longestWrite() {
-		t.Errorf("the changes of the leeway waited for %v, want only the last one to wait for %v", waits, s.longestWrite())
+	if len(waits) != 1 || waits[0] != s.maxWriteDelay() {
+		t.Errorf("the changes of the leeway waited for %v, want only the last one to wait for %v",
+			waits, s.maxWriteDelay())
 	}
 }
 
@@ -117,20 +122,22 @@ func otherShardKey(t *testing.T, routers, shards []*mongotest.Server) { // [A2, 
 	refused(t, mongotest.URI(shards[0]), Options{}, "connect to the routers")
 }
 
-func TestStandalone(t *testing.T) {
+func TestStandaloneServerIsRejected(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Lab{TB: t}.Mongod()
 	server.Insist(`{"ping": 1}`)
 	refused(t, mongotest.URI(server), Options{}, "--replSet")
 	server.Kill()
-	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=50", nil)), driver.ErrUnavailable, "reachable")
+	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=50", nil)),
+		driver.ErrUnavailable, "reachable")
 }
 
 func TestSetThatIsNotInitiated(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Lab{TB: t}.Mongod("--replSet=set")
 	server.Insist(`{"ping": 1}`)
-	mongotest.Lab{TB: t}.Await("the error names rs.initiate()", func() error { // on a busy machine, the driver may not have seen the server yet
+	// On a busy machine, the driver may not have seen the server yet.
+	mongotest.Lab{TB: t}.Await("the error names rs.initiate()", func() error {
 		_, err := Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=200", nil)
 		if errors.Is(err, driver.ErrUnavailable) && strings.Contains(err.Error(), "rs.initiate()") {
 			return nil
@@ -153,25 +160,33 @@ func TestRolesAndJournal(t *testing.T) { // [A11]
 	wantError(t, errorOf(Open(t.Context(), as("pawl:p"), nil)), driver.ErrMisconfigured, "clusterMonitor")
 	server.Insist(`{"grantRolesToUser": "pawl", "roles": ["clusterMonitor"]}`)
 	transactions(t, as("pawl:p"))
-	server.Insist(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}], "writeConcernMajorityJournalDefault": false}}`, server.Address)
+	server.Insist(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}], `+
+		`"writeConcernMajorityJournalDefault": false}}`, server.Address)
 	refused(t, as("pawl:p"), Options{}, "rs.reconfig")
 }
 
 func TestInvalidAddresses(t *testing.T) { // [S2]
-	for _, rest := range []string{"@127.0.0.1:1", "@127.0.0.1:1/local", "%zz@127.0.0.1:1/shop", "/x@127.0.0.1:1/shop", "@127.0.0.1:1/shop?tls=perhaps"} {
-		if _, err := Open(t.Context(), "mongodb://pawl:hunter2"+rest, nil); !errors.Is(err, driver.ErrMisconfigured) || strings.Contains(err.Error(), "hunter2") {
+	for _, rest := range []string{
+		"@127.0.0.1:1", "@127.0.0.1:1/local", "%zz@127.0.0.1:1/shop",
+		"/x@127.0.0.1:1/shop", "@127.0.0.1:1/shop?tls=perhaps",
+	} {
+		if _, err := Open(t.Context(), "mongodb://pawl:hunter2"+rest, nil); !errors.Is(err, driver.ErrMisconfigured) ||
+			strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got the error %v", rest, err)
 		}
 	}
-	wantError(t, errorOf(Open(t.Context(), "mongodb://127.0.0.1:1/shop", &Options{Collection: "pawl "})), driver.ErrMisconfigured, "name")
+	wantError(t, errorOf(Open(t.Context(), "mongodb://127.0.0.1:1/shop", &Options{Collection: "pawl "})),
+		driver.ErrMisconfigured, "name")
 }
 
 func TestNoOtherPackageLinksTheDriver(t *testing.T) {
-	out, err := exec.Command("go", "list", "-buildvcs=false", "-f", "{{.Name}} {{.ImportPath}} {{.Deps}}", "../...").Output()
+	out, err := exec.Command("go", "list", "-buildvcs=false", "-f",
+		"{{.Name}} {{.ImportPath}} {{.Deps}}", "../...").Output()
 	must(t, err)
 	for line := range strings.Lines(string(out)) {
 		f := strings.Fields(line)
-		if links := strings.Contains(line, "go.mongodb.org"); !strings.Contains(f[1], "/internal/") && links != (f[0] == "mongostore" || strings.HasSuffix(f[1], "/cmd/pawl")) {
+		if links := strings.Contains(line, "go.mongodb.org"); !strings.Contains(f[1], "/internal/") &&
+			links != (f[0] == "mongostore" || strings.HasSuffix(f[1], "/cmd/pawl")) {
 			t.Errorf("%s links MongoDB's driver = %v", f[1], links)
 		}
 	}

@@ -19,10 +19,12 @@ type index struct {
 // actionIndex is the name of the index that finds requests by their intents.
 const actionIndex = "request_actions"
 
-// noticeFailed selects the requests whose notice failed. A partial index can't have the condition $ne.
-func noticeFailed() bson.D { return doc("request.problem", doc("$gt", "")) }
+// notificationFailed selects the requests whose notification failed. It uses $gt, because a partial index doesn't
+// support $ne.
+func notificationFailed() bson.D { return doc("request.problem", doc("$gt", "")) }
 
-// indexes returns the collection's indexes. An operation under a key is normally only in the first two.
+// indexes returns the collection's indexes. Most are partial, so an operation that uses an idempotency key is
+// normally in only the first two.
 func indexes() []index {
 	partial := func(name string, key ...any) index { return index{name, doc(key...), doc(key[0], doc("$gt", 0))} }
 	ofRequests := func(name string, key ...any) index { return index{name, doc(key...), doc(askedAt, doc("$gt", 0))} }
@@ -39,12 +41,13 @@ func indexes() []index {
 		ofRequests("request_principals", "request.for.principal", 1, askedAt, 1, "_id", 1),
 		ofRequests("request_tenants", "request.for.tenant", 1, askedAt, 1, "_id", 1),
 		ofRequests("request_kinds", "request.intent.kind", 1, askedAt, 1, "_id", 1),
-		{Name: "failed_notices", Key: doc("request.noticeat", 1, "_id", 1), Partial: noticeFailed()},
+		{Name: "failed_notices", Key: doc("request.noticeat", 1, "_id", 1), Partial: notificationFailed()},
 	}
 }
 
-// create adds what is missing, and returns what it did, even after an error. The settings come last, so another call can finish
-// a creation that was interrupted.
+// create adds whatever is missing: the collection, indexes, sharding, and, if withSettings is true, the settings.
+// It returns the steps that it completed, even after an error. The settings come last, so that another call can
+// finish an interrupted creation.
 func (s *Store) create(ctx context.Context, d *deployment, withSettings bool) (done []string, err error) {
 	i, name := s.identity, s.options.Collection
 	if withSettings {
@@ -53,28 +56,30 @@ func (s *Store) create(ctx context.Context, d *deployment, withSettings bool) (d
 			return nil, err
 		}
 	}
-	if d.frozen {
+	if d.writesBlocked {
 		return nil, codeError(codeWritesBlocked)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 24*time.Hour) // an index of a large store takes long
+	ctx, cancel := context.WithTimeout(ctx, 24*time.Hour) // indexing a large store takes a long time
 	defer cancel()
 	wanted := indexes()
 	if d.routed {
 		wanted = append(wanted, index{Name: "_id_hashed", Key: doc("_id", "hashed")})
 	}
 	if !d.exists {
-		if err := run(ctx, s.db, doc("create", name, "validator", validator(), "writeConcern", majority()), nil); err != nil {
+		if err := runCommand(ctx, s.db,
+			doc("create", name, "validator", validator(), "writeConcern", majority()), nil); err != nil {
 			return done, err
 		}
 		done = append(done, "created the collection "+s.namespace())
 	}
-	if err := run(ctx, s.db, doc("createIndexes", name, "indexes", wanted, "writeConcern", majority()), nil); err != nil {
+	if err := runCommand(ctx, s.db,
+		doc("createIndexes", name, "indexes", wanted, "writeConcern", majority()), nil); err != nil {
 		return done, err
 	}
 	done = append(done, "added any missing indexes")
 	if d.routed && !d.sharded {
-		if err := run(ctx, s.client.Database("admin"), doc("shardCollection", s.namespace(), "key", doc("_id", "hashed")),
-			nil); err != nil {
+		if err := runCommand(ctx, s.client.Database("admin"),
+			doc("shardCollection", s.namespace(), "key", doc("_id", "hashed")), nil); err != nil {
 			return done, err
 		}
 		done = append(done, "sharded the collection")
@@ -88,21 +93,29 @@ func (s *Store) create(ctx context.Context, d *deployment, withSettings bool) (d
 	return append(done, "created the store"), nil
 }
 
-// createSettings writes the identity of a new store, unless another instance does so at the same time [A1].
+// createSettings inserts the settings of a new store. If another instance inserted them first, it keeps those and
+// returns nil [A1].
 func (s *Store) createSettings(ctx context.Context, i driver.Identity) error {
-	var h hello
-	if err := run(ctx, s.db, doc("hello", 1), &h); err != nil {
+	var h helloResponse
+	if err := runCommand(ctx, s.db, doc("hello", 1), &h); err != nil {
 		return err
 	}
 	now := h.LocalTime.Time()
 	if s.options.now != nil {
 		now = s.options.now()
 	}
-	err := run(ctx, s.db, doc("insert", s.options.Collection, "writeConcern", majority(), "documents", bson.A{settings{
-		ID: settingsID, Seal: seal{Version: 1, From: bson.Timestamp{T: 1}, Until: bson.Timestamp{T: 1<<32 - 1}}, Format: format,
-		StoreID: i.StoreID, Realm: i.Realm, Secret: i.Secret, TokenKey: i.TokenKey, Timings: i.Timings.Agreed(),
-		Epoch: driver.Epoch{Since: now.Add(i.Timings.IssueSkew)}, // [A12]
-	}}), nil)
+	err := runCommand(ctx, s.db, doc("insert", s.options.Collection, "writeConcern", majority(),
+		"documents", bson.A{settings{
+			ID:       settingsID,
+			Seal:     seal{Version: 1, From: bson.Timestamp{T: 1}, Until: bson.Timestamp{T: 1<<32 - 1}},
+			Format:   format,
+			StoreID:  i.StoreID,
+			Realm:    i.Realm,
+			Secret:   i.Secret,
+			TokenKey: i.TokenKey,
+			Timings:  i.Timings.Agreed(),
+			Epoch:    driver.Epoch{Since: now.Add(i.Timings.IssueSkew)}, // [A12]
+		}}), nil)
 	if hasCode(err, codeDuplicateKey) {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// The codes of MongoDB's errors that the store tells apart.
+// The MongoDB error codes that the store handles specially.
 const (
 	codeUnauthorized   = 13
 	codeNoCommand      = 59
@@ -27,40 +27,48 @@ const (
 	codeWriteConflict  = 112
 	codeValidation     = 121
 	codeAborted        = 251
-	codeDocumentDB     = 303 // in MongoDB itself, it is an outage
+	codeDocumentDB     = 303 // "not supported" on Amazon DocumentDB, but an outage on MongoDB
 	codeOtherUUID      = 361
 	codeWritesBlocked  = 371
 	codeAtlas          = 8000
 	codeDuplicateKey   = 11000
 )
 
-// lastingCode is an error that comes again until a person acts.
-type lastingCode struct {
+// A permanentCode is a MongoDB error that recurs on every retry until an operator fixes its cause.
+type permanentCode struct {
 	code   int
-	name   string // the response to one write of a group lacks it
+	name   string // needed because the result of a single write in a batch can lack it
 	advice string
 }
 
-// lastingCodes has only errors with which MongoDB refuses a command before it takes effect. Any other code can be that of an outage.
-func lastingCodes() []lastingCode {
+// permanentCodes lists only errors with which MongoDB rejects a command before it takes effect. The store treats
+// any other code as an outage.
+func permanentCodes() []permanentCode {
 	const (
 		login       = "check the user, the password, authSource, and authMechanism"
 		unsupported = "the server lacks something that Pawl needs; use MongoDB 8"
 		index       = "an index of the collection is in the way of one of Pawl's; drop it"
 		smaller     = "write less in one transaction or document"
 	)
-	return []lastingCode{
-		{code: 2, name: "BadValue", advice: "check the options of the connection string, and that the server is MongoDB 8"},
+	return []permanentCode{
+		{
+			code: 2, name: "BadValue",
+			advice: "check the options of the connection string, and that the server is MongoDB 8",
+		},
 		{code: 9, name: "FailedToParse", advice: unsupported},
 		{code: 11, name: "UserNotFound", advice: login},
 		{
 			code: codeUnauthorized, name: "Unauthorized",
-			advice: "connect as a user with the roles readWrite and clusterMonitor, and to shard the collection, clusterManager",
+			advice: "connect as a user with the roles readWrite and clusterMonitor, " +
+				"and to shard the collection, clusterManager",
 		},
 		{code: 18, name: "AuthenticationFailed", advice: login},
 		{code: 20, name: "IllegalOperation", advice: "the deployment doesn't allow this; see the server's log"},
 		{code: codeNoCommand, name: "CommandNotFound", advice: unsupported},
-		{code: 67, name: "CannotCreateIndex", advice: "drop your own indexes of the collection, and check that the server is MongoDB 8"},
+		{
+			code: 67, name: "CannotCreateIndex",
+			advice: "drop your own indexes of the collection, and check that the server is MongoDB 8",
+		},
 		{code: 72, name: "InvalidOptions", advice: unsupported},
 		{code: 73, name: "InvalidNamespace", advice: "use another name for the database or the collection"},
 		{code: 85, name: "IndexOptionsConflict", advice: index},
@@ -70,20 +78,26 @@ func lastingCodes() []lastingCode {
 		{code: 257, name: "TransactionTooLarge", advice: smaller},
 		{
 			code: 263, name: "OperationNotSupportedInTransaction",
-			advice: "nothing was committed; create each collection and index first, because a transaction on several shards can't",
+			advice: "nothing was committed; create each collection and index first, " +
+				"because a transaction on several shards can't",
 		},
 		{code: 334, name: "MechanismUnavailable", advice: login},
 		{
 			code: codeWritesBlocked, name: "UserWritesBlocked",
-			advice: "an operator has blocked writes; connect to the deployment that replaces this one, or end setUserWriteBlockMode",
+			advice: "an operator has blocked writes; " +
+				"connect to the deployment that replaces this one, or end setUserWriteBlockMode",
 		},
 		{code: 388, name: "TransactionTooLargeForCache", advice: smaller},
 		{
 			code: codeAtlas, name: "AtlasError",
-			advice: "check the user and the password, the user's roles, and the limits of the cluster's tier, such as its storage",
+			advice: "check the user and the password, the user's roles, " +
+				"and the limits of the cluster's tier, such as its storage",
 		},
 		{code: 10334, name: "BSONObjectTooLarge", advice: smaller},
-		{code: 13297, name: "DatabaseDifferCase", advice: "a database has the same name in another case; spell the name as that one does"},
+		{
+			code: 13297, name: "DatabaseDifferCase",
+			advice: "a database has the same name in another case; spell the name as that one does",
+		},
 		{code: 14031, name: "OutOfDiskSpace", advice: "the server's disk is full; make room on it"},
 		{code: 40415, name: "IDLUnknownField", advice: unsupported},
 	}
@@ -96,13 +110,13 @@ func hasCode(err error, code int) bool {
 	return ok && server.HasErrorCode(code)
 }
 
-// isForbidden reports whether MongoDB keeps a command from this user, or from all.
+// isForbidden reports whether this user isn't allowed to run a command, or the deployment doesn't offer it.
 func isForbidden(err error) bool {
 	codes := []int{codeUnauthorized, codeNoCommand, codeAtlas}
 	return slices.ContainsFunc(codes, func(code int) bool { return hasCode(err, code) })
 }
 
-// codeName names the code of a server's error, such as "Unauthorized, code 13".
+// codeName formats the name and code of a server's error, such as "Unauthorized, code 13".
 func codeName(err error) string {
 	command, _ := errors.AsType[mongo.CommandError](err)
 	name, code := command.Name, int(command.Code)
@@ -111,7 +125,7 @@ func codeName(err error) string {
 	} else if len(write.WriteErrors) > 0 {
 		code = write.WriteErrors[0].Code
 	}
-	for _, known := range lastingCodes() {
+	for _, known := range permanentCodes() {
 		if known.code == code {
 			name = known.name
 		}
@@ -122,22 +136,23 @@ func codeName(err error) string {
 	return fmt.Sprintf("%s, code %d", name, code)
 }
 
-// lasting explains an error that a repeated request would get too, and otherwise returns "".
-func lasting(err error) string {
+// describePermanent explains an error that a retry can't fix. It returns "" for any other error.
+func describePermanent(err error) string {
 	if selection, ok := errors.AsType[topology.ServerSelectionError](err); ok {
-		return noServerFits(selection)
+		return describeNoUsableServer(selection)
 	}
 	server, ok := errors.AsType[mongo.ServerError](err)
 	write, _ := errors.AsType[mongo.WriteException](err)
-	if !ok || write.WriteConcernError != nil || server.HasErrorLabel("UnknownTransactionCommitResult") { // [A6] it can have taken effect
+	// After a write concern error or an unknown commit result, the write may have taken effect [A6].
+	if !ok || write.WriteConcernError != nil || server.HasErrorLabel("UnknownTransactionCommitResult") {
 		return ""
 	}
 	if server.HasErrorCodeWithMessage(codeDocumentDB, "not supported") {
 		return "the server lacks something that Pawl needs (code 303), as Amazon DocumentDB does; use MongoDB 8"
 	}
-	for _, known := range lastingCodes() {
-		// The error of a login can have only the name.
-		if server.HasErrorCode(known.code) || isLogin(err) && strings.Contains(err.Error(), "("+known.name+")") {
+	for _, known := range permanentCodes() {
+		// An authentication error may contain only the code's name.
+		if server.HasErrorCode(known.code) || isAuthError(err) && strings.Contains(err.Error(), "("+known.name+")") {
 			return fmt.Sprintf("MongoDB refused the request (%s, code %d), and repeating it won't help: %s",
 				known.name, known.code, known.advice)
 		}
@@ -145,12 +160,14 @@ func lasting(err error) string {
 	return ""
 }
 
-func isLogin(err error) bool { return strings.Contains(err.Error(), "auth error: ") }
+func isAuthError(err error) bool { return strings.Contains(err.Error(), "auth error: ") }
 
-// noServerFits explains why the driver will never find a primary, or returns "".
-func noServerFits(e topology.ServerSelectionError) string {
-	if len(e.Desc.Servers) == 0 && e.Desc.SetName != "" { // the driver forgets each server of another set, permanently
-		return fmt.Sprintf("no server is in the replica set %q; correct or remove replicaSet in the connection string", e.Desc.SetName)
+// describeNoUsableServer explains why the driver will never find a primary, or returns "" if it still might.
+func describeNoUsableServer(e topology.ServerSelectionError) string {
+	// The driver permanently drops every server that belongs to another replica set.
+	if len(e.Desc.Servers) == 0 && e.Desc.SetName != "" {
+		return fmt.Sprintf("no server is in the replica set %q; correct or remove replicaSet in the connection string",
+			e.Desc.SetName)
 	}
 	untrusted := 0
 	for _, server := range e.Desc.Servers {
@@ -166,8 +183,8 @@ func noServerFits(e topology.ServerSelectionError) string {
 
 const badCertificate = "cannot verify MongoDB's certificate; check the host's name and tlsCAFile"
 
-// unanswered explains why a command got no response.
-func unanswered(err error) string {
+// describeNoResponse explains why a command got no response.
+func describeNoResponse(err error) string {
 	selection, _ := errors.AsType[topology.ServerSelectionError](err)
 	for _, server := range selection.Desc.Servers {
 		dns, _ := errors.AsType[*net.DNSError](server.LastError)
@@ -175,57 +192,60 @@ func unanswered(err error) string {
 		case dns != nil && dns.IsNotFound:
 			return fmt.Sprintf("MongoDB has no reachable primary, and the host %q is unknown; "+
 				"each name in the connection string and in rs.conf() must resolve here", dns.Name)
-		case errors.Is(server.LastError, io.EOF), errors.Is(server.LastError, syscall.ECONNRESET): // so does a proxy without a server
-			return "MongoDB closed each new connection; check that tls in the connection string is as the server needs it, " +
-				"and that the server is running"
+		case errors.Is(server.LastError, io.EOF), errors.Is(server.LastError, syscall.ECONNRESET):
+			// Either the TLS settings don't match, or a proxy has no server behind it.
+			return "MongoDB closed each new connection; " +
+				"check that tls in the connection string is as the server needs it, and that the server is running"
 		}
 	}
 	switch {
 	case strings.Contains(err.Error(), "x509: "):
 		return badCertificate
-	case strings.Contains(err.Error(), "Type: RSGhost"): // a member that is starting looks the same
+	case strings.Contains(err.Error(), "Type: RSGhost"): // an uninitiated member, or one that is still starting
 		return "MongoDB has no primary, and a server hasn't joined its replica set; " +
 			"if the set is new, run rs.initiate(), and repeat the request"
 	}
 	return "MongoDB didn't respond; check that a primary is running and reachable, and repeat the request"
 }
 
-// failure says why a call wasn't confirmed. Everybody may read it.
-type failure string
+// An outageError explains why a call wasn't confirmed. Its text is safe to show to any caller.
+type outageError string
 
-func (f failure) Error() string { return string(f) }
+func (f outageError) Error() string { return string(f) }
 
-const errNoTurn = failure("the request didn't get its turn at MongoDB in time, and nothing was written; repeat it")
+const errQueueTimeout = outageError("the request didn't get its turn at MongoDB in time, and nothing was written; repeat it")
 
-// theirs is an error of the caller's function, which the caller gets back unchanged.
-type theirs struct{ error }
+// A callerError wraps the result of a caller's function, which can be nil. classify returns it unchanged.
+type callerError struct{ error }
 
-// classify gives an error its class. It leaves out the server's text, which can quote a document [S2].
-func classify(err error, lost driver.Class) error {
-	if own, ok := err.(theirs); ok {
+// classify converts an error to a driver.Error: ErrMisconfigured if a retry can't help, and otherwise the given
+// class. It omits the server's message, which can quote a document [S2]. A decoding error gets no class.
+func classify(err error, class driver.Class) error {
+	if own, ok := err.(callerError); ok {
 		return own.error
 	}
 	if err == nil || driver.ClassOf(err) != "" {
 		return err
 	}
-	if why := lasting(err); why != "" {
+	if why := describePermanent(err); why != "" {
 		return &driver.Error{Class: driver.ErrMisconfigured, Text: why}
 	}
-	e := &driver.Error{Class: lost, Cause: err}
+	e := &driver.Error{Class: class, Cause: err}
 	server, _ := errors.AsType[mongo.ServerError](err)
-	said, _ := errors.AsType[failure](err)
+	outage, _ := errors.AsType[outageError](err)
 	switch {
-	case said != "":
-		e.Text = string(said)
+	case outage != "":
+		e.Text = string(outage)
 	case errors.As(err, new(*bson.DecodeError)):
 		return fmt.Errorf("a document isn't as Pawl writes it: %w", err)
-	case strings.Contains(err.Error(), "reports wire version"): // the driver has no types for these two
+	case strings.Contains(err.Error(), "reports wire version"): // the driver has no error types for these two
 		return misconfigured("the server is too old for MongoDB's driver; use MongoDB 8")
 	case strings.Contains(err.Error(), "load balancing mode"):
 		return misconfigured("the server isn't behind a load balancer; remove loadBalanced from the connection string")
 	case hasCode(err, codeAborted):
 		e.Cause = nil
-		e.Text = "MongoDB rolled the transaction back; if a write of your function failed, return its error; otherwise, repeat the request"
+		e.Text = "MongoDB rolled the transaction back; if a write of your function failed, return its error; " +
+			"otherwise, repeat the request"
 	case hasCode(err, codeOtherUUID):
 		e.Text, e.Cause = "the store's collection was dropped, replaced, or resharded; repeat the request", nil
 	case errors.Is(err, context.Canceled):
@@ -233,13 +253,13 @@ func classify(err error, lost driver.Class) error {
 	case server != nil && !mongo.IsNetworkError(err):
 		e.Text, e.Cause = fmt.Sprintf("MongoDB didn't confirm the request (%s); repeat it", codeName(err)), nil
 	default:
-		e.Text = unanswered(err)
+		e.Text = describeNoResponse(err)
 	}
 	return e
 }
 
-// after classifies the error of a call that has changed something, and adds what that was.
-func after(done string, err error) error {
+// wrapPartial classifies the error of a call that has already changed something. done describes that change.
+func wrapPartial(done string, err error) error {
 	return rules.After(done, classify(err, driver.ErrUnavailable))
 }
 
@@ -247,8 +267,8 @@ func misconfigured(format string, args ...any) error {
 	return driver.Errorf(driver.ErrMisconfigured, format, args...)
 }
 
-// refusal returns the error of a store with problems, or nil.
-func refusal(problems []string) error {
+// problemsError returns an ErrMisconfigured that lists the problems, or nil if there are none.
+func problemsError(problems []string) error {
 	if len(problems) == 0 {
 		return nil
 	}

@@ -27,7 +27,8 @@ func (Credit) Kind() string { return "credit.create" }
 
 func credit(ctx context.Context, gate *pawl.Gate, request pawl.Request) (pawl.Operation, error) {
 	book := func(ctx context.Context, db *mongo.Database, c pawl.Call[Credit]) (any, error) {
-		_, err := db.Collection("accounts").UpdateByID(ctx, c.Intent.Account, bson.M{"$inc": bson.M{"cents": c.Intent.Cents}})
+		_, err := db.Collection("accounts").UpdateByID(ctx, c.Intent.Account,
+			bson.M{"$inc": bson.M{"cents": c.Intent.Cents}})
 		return nil, err
 	}
 	op, err := pawl.ExecuteTx(ctx, gate, request, book)
@@ -42,7 +43,8 @@ func credit(ctx context.Context, gate *pawl.Gate, request pawl.Request) (pawl.Op
 func TestCreditsToOneAccount(t *testing.T) {
 	t.Parallel()
 	ctx, quiet := t.Context(), slog.New(slog.DiscardHandler)
-	store, err := mongostore.Open(ctx, mongotest.URI(mongotest.Lab{TB: t}.Set("set", 1).Members...), &mongostore.Options{Logger: quiet})
+	store, err := mongostore.Open(ctx, mongotest.URI(mongotest.Lab{TB: t}.Set("set", 1).Members...),
+		&mongostore.Options{Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +61,11 @@ func TestCreditsToOneAccount(t *testing.T) {
 	var clicks sync.WaitGroup
 	for i := range 20 {
 		clicks.Go(func() {
-			request := pawl.Request{Under: pawl.Key(fmt.Sprint("order-", i/2)), Caller: pawl.Caller{Principal: "alice"}, Intent: Credit{"A-1187", 100}}
+			request := pawl.Request{
+				Under:  pawl.Key(fmt.Sprint("order-", i/2)),
+				Caller: pawl.Caller{Principal: "alice"},
+				Intent: Credit{"A-1187", 100},
+			}
 			if _, err := credit(ctx, gate, request); err != nil {
 				t.Error(err)
 			}

@@ -53,7 +53,9 @@ func find(t *testing.T, s *Store, n driver.NewOperation) driver.Known {
 }
 
 func success(o driver.Operation) driver.Report {
-	return driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: []byte("done")}
+	return driver.Report{
+		ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: []byte("done"),
+	}
 }
 
 func wantError(t *testing.T, err error, class driver.Class, text string) {
@@ -78,7 +80,9 @@ func together(t *testing.T, tests map[string]func(*testing.T)) {
 func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 	late := func(bound, lifetime time.Duration, arrives bool, meanwhile func(*Store) error) func(*testing.T) {
 		return func(t *testing.T) {
-			o := Options{Collection: uuid.NewString(), Timings: timings.Timings{AdmissionBound: bound, ClockStepBound: timings.None, AdmissionLeeway: timings.None}}
+			o := Options{Collection: uuid.NewString(), Timings: timings.Timings{
+				AdmissionBound: bound, ClockStepBound: timings.None, AdmissionLeeway: timings.None,
+			}}
 			other, _ := openWired(t, uri, o)
 			s, w := openWired(t, uri, o)
 			n := signed(t, s, "ticket", 0)
@@ -115,21 +119,24 @@ func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
 	shift := func(d time.Duration) {
 		r, err := s.readSettings(ctx)
 		must(t, err)
-		r.Clock, r.sent = bson.NewDateTimeFromTime(r.Clock.Time().Add(d)), r.sent.Add(time.Hour) // so that it stays in use
-		s.latest.Store(r)
+		// So that it stays in use.
+		r.Clock, r.sent = bson.NewDateTimeFromTime(r.Clock.Time().Add(d)), r.sent.Add(time.Hour)
+		s.lastSnapshot.Store(r)
 	}
 	shift(100 * 24 * time.Hour)
 	_, _, err := s.Admit(ctx, keyed(s, "new"))
 	wantError(t, err, driver.ErrNotConfirmed, "ClockStepBound")
 	wantError(t, errorOf(s.Report(ctx, success(open))), driver.ErrUnavailable, "ClockStepBound")
-	wantError(t, errorOf(s.TakeOver(ctx, driver.Stalled{Limit: 1}, func(o driver.Operation, _ time.Time) (driver.Change, error) {
+	wantError(t, errorOf(s.TakeOver(ctx, driver.Stalled{Limit: 1}, func(
+		o driver.Operation, _ time.Time,
+	) (driver.Change, error) {
 		return driver.Change{Write: true, Next: o}, nil
 	})), driver.ErrUnavailable, "ClockStepBound")
 	wantError(t, errorOf(s.Purge(ctx, 10)), driver.ErrUnavailable, "ClockStepBound")
 
 	shift(-time.Hour)
 	admit(t, s, keyed(s, "new"))
-	wantError(t, s.drain(ctx), driver.ErrMisconfigured, "correct the clocks")
+	wantError(t, s.drainWrites(ctx), driver.ErrMisconfigured, "correct the clocks")
 	if r, err := s.Purge(ctx, 10); err != nil || r.Held == "" || find(t, s, n).Operation == nil {
 		t.Errorf("purge returned %+v and the error %v, want it to be held, and the operation to remain", r, err)
 	}
@@ -137,7 +144,10 @@ func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
 
 // openTransaction checks that a new rule waits for a transaction that has admitted an operation.
 func openTransaction(t *testing.T, uri string) { // [Q5]
-	o := Options{Timings: timings.Timings{AdmissionBound: time.Minute}, wait: func(context.Context, time.Duration) error { return nil }}
+	o := Options{
+		Timings: timings.Timings{AdmissionBound: time.Minute},
+		wait:    func(context.Context, time.Duration) error { return nil },
+	}
 	s, _ := openWired(t, uri, o)
 	for _, kind := range []string{"first", "after the seats were deleted"} {
 		must(t, s.InTx(t.Context(), func(ctx context.Context, _ *mongo.Database, in driver.Writer) error {
@@ -153,9 +163,9 @@ func openTransaction(t *testing.T, uri string) { // [Q5]
 
 // pin keeps an instance's last reading in use. Otherwise, each call could already fail to read the settings.
 func pin(s *Store) {
-	r := *s.latest.Load()
+	r := *s.lastSnapshot.Load()
 	r.sent, r.Cluster.T = r.sent.Add(time.Hour), r.Cluster.T+3600
-	s.latest.Store(&r)
+	s.lastSnapshot.Store(&r)
 }
 
 // nothingWritten checks that an error has a reason only if its request didn't leave the process.
@@ -179,7 +189,8 @@ func nothingWritten(t *testing.T, uri string) {
 // busyTransactions checks that the store's own writes get a connection, however many functions wait for a response.
 func busyTransactions(t *testing.T, uri string) {
 	for size, want := range map[string]int{"1": 1, "4": 3} {
-		s, w := openWired(t, uri+"?maxPoolSize="+size, Options{Timings: timings.Timings{AdmissionBound: 30 * time.Second}})
+		s, w := openWired(t, uri+"?maxPoolSize="+size,
+			Options{Timings: timings.Timings{AdmissionBound: 30 * time.Second}})
 		const transactions = 8
 		entered, release := make(chan bool, 2*transactions), make(chan struct{})
 		w.stall.Store(new(func() {
@@ -259,10 +270,12 @@ func oldReading(t *testing.T, uri string) { // [P2]
 	r.Clock -= age * 1000
 	r.Cluster.T -= age
 	r.sent = r.sent.Add(time.Hour) // so that it stays in use
-	s.latest.Store(r)
+	s.lastSnapshot.Store(r)
 	_, _, err = s.Admit(ctx, keyed(s, "new"))
 	wantError(t, err, driver.ErrNotConfirmed, "too late")
-	must(t, s.Change(ctx, o.ID, func(driver.Operation, time.Time) (driver.Change, error) { return driver.Change{}, nil }))
+	must(t, s.Change(ctx, o.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+		return driver.Change{}, nil
+	}))
 	must(t, errorOf(s.Report(ctx, success(o))))
 }
 
@@ -280,19 +293,23 @@ func lostCollection(t *testing.T, uri string) { // [A1, A2]
 		wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "deleted or replaced")
 		_, _, err := s.Admit(ctx, n)
 		wantError(t, err, driver.ErrNotConfirmed, "dropped")
-		_, _, err = s.PerformTx(ctx, n, func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
+		_, _, err = s.PerformTx(ctx, n, func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) {
+			return []byte{}, nil
+		})
 		wantError(t, err, driver.ErrNotConfirmed, "")
 	}
 }
 
 // idleClusterTime reports under a reading that is ahead of the last write's second, as it is on an idle server.
 func idleClusterTime(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{Timings: timings.Timings{ClockStepBound: timings.None, AdmissionBound: time.Minute}})
+	s, _ := openWired(t, uri, Options{
+		Timings: timings.Timings{ClockStepBound: timings.None, AdmissionBound: time.Minute},
+	})
 	o := admit(t, s, keyed(s, "key"))
 	r, err := s.readSettings(t.Context())
 	must(t, err)
 	r.Clock, r.sent, r.received = bson.DateTime(r.Cluster.T+1)*1000, r.sent.Add(time.Hour), time.Now()
-	s.latest.Store(r)
+	s.lastSnapshot.Store(r)
 	ok, err := s.Report(t.Context(), success(o))
 	equal(t, "the report", []any{ok, err}, []any{true, nil})
 }
@@ -300,10 +317,11 @@ func idleClusterTime(t *testing.T, uri string) {
 // resharded checks that a running instance follows its rows into a new collection.
 func resharded(t *testing.T, routers []*mongotest.Server) { // [A2]
 	s, _ := openWired(t, mongotest.URI(routers...), Options{})
-	used, before := admit(t, s, keyed(s, "used")), s.examined.Load().collection
-	routers[0].Insist(`{"reshardCollection": %q, "key": {"_id": "hashed"}, "forceRedistribution": true, "demoMode": true, "numInitialChunks": 1}`, s.namespace())
+	used, before := admit(t, s, keyed(s, "used")), s.deployment.Load().collection
+	routers[0].Insist(`{"reshardCollection": %q, "key": {"_id": "hashed"}, `+
+		`"forceRedistribution": true, "demoMode": true, "numInitialChunks": 1}`, s.namespace())
 	must(t, errorOf(s.Check(t.Context())))
-	equal(t, "the collection is the same", s.examined.Load().collection.Equal(before), false)
+	equal(t, "the collection is the same", s.deployment.Load().collection.Equal(before), false)
 	admit(t, s, keyed(s, "new"))
 	equal(t, "the earlier operation", find(t, s, keyed(s, "used")).Operation, &used)
 }
@@ -333,7 +351,7 @@ func unconfirmedGroup(t *testing.T, s *Store, primary *mongotest.Server) {
 	primary.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["bulkWrite", "insert"], "failInternalCommands": true, "writeConcernError": {"code": 64, "errmsg": "no majority"}}}`)
 	defer primary.Insist(`{"configureFailPoint": "failCommand", "mode": "off"}`)
-	if outcomes, err := s.writeAll(t.Context(), []write{w, w}); !hasCode(err, 64) {
+	if outcomes, err := s.writeBatch(t.Context(), []writeOp{w, w}); !hasCode(err, 64) {
 		t.Errorf("got the outcomes %v and the error %v, want the primary's error", outcomes, err)
 	}
 }
@@ -345,7 +363,8 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 		Options{wait: noWait})
 	ctx, old, n := t.Context(), admit(t, s, keyed(s, "old")), keyed(s, "new")
 	book := func(key string) error {
-		_, _, err := s.PerformTx(ctx, keyed(s, key), func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
+		_, _, err := s.PerformTx(ctx, keyed(s, key),
+			func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
 		return err
 	}
 	must(t, book("for a seat"))
@@ -364,7 +383,9 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 	admission := fails(driver.ErrNotConfirmed, func() error { _, _, err := s.Admit(ctx, n); return err })
 	change := func(id driver.OperationID) func(*testing.T) {
 		return fails(driver.ErrUnavailable, func() error {
-			return s.Change(ctx, id, func(driver.Operation, time.Time) (driver.Change, error) { return driver.Change{}, nil })
+			return s.Change(ctx, id, func(driver.Operation, time.Time) (driver.Change, error) {
+				return driver.Change{}, nil
+			})
 		})
 	}
 	tests := map[string]func(*testing.T){
@@ -381,7 +402,7 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 	tests["a group of reads"] = fails(driver.ErrUnavailable, func() error {
 		ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
 		defer cancel()
-		return classify(errorOf(s.readAll(ctx, ids)), driver.ErrUnavailable)
+		return classify(errorOf(s.readBatch(ctx, ids)), driver.ErrUnavailable)
 	})
 	for i, id := range ids {
 		tests[fmt.Sprint("read ", i)] = fails(driver.ErrUnavailable, func() error { return errorOf(s.Find(ctx, id)) })

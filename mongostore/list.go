@@ -17,31 +17,32 @@ const (
 	askedAt   = "request.askedat"
 )
 
-// listing is one page of rows, in the order of driver.Position.
-type listing struct {
-	by, cursor string
-	limit      int
-	filter     func(view) bson.D
-	urgent     bool // an action waits for the rows
+// A listQuery selects one page of rows, newest first, in the order of driver.Position.
+type listQuery struct {
+	sortField, cursor string
+	limit             int
+	filter            func(view) bson.D
+	urgent            bool // an action depends on the result, so skip the concurrency limit for lists
 }
 
-// list reads a listing, and converts each row with item.
-func list[T any](ctx context.Context, s *Store, l listing, item func(*row, view) T) ([]T, error) {
-	by, cursor := l.by, l.cursor
+// list runs a listQuery, and converts each row with item.
+func list[T any](ctx context.Context, s *Store, l listQuery, item func(*row, view) T) ([]T, error) {
+	by, cursor := l.sortField, l.cursor
 	after, err := driver.ParseCursor(cursor)
 	if err != nil {
 		return nil, err
 	}
-	place := doc(by, doc("$gt", 0)) // as in the partial index
+	position := doc(by, doc("$gt", 0)) // repeats the partial index's condition, so that MongoDB can use it
 	if cursor != "" {
-		place = doc(by, doc("$gt", 0, "$lte", after.At), "$nor", bson.A{doc(by, after.At, "_id", doc("$gte", after.ID))})
+		position = doc(by, doc("$gt", 0, "$lte", after.At),
+			"$nor", bson.A{doc(by, after.At, "_id", doc("$gte", after.ID))})
 	}
-	read := viewedList[[]T]
+	read := callList[[]T]
 	if l.urgent {
-		read = viewed
+		read = callWithView
 	}
 	return read(ctx, s, func(ctx context.Context, v view) (items []T, _ error) {
-		rows, err := s.search(ctx, append(place, l.filter(v)...), doc(by, -1, "_id", -1), l.limit)
+		rows, err := s.search(ctx, append(position, l.filter(v)...), doc(by, -1, "_id", -1), l.limit)
 		for _, r := range rows {
 			items = append(items, item(r, v))
 		}
@@ -49,54 +50,70 @@ func list[T any](ctx context.Context, s *Store, l listing, item func(*row, view)
 	})
 }
 
-func operationsOf(kinds, tenants, issuers []string) bson.D {
-	return slices.Concat(among("operation.intent.kind", kinds), among("operation.caller.tenant", tenants), among("operation.use.issuer", issuers))
+func operationFilter(kinds, tenants, issuers []string) bson.D {
+	return slices.Concat(
+		matchAny("operation.intent.kind", kinds),
+		matchAny("operation.caller.tenant", tenants),
+		matchAny("operation.use.issuer", issuers))
 }
 
-func grantsOf(kinds, tenants []string) bson.D {
-	return append(among("grant.intent.kind", kinds), among("grant.for.tenant", tenants)...)
+func grantFilter(kinds, tenants []string) bson.D {
+	return append(matchAny("grant.intent.kind", kinds), matchAny("grant.for.tenant", tenants)...)
 }
 
-// Operations implements driver.Store.
+// Operations implements [driver.Store]. It returns a page of operations, newest first.
 func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[driver.Operation], error) {
-	l := listing{by: createdAt, cursor: f.Cursor, limit: driver.PageSize(f.Limit) + 1}
+	l := listQuery{sortField: createdAt, cursor: f.Cursor, limit: driver.PageSize(f.Limit) + 1}
 	l.filter = func(v view) bson.D {
-		filter := append(operationsOf(f.Kinds, f.Tenants, f.Issuers), among("status", f.Statuses)...)
+		filter := append(operationFilter(f.Kinds, f.Tenants, f.Issuers), matchAny("status", f.Statuses)...)
 		switch {
 		case f.StalledFor != 0:
 			return append(filter, doc("phase", phaseOpen, "since", doc("$lte", v.now.Add(-f.StalledFor)))...)
 		case rules.SelectsOnlyUnsettled(f):
-			return append(filter, unsettled()...) // for the index
+			return append(filter, unsettled()...) // redundant, but lets MongoDB use the index on phase
 		}
 		return filter
 	}
 	found, err := list(ctx, s, l, func(r *row, _ view) driver.Operation { return *r.Operation })
-	return driver.PageOf(found, f.Limit, func(o driver.Operation) driver.Position { return driver.Position{At: o.CreatedAt, ID: o.ID} }), err
+	return driver.PageOf(found, f.Limit, func(o driver.Operation) driver.Position {
+		return driver.Position{At: o.CreatedAt, ID: o.ID}
+	}), err
 }
 
-// Grants implements driver.Store.
+// Grants implements [driver.Store]. It returns a page of grants with their operations, newest first.
 func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (driver.Page[driver.Known], error) {
-	l := listing{by: issuedAt, cursor: f.Cursor, limit: driver.PageSize(f.Limit) + 1}
-	l.filter = func(view) bson.D { return grantsOf(f.Kinds, f.Tenants) }
+	l := listQuery{sortField: issuedAt, cursor: f.Cursor, limit: driver.PageSize(f.Limit) + 1}
+	l.filter = func(view) bson.D { return grantFilter(f.Kinds, f.Tenants) }
 	found, err := list(ctx, s, l, func(r *row, v view) driver.Known {
 		r.Request = nil
 		return r.known(v)
 	})
-	return driver.PageOf(found, f.Limit, func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} }), err
+	return driver.PageOf(found, f.Limit, func(k driver.Known) driver.Position {
+		return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID}
+	}), err
 }
 
-// Requests implements driver.Approver.
+// Requests implements [driver.Approver]. It returns a page of approval requests, newest first.
 func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (driver.Page[driver.Known], error) {
-	l := listing{by: askedAt, cursor: f.Cursor, limit: driver.PageSize(f.Limit) + 1, urgent: f.Stage == driver.StageApproved} // [Q9]
+	l := listQuery{
+		sortField: askedAt,
+		cursor:    f.Cursor,
+		limit:     driver.PageSize(f.Limit) + 1,
+		urgent:    f.Stage == driver.StageApproved, // approved actions start from this list [Q9]
+	}
 	l.filter = func(v view) bson.D {
 		return slices.Concat(v.atStage(f.Stage),
-			among("request.intent.kind", f.Kinds), among("request.for.tenant", f.Tenants), among("request.for.principal", f.Principals))
+			matchAny("request.intent.kind", f.Kinds),
+			matchAny("request.for.tenant", f.Tenants),
+			matchAny("request.for.principal", f.Principals))
 	}
 	found, err := list(ctx, s, l, (*row).known)
-	return driver.PageOf(found, f.Limit, func(k driver.Known) driver.Position { return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID} }), err
+	return driver.PageOf(found, f.Limit, func(k driver.Known) driver.Position {
+		return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
+	}), err
 }
 
-// atStage selects the requests at a stage. Zero selects all.
+// atStage selects the requests that are at a stage at the view's time and epoch. Stage 0 selects all rows.
 func (v view) atStage(stage driver.Stage) bson.D {
 	if stage == 0 {
 		return nil
@@ -104,21 +121,21 @@ func (v view) atStage(stage driver.Stage) bson.D {
 	return doc("stage", stage, "stageuntil", doc("$gt", v.now), "request.epoch", v.Epoch.Number) // [Q8]
 }
 
-// Scan implements driver.Scanner.
+// Scan implements [driver.Scanner]. It returns summaries of operations or grants, newest first.
 func (s *Store) Scan(ctx context.Context, q driver.Scan) ([]driver.Brief, error) {
 	if _, err := q.Start(); err != nil {
 		return nil, err
 	}
-	by, filter := createdAt, operationsOf(q.Kinds, q.Tenants, q.Issuers)
+	by, filter := createdAt, operationFilter(q.Kinds, q.Tenants, q.Issuers)
 	switch q.Of {
 	case driver.UnsettledOperations:
 		filter = append(filter, unsettled()...)
 	case driver.MarkedOperations:
 		filter = append(filter, marked()...)
 	case driver.AllGrants:
-		by, filter = issuedAt, append(grantsOf(q.Kinds, q.Tenants), among("grant.use.issuer", q.Issuers)...)
+		by, filter = issuedAt, append(grantFilter(q.Kinds, q.Tenants), matchAny("grant.use.issuer", q.Issuers)...)
 	}
-	l := listing{by: by, cursor: q.Cursor, limit: q.Limit, filter: func(view) bson.D { return filter }}
+	l := listQuery{sortField: by, cursor: q.Cursor, limit: q.Limit, filter: func(view) bson.D { return filter }}
 	return list(ctx, s, l, func(r *row, _ view) driver.Brief {
 		if q.Of != driver.AllGrants {
 			return r.Operation.Brief()

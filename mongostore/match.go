@@ -12,7 +12,8 @@ import (
 
 var _ driver.Matcher = (*Store)(nil)
 
-// Match implements driver.Matcher.
+// Match implements [driver.Matcher]. It finds approval requests or operations by their intent, for duplicate
+// warnings. If the search stopped at p.Limit rows, it also returns the time of the last row that it read.
 func (s *Store) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, time.Time, error) {
 	if err := p.Validate(); err != nil {
 		return nil, time.Time{}, err
@@ -21,25 +22,25 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, ti
 		found []driver.Match
 		end   time.Time
 	}
-	r, err := viewedList(ctx, s, func(ctx context.Context, _ view) (r result, err error) {
+	r, err := callList(ctx, s, func(ctx context.Context, _ view) (r result, err error) {
 		rows := unsettled()
 		switch {
-		case p.UseIndex && p.Of == driver.AllRequests && s.examined.Load().indexes[actionIndex]:
-			rows = period(askedAt, p.Since, p.Before)
+		case p.UseIndex && p.Of == driver.AllRequests && s.deployment.Load().indexes[actionIndex]:
+			rows = periodFilter(askedAt, p.Since, p.Before)
 		case p.Of != driver.UnsettledOperations:
-			if rows, r.end, err = s.newest(ctx, p); err != nil {
+			if rows, r.end, err = s.newestRowsFilter(ctx, p); err != nil {
 				return r, err
 			}
 		}
-		r.found, err = s.matches(ctx, p, rows)
+		r.found, err = s.findMatches(ctx, p, rows)
 		return r, err
 	})
 	return r.found, r.end, err
 }
 
-// period selects the rows whose field has a time from since until before before. A zero time is no bound.
-func period(field string, since, before time.Time) bson.D {
-	bounds := doc("$gt", 0) // as in the partial indexes
+// periodFilter selects the rows for which since <= field < before. A zero time means no bound.
+func periodFilter(field string, since, before time.Time) bson.D {
+	bounds := doc("$gt", 0) // repeats the partial indexes' condition, so that MongoDB can use them
 	if !since.IsZero() {
 		bounds = append(bounds, doc("$gte", since)...)
 	}
@@ -49,26 +50,27 @@ func period(field string, since, before time.Time) bson.D {
 	return doc(field, bounds)
 }
 
-// newest selects the rows of a period that a pattern's limit allows. end is the time of the last one, if there can be more.
-func (s *Store) newest(ctx context.Context, p driver.Pattern) (_ bson.D, end time.Time, _ error) {
+// newestRowsFilter selects the newest p.Limit rows in p's period. If there can be older ones, end is the time of
+// the oldest selected row.
+func (s *Store) newestRowsFilter(ctx context.Context, p driver.Pattern) (_ bson.D, end time.Time, _ error) {
 	by := createdAt
 	if p.Of == driver.AllRequests {
 		by = askedAt
 	}
 	last, err := aggregate[struct{ At time.Time }](ctx, s, local,
-		doc("$match", period(by, p.Since, p.Before)),
+		doc("$match", periodFilter(by, p.Since, p.Before)),
 		doc("$sort", doc(by, -1)),
 		doc("$skip", p.Limit-1),
 		doc("$limit", 1),
 		doc("$project", doc("_id", 0, "at", "$"+by)))
 	if len(last) == 0 {
-		return period(by, p.Since, p.Before), end, err
+		return periodFilter(by, p.Since, p.Before), end, err
 	}
-	return period(by, last[0].At, p.Before), last[0].At, err
+	return periodFilter(by, last[0].At, p.Before), last[0].At, err
 }
 
-// matches returns those of some rows that fit a pattern.
-func (s *Store) matches(ctx context.Context, p driver.Pattern, rows bson.D) (found []driver.Match, _ error) {
+// findMatches returns the rows that match both the filter rows and the pattern.
+func (s *Store) findMatches(ctx context.Context, p driver.Pattern, rows bson.D) (found []driver.Match, _ error) {
 	if len(p.Tenants) == 0 || len(p.Kinds) == 0 || len(p.Details) == 0 {
 		return nil, nil
 	}
@@ -76,7 +78,8 @@ func (s *Store) matches(ctx context.Context, p driver.Pattern, rows bson.D) (fou
 	if p.Of == driver.AllRequests {
 		intent, tenant = "request.intent", "request.for.tenant"
 	}
-	filter := slices.Concat(rows, among(tenant, p.Tenants), among(intent+".kind", p.Kinds), among(intent+".details", p.Details))
+	filter := slices.Concat(rows,
+		matchAny(tenant, p.Tenants), matchAny(intent+".kind", p.Kinds), matchAny(intent+".details", p.Details))
 	index := doc("$indexOfArray", bson.A{doc("$literal", p.Details), "$" + intent + ".details"})
 	large := bson.A{
 		"row.operation.intent.details", "row.operation.result", "row.entries", "row.grant",
@@ -85,7 +88,10 @@ func (s *Store) matches(ctx context.Context, p driver.Pattern, rows bson.D) (fou
 	list, err := aggregate[struct {
 		Row     row
 		Details int
-	}](ctx, s, local, doc("$match", filter), doc("$project", doc("row", "$$ROOT", "details", index)), doc("$unset", large))
+	}](ctx, s, local,
+		doc("$match", filter),
+		doc("$project", doc("row", "$$ROOT", "details", index)),
+		doc("$unset", large))
 	for _, item := range list {
 		m, _ := p.Match(driver.Known{Operation: item.Row.Operation, Request: item.Row.Request})
 		m.Details = item.Details

@@ -1,11 +1,13 @@
-// Package mongostore is a store on MongoDB, for replica sets and sharded clusters. Use it if your own data is in MongoDB, or if
-// your operations outgrow one database machine.
+// Package mongostore is a Pawl store that keeps operations, grants, and approval requests in a MongoDB replica set
+// or sharded cluster. It requires MongoDB 8. Use it if your own data is in MongoDB, or if one database server
+// can't handle your load.
+//
+// Create the store once, with "pawl migrate" or [Migrate], and then open it:
 //
 //	store, err := mongostore.Open(ctx, "mongodb://db1,db2,db3/shop", &mongostore.Options{MustExist: true})
 //
-// Create the store once, with pawl migrate or [Migrate].
-//
-// The type of its transactions, for pawl.ExecuteTx, is *mongo.Database. See [Store.InTx].
+// To write your own documents in the same transaction that uses a grant, call pawl.ExecuteTx with the
+// transaction type *mongo.Database. See [Store.InTx].
 package mongostore
 
 import (
@@ -33,55 +35,67 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Options are the options of a store. The zero value has the defaults.
+// Options configures [Open], [Migrate], and [Inspect]. A nil pointer or the zero value selects the defaults.
 type Options struct {
-	// Collection holds the rows. The default is "pawl". The store also uses a collection with this name and ".locks".
+	// Collection is the name of the store's collection. The default is "pawl". The store also uses a second
+	// collection, whose name has the suffix ".locks".
 	Collection string
-	// Realm is the store's name, for signed grants. It is written when the store is created; the default is a
-	// random one. Later, leave it empty, or repeat it.
+
+	// Realm is the store's name in signed grants. It can't change after the store is created. If it is empty,
+	// an existing store keeps its realm, and a new store gets a random one.
 	Realm string
-	// MustExist forbids creating a store: if there is none, the error is ErrMisconfigured. Set it in production, and create the
-	// store once with pawl migrate. A new store in place of a lost one would run used keys and approvals again.
+
+	// MustExist makes Open return ErrMisconfigured instead of creating a missing store. Set it in production,
+	// and create the store once with "pawl migrate". If an empty store silently replaced a lost one, used
+	// idempotency keys and approvals could run their actions again.
 	MustExist bool
-	// Timings are described in package timings. The store keeps the part that all instances must agree on.
+
+	// Timings sets timeouts, leases, and retention periods. The store saves the values that all instances
+	// must share, and Open fails if Timings conflicts with them.
 	Timings timings.Timings
-	// AdoptTimings replaces the timings that the store keeps by those that Timings sets. Stop all other instances first.
+
+	// AdoptTimings replaces the saved timings with those that Timings sets. Stop all other instances first.
 	AdoptTimings bool
-	// Logger gets warnings, such as that a store was created. The default is slog.Default().
+
+	// Logger receives the store's log messages, such as the warning that a new store was created. The default
+	// is slog.Default().
 	Logger *slog.Logger
 
 	// Only tests set these.
 	client *options.ClientOptions
 	now    func() time.Time
-	wait   func(context.Context, time.Duration) error // for other instances
+	wait   func(context.Context, time.Duration) error // sleeps while other instances' writes finish
 }
 
-// Store is a store on MongoDB. Create it with [Open].
+// Store is a Pawl store in MongoDB. Create it with [Open]. It is safe for concurrent use.
+//
+// It implements [driver.Store] and its optional interfaces, such as [driver.Approver], [driver.Notifier], and
+// [driver.TxStore], whose transaction type is *mongo.Database.
 type Store struct {
-	options  Options
-	identity driver.Identity
-	agreed   timings.Agreed
-	stated   stated
+	options    Options
+	identity   driver.Identity
+	agreed     timings.Agreed // the shared timings that this instance expects to find in the settings
+	uriOptions uriOptions
 
 	client *mongo.Client
-	db     *mongo.Database // with the store's registry
-	locks  *mongo.Collection
+	db     *mongo.Database   // encodes with registry
+	locks  *mongo.Collection // holds claims and seats
 
-	writes   queue[write, outcome]
-	reads    queue[driver.OperationID, bson.Raw]
-	readings queue[struct{}, *reading]
-	registry *bson.Registry
-	encoders sync.Pool
-	latest   atomic.Pointer[reading]
-	examined atomic.Pointer[deployment]
-	seats    chan bson.ObjectID // those without a transaction
-	loans    chan struct{}      // has room for the transactions that may run; nil if the pool has no limit
-	lists    chan struct{}      // the same for lists
+	writes       queue[writeOp, writeResult]
+	reads        queue[driver.OperationID, bson.Raw]
+	snapshots    queue[struct{}, *settingsSnapshot]
+	registry     *bson.Registry
+	encoders     sync.Pool
+	lastSnapshot atomic.Pointer[settingsSnapshot]
+	deployment   atomic.Pointer[deployment] // the result of the last successful examine
+	idleSeats    chan bson.ObjectID         // seats that no transaction is using; see acquireSeat
+	txSlots      chan struct{}              // semaphore for transactions and lists; nil if the pool is unlimited
+	listSlots    chan struct{}              // semaphore for lists; nil if the pool is unlimited
 
-	mu      sync.Mutex
-	life    context.Context // ends when Close begins
-	end     func()
-	running sync.WaitGroup
+	mu             sync.Mutex      // orders beginCall and Close
+	lifetime       context.Context // canceled when Close begins
+	cancelLifetime func()
+	running        sync.WaitGroup
 }
 
 var (
@@ -94,24 +108,29 @@ var (
 	_ driver.Scanner                      = (*Store)(nil)
 )
 
-// Identity implements driver.Store.
+// Identity implements [driver.Store]. It returns the store's ID, realm, secrets, and timings as of [Open].
 func (s *Store) Identity() driver.Identity { return s.identity }
 
-// Open connects to a store. If there is none, Open creates it, and on a sharded cluster, shards its collection, unless o has
-// MustExist.
+// Open connects to a store. If none exists, Open creates one, unless o.MustExist is set. On a sharded cluster,
+// it also shards the new collection. A nil o selects the defaults.
 //
-// uri is a connection string that names a database, such as mongodb://db1,db2,db3/shop. Each write needs a majority with the
-// journal, and also the string's w, or without one, the deployment's default. With pawl_trust_deployment=true, you declare that
-// the settings that MongoDB doesn't show to the store's user are safe, as on Atlas's free and Flex clusters. A nil o has the defaults.
+// uri is a connection string that names a database, such as mongodb://db1,db2,db3/shop. Every write waits for a
+// journaled majority. It also waits for the write concern w in uri, or if uri has none, for the deployment's
+// default write concern.
 //
-// If a guarantee wouldn't hold, for example with a TTL index, Open changes nothing. It returns ErrMisconfigured and says what
-// to change. If no primary responds, it returns ErrUnavailable.
+// Open verifies the deployment's settings. If the database user can't read some of them, as on Atlas's free and
+// Flex clusters, verify them yourself and add pawl_trust_deployment=true to uri.
+//
+// Errors:
+//   - ErrMisconfigured: uri is invalid, or a guarantee wouldn't hold, for example because the collection has a
+//     TTL index. Open doesn't repair anything, and the error explains what to change.
+//   - ErrUnavailable: no primary responded.
 func Open(ctx context.Context, uri string, o *Options) (*Store, error) {
 	return open(ctx, uri, o, false)
 }
 
-// Migrate creates the store, or changes its timings if o has AdoptTimings. [Open] does the same. Use Migrate if instances have a
-// user that may not create or shard a collection.
+// Migrate creates the store if it doesn't exist, and changes its timings if o.AdoptTimings is set. [Open] does
+// the same, so Migrate lets you run instances as a user that can't create or shard a collection.
 //
 // Migrate also adds missing indexes, and shards the collection if the deployment has become a sharded cluster.
 func Migrate(ctx context.Context, uri string, o *Options) error {
@@ -122,8 +141,9 @@ func Migrate(ctx context.Context, uri string, o *Options) error {
 	return s.Close()
 }
 
-// Inspect reports what [Open] would refuse, all of it in Facts.Problems, and changes nothing. If there is no store yet,
-// Facts.Guarantee is empty. If Inspect can't connect, the errors are those of Open.
+// Inspect diagnoses a store without changing anything. Facts.Problems lists the problems that would prevent [Open]
+// from succeeding. Facts.Guarantee is empty if there are problems or no store exists yet. If Inspect can't
+// connect, it returns the same errors as Open.
 func Inspect(ctx context.Context, uri string, o *Options) (driver.Facts, error) {
 	s, err := connect(uri, o)
 	if err != nil {
@@ -131,9 +151,9 @@ func Inspect(ctx context.Context, uri string, o *Options) (driver.Facts, error) 
 	}
 	defer s.Close()
 	s.options.AdoptTimings = false
-	d, r, err := s.survey(ctx)
+	d, r, err := s.examineAndLoad(ctx)
 	if err == nil && r != nil && d.Problems == nil {
-		err = s.count(ctx, &d.Facts, s.viewOf(r))
+		err = s.collectCounts(ctx, &d.Facts, s.viewOf(r))
 	} else {
 		d.Guarantee = ""
 	}
@@ -153,12 +173,12 @@ func open(ctx context.Context, uri string, o *Options, migrate bool) (*Store, er
 	for _, warning := range d.Warnings {
 		s.options.Logger.WarnContext(ctx, warning, "realm", s.identity.Realm)
 	}
-	s.running.Go(s.watch)
+	s.running.Go(s.watchDeployment)
 	return s, nil
 }
 
-// prepare joins the store, after it made the changes that the options ask for. These are several commands, so an error says
-// which changes were made.
+// prepare checks the deployment, creates or migrates the store as the options require, and loads its identity.
+// These steps aren't atomic, so an error lists the changes that were already made.
 func (s *Store) prepare(ctx context.Context, migrate bool) (_ *deployment, err error) {
 	var done []string
 	defer func() {
@@ -167,7 +187,7 @@ func (s *Store) prepare(ctx context.Context, migrate bool) (_ *deployment, err e
 			err = rules.After("Pawl has "+strings.Join(done, ", and "), err)
 		}
 	}()
-	d, r, err := s.survey(ctx)
+	d, r, err := s.examineAndLoad(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -176,71 +196,76 @@ func (s *Store) prepare(ctx context.Context, migrate bool) (_ *deployment, err e
 		if err != nil {
 			return nil, err
 		}
-		d, r, err = s.survey(ctx)
+		d, r, err = s.examineAndLoad(ctx)
 		if err != nil {
 			return nil, err
 		}
-		note(&d.Problems, r == nil && d.Problems == nil, "%s", s.noStore())
+		appendIf(&d.Problems, r == nil && d.Problems == nil, "%s", s.noStoreMessage())
 	}
 	if d.Problems != nil {
-		return nil, refusal(d.Problems)
+		return nil, problemsError(d.Problems)
 	}
 	if s.options.AdoptTimings {
-		return d, s.adopt(ctx)
+		return d, s.adoptTimings(ctx)
 	}
 	return d, nil
 }
 
 var (
-	databaseIn     = regexp.MustCompile(`^mongodb(?:\+srv)?://[^/?]+/([\w-]{1,63})(?:\?|$)`)
-	collectionName = regexp.MustCompile(`^[\w-]{1,63}$`)
+	databasePattern   = regexp.MustCompile(`^mongodb(?:\+srv)?://[^/?]+/([\w-]{1,63})(?:\?|$)`)
+	collectionPattern = regexp.MustCompile(`^[\w-]{1,63}$`)
 )
 
+// connect validates the options and creates the client. It doesn't wait for a server.
 func connect(uri string, o *Options) (*Store, error) {
-	s := &Store{options: *cmp.Or(o, &Options{}), registry: registry(), seats: make(chan bson.ObjectID, 256)}
+	s := &Store{options: *cmp.Or(o, &Options{}), registry: newRegistry(), idleSeats: make(chan bson.ObjectID, 256)}
 	o = &s.options
 	o.Collection, o.Logger = cmp.Or(o.Collection, "pawl"), cmp.Or(o.Logger, slog.Default())
 	if o.wait == nil {
 		o.wait = sleep
 	}
-	name := databaseIn.FindStringSubmatch(uri)
+	name := databasePattern.FindStringSubmatch(uri)
 	switch {
-	case name == nil || name[1] == "local" || name[1] == "admin" || name[1] == "config": // MongoDB doesn't replicate local
-		return nil, misconfigured("the connection string must name a database of your own, of letters, digits, _, and -; write mongodb://USER@HOST/DATABASE")
-	case !collectionName.MatchString(o.Collection):
+	// These are system databases, and MongoDB doesn't replicate local.
+	case name == nil || name[1] == "local" || name[1] == "admin" || name[1] == "config":
+		return nil, misconfigured("the connection string must name a database of your own, " +
+			"of letters, digits, _, and -; write mongodb://USER@HOST/DATABASE")
+	case !collectionPattern.MatchString(o.Collection):
 		return nil, misconfigured("the collection's name %q must be at most 63 letters, digits, _, and -", o.Collection)
 	}
 	config := options.Client().SetServerSelectionTimeout(10 * time.Second).ApplyURI(uri)
 	var err error
-	s.stated, err = statedIn(uri, config)
+	s.uriOptions, err = parseURIOptions(uri, config)
 	if err != nil {
 		return nil, err
 	}
 	config.SetWriteConcern(&writeconcern.WriteConcern{W: "majority", Journal: new(true)}) // [A3, A11]
 	config.SetReadConcern(readconcern.Majority()).SetReadPreference(readpref.Primary())
 	config.Timeout = nil
-	s.loans = sharePool(config)
-	if s.loans != nil {
-		s.lists = make(chan struct{}, max(1, cap(s.loans)/2))
+	s.txSlots = newTxSlots(config)
+	if s.txSlots != nil {
+		s.listSlots = make(chan struct{}, max(1, cap(s.txSlots)/2))
 	}
-	if s.client, err = mongo.Connect(config, o.client); err != nil { // its text can quote the password
+	if s.client, err = mongo.Connect(config, o.client); err != nil { // don't return err: it can quote the password
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
 			return nil, classify(dns, driver.ErrUnavailable)
 		}
-		return nil, misconfigured("MongoDB's driver can't use the connection string; check its hosts, options, and files, remove w and journal, and percent-encode the password")
+		return nil, misconfigured("MongoDB's driver can't use the connection string; " +
+			"check its hosts, options, and files, remove w and journal, and percent-encode the password")
 	}
 	s.db = s.client.Database(name[1], options.Database().SetRegistry(s.registry))
 	s.locks = s.db.Collection(o.Collection + ".locks")
-	s.life, s.end = context.WithCancel(context.Background())
-	s.writes.store, s.writes.send = s, s.writeAll
-	s.reads.store, s.reads.send = s, s.readAll
-	s.readings.store, s.readings.send, s.readings.shared = s, s.readForAll, true
+	s.lifetime, s.cancelLifetime = context.WithCancel(context.Background())
+	s.writes.store, s.writes.send = s, s.writeBatch
+	s.reads.store, s.reads.send = s, s.readBatch
+	s.snapshots.store, s.snapshots.send, s.snapshots.shared = s, s.refreshSnapshot, true
 	return s, nil
 }
 
-// sharePool returns the places for transactions. Each uses one connection at a time, and together they leave a quarter of the pool
-// to the store's own calls. A pool of one connection gets a second one.
-func sharePool(config *options.ClientOptions) chan struct{} {
+// newTxSlots returns the semaphore that limits concurrent transactions, or nil if the pool is unlimited. Each
+// transaction uses one connection at a time, and the limit reserves a quarter of the pool, and at least one
+// connection, for the store's own calls. It therefore raises a pool size of 1 to 2 in config.
+func newTxSlots(config *options.ClientOptions) chan struct{} {
 	size := uint64(100) // the driver's default
 	if config.MaxPoolSize != nil {
 		size = *config.MaxPoolSize
@@ -253,14 +278,14 @@ func sharePool(config *options.ClientOptions) chan struct{} {
 	return make(chan struct{}, min(size-max(1, size/4), math.MaxInt32))
 }
 
-// Close implements driver.Store.
+// Close implements [driver.Store]. It rejects new calls, waits for those in progress, and disconnects the client.
 func (s *Store) Close() error {
 	s.mu.Lock()
-	s.end()
+	s.cancelLifetime()
 	s.mu.Unlock()
 	s.running.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = s.client.Disconnect(ctx) // it closes all connections in any case
+	_ = s.client.Disconnect(ctx) // closes all connections even if it returns an error
 	return nil
 }

@@ -11,34 +11,37 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// report is what Report adds to a document. Changing the operation's own fields would cost MongoDB a fifth more.
+// A report is an outcome that Report has added to a row, and that readers merge into the operation. Updating the
+// operation's own fields instead would cost MongoDB 20% more.
 type report struct {
 	Result []byte
 	Reason string
 }
 
-// ownership names one owner of an operation.
-func ownership(fence uint64, since time.Time) []byte {
+// ownerToken identifies one owner of an operation, as a single value that an update can compare.
+func ownerToken(fence uint64, since time.Time) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, fence), uint64(since.UnixMicro()))
 }
 
-// reporterOf returns the owner whose outcome Report may write, or nil.
+// reporterOf returns the token of the owner whose outcome Report can save, or nil if Report doesn't apply.
 func reporterOf(o *driver.Operation) []byte {
 	if o.Status != driver.Admitted || o.Standing > 1 { // [M3]
 		return nil
 	}
-	return ownership(o.Fence, o.OwnedSince)
+	return ownerToken(o.Fence, o.OwnedSince)
 }
 
-// Report implements driver.Reporter.
+// Report implements [driver.Reporter]. It saves an outcome with one conditional update. It returns false if the
+// operation's owner or status has changed, or if another provider call may have been sent.
 func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
-	return callOne(wait.WithPriority(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
+	return callSingleWrite(wait.WithPriority(ctx), s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
 		_, ok, err := s.report(ctx, r)
 		return ok, err
 	})
 }
 
-// report has its condition in a pipeline, because MongoDB needs no query plan for a filter with only the ID.
+// report implements Report, and also returns the outcome's time. The condition is in the update pipeline instead
+// of the filter, because a filter on only the ID needs no query planning.
 func (s *Store) report(ctx context.Context, r driver.Report) (at time.Time, ok bool, _ error) {
 	v, err := s.viewFor(ctx, &row{At: r.OwnedSince})
 	if err != nil {
@@ -48,20 +51,22 @@ func (s *Store) report(ctx context.Context, r driver.Report) (at time.Time, ok b
 	if !r.Status.Settled() {
 		next, since = phaseOpen, v.now.Add(r.Pause)
 	}
-	v.from = v.from.Add(-oldestReading) // $$CLUSTER_TIME can have stood still since the reading
+	v.from = v.from.Add(-maxSnapshotAge) // $$CLUSTER_TIME may not have advanced since the snapshot
 	seal := s.sealFor(ctx, v)
-	fields := doc("$literal", doc( // otherwise, text that begins with $ would be code
-		"report", report{r.Result, r.Reason}, "status", r.Status, "reporter", nil, "at", v.now, "phase", next, "since", since,
+	fields := doc("$literal", doc( // without $literal, text that starts with $ would be evaluated
+		"report", report{r.Result, r.Reason}, "status", r.Status, "reporter", nil,
+		"at", v.now, "phase", next, "since", since,
 		"held", false, "version", seal.Version, "from", seal.From, "until", seal.Until))
-	ok, err = s.write(ctx, doc("update", 0, "filter", doc("_id", r.ID), "updateMods", bson.A{doc("$replaceWith", doc("$cond", doc(
-		"if", doc("$eq", bson.A{"$reporter", ownership(r.Fence, r.OwnedSince)}), // [O1]
-		"then", doc("$mergeObjects", bson.A{"$$ROOT", fields, doc("stamp", "$$CLUSTER_TIME")}),
-		"else", "$$ROOT")))}))
+	ok, err = s.write(ctx, doc("update", 0, "filter", doc("_id", r.ID),
+		"updateMods", bson.A{doc("$replaceWith", doc("$cond", doc(
+			"if", doc("$eq", bson.A{"$reporter", ownerToken(r.Fence, r.OwnedSince)}), // [O1]
+			"then", doc("$mergeObjects", bson.A{"$$ROOT", fields, doc("stamp", "$$CLUSTER_TIME")}),
+			"else", "$$ROOT")))}))
 	return v.now, ok, err
 }
 
-// takeReport moves a report into the operation. The registry calls it for each row that it reads.
-func (r *row) takeReport() {
+// mergeReport applies the row's report, if it has one, to its operation. decodeRow calls it for every row.
+func (r *row) mergeReport() {
 	o := r.Operation
 	if r.Report == nil || o == nil {
 		return

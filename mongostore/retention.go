@@ -13,10 +13,12 @@ import (
 
 var _ driver.Retainer = (*Store)(nil)
 
-// The retentions have their own document, because released instances replace the settings without fields that they don't know.
+// The retention periods have their own document, because older versions drop unknown fields when they replace
+// the settings.
 const retentionsID = "retentions"
 
-// retentions is the document with the kinds whose operations under keys are deleted before RetainOperations.
+// retentions is the document that lists the kinds whose operations with idempotency keys are purged earlier than
+// RetainOperations.
 type retentions struct {
 	ID    string `bson:"_id"`
 	Seal  seal   `bson:",inline"`
@@ -26,7 +28,7 @@ type retentions struct {
 type retention struct {
 	Kind    string
 	Length  time.Duration
-	SweptTo time.Time // the purge is done with the operations that were settled until then
+	SweptTo time.Time // the purge has processed all operations that were settled up to this time
 }
 
 func (s *Store) readRetentions(ctx context.Context) (retentions, error) {
@@ -47,7 +49,8 @@ func (s *Store) swapRetentions(ctx context.Context, v view, all retentions) (boo
 	return s.write(ctx, doc("update", 0, "filter", doc("_id", retentionsID, "version", version), "updateMods", all))
 }
 
-// RetainKeys implements driver.Retainer.
+// RetainKeys implements [driver.Retainer]. It sets how long a kind's operations with idempotency keys are kept.
+// A length of zero restores the default.
 func (s *Store) RetainKeys(ctx context.Context, kind string, length time.Duration) error {
 	return s.do(ctx, func(ctx context.Context) error {
 		for {
@@ -67,16 +70,17 @@ func (s *Store) RetainKeys(ctx context.Context, kind string, length time.Duratio
 			all.Kinds[i].Length = length
 			all.Kinds = slices.DeleteFunc(all.Kinds, func(r retention) bool { return r.Length == 0 })
 			write := func(ctx context.Context) (bool, error) { return s.swapRetentions(ctx, v, all) }
-			if ok, err := s.writeRecorded(ctx, v, rules.RetentionEntry(ctx, kind, before, length), write); ok || err != nil {
+			entry := rules.RetentionEntry(ctx, kind, before, length)
+			if ok, err := s.writeAudited(ctx, v, entry, write); ok || err != nil {
 				return err
 			}
 		}
 	})
 }
 
-// KeyRetentions implements driver.Retainer.
+// KeyRetentions implements [driver.Retainer]. It returns the retention periods that RetainKeys has set, by kind.
 func (s *Store) KeyRetentions(ctx context.Context) (map[string]time.Duration, error) {
-	return viewed(ctx, s, func(ctx context.Context, _ view) (map[string]time.Duration, error) {
+	return callWithView(ctx, s, func(ctx context.Context, _ view) (map[string]time.Duration, error) {
 		all, err := s.readRetentions(ctx)
 		byKind := map[string]time.Duration{}
 		for _, r := range all.Kinds {
@@ -86,65 +90,72 @@ func (s *Store) KeyRetentions(ctx context.Context) (map[string]time.Duration, er
 	})
 }
 
-// purgeKeys deletes operations that are past their kind's retention, until done has limit rows.
+// purgeKeys deletes operations that are past their kind's own retention period, until the counts in done reach
+// limit.
 func (s *Store) purgeKeys(ctx context.Context, v view, limit int, done *driver.PurgeReport) error {
 	all, err := s.readRetentions(ctx)
 	if err != nil || len(all.Kinds) == 0 {
 		return err
 	}
 	for i := range all.Kinds {
-		left := min(limit-done.Operations-done.Grants-done.Requests, largestGroup) // [P4]
-		if err := s.sweep(ctx, v, &all.Kinds[i], left, done); err != nil {
+		left := min(limit-done.Operations-done.Grants-done.Requests, maxBatchSize) // [P4]
+		if err := s.sweepKind(ctx, v, &all.Kinds[i], left, done); err != nil {
 			return err
 		}
 	}
 	if limit == 0 {
 		return nil
 	}
-	if v, err = s.view(ctx); err != nil { // the first one can be too old for a write by now
+	if v, err = s.view(ctx); err != nil { // the earlier view may be too old for a write by now
 		return err
 	}
-	_, err = s.swapRetentions(ctx, v, all) // if another instance came first, the next sweep begins at its places
+	// Save the cursors. If another instance saved first, the next sweep continues from its cursors.
+	_, err = s.swapRetentions(ctx, v, all)
 	return err
 }
 
-// sweepPage is about how many operations one sweep reads. Most can be of other kinds.
-const sweepPage = 5000
+// sweepPageSize is roughly how many operations one sweep scans. Most of them can belong to other kinds.
+const sweepPageSize = 5000
 
-// sweep deletes up to limit operations of one kind, and moves r.SweptTo. No index has the kind, so sweep reads all operations in
-// the order of their settlement. It waits at an operation whose call window is still open.
-func (s *Store) sweep(ctx context.Context, v view, r *retention, limit int, done *driver.PurgeReport) error {
+// sweepKind deletes up to limit operations of one kind, and advances the cursor r.SweptTo. No index includes the
+// kind, so it scans all operations in settlement order. The cursor doesn't pass an operation whose call window
+// is still open.
+func (s *Store) sweepKind(ctx context.Context, v view, r *retention, limit int, done *driver.PurgeReport) error {
 	settledUntil := func(end time.Time) bson.D {
-		return doc("phase", doc("$in", []phase{phaseSettled, phaseNoticed}), "since", doc("$gt", r.SweptTo, "$lte", end))
+		return doc(
+			"phase", doc("$in", []phase{phaseSettled, phaseNotified}),
+			"since", doc("$gt", r.SweptTo, "$lte", end))
 	}
 	end := v.now.Add(-r.Length)
-	last, err := aggregate[struct{ Since time.Time }](ctx, s, local, doc("$match", settledUntil(end)), doc("$sort", doc("since", 1)),
-		doc("$skip", sweepPage), doc("$limit", 1), doc("$project", doc("_id", 0, "since", 1)))
+	last, err := aggregate[struct{ Since time.Time }](ctx, s, local,
+		doc("$match", settledUntil(end)), doc("$sort", doc("since", 1)),
+		doc("$skip", sweepPageSize), doc("$limit", 1), doc("$project", doc("_id", 0, "since", 1)))
 	if err != nil {
 		return err
 	}
 	if len(last) > 0 {
 		end = last[0].Since
 	}
-	keys := doc("operation.intent.kind", r.Kind, "operation.use.issuer", "", "operation.grantexpiry", nil, "operation.marks", 0,
-		"status", doc("$ne", driver.Revoked))
+	keys := doc("operation.intent.kind", r.Kind, "operation.use.issuer", "", "operation.grantexpiry", nil,
+		"operation.marks", 0, "status", doc("$ne", driver.Revoked))
 	rows, err := s.search(ctx, append(settledUntil(end), keys...), doc("since", 1), limit+1)
 	if err != nil {
 		return err
 	}
-	var overdue []time.Duration // of the first rows, as long as they are due
+	var overdue []time.Duration // one value for each row, up to the first row that isn't due
 	for _, row := range rows {
-		at, ok := rules.ForgetAt(row.Operation, r.Length, max(s.identity.Timings.PurgeMargin, s.longestWrite())) // [P6]
+		at, ok := rules.ForgetAt(row.Operation, r.Length,
+			max(s.identity.Timings.PurgeMargin, s.maxWriteDelay())) // [P6]
 		if !ok || at.After(v.now) {
 			break
 		}
 		overdue = append(overdue, v.now.Sub(at))
 	}
 	next, before := min(limit, len(overdue)), done.Operations
-	if err := s.purge(ctx, rows[:next], done); err != nil {
+	if err := s.purgeRows(ctx, rows[:next], done); err != nil {
 		return err
 	}
-	if done.Operations-before < next { // a row has changed since it was read
+	if done.Operations-before < next { // a row changed after it was read, so keep the cursor before all of them
 		next = 0
 	}
 	if next == len(rows) {

@@ -10,48 +10,51 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// row is the document with everything under one ID. The names of its fields are those in Go, in lowercase.
-// testdata/format-1.json has an example.
+// A row is the document that holds everything with one ID: the approval request, the grant, the operation, its
+// log, and its notifications. One atomic write can therefore change them together.
+//
+// The stored field names are the Go names in lowercase, so don't rename them. See testdata/format-1.json.
 type row struct {
 	ID   driver.OperationID `bson:"_id"`
 	Seal seal               `bson:",inline"`
-	At   time.Time          // of the last decision
-	Held bool               `bson:",omitempty"` // see Store.hold
+	At   time.Time          // the store's time at the last write
+	Held bool               `bson:",omitempty"` // an advisory lock; see Store.lockRow
 
 	Operation *driver.Operation `bson:",omitempty"`
-	Report    *report           `bson:",omitempty"` // newer than Operation; see takeReport
-	Epoch     int64             // in which the operation was admitted, or marked by RaiseEpoch
+	Report    *report           `bson:",omitempty"` // an outcome that isn't in Operation yet; see mergeReport
+	Epoch     int64             // the epoch in which the operation was admitted, or marked by RaiseEpoch
 	Entries   []driver.Entry    `bson:",omitempty"`
-	Notices   []notice          `bson:",omitempty"`
+	Notices   []notification    `bson:",omitempty"`
 	Grant     *driver.Grant     `bson:",omitempty"`
 	Request   *driver.Request   `bson:",omitempty"`
 
-	// file computes these for indexes and conditions.
+	// computeIndexFields derives these fields for use in indexes and conditions.
 	Status     driver.Status `bson:",omitempty"`
 	Reporter   []byte        `bson:",omitempty"`
 	Phase      phase
 	Since      time.Time
 	Stage      driver.Stage `bson:",omitempty"`
 	StageUntil time.Time    `bson:",omitempty"`
-	NoticeAt   time.Time    `bson:",omitempty"` // when the next of Notices is due
+	NoticeAt   time.Time    `bson:",omitempty"` // when the earliest of Notices is due
 }
 
-// phase says which background work looks for a row. So one index, on Phase and Since, serves recovery, notices, and purge.
+// A phase determines which background job looks for a row, and what row.Since means. That lets one index, on
+// Phase and Since, serve recovery, notifications, and the purge.
 type phase int
 
 const (
-	phaseAsked   phase = 1 // there is only a request; since AnswerBy
-	phaseGranted phase = 2 // there is no operation; since ExpiresAt
-	phaseOpen    phase = 3 // since RecoverAt
-	phaseWaiting phase = 4 // for a person; since CreatedAt
-	phaseSettled phase = 5 // since SettledAt
-	phaseNoticed phase = 6 // the same, and the settlement has a notice
+	phaseRequested phase = 1 // only an approval request; Since is its AnswerBy
+	phaseGranted   phase = 2 // an unused grant; Since is its ExpiresAt
+	phaseOpen      phase = 3 // an open operation; Since is its RecoverAt
+	phaseEscalated phase = 4 // an operation that requires an operator; Since is its CreatedAt
+	phaseSettled   phase = 5 // a settled operation; Since is its SettledAt
+	phaseNotified  phase = 6 // like phaseSettled, after the notification about the settlement was created
 )
 
-func unsettled() bson.D { return doc("phase", doc("$in", []phase{phaseOpen, phaseWaiting})) }
+func unsettled() bson.D { return doc("phase", doc("$in", []phase{phaseOpen, phaseEscalated})) }
 
-// file computes the fields for indexes and conditions. An empty row has no phase.
-func (r *row) file() {
+// computeIndexFields sets the derived fields. An empty row gets phase 0.
+func (r *row) computeIndexFields() {
 	r.Phase, r.Stage, r.StageUntil, r.NoticeAt = 0, 0, time.Time{}, time.Time{}
 	if o := r.Operation; o != nil {
 		r.Status, r.Reporter = o.Status, reporterOf(o)
@@ -65,19 +68,22 @@ func (r *row) file() {
 	case o == nil && r.Grant != nil:
 		r.Phase, r.Since = phaseGranted, r.Grant.ExpiresAt
 	case o == nil && r.Request != nil:
-		r.Phase, r.Since = phaseAsked, r.Request.AnswerBy
+		r.Phase, r.Since = phaseRequested, r.Request.AnswerBy
 	case o == nil:
 	case o.Status.Open():
 		r.Phase, r.Since = phaseOpen, o.RecoverAt
 	case !o.Status.Settled():
-		r.Phase, r.Since = phaseWaiting, o.CreatedAt
-	case r.notice(driver.EventSettled) == nil:
+		r.Phase, r.Since = phaseEscalated, o.CreatedAt
+	case r.notification(driver.EventSettled) == nil:
 		r.Phase, r.Since = phaseSettled, o.SettledAt
 	default:
-		r.Phase, r.Since = phaseNoticed, o.SettledAt
+		r.Phase, r.Since = phaseNotified, o.SettledAt
 	}
-	if r.Request != nil { // queries compare the time and the epoch
-		r.Stage, r.StageUntil = driver.Known{Operation: r.Operation, Grant: r.Grant, Request: r.Request, Epoch: driver.Epoch{Number: r.Request.Epoch}}.Stage()
+	if r.Request != nil {
+		// Compute the stage without regard to the current time and epoch. Queries check those; see atStage.
+		r.Stage, r.StageUntil = driver.Known{
+			Operation: r.Operation, Grant: r.Grant, Request: r.Request, Epoch: driver.Epoch{Number: r.Request.Epoch},
+		}.Stage()
 	}
 }
 
@@ -85,7 +91,7 @@ func (r *row) known(v view) driver.Known {
 	return driver.Known{Operation: r.Operation, Grant: r.Grant, Request: r.Request, Now: v.now, Epoch: v.Epoch}
 }
 
-// apply makes a decision's change, and reports whether there is one.
+// apply applies c to the row in memory, and reports whether there is anything to write.
 func (r *row) apply(c driver.Change) bool {
 	if c.Write {
 		r.Operation, r.Entries = &c.Next, append(r.Entries, c.Entries...)
@@ -93,16 +99,21 @@ func (r *row) apply(c driver.Change) bool {
 	return c.Write
 }
 
-// registry writes a time as microseconds since 1970, because MongoDB's dates have only milliseconds. The zero time is null.
-func registry() *bson.Registry {
+// newRegistry returns the store's BSON codecs. They encode a time as microseconds since 1970, because MongoDB's
+// dates have only millisecond precision, and the zero time as null. They encode an operation's ID as a UUID.
+func newRegistry() *bson.Registry {
 	r := bson.NewRegistry()
-	r.RegisterTypeEncoder(reflect.TypeFor[time.Time](), bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+	r.RegisterTypeEncoder(reflect.TypeFor[time.Time](), bson.ValueEncoderFunc(func(
+		_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value,
+	) error {
 		if t, _ := reflect.TypeAssert[time.Time](v); !t.IsZero() {
 			return w.WriteInt64(t.UnixMicro())
 		}
 		return w.WriteNull()
 	}))
-	r.RegisterTypeDecoder(reflect.TypeFor[time.Time](), bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+	r.RegisterTypeDecoder(reflect.TypeFor[time.Time](), bson.ValueDecoderFunc(func(
+		_ bson.DecodeContext, r bson.ValueReader, v reflect.Value,
+	) error {
 		if r.Type() == bson.TypeNull {
 			v.SetZero()
 			return r.ReadNull()
@@ -111,11 +122,15 @@ func registry() *bson.Registry {
 		v.Set(reflect.ValueOf(time.UnixMicro(n).UTC()))
 		return err
 	}))
-	r.RegisterTypeEncoder(reflect.TypeFor[driver.OperationID](), bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+	r.RegisterTypeEncoder(reflect.TypeFor[driver.OperationID](), bson.ValueEncoderFunc(func(
+		_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value,
+	) error {
 		id, _ := reflect.TypeAssert[driver.OperationID](v)
 		return w.WriteBinaryWithSubtype(id[:], bson.TypeBinaryUUID)
 	}))
-	r.RegisterTypeDecoder(reflect.TypeFor[driver.OperationID](), bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+	r.RegisterTypeDecoder(reflect.TypeFor[driver.OperationID](), bson.ValueDecoderFunc(func(
+		_ bson.DecodeContext, r bson.ValueReader, v reflect.Value,
+	) error {
 		id, _, err := r.ReadBinary()
 		copy(v.Bytes(), id)
 		return err
@@ -124,18 +139,19 @@ func registry() *bson.Registry {
 	return r
 }
 
+// decodeRow decodes a row, and then merges its report into the operation.
 func decodeRow(c bson.DecodeContext, from bson.ValueReader, v reflect.Value) error {
-	type plain row // without this decoder
+	type plain row // a distinct type, so that the lookup doesn't return this decoder again
 	fields, err := c.LookupDecoder(reflect.TypeFor[plain]())
 	if err != nil {
 		return err
 	}
 	r, _ := reflect.TypeAssert[*row](v.Addr())
-	defer r.takeReport()
+	defer r.mergeReport()
 	return fields.DecodeValue(c, from, reflect.ValueOf((*plain)(r)).Elem())
 }
 
-// encoder keeps its buffers for the next document.
+// An encoder is a pooled BSON encoder with a reusable buffer.
 type encoder struct {
 	*bson.Encoder
 	written bytes.Buffer

@@ -13,17 +13,21 @@ import (
 )
 
 const (
-	// format is that of all documents. An instance replaces whole documents, so a new field that must be kept needs a new format.
+	// format is the version of the document format. Instances replace whole documents and drop the fields that
+	// they don't know, so a new field that must be preserved requires a new format.
 	format = 1
 
-	// countingFormat replaces format when counts are required. Its number is that rule's version in the other stores.
-	countingFormat = 3
+	// quotaFormat replaces format when auto-approval quotas are enabled, which locks out older versions. It
+	// equals the schema version that the SQL stores use for quotas.
+	quotaFormat = 3
 
-	// The settings are in the rows' collection, so that no store can have them without its rows.
+	// settingsID is the ID of the settings document. It is in the same collection as the rows, so that the
+	// settings can't survive the loss of the rows.
 	settingsID = "settings"
 )
 
-// settings is the document with the store's identity, and with everything that all instances must obey.
+// settings is the document that holds the store's identity and everything that all instances must enforce. Its
+// field names are stored.
 type settings struct {
 	ID               string `bson:"_id"`
 	Seal             seal   `bson:",inline"`
@@ -33,29 +37,36 @@ type settings struct {
 	Secret, TokenKey [32]byte
 	Timings          timings.Agreed
 	RaisedAt         time.Time     // when MaxGrantLifetime was last raised
-	LifetimeBefore   time.Duration // of grants that were issued before RaisedAt
+	LifetimeBefore   time.Duration // the maximum lifetime of grants issued before RaisedAt
 	Epoch            driver.Epoch
-	Guarded          []string  // sorted
-	Guards           int       // how often kinds were added
-	GuardsInForce    int       // for how many of these no earlier admission can still arrive
-	NoticesSince     time.Time // earlier settlements have no notice
-	Counting         bool      `bson:",omitempty"` // the format is countingFormat, and no write of an older version can still arrive
+	Guarded          []string  // the kinds that require approval, sorted
+	Guards           int       // how many times kinds were added to Guarded
+	GuardsInForce    int       // how many of those additions have completed drainWrites
+	NoticesSince     time.Time // operations that were settled earlier get no notification
+
+	// Counting is true once Format is quotaFormat and no write by an older version can still take effect.
+	Counting bool `bson:",omitempty"`
 }
 
-func (m settings) hasKnownFormat() bool { return m.Format == format || m.Format == countingFormat }
+func (m settings) hasKnownFormat() bool { return m.Format == format || m.Format == quotaFormat }
 
-// join takes the store's identity, and returns what this instance doesn't agree with.
-func (s *Store) join(m settings) (problems []string) {
-	joined, differ := m.Timings.Join(s.options.Timings)
+// loadIdentity sets the store's identity from the settings, and returns their conflicts with this instance's
+// version and options.
+func (s *Store) loadIdentity(m settings) (problems []string) {
+	joined, mismatch := m.Timings.Join(s.options.Timings)
 	if s.options.AdoptTimings {
-		joined, differ = m.Timings.Adopt(s.options.Timings), nil
+		joined, mismatch = m.Timings.Adopt(s.options.Timings), nil
 	}
 	invalid := joined.Validate()
-	note(&problems, !m.hasKnownFormat(), "the store has format %d, which this version of Pawl doesn't know; upgrade Pawl", m.Format) // [Q6]
-	note(&problems, m.StoreID != driver.StoreIDOf(m.Realm, m.Secret), "realm or secret were changed in the store's settings; restore a backup")
-	note(&problems, s.options.Realm != "" && s.options.Realm != m.Realm, "Realm is %q, and the store's is %q; leave it out, or correct the connection string", s.options.Realm, m.Realm)
-	note(&problems, differ != nil, "%v", differ)
-	note(&problems, differ == nil && invalid != nil, "the timings don't fit together with those in the store: %v", invalid)
+	appendIf(&problems, !m.hasKnownFormat(), // [Q6]
+		"the store has format %d, which this version of Pawl doesn't know; upgrade Pawl", m.Format)
+	appendIf(&problems, m.StoreID != driver.StoreIDOf(m.Realm, m.Secret),
+		"realm or secret were changed in the store's settings; restore a backup")
+	appendIf(&problems, s.options.Realm != "" && s.options.Realm != m.Realm,
+		"Realm is %q, and the store's is %q; leave it out, or correct the connection string", s.options.Realm, m.Realm)
+	appendIf(&problems, mismatch != nil, "%v", mismatch)
+	appendIf(&problems, mismatch == nil && invalid != nil,
+		"the timings don't fit together with those in the store: %v", invalid)
 	s.identity = driver.Identity{
 		StoreID: m.StoreID, Realm: m.Realm, Secret: m.Secret, TokenKey: m.TokenKey, Timings: joined, TakesFence: true,
 	}
@@ -63,14 +74,17 @@ func (s *Store) join(m settings) (problems []string) {
 	return problems
 }
 
-// set changes the settings atomically, and returns them. change reports whether to write them.
-func (s *Store) set(ctx context.Context, change func(m *settings, now time.Time) bool) (settings, error) {
-	return s.setRecorded(ctx, nil, change)
+// updateSettings changes the settings with a compare-and-swap, and returns the result. change reports whether to
+// write, and is called again after a conflict.
+func (s *Store) updateSettings(ctx context.Context, change func(m *settings, now time.Time) bool) (settings, error) {
+	return s.updateSettingsAudited(ctx, nil, change)
 }
 
-// setRecorded is set with an entry for the admin log, which can be nil.
-func (s *Store) setRecorded(ctx context.Context, e *driver.AdminEntry, change func(m *settings, now time.Time) bool) (settings, error) {
-	defer s.latest.Store(nil)
+// updateSettingsAudited is like updateSettings, but also writes e to the audit log, unless e is nil.
+func (s *Store) updateSettingsAudited(
+	ctx context.Context, e *driver.AdminEntry, change func(m *settings, now time.Time) bool,
+) (settings, error) {
+	defer s.lastSnapshot.Store(nil)
 	for {
 		v, err := s.freshView(ctx)
 		if err != nil {
@@ -81,13 +95,14 @@ func (s *Store) setRecorded(ctx context.Context, e *driver.AdminEntry, change fu
 			return m, nil
 		}
 		write := func(ctx context.Context) (bool, error) {
-			return s.write(ctx, doc("update", 0, "filter", doc("_id", settingsID, "version", v.Seal.Version), "updateMods", m))
+			return s.write(ctx,
+				doc("update", 0, "filter", doc("_id", settingsID, "version", v.Seal.Version), "updateMods", m))
 		}
 		var ok bool
 		if e == nil {
 			ok, err = write(ctx)
 		} else {
-			ok, err = s.writeRecorded(ctx, v, *e, write)
+			ok, err = s.writeAudited(ctx, v, *e, write)
 		}
 		if ok || err != nil {
 			return m, err
@@ -95,20 +110,22 @@ func (s *Store) setRecorded(ctx context.Context, e *driver.AdminEntry, change fu
 	}
 }
 
-// adopt replaces the timings that all instances agree on.
-func (s *Store) adopt(ctx context.Context) error {
-	adoption := rules.Adoption{From: s.agreed, To: s.identity.Timings.Agreed()} // a reading with other timings is an error
+// adoptTimings replaces the timings that all instances share.
+func (s *Store) adoptTimings(ctx context.Context) error {
+	// s.agreed can't be stale, because refreshSnapshot fails if the stored timings differ from it.
+	adoption := rules.Adoption{From: s.agreed, To: s.identity.Timings.Agreed()}
 	if maps.Equal(adoption.From, adoption.To) {
 		return nil
 	}
-	shutOut := false
+	epochMoved := false
 	entry := rules.TimingsEntry(ctx, adoption.From, adoption.To)
-	written, err := s.setRecorded(ctx, &entry, func(m *settings, now time.Time) bool {
-		// An earlier grant may have been revoked, and its row deleted, in the belief that it had expired [P1].
+	written, err := s.updateSettingsAudited(ctx, &entry, func(m *settings, now time.Time) bool {
+		// Keep the old limit for earlier grants. One of them may have been revoked, and its row then purged
+		// because the grant had expired under that limit [P1].
 		if old := m.Timings["MaxGrantLifetime"]; s.identity.Timings.MaxGrantLifetime > old {
 			m.RaisedAt, m.LifetimeBefore = now, min(old, cmp.Or(m.LifetimeBefore, old))
 		}
-		m.Epoch, shutOut = adoption.Epoch(m.Epoch, now) // [P5]
+		m.Epoch, epochMoved = adoption.Epoch(m.Epoch, now) // [P5]
 		m.Timings = adoption.To
 		return true
 	})
@@ -116,43 +133,48 @@ func (s *Store) adopt(ctx context.Context) error {
 		return err
 	}
 	s.agreed = adoption.To
-	if shutOut {
+	if epochMoved {
 		rules.TellShutOut(ctx, s.options.Logger, written.Epoch)
 	}
-	return after("the timings are changed", s.outwait(ctx, adoption.From))
+	return wrapPartial("the timings are changed", s.awaitFormerAdmissions(ctx, adoption.From))
 }
 
-// outwait waits until no admission under the former timings can take effect, if a purge under the present ones could
-// delete the operation of its grant first [P5].
-func (s *Store) outwait(ctx context.Context, agreed timings.Agreed) error {
+// awaitFormerAdmissions waits until no admission that was decided under the former timings can take effect. It
+// waits only if a purge under the new timings could delete the record of a grant's first use before such a late
+// admission arrives [P5].
+func (s *Store) awaitFormerAdmissions(ctx context.Context, agreed timings.Agreed) error {
 	former, err := agreed.Join(timings.Timings{})
-	if err != nil || former.AdmissionLeeway+longestWriteOf(&former) <= s.keptAfterExpiry() {
+	if err != nil || former.AdmissionLeeway+maxWriteDelayOf(&former) <= s.minRetentionAfterExpiry() {
 		return err
 	}
-	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way", "for", longestWriteOf(&former).String())
-	return s.options.wait(ctx, longestWriteOf(&former))
+	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way",
+		"for", maxWriteDelayOf(&former).String())
+	return s.options.wait(ctx, maxWriteDelayOf(&former))
 }
 
-// drain waits until no write can take effect that was decided under earlier settings.
-func (s *Store) drain(ctx context.Context) error {
+// drainWrites waits until no write that was decided under earlier settings can take effect.
+func (s *Store) drainWrites(ctx context.Context) error {
 	v, err := s.view(ctx)
 	if err != nil {
 		return err
 	}
-	if why := s.unbounded(v); why != "" {
+	if why := s.describeClockSkew(v); why != "" {
 		return misconfigured("%s; then repeat the change", why)
 	}
-	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way", "for", s.longestWrite().String())
-	if err := s.options.wait(ctx, s.longestWrite()); err != nil {
+	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way",
+		"for", s.maxWriteDelay().String())
+	if err := s.options.wait(ctx, s.maxWriteDelay()); err != nil {
 		return err
 	}
-	return s.unlock(ctx, doc("_id", doc("$type", "objectId"))) // waits for each transaction that has a seat
+	// Deleting all seats blocks until every open transaction has ended. See acquireSeat.
+	return s.deleteLocks(ctx, doc("_id", doc("$type", "objectId")))
 }
 
-// Guard implements driver.Approver. If a kind is new, Guard waits as [Store.RaiseEpoch] does.
+// Guard implements [driver.Approver]. It makes the kinds require approval. If any kind is new, Guard waits for
+// admissions in flight, as [Store.RaiseEpoch] does.
 func (s *Store) Guard(ctx context.Context, kinds []string) error {
 	return s.do(ctx, func(ctx context.Context) error {
-		guarded, err := s.set(ctx, func(m *settings, _ time.Time) bool {
+		guarded, err := s.updateSettings(ctx, func(m *settings, _ time.Time) bool {
 			next := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Guarded, kinds))))
 			if slices.Equal(next, m.Guarded) {
 				return false
@@ -163,22 +185,24 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 		if err != nil || guarded.GuardsInForce == guarded.Guards {
 			return err
 		}
-		const done = "the kinds of the rules now need an approval, and versions of Pawl without approvals are locked out"
-		if err := s.drain(ctx); err != nil { // [Q5]
-			return after(done, err)
+		const done = "the kinds of the rules now need an approval, " +
+			"and versions of Pawl without approvals are locked out"
+		if err := s.drainWrites(ctx); err != nil { // [Q5]
+			return wrapPartial(done, err)
 		}
-		_, err = s.set(ctx, func(m *settings, _ time.Time) bool {
+		_, err = s.updateSettings(ctx, func(m *settings, _ time.Time) bool {
 			m.GuardsInForce = max(m.GuardsInForce, guarded.Guards)
 			return true
 		})
-		return after(done, err)
+		return wrapPartial(done, err)
 	})
 }
 
-// Release implements driver.Approver.
+// Release implements [driver.Approver]. It stops requiring approval for a kind, and then waits a second for all
+// instances to see the change.
 func (s *Store) Release(ctx context.Context, kind string) error {
 	return s.do(ctx, func(ctx context.Context) error {
-		_, err := s.setRecorded(ctx, new(rules.ReleaseEntry(ctx, kind)), func(m *settings, _ time.Time) bool {
+		_, err := s.updateSettingsAudited(ctx, new(rules.ReleaseEntry(ctx, kind)), func(m *settings, _ time.Time) bool {
 			guarded := slices.Contains(m.Guarded, kind)
 			m.Guarded = slices.DeleteFunc(slices.Clone(m.Guarded), func(k string) bool { return k == kind })
 			return guarded
@@ -186,46 +210,54 @@ func (s *Store) Release(ctx context.Context, kind string) error {
 		if err != nil {
 			return err
 		}
-		return after("the kind is released", s.options.wait(ctx, oldestReading))
+		return wrapPartial("the kind is released", s.options.wait(ctx, maxSnapshotAge))
 	})
 }
 
-// Guarded implements driver.Approver.
+// Guarded implements [driver.Approver]. It returns the kinds that require approval, sorted.
 func (s *Store) Guarded(ctx context.Context) ([]string, error) {
-	return viewed(ctx, s, func(_ context.Context, v view) ([]string, error) { return slices.Clone(v.Guarded), nil })
+	return callWithView(ctx, s, func(_ context.Context, v view) ([]string, error) {
+		return slices.Clone(v.Guarded), nil
+	})
 }
 
-// RaiseEpoch implements driver.Store. It waits for admissions that can be under way: 16 seconds with the default timings, and
-// until open transactions have ended. After an error, call it again.
+// RaiseEpoch implements [driver.Store]. It invalidates all existing grants, and ends the leases of all unsettled
+// operations. It waits for admissions in flight, which takes 16 seconds with the default timings, and for open
+// transactions to end. If it returns an error, call it again.
 func (s *Store) RaiseEpoch(ctx context.Context) (driver.Epoch, error) {
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (driver.Epoch, error) {
 		entry := driver.NewAdminEntry(ctx, rules.AdminInvalidate)
-		m, err := s.setRecorded(ctx, &entry, func(m *settings, now time.Time) bool { // [A12]
+		m, err := s.updateSettingsAudited(ctx, &entry, func(m *settings, now time.Time) bool { // [A12]
 			m.Epoch = driver.Epoch{Number: m.Epoch.Number + 1, Since: now.Add(s.identity.Timings.IssueSkew)}
 			return true
 		})
 		if err != nil {
 			return m.Epoch, err
 		}
-		err = s.markUnsettled(ctx, m.Epoch.Number) // so that recovery can't use the wait
+		// Mark operations before the wait, so that recovery doesn't act on them unmarked in the meantime. Mark
+		// again afterward, for the admissions that were in flight.
+		err = s.markUnsettled(ctx, m.Epoch.Number)
 		if err == nil {
-			err = s.drain(ctx)
+			err = s.drainWrites(ctx)
 		}
 		if err == nil {
 			err = s.markUnsettled(ctx, m.Epoch.Number)
 		}
-		return m.Epoch, after("all earlier grants are rejected, but not yet in admissions that were under way", err)
+		return m.Epoch, wrapPartial("all earlier grants are rejected, but not yet in admissions that were under way", err)
 	})
 }
 
-// markUnsettled marks each unsettled operation of an earlier epoch once.
+// markUnsettled ends the lease of each unsettled operation from an earlier epoch, and adds ManyStanding call
+// permits, because after a restore it may have been performed without a record. Each is marked once per epoch.
 func (s *Store) markUnsettled(ctx context.Context, epoch int64) error {
 	for {
-		rows, err := aggregate[*row](ctx, s, linearizable, doc("$match", append(unsettled(), doc("epoch", doc("$lt", epoch))...)), doc("$limit", 1000))
+		rows, err := aggregate[*row](ctx, s, linearizable,
+			doc("$match", append(unsettled(), doc("epoch", doc("$lt", epoch))...)),
+			doc("$limit", 1000))
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		_, err = s.swapAll(ctx, rows, func(r *row, v view) bool {
+		_, err = s.swapRows(ctx, rows, func(r *row, v view) bool {
 			o := r.Operation
 			r.Epoch, o.Standing, o.Fence = epoch, o.Standing+driver.ManyStanding, o.Fence+1
 			if o.LeaseUntil.After(v.now) {

@@ -55,8 +55,12 @@ func transactions(t *testing.T, uri string) {
 		}, driver.ErrNotConfirmed},
 	} {
 		for attempt := range 3 {
-			request := pawl.Request{Under: pawl.Key(account), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{account}}
-			_, err := pawl.ExecuteTx(t.Context(), gate, request, func(ctx context.Context, db *mongo.Database, call pawl.Call[credit]) (any, error) {
+			request := pawl.Request{
+				Under: pawl.Key(account), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{account},
+			}
+			_, err := pawl.ExecuteTx(t.Context(), gate, request, func(
+				ctx context.Context, db *mongo.Database, call pawl.Call[credit],
+			) (any, error) {
 				_, err := db.Collection("credits").InsertOne(ctx, call.Intent)
 				if err == nil && attempt == 0 {
 					err = c.then(ctx)
@@ -79,18 +83,24 @@ func groups(t *testing.T, uri string) { // [A2]
 	v, err := s.view(t.Context())
 	must(t, err)
 	insert := func(key string, seal seal) bson.D {
-		return doc("insert", 0, "document", row{ID: keyed(s, key).ID, Seal: seal, Entries: []driver.Entry{{Reason: strings.Repeat("x", 5<<20)}}})
+		return doc("insert", 0, "document", row{
+			ID: keyed(s, key).ID, Seal: seal, Entries: []driver.Entry{{Reason: strings.Repeat("x", 5<<20)}},
+		})
 	}
 	update := func(fence int) bson.D {
-		return doc("update", 0, "filter", doc("_id", used.ID, "operation.fence", fence), "updateMods", doc("$set", doc("held", true)))
+		return doc("update", 0, "filter", doc("_id", used.ID, "operation.fence", fence),
+			"updateMods", doc("$set", doc("held", true)))
 	}
-	var group []write
-	for _, operation := range []bson.D{update(7), insert("used", v.seal()), update(1), insert("a", v.seal()), insert("b", seal{Until: bson.Timestamp{T: 1}}), insert("a", v.seal())} {
+	var group []writeOp
+	for _, operation := range []bson.D{
+		update(7), insert("used", v.seal()), update(1), insert("a", v.seal()),
+		insert("b", seal{Until: bson.Timestamp{T: 1}}), insert("a", v.seal()),
+	} {
 		w, err := s.encode(operation)
 		must(t, err)
 		group = append(group, w)
 	}
-	outcomes, err := s.writeAll(t.Context(), group)
+	outcomes, err := s.writeBatch(t.Context(), group)
 	must(t, err)
 	var got []string
 	for _, o := range outcomes {
@@ -104,7 +114,8 @@ func text(t *testing.T, uri string) {
 	ctx := t.Context()
 	for _, x := range []string{"$secret", "$$NOW", "$$REMOVE", `{"$ne": null}`, "$"} {
 		n, only := keyed(s, x), []string{x}
-		n.Use, n.Intent, n.Terms = driver.Use{Issuer: x, Namespace: x, Name: x}, driver.Intent{Kind: x, Details: x}, driver.TermsStored
+		n.Use, n.Intent, n.Terms = driver.Use{Issuer: x, Namespace: x, Name: x},
+			driver.Intent{Kind: x, Details: x}, driver.TermsStored
 		n.Caller = driver.Caller{Principal: x, Tenant: x, IdentityProvider: x, Scopes: only, Generation: x}
 		must(t, s.Guard(ctx, only))
 		asked, err := s.Consider(ctx, n.ID, func(k driver.Known) (driver.Step, error) {
@@ -119,7 +130,9 @@ func text(t *testing.T, uri string) {
 		must(t, errorOf(s.Report(ctx, r)))
 		k := find(t, s, n)
 		o := *k.Operation
-		equal(t, x, []any{k.Request, k.Grant, o.Use, o.Intent, o.Caller, o.Reason, string(o.Result)}, []any{asked.Request, asked.Grant, n.Use, n.Intent, n.Caller, x, x})
+		equal(t, x,
+			[]any{k.Request, k.Grant, o.Use, o.Intent, o.Caller, o.Reason, string(o.Result)},
+			[]any{asked.Request, asked.Grant, n.Use, n.Intent, n.Caller, x, x})
 		page, err := s.Operations(ctx, driver.Filter{Kinds: only, Tenants: only, Issuers: only})
 		equal(t, "the list of "+x, []any{page.Items, err}, []any{[]driver.Operation{o}, nil})
 	}
@@ -139,10 +152,15 @@ func format1(t *testing.T, uri string) {
 	}
 	var reported row
 	must(t, s.decode(stored.Reported, &reported))
-	equal(t, "the reported operation", reported.Operation, &driver.Operation{Status: driver.Succeeded, Fence: 2, Result: []byte("done"), Reason: "a reason", SettledAt: r.At})
-	equal(t, "the reporter", ownership(1, r.At), r.Reporter)
+	equal(t, "the reported operation", reported.Operation, &driver.Operation{
+		Status: driver.Succeeded, Fence: 2, Result: []byte("done"), Reason: "a reason", SettledAt: r.At,
+	})
+	equal(t, "the reporter", ownerToken(1, r.At), r.Reporter)
 	rows := s.db.Collection("pawl")
-	must(t, errors.Join(errorOf(rows.DeleteMany(t.Context(), doc())), errorOf(rows.InsertMany(t.Context(), []any{stored.Settings, stored.Row})))) // as a restore does
+	// As a restore does.
+	must(t, errors.Join(
+		errorOf(rows.DeleteMany(t.Context(), doc())),
+		errorOf(rows.InsertMany(t.Context(), []any{stored.Settings, stored.Row}))))
 	restored, _ := openWired(t, uri, Options{})
 	equal(t, "the operation", find(t, restored, driver.NewOperation{ID: r.ID}).Operation, r.Operation)
 	stops(t, s)
@@ -154,21 +172,23 @@ func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
 	ctx, used := t.Context(), map[*mongotest.Server]bool{}
 	for _, shard := range shards {
 		for _, db := range []string{"admin", s.db.Name()} {
-			must(t, run(ctx, shard.Client.Database(db), doc("profile", 2), nil))
-			defer run(ctx, shard.Client.Database(db), doc("profile", 0), nil)
+			must(t, runCommand(ctx, shard.Client.Database(db), doc("profile", 2), nil))
+			defer runCommand(ctx, shard.Client.Database(db), doc("profile", 0), nil)
 		}
 	}
 	for i := range 8 {
 		n := keyed(s, fmt.Sprint(i))
 		if i%2 == 0 {
 			n.Terms, n.Use.Issuer = driver.TermsStored, s.identity.Realm
-			must(t, errorOf(s.Issue(ctx, driver.Issuance{StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, Lifetime: time.Hour})))
+			must(t, errorOf(s.Issue(ctx, driver.Issuance{
+				StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, Lifetime: time.Hour,
+			})))
 		}
 		must(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
 		reached := map[*mongotest.Server]bool{}
 		for _, shard := range shards {
 			for _, db := range []string{"admin", s.db.Name()} {
-				commands, err := all[bson.Raw](ctx, shard.Client.Database(db), doc("find", "system.profile"))
+				commands, err := queryAll[bson.Raw](ctx, shard.Client.Database(db), doc("find", "system.profile"))
 				must(t, err)
 				for _, c := range commands {
 					if strings.Contains(string(c), string(n.ID[:])) {
@@ -184,33 +204,41 @@ func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
 
 // usesIndexes checks that regular work doesn't read the finished operations.
 func usesIndexes(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute}})
+	s, _ := openWired(t, uri, Options{
+		Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute},
+	})
 	ctx, rows := t.Context(), make([]*row, 1000)
 	for i := range rows {
 		rows[i] = &row{ID: keyed(s, fmt.Sprint(i)).ID}
 	}
-	must(t, errorOf(s.swapAll(ctx, rows, func(r *row, v view) bool {
-		r.Operation, r.Notices = new(driver.Revocation{ID: r.ID}.At(v.now)), []notice{{Event: driver.EventSettled}}
+	must(t, errorOf(s.swapRows(ctx, rows, func(r *row, v view) bool {
+		r.Operation, r.Notices = new(driver.Revocation{ID: r.ID}.At(v.now)),
+			[]notification{{Event: driver.EventSettled}}
 		r.Grant, r.Request = &driver.Grant{IssuedAt: v.now}, &driver.Request{AskedAt: v.now}
 		return true
 	})))
 	must(t, errors.Join(
-		run(ctx, s.db, doc("profile", 2), nil),
+		runCommand(ctx, s.db, doc("profile", 2), nil),
 		errorOf(s.TakeOver(ctx, driver.Stalled{Limit: 5}, nil)), errorOf(s.Purge(ctx, 5)), errorOf(s.Check(ctx)),
-		errorOf(s.TakeNotices(ctx, []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled}, 5, time.Minute)),
+		errorOf(s.TakeNotices(ctx,
+			[]string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled}, 5, time.Minute)),
 		errorOf(s.Notices(ctx, 5)), errorOf(s.RetryNotices(ctx)), errorOf(s.RequestNotices(ctx, false, 5)),
-		errorOf(s.Requests(ctx, driver.RequestFilter{Stage: driver.StageApproved})), errorOf(s.Requests(ctx, driver.RequestFilter{Limit: 5})),
+		errorOf(s.Requests(ctx, driver.RequestFilter{Stage: driver.StageApproved})),
+		errorOf(s.Requests(ctx, driver.RequestFilter{Limit: 5})),
 		errorOf(s.Grants(ctx, driver.GrantFilter{Limit: 5})), errorOf(s.Operations(ctx, driver.Filter{Limit: 5})),
 		errorOf(s.Operations(ctx, driver.Filter{Statuses: []driver.Status{driver.Conflict}})),
-		errorOf(s.Scan(ctx, driver.Scan{Of: driver.UnsettledOperations, Limit: 5})), errorOf(s.Scan(ctx, driver.Scan{Of: driver.MarkedOperations, Limit: 5})),
+		errorOf(s.Scan(ctx, driver.Scan{Of: driver.UnsettledOperations, Limit: 5})),
+		errorOf(s.Scan(ctx, driver.Scan{Of: driver.MarkedOperations, Limit: 5})),
 	))
 	for _, of := range []driver.Rows{driver.AllRequests, driver.AllOperations, driver.UnsettledOperations} {
 		future := time.Now().Add(time.Hour) // the rows have one time, so a limit would read them all
-		p := driver.Pattern{Of: of, Tenants: []string{""}, Kinds: []string{""}, Details: []string{"{}"}, Since: future, Limit: 5}
+		p := driver.Pattern{
+			Of: of, Tenants: []string{""}, Kinds: []string{""}, Details: []string{"{}"}, Since: future, Limit: 5,
+		}
 		_, _, err := s.Match(ctx, p)
 		must(t, err)
 	}
-	queries, err := all[struct {
+	queries, err := queryAll[struct {
 		Command      bson.Raw
 		DocsExamined int `bson:"docsExamined"`
 		KeysExamined int `bson:"keysExamined"`

@@ -51,7 +51,8 @@ func cluster(t *testing.T) (routers, shards []*mongotest.Server) {
 	lab := mongotest.Lab{TB: t}
 	routers = lab.Routers(2)
 	for i := range 2 {
-		set := lab.Set(fmt.Sprint("shard", i), 1, "--shardsvr", "--journalCommitInterval=5") // a lone member's reads wait for it
+		// A lone member's reads wait for it.
+		set := lab.Set(fmt.Sprint("shard", i), 1, "--shardsvr", "--journalCommitInterval=5")
 		routers[0].AddShard(set)
 		shards = append(shards, set.Members...)
 	}
@@ -79,7 +80,8 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 }
 
 func harness(servers []*mongotest.Server) storetest.New {
-	var opening sync.Mutex // new indexes wait for each other, and keep all writes of their server from a majority meanwhile
+	// New indexes wait for each other, and keep all writes of their server from a majority meanwhile.
+	var opening sync.Mutex
 	return func(t *testing.T, tm timings.Timings) storetest.Data {
 		uri, clock, wires := mongotest.URI(servers...), &storetest.Clock{}, map[driver.Store]*wire{}
 		refresh := func(ctx context.Context, _ time.Duration) error { // lateAdmissions has the real wait
@@ -118,7 +120,8 @@ func must(t *testing.T, err error) {
 func openWired(t *testing.T, uri string, o Options) (*Store, *wire) {
 	t.Helper()
 	w := &wire{}
-	o.Logger, o.client = slog.New(slog.DiscardHandler), options.MergeClientOptions(o.client, options.Client().SetDialer(w))
+	o.Logger, o.client = slog.New(slog.DiscardHandler),
+		options.MergeClientOptions(o.client, options.Client().SetDialer(w))
 	s, err := Open(t.Context(), uri, &o)
 	must(t, err)
 	t.Cleanup(func() { _ = s.Close() })

@@ -15,42 +15,52 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-const errEnded = failure("the function ended the transaction; return an error instead, or nil to commit")
+const errTxEnded = outageError("the function ended the transaction; return an error instead, or nil to commit")
 
-// Database returns the store's database, on the store's own client. Only collections of this client can take part in the store's
-// transactions. Close disconnects the client.
+// Database returns the store's database, on the store's own client. Only collections from this client can take
+// part in the store's transactions. [Store.Close] disconnects the client.
 //
-// Outside a transaction, its calls have the operator's write concern and read concern if these are stronger than a majority.
+// Outside a transaction, calls on the database use the majority write and read concerns, unless the connection
+// string or the deployment's default write concern is stronger.
 func (s *Store) Database() *mongo.Database {
 	o := options.Database()
-	if w := s.examined.Load().concern; w != nil {
+	if w := s.deployment.Load().extraConcern; w != nil {
 		o.SetWriteConcern(&writeconcern.WriteConcern{W: w, Journal: new(true)})
 	}
-	if s.stated.read != nil {
-		o.SetReadConcern(s.stated.read)
+	if s.uriOptions.readConcern != nil {
+		o.SetReadConcern(s.uriOptions.readConcern)
 	}
 	return s.client.Database(s.db.Name(), o)
 }
 
-// InTx implements driver.TxStore. tx is [Store.Database]. As always with MongoDB's driver, the context carries the
-// transaction: a call on tx is part of it only if the call gets do's context.
+// InTx implements [driver.TxStore]. It calls do in a transaction, and commits if do returns nil. tx is
+// [Store.Database]. As always with MongoDB's driver, the context carries the transaction, so a call on tx is part
+// of it only if you pass it do's context.
 //
-// If the first admission conflicts with another transaction, InTx rolls back and calls do again. The function of pawl.ExecuteTx
-// comes after that admission, so it runs at most once. After any later conflict, the error is ErrNotConfirmed.
+// If the first admission (in.Admit) conflicts with another transaction, InTx rolls back and calls do again.
+// pawl.ExecuteTx calls your function after that admission, so your function runs at most once. After any later
+// conflict, InTx returns ErrNotConfirmed.
 //
-// Transactions leave a quarter of maxPoolSize, and at least one connection, to the store's own calls. If a transaction doesn't get
-// its turn within Timings.StoreCallTimeout, do isn't called, and the error is ErrNotConfirmed.
-func (s *Store) InTx(ctx context.Context, do func(ctx context.Context, tx *mongo.Database, in driver.Writer) error) error {
+// A quarter of maxPoolSize, and at least one connection, is reserved for the store's own calls. If a transaction
+// can't start within Timings.StoreCallTimeout, InTx returns ErrNotConfirmed without calling do.
+func (s *Store) InTx(
+	ctx context.Context, do func(ctx context.Context, tx *mongo.Database, in driver.Writer) error,
+) error {
 	return s.transact(ctx, func(ctx context.Context, t *transaction) error { return do(ctx, s.Database(), t) })
 }
 
-// Itself implements driver.TxPerformer.
+// Itself implements [driver.TxPerformer]. It reports whether other is this store, and not a wrapper around it.
 func (s *Store) Itself(other driver.Store) bool { return other == driver.Store(s) }
 
 var errNotAdmitted = errors.New("not admitted")
 
-// PerformTx implements driver.TxPerformer. The rules of [Store.InTx] apply.
-func (s *Store) PerformTx(ctx context.Context, n driver.NewOperation, write func(ctx context.Context, tx *mongo.Database, o driver.Operation) ([]byte, error)) (settled time.Time, _ bool, _ error) {
+// PerformTx implements [driver.TxPerformer]. In one transaction, it creates an operation, calls write, and saves
+// write's result as a success. If the operation isn't admitted, it returns false without calling write. The
+// rules of [Store.InTx] apply.
+func (s *Store) PerformTx(
+	ctx context.Context, n driver.NewOperation,
+	write func(ctx context.Context, tx *mongo.Database, o driver.Operation) ([]byte, error),
+) (settled time.Time, _ bool, _ error) {
 	err := s.transact(ctx, func(ctx context.Context, t *transaction) error {
 		o, ok, err := t.Admit(ctx, n)
 		if !ok {
@@ -61,9 +71,11 @@ func (s *Store) PerformTx(ctx context.Context, n driver.NewOperation, write func
 			return err
 		}
 		return t.do(ctx, driver.ErrNotConfirmed, func(ctx context.Context) error {
-			settled, ok, err = s.report(ctx, driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: result})
+			settled, ok, err = s.report(ctx, driver.Report{
+				ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Succeeded, Result: result,
+			})
 			if err == nil && !ok {
-				return errEnded
+				return errTxEnded
 			}
 			return err
 		})
@@ -74,13 +86,13 @@ func (s *Store) PerformTx(ctx context.Context, n driver.NewOperation, write func
 	return settled, err == nil, err
 }
 
-// transaction is a driver.Writer in one attempt of a transaction.
+// A transaction is one attempt at a MongoDB transaction. It implements driver.Writer.
 type transaction struct {
 	s          *Store
 	session    *mongo.Session
 	admitted   bool
 	committing bool
-	again      bool // the attempt failed before its first admission, and another one can succeed
+	retry      bool // the attempt failed before its first admission, and another attempt may succeed
 }
 
 func inTransaction(ctx context.Context) bool { return mongo.SessionFromContext(ctx) != nil }
@@ -90,22 +102,23 @@ func isConflict(err error) bool {
 	return ok && server.HasErrorLabel("TransientTransactionError")
 }
 
+// transact runs do in a transaction. It retries for up to AdmissionBound while the attempts set retry.
 func (s *Store) transact(ctx context.Context, do func(context.Context, *transaction) error) error {
 	_, err := call(ctx, s, driver.ErrNotConfirmed, func(ctx context.Context) (any, error) {
-		giveBack, err := s.occupy(ctx, s.loans)
+		release, err := s.acquireSlot(ctx, s.txSlots)
 		if err != nil {
-			return nil, nothingBefore(err, driver.ErrNotConfirmed)
+			return nil, classifyUnsent(err, driver.ErrNotConfirmed)
 		}
-		defer giveBack()
+		defer release()
 		ctx, cancel := context.WithTimeout(ctx, s.identity.Timings.AdmissionBound)
 		defer cancel()
-		pauses := backOff()
+		backoff := newConflictBackoff()
 		for {
 			t := &transaction{s: s}
-			if err := t.run(ctx, do); !t.again {
+			if err := t.run(ctx, do); !t.retry {
 				return nil, err
 			}
-			if !pauses.Sleep(ctx, nil) {
+			if !backoff.Sleep(ctx, nil) {
 				return nil, ctx.Err()
 			}
 		}
@@ -113,26 +126,29 @@ func (s *Store) transact(ctx context.Context, do func(context.Context, *transact
 	return err
 }
 
-// occupy waits for room in a channel that limits the use of the pool. A nil channel has no limit.
-func (s *Store) occupy(ctx context.Context, places chan struct{}) (leave func(), _ error) {
-	if places == nil {
+// acquireSlot waits up to StoreCallTimeout for a slot of a semaphore. A nil semaphore has no limit.
+func (s *Store) acquireSlot(ctx context.Context, slots chan struct{}) (release func(), _ error) {
+	if slots == nil {
 		return func() {}, nil
 	}
 	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
 	case <-time.After(s.identity.Timings.StoreCallTimeout):
-		return nil, errNoTurn
+		return nil, errQueueTimeout
 	case <-ctx.Done():
-		return nil, errors.Join(errNoTurn, ctx.Err())
+		return nil, errors.Join(errQueueTimeout, ctx.Err())
 	}
 }
 
-// seat returns a document that no other transaction uses. The validator doesn't see when a transaction commits. So each
-// transaction first writes to its seat, and drain waits for all of them by deleting the seats.
-func (s *Store) seat(ctx context.Context, until time.Time) (bson.ObjectID, error) {
+// acquireSeat returns the ID of a seat: a marker document that no other transaction is using.
+//
+// The validator doesn't run at commit time, so a seal doesn't limit how late a transaction can commit. Each
+// transaction therefore first writes to its seat, which locks it. drainWrites deletes all seats, and so blocks
+// until every open transaction has ended.
+func (s *Store) acquireSeat(ctx context.Context, until time.Time) (bson.ObjectID, error) {
 	select {
-	case id := <-s.seats:
+	case id := <-s.idleSeats:
 		return id, nil
 	default:
 		id := bson.NewObjectID()
@@ -141,25 +157,26 @@ func (s *Store) seat(ctx context.Context, until time.Time) (bson.ObjectID, error
 	}
 }
 
+// run makes one attempt: it starts the transaction, locks a seat, calls do, and commits.
 func (t *transaction) run(ctx context.Context, do func(context.Context, *transaction) error) error {
 	v, err := t.s.view(ctx)
 	if err != nil {
-		return nothingBefore(err, driver.ErrNotConfirmed)
+		return classifyUnsent(err, driver.ErrNotConfirmed)
 	}
-	s, until := t.s, v.now.Add(time.Hour) // purge deletes a seat that is no longer used
-	seat, err := s.seat(ctx, until)
+	s, until := t.s, v.now.Add(time.Hour) // Purge deletes a seat that has been idle for this long
+	seat, err := s.acquireSeat(ctx, until)
 	if err == nil {
 		t.session, err = s.client.StartSession()
 	}
 	if err != nil {
-		return nothingBefore(err, driver.ErrNotConfirmed)
+		return classifyUnsent(err, driver.ErrNotConfirmed)
 	}
 	seated := false
-	defer func() { // also after a panic
+	defer func() { // also runs if do panics
 		t.end()
 		if seated {
 			select {
-			case s.seats <- seat:
+			case s.idleSeats <- seat:
 			default:
 			}
 		}
@@ -170,28 +187,31 @@ func (t *transaction) run(ctx context.Context, do func(context.Context, *transac
 	ctx = mongo.NewSessionContext(ctx, t.session)
 	taken, err := s.locks.UpdateByID(ctx, seat, doc("$set", doc("until", until), "$inc", doc("uses", 1)))
 	if seated = err == nil && taken.ModifiedCount == 1; !seated {
-		for len(s.seats) > 0 && err == nil { // the others were probably deleted too
-			_, err = s.seat(mongo.NewSessionContext(ctx, nil), until)
+		for len(s.idleSeats) > 0 && err == nil { // discard the other idle seats, which were probably deleted too
+			_, err = s.acquireSeat(mongo.NewSessionContext(ctx, nil), until)
 		}
-		t.again = err == nil || isConflict(err)
+		t.retry = err == nil || isConflict(err)
 		return err
 	}
 	return t.commit(ctx, do(ctx, t))
 }
 
-// commit commits, unless the function failed.
+// commit commits the transaction, unless the caller's function returned an error (failed), ended the transaction,
+// or ran out of time.
 func (t *transaction) commit(ctx context.Context, failed error) error {
 	switch {
 	case ctx.Err() != nil, mongo.IsTimeout(failed) && errors.As(failed, new(mongo.ServerError)):
-		return failure("the transaction took longer than the caller or AdmissionBound allows, and was rolled back; repeat the request")
+		return outageError("the transaction took longer than the caller or AdmissionBound allows, " +
+			"and was rolled back; repeat the request")
 	case isConflict(failed):
-		return failure("MongoDB rolled the transaction back, because of another transaction or a failover; repeat the request")
-	case failed != nil || t.again:
-		return theirs{failed}
+		return outageError("MongoDB rolled the transaction back, because of another transaction or a failover; " +
+			"repeat the request")
+	case failed != nil || t.retry:
+		return callerError{failed}
 	case !t.session.TransactionRunning():
-		return errEnded
+		return errTxEnded
 	}
-	// A canceled commit could leave the transaction open, with its locks.
+	// Ignore cancellation, because a canceled commit could leave the transaction open and holding its locks.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.s.identity.Timings.AdmissionBound)
 	defer cancel()
 	t.committing = true
@@ -201,10 +221,11 @@ func (t *transaction) commit(ctx context.Context, failed error) error {
 	return t.s.awaitConcern(mongo.NewSessionContext(ctx, nil))
 }
 
-// end ends the session, and rolls back unless the commit has begun.
+// end ends the session. It rolls back, unless the commit has started.
 //
-// After a commit timed out, MongoDB's driver still regards the transaction as open, and EndSession aborts it. A router passes that
-// on to every shard, and one that is only prepared obeys, even if another one has committed. So the driver gets no time to send it.
+// After a commit times out, MongoDB's driver still considers the transaction open, and EndSession aborts it. A
+// router forwards the abort to every shard. A shard that has only prepared the transaction then aborts it, even
+// if another shard has committed. To keep the driver from sending the abort, end passes it a canceled context.
 func (t *transaction) end() {
 	ctx, cancel := context.WithTimeout(context.Background(), t.s.identity.Timings.StoreCallTimeout)
 	defer cancel()
@@ -214,17 +235,18 @@ func (t *transaction) end() {
 	t.session.EndSession(ctx)
 }
 
-func (t *transaction) do(ctx context.Context, lost driver.Class, do func(context.Context) error) error {
+// do runs a driver.Writer method in the transaction, and classifies its error.
+func (t *transaction) do(ctx context.Context, class driver.Class, do func(context.Context) error) error {
 	if !t.session.TransactionRunning() {
-		return classify(errEnded, driver.ErrNotConfirmed)
+		return classify(errTxEnded, driver.ErrNotConfirmed)
 	}
-	return classify(do(mongo.NewSessionContext(ctx, t.session)), lost)
+	return classify(do(mongo.NewSessionContext(ctx, t.session)), class)
 }
 
 func (t *transaction) Admit(ctx context.Context, n driver.NewOperation) (o driver.Operation, ok bool, err error) {
 	err = t.do(ctx, driver.ErrNotConfirmed, func(ctx context.Context) (err error) {
 		o, ok, err = t.s.admit(ctx, n)
-		t.again, t.admitted = !t.admitted && isConflict(err), t.admitted || ok
+		t.retry, t.admitted = !t.admitted && isConflict(err), t.admitted || ok
 		return err
 	})
 	return o, ok, err
@@ -239,5 +261,7 @@ func (t *transaction) Find(ctx context.Context, id driver.OperationID) (k driver
 }
 
 func (t *transaction) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	return t.do(ctx, driver.ErrUnavailable, func(ctx context.Context) error { return t.s.change(ctx, id, t.s.read, decide) })
+	return t.do(ctx, driver.ErrUnavailable, func(ctx context.Context) error {
+		return t.s.change(ctx, id, t.s.readRow, decide)
+	})
 }

@@ -16,7 +16,9 @@ import (
 
 // bookRow admits a key, and writes it to ledger in the same transaction. The function then returns failure.
 func bookRow(ctx context.Context, s *Store, ledger *mongo.Collection, key string, failure error) error {
-	_, _, err := s.PerformTx(ctx, keyed(s, key), func(ctx context.Context, _ *mongo.Database, _ driver.Operation) ([]byte, error) {
+	_, _, err := s.PerformTx(ctx, keyed(s, key), func(
+		ctx context.Context, _ *mongo.Database, _ driver.Operation,
+	) ([]byte, error) {
 		_, err := ledger.InsertOne(ctx, doc("_id", key))
 		return []byte{}, errors.Join(err, failure)
 	})
@@ -67,7 +69,9 @@ func TestTortureHalfCommitted(t *testing.T) {
 	router.Insist(`{"enableSharding": %q, "primaryShard": "books"}`, other.Name())
 	must(t, other.CreateCollection(t.Context(), "ledger"))
 	ledger := other.Collection("ledger")
-	lab.Await("a transaction commits on both shards", func() error { return bookRow(t.Context(), s, ledger, "whole", nil) })
+	lab.Await("a transaction commits on both shards", func() error {
+		return bookRow(t.Context(), s, ledger, "whole", nil)
+	})
 
 	books.Members[0].Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["commitTransaction"], "failInternalCommands": true, "closeConnection": true}}`)

@@ -17,45 +17,53 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// reading is the settings and the store's clock, as one query returned them.
-type reading struct {
+// A settingsSnapshot is the store's settings and clock, as returned by one linearizable query.
+type settingsSnapshot struct {
 	Settings settings       `bson:",inline"`
-	Clock    bson.DateTime  // of the router, or without one, of the primary
-	Cluster  bson.Timestamp // the latest second that any server's clock has shown
+	Clock    bson.DateTime  // the router's clock, or the primary's if there is no router
+	Cluster  bson.Timestamp // the cluster time: the latest second that any server's clock has shown
 
-	sent, received time.Time // on the process's clock
+	sent, received time.Time // the start and end of the query, on this process's clock
 }
 
-// view is what a decision may assume. The shard refuses the decision's write if the view is too old or ahead of its clock.
+// A view is the settings and the time on which a decision is based.
+//
+// A write to one shard can't check the settings, which may be on another shard. Each instance therefore decides
+// from a recent snapshot, and puts a validity period (a seal) in the write. The shard rejects the write if the
+// view is too old, or is ahead of the shard's clock. To make a change of the settings binding, it is then enough
+// to wait until all earlier seals have expired. See drainWrites, and
+// docs/internals/decisions/0028-reject-late-writes-on-mongodb-with-a-validator.md.
 type view struct {
 	*settings
-	now         time.Time
-	from, until time.Time
-	ahead       time.Duration // how far the cluster's time is ahead of the clock
+	now         time.Time     // the store's time: the snapshot's clock plus the time elapsed since
+	from, until time.Time     // the period in which a write that is based on this view is valid
+	ahead       time.Duration // how far the cluster time is ahead of the snapshot's clock
 }
 
-// oldestReading is the longest time for which any instance uses a reading again.
-const oldestReading = time.Second
+// maxSnapshotAge is the longest time for which any instance reuses a settings snapshot.
+const maxSnapshotAge = time.Second
 
-// view returns the settings and the store's time. It queries the store unless a reading is very recent.
+// view returns the settings and the store's time. It queries the store unless the last snapshot is recent. It
+// returns ErrMisconfigured if the last check of the deployment found problems.
 func (s *Store) view(ctx context.Context) (v view, err error) {
-	t, r, now := &s.identity.Timings, s.latest.Load(), time.Now()
-	age, limit := oldestReading, min(oldestReading, t.AdmissionBound/3, t.LeaseMargin/2)
-	if r != nil { // The monotonic clock can stand still while a machine sleeps, and the wall clock can step.
+	t, r, now := &s.identity.Timings, s.lastSnapshot.Load(), time.Now()
+	age, limit := maxSnapshotAge, min(maxSnapshotAge, t.AdmissionBound/3, t.LeaseMargin/2)
+	if r != nil {
+		// Use the larger age: the monotonic clock can stop while the machine sleeps, and the wall clock can step.
 		age = max(now.Sub(r.sent), now.Round(0).Sub(r.sent))
 	}
 	switch {
 	case age >= limit:
-		if r, err = s.readings.ask(mongo.NewSessionContext(ctx, nil), struct{}{}); err != nil {
+		if r, err = s.snapshots.submit(mongo.NewSessionContext(ctx, nil), struct{}{}); err != nil {
 			return v, err
 		}
-	case age >= limit/2 && s.readings.idle(): // so that the calls of a busy instance never wait for a reading
-		s.running.Go(func() { _, _ = s.freshView(s.life) })
+	case age >= limit/2 && s.snapshots.isIdle(): // refresh early, so that a busy instance never waits for it
+		s.running.Go(func() { _, _ = s.freshView(s.lifetime) })
 	}
-	return s.viewOf(r), cmp.Or(ctx.Err(), refusal(s.examined.Load().Problems)) // [A11]
+	return s.viewOf(r), cmp.Or(ctx.Err(), problemsError(s.deployment.Load().Problems)) // [A11]
 }
 
-func (s *Store) viewOf(r *reading) view {
+func (s *Store) viewOf(r *settingsSnapshot) view {
 	t, read := &s.identity.Timings, r.Clock.Time().UTC()
 	v := view{settings: &r.Settings, now: read.Add(time.Since(r.received)).Truncate(time.Microsecond)}
 	v.ahead = max(0, time.Unix(int64(r.Cluster.T), 0).Sub(read))
@@ -66,35 +74,40 @@ func (s *Store) viewOf(r *reading) view {
 	return v
 }
 
-// viewFor returns a view that isn't older than the last decision about a row, which another instance can have made.
+// viewFor returns a view that is at least as recent as the last write to r, which another instance may have made.
 func (s *Store) viewFor(ctx context.Context, r *row) (view, error) {
 	v, err := s.view(ctx)
-	if err == nil && (r.Grant != nil && r.Grant.Epoch > v.Epoch.Number || r.Request != nil && r.Request.Epoch > v.Epoch.Number) {
+	if err == nil &&
+		(r.Grant != nil && r.Grant.Epoch > v.Epoch.Number || r.Request != nil && r.Request.Epoch > v.Epoch.Number) {
 		v, err = s.freshView(ctx)
 	}
 	return s.notBefore(v, r), err
 }
 
-// notBefore keeps the times of a row in order, although clocks differ a little.
+// notBefore advances v's time to that of r's last write, if v is slightly behind. That keeps a row's timestamps
+// in order despite clock skew.
 func (s *Store) notBefore(v view, r *row) view {
-	if behind := r.At.Sub(v.now); behind > 0 && behind <= oldestReading+s.identity.Timings.ClockStepBound {
+	if behind := r.At.Sub(v.now); behind > 0 && behind <= maxSnapshotAge+s.identity.Timings.ClockStepBound {
 		v.now = r.At
 	}
 	return v
 }
 
+// freshView returns a view from a new snapshot.
 func (s *Store) freshView(ctx context.Context) (view, error) {
-	r, err := s.readings.ask(mongo.NewSessionContext(ctx, nil), struct{}{})
+	r, err := s.snapshots.submit(mongo.NewSessionContext(ctx, nil), struct{}{})
 	if err != nil {
 		return view{}, err
 	}
 	return s.viewOf(r), nil
 }
 
-// readSettings returns nil if there is no store.
-func (s *Store) readSettings(ctx context.Context) (*reading, error) {
+// readSettings queries a snapshot. It returns nil if the settings document doesn't exist.
+func (s *Store) readSettings(ctx context.Context) (*settingsSnapshot, error) {
 	sent := time.Now()
-	found, err := aggregate[*reading](ctx, s, linearizable, doc("$match", doc("_id", settingsID)), doc("$set", doc("clock", "$$NOW", "cluster", "$$CLUSTER_TIME")))
+	found, err := aggregate[*settingsSnapshot](ctx, s, linearizable,
+		doc("$match", doc("_id", settingsID)),
+		doc("$set", doc("clock", "$$NOW", "cluster", "$$CLUSTER_TIME")))
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
@@ -102,34 +115,46 @@ func (s *Store) readSettings(ctx context.Context) (*reading, error) {
 	return found[0], nil
 }
 
-func (s *Store) readForAll(ctx context.Context, group []struct{}) ([]*reading, error) {
+// refreshSnapshot queries one snapshot for a batch of callers, and caches it unless a newer one is cached. It
+// returns ErrMisconfigured if the store is no longer the one that this instance opened, or is incompatible.
+func (s *Store) refreshSnapshot(ctx context.Context, batch []struct{}) ([]*settingsSnapshot, error) {
 	switch r, err := s.readSettings(ctx); {
 	case err != nil:
 		return nil, err
 	case r == nil || r.Settings.StoreID != s.identity.StoreID: // [A1]
-		return nil, misconfigured("the store was deleted or replaced while this instance ran; stop all instances, restore a backup, and run pawl invalidate-grants")
+		return nil, misconfigured("the store was deleted or replaced while this instance ran; " +
+			"stop all instances, restore a backup, and run pawl invalidate-grants")
 	case !r.Settings.hasKnownFormat() || !maps.Equal(r.Settings.Timings, s.agreed):
 		return nil, misconfigured("the store's format or timings changed while this instance ran; restart the instance")
 	default:
-		for old := s.latest.Load(); old == nil || old.sent.Before(r.sent); old = s.latest.Load() {
-			s.latest.CompareAndSwap(old, r)
+		for old := s.lastSnapshot.Load(); old == nil || old.sent.Before(r.sent); old = s.lastSnapshot.Load() {
+			s.lastSnapshot.CompareAndSwap(old, r)
 		}
-		return slices.Repeat([]*reading{r}, len(group)), nil
+		return slices.Repeat([]*settingsSnapshot{r}, len(batch)), nil
 	}
 }
 
-// seal is new in each write of a document. The collection's validator demands From <= Stamp < Until [A4, P2].
+// A seal is a document's version and the validity period of its last write. Every write sets a new seal, and the
+// collection's validator rejects the write unless From <= Stamp < Until [A4, P2].
 type seal struct {
-	Version     int64          // random, so that it also differs from that of a purged row; zero if the document doesn't exist
-	Stamp       bson.Timestamp // the shard replaces zero by its time, in seconds
+	// Version is compared by conditional writes. It is random, so that it also differs from the version of a
+	// purged row with the same ID. It is zero if the document doesn't exist.
+	Version int64
+
+	Stamp       bson.Timestamp // sent as zero, which the shard replaces with its own time, in seconds
 	From, Until bson.Timestamp
 }
 
 func (v view) seal() seal {
-	return seal{Version: rand.Int64() | 1, From: bson.Timestamp{T: uint32(v.from.Unix())}, Until: bson.Timestamp{T: uint32(v.until.Unix() + 1)}}
+	return seal{
+		Version: rand.Int64() | 1,
+		From:    bson.Timestamp{T: uint32(v.from.Unix())},
+		Until:   bson.Timestamp{T: uint32(v.until.Unix() + 1)},
+	}
 }
 
-// sealFor returns the seal of a call's write. On a slow store, an owner's reading is seconds old, and its write can wait for its turn.
+// sealFor returns the seal for a write. An operation's owner gets a longer validity period, because on a slow
+// store, its snapshot can be seconds old, and its write can wait in the queue.
 func (s *Store) sealFor(ctx context.Context, v view) seal {
 	if wait.HasPriority(ctx) {
 		v.until = v.until.Add(rules.WriteBound(&s.identity.Timings))
@@ -137,23 +162,29 @@ func (s *Store) sealFor(ctx context.Context, v view) seal {
 	return v.seal()
 }
 
+// validator returns the collection's validator, which enforces the seals.
 func validator() bson.D {
-	return doc("$expr", doc("$and", bson.A{doc("$lte", bson.A{"$from", "$stamp"}), doc("$lt", bson.A{"$stamp", "$until"})}))
+	return doc("$expr", doc("$and", bson.A{
+		doc("$lte", bson.A{"$from", "$stamp"}),
+		doc("$lt", bson.A{"$stamp", "$until"}),
+	}))
 }
 
-// longestWrite is how long after a reading a write can take effect: until the slowest clock passes the seal, which is rounded
-// to a second, and then until the shard ends the command.
-func (s *Store) longestWrite() time.Duration { return longestWriteOf(&s.identity.Timings) }
+// maxWriteDelay returns how long after its snapshot an admission can still take effect. Its seal is valid for
+// AdmissionBound, rounded up by as much as a second, on a clock that can be ClockStepBound behind. The shard then
+// allows the command another AdmissionBound.
+func (s *Store) maxWriteDelay() time.Duration { return maxWriteDelayOf(&s.identity.Timings) }
 
-func longestWriteOf(t *timings.Timings) time.Duration {
+func maxWriteDelayOf(t *timings.Timings) time.Duration {
 	return 2*t.AdmissionBound + t.ClockStepBound + time.Second
 }
 
-// unbounded says why longestWrite doesn't hold, or returns "". The cluster's time never goes back, so it stands still after a
-// clock was ahead.
-func (s *Store) unbounded(v view) string {
+// describeClockSkew explains why maxWriteDelay doesn't hold at the moment, or returns "" if it does. The cluster
+// time never goes back, so after a clock was ahead, it stands still, and seals don't expire.
+func (s *Store) describeClockSkew(v view) string {
 	if v.ahead <= s.identity.Timings.ClockStepBound+time.Second {
 		return ""
 	}
-	return fmt.Sprintf("MongoDB's cluster time is %v ahead of the clock, so late writes have no time limit; correct the clocks of all servers and routers, and wait until they have caught up", v.ahead.Round(time.Second))
+	return fmt.Sprintf("MongoDB's cluster time is %v ahead of the clock, so late writes have no time limit; "+
+		"correct the clocks of all servers and routers, and wait until they have caught up", v.ahead.Round(time.Second))
 }

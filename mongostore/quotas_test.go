@@ -84,9 +84,12 @@ func claimsByRule(t *testing.T, uri string) { // [Q10]
 	must(t, err)
 	until := v.now.Add(time.Hour)
 	released := doc("request", keyed(s, "released").ID, "call", bson.NewObjectID(), "until", until)
-	must(t, errorOf(s.locks.InsertOne(ctx, append(claimsOf(asker), doc("claims", bson.A{released}, "until", until)...))))
+	must(t, errorOf(s.locks.InsertOne(ctx,
+		append(claimsFilter(asker), doc("claims", bson.A{released}, "until", until)...))))
 	others := func(name, kind, rule string) int {
-		n, err := s.claim(ctx, asker, claim{Request: keyed(s, name).ID, Call: bson.NewObjectID(), Until: until, Kind: kind, Rule: rule}, v)
+		n, err := s.addClaim(ctx, asker, claim{
+			Request: keyed(s, name).ID, Call: bson.NewObjectID(), Until: until, Kind: kind, Rule: rule,
+		}, v)
 		must(t, err)
 		return n
 	}

@@ -45,7 +45,7 @@ func withStuckQueue(t *testing.T, test func(*testing.T, *stuck)) {
 func (q *stuck) arrive(ctx context.Context, t *testing.T, callers int) int {
 	for i := range callers {
 		q.store.running.Go(func() {
-			if answer, err := q.ask(ctx, i); err != nil {
+			if answer, err := q.submit(ctx, i); err != nil {
 				q.failed.Add(1)
 			} else if answer != i {
 				t.Errorf("caller %d got the answer of caller %d", i, answer)
@@ -57,17 +57,17 @@ func (q *stuck) arrive(ctx context.Context, t *testing.T, callers int) int {
 	return int(q.groups.Load())
 }
 
-func TestQueue_Crowd(t *testing.T) {
+func TestQueue_BacklogStartsMoreSenders(t *testing.T) {
 	withStuckQueue(t, func(t *testing.T, q *stuck) {
-		equal(t, "the groups with a crowd", q.arrive(t.Context(), t, 1+crowd), 1)
+		equal(t, "the groups with a crowd", q.arrive(t.Context(), t, 1+backlogPerSender), 1)
 		equal(t, "the groups with one caller more", q.arrive(t.Context(), t, 1), 2)
-		equal(t, "the groups with a flood", q.arrive(t.Context(), t, 30*largestGroup), mostSenders)
+		equal(t, "the groups with a flood", q.arrive(t.Context(), t, 30*maxBatchSize), maxSenders)
 		time.Sleep(2 * time.Second)
 		equal(t, "callers that waited too long are refused", q.failed.Load() > 0, true)
 	})
 }
 
-func TestQueue_SlowGroup(t *testing.T) {
+func TestQueue_SlowBatchIsHandedOff(t *testing.T) {
 	withStuckQueue(t, func(t *testing.T, q *stuck) {
 		equal(t, "the groups at first", q.arrive(t.Context(), t, 5), 1)
 		time.Sleep(time.Second / 4)
@@ -93,22 +93,22 @@ func TestQueue_CallerLeavesBeforeItsTurn(t *testing.T) {
 		q.arrive(t.Context(), t, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		_, err := q.ask(ctx, 0)
-		equal(t, "the reason", whyUnsent(err), rules.ReasonOverloaded)
+		_, err := q.submit(ctx, 0)
+		equal(t, "the reason", unsentReason(err), rules.ReasonOverloaded)
 		equal(t, "the questions that wait", len(q.waiting), 0)
 	})
 }
 
-// TestQueue_Owners: each group takes longer than an admission may. Admissions fail, and the owners behind them get their answers.
-func TestQueue_Owners(t *testing.T) {
+// Each batch takes longer than an admission may. Admissions fail, and the owners behind them get their answers.
+func TestQueue_OwnersSucceedWhileAdmissionsTimeOut(t *testing.T) {
 	withStuckQueue(t, func(t *testing.T, q *stuck) {
 		q.store.identity.Timings = timings.Timings{}.Filled()
 		q.send = func(ctx context.Context, group []int) ([]int, error) {
 			return group, sleep(ctx, 9*time.Second)
 		}
-		const admissions = 30 * largestGroup
+		const admissions = 30 * maxBatchSize
 		q.arrive(t.Context(), t, admissions)
-		q.arrive(wait.WithPriority(t.Context()), t, 30*largestGroup)
+		q.arrive(wait.WithPriority(t.Context()), t, 30*maxBatchSize)
 		q.store.running.Wait()
 		equal(t, "the callers that failed", q.failed.Load(), int64(admissions))
 	})

@@ -32,7 +32,8 @@ func tryAdmit(ctx context.Context, s *Store, key string) error {
 	return err
 }
 
-// awaitError tries until the error is right, because on a busy machine, the driver may not have seen the server in time.
+// awaitError tries until the error is right, because on a busy machine,
+// the driver may not have seen the server in time.
 func awaitError(t *testing.T, uri string, o *Options, class driver.Class, word string) {
 	t.Helper()
 	mongotest.Lab{TB: t}.Await("the error says "+word, func() error {
@@ -53,7 +54,10 @@ func failCommand(server *mongotest.Server, command string, code int) (end func()
 
 func mustExist(t *testing.T, uri string) { // [A1]
 	var log strings.Builder
-	o := Options{MustExist: true, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	o := Options{
+		MustExist: true,
+		Logger:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	}
 	refused(t, uri, o, "has no store")
 	wantError(t, Migrate(t.Context(), uri, &o), driver.ErrMisconfigured, "has no store")
 	must(t, Migrate(t.Context(), uri, &Options{Logger: o.Logger}))
@@ -101,8 +105,8 @@ func newCollection(t *testing.T, routers []*mongotest.Server) {
 	t.Error("no row was on the other shard")
 }
 
-// TestLastingErrors: an error that a repeated request would get too says so, and names its cause.
-func TestLastingErrors(t *testing.T) {
+// An error that a repeated request would get too says so, and names its cause.
+func TestPermanentErrorsNameTheirCause(t *testing.T) {
 	t.Parallel()
 	ctx, lab := t.Context(), mongotest.Lab{TB: t}
 	server := lab.Set("set", 1, failPoints).Members[0]
@@ -132,7 +136,8 @@ func TestLastingErrors(t *testing.T) {
 	wantError(t, errorOf(s.Report(ctx, success(owned))), driver.ErrMisconfigured, "OutOfDiskSpace")
 	end()
 
-	for code, name := range map[int]string{codeAtlas: "AtlasError", 115: "CommandNotSupported"} { // as hosted services respond
+	// As hosted services respond.
+	for code, name := range map[int]string{codeAtlas: "AtlasError", 115: "CommandNotSupported"} {
 		end = failCommand(server, "bulkWrite", code)
 		wantError(t, tryAdmit(ctx, s, "key"), driver.ErrMisconfigured, name)
 		end()
@@ -149,8 +154,8 @@ func TestLastingErrors(t *testing.T) {
 	wantError(t, tryAdmit(ctx, s, "key"), driver.ErrNotConfirmed, "AtlasError") // [A6]
 }
 
-// TestDeclaredAndFrozen runs a server that checks rights.
-func TestDeclaredAndFrozen(t *testing.T) { // [A1, A11]
+// TestTrustedDeploymentAndWriteBlock runs a server that checks rights.
+func TestTrustedDeploymentAndWriteBlock(t *testing.T) { // [A1, A11]
 	t.Parallel()
 	ctx, lab, key := t.Context(), mongotest.Lab{TB: t}, filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
@@ -184,7 +189,8 @@ func TestDeclaredAndFrozen(t *testing.T) { // [A1, A11]
 	for _, s := range []*Store{app, root} {
 		wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "UserWritesBlocked")
 		wantError(t, tryAdmit(ctx, s, "frozen"), driver.ErrMisconfigured, "UserWritesBlocked")
-		wantError(t, bookRow(ctx, s, s.db.Collection("ledger"), "frozen", nil), driver.ErrMisconfigured, "UserWritesBlocked")
+		wantError(t, bookRow(ctx, s, s.db.Collection("ledger"), "frozen", nil),
+			driver.ErrMisconfigured, "UserWritesBlocked")
 	}
 	wantError(t, Migrate(ctx, as("root"), &Options{Collection: "new"}), driver.ErrMisconfigured, "UserWritesBlocked")
 	server.Insist(`{"setUserWriteBlockMode": 1, "global": false}`)

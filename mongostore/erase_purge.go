@@ -1,0 +1,155 @@
+package mongostore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Erase implements [driver.Store]. It removes the details, caller, result, and reasons of a settled operation,
+// and deletes its grant and approval request. The operation's ID remains used.
+func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
+	return s.do(ctx, func(ctx context.Context) error {
+		for {
+			if done, err := s.tryErase(ctx, id, hashes); done || err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// tryErase makes one attempt. It returns false if the row has changed since it was read.
+func (s *Store) tryErase(ctx context.Context, id driver.OperationID, hashes []byte) (done bool, _ error) {
+	r, err := s.readRow(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	v, err := s.viewFor(ctx, r)
+	o := r.Operation
+	switch {
+	case err != nil:
+		return false, err
+	case o == nil:
+		return false, notFound(id)
+	case !o.Status.Settled():
+		return false, driver.Errorf(driver.ErrRefused,
+			"operation %s is %s; erase it when it has a final outcome", id, o.Status)
+	case o.Erased != nil:
+		return true, nil
+	}
+	entry := rules.ErasureEntry(ctx, s.identity, *o)
+	o.Use, o.Intent.Details, o.Caller, o.Result, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{},
+		o.Result[:0], "", hashes
+	r.Grant, r.Request = nil, nil
+	for i := range r.Entries {
+		r.Entries[i].Reason = ""
+	}
+	return s.writeAudited(ctx, v, entry, func(ctx context.Context) (bool, error) { return s.swapRow(ctx, r, v) })
+}
+
+// Purge implements [driver.Store]. It deletes up to limit operations, grants, and approval requests whose
+// retention period has passed.
+//
+// If Purge can't verify that MongoDB rejects late writes, it deletes nothing, and sets PurgeReport.Held to the
+// reason. A delayed admission could otherwise use a grant again after its operation was purged.
+func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error) {
+	return callWithView(ctx, s, func(ctx context.Context, v view) (done driver.PurgeReport, err error) {
+		if done.Held = s.describeClockSkew(v); done.Held == "" && limit > 0 {
+			if done.Held, err = s.probeValidator(ctx, v); err != nil { // [P2]
+				return done, err
+			}
+		}
+		t := s.identity.Timings
+		margin := s.minRetentionAfterExpiry()
+		due := doc(
+			"phase", doc("$in", []phase{phaseRequested, phaseGranted, phaseSettled, phaseNotified}), // [P3]
+			"since", doc("$lte", v.now.Add(-t.RetainOperations)),
+			"operation.grantexpiry", doc("$not", doc("$gte", v.now.Add(-margin)))) // [P1]
+		for {
+			left := min(limit-done.Operations-done.Grants-done.Requests, maxBatchSize) // [P4]
+			rows, err := s.search(ctx, due, doc("since", 1), max(left, 1))
+			switch {
+			case err != nil:
+				return done, err
+			case len(rows) == 0 && done.Held == "":
+				if err := s.purgeKeys(ctx, v, limit, &done); err != nil || limit == 0 {
+					return done, err
+				}
+				if err := s.purgeAdminLog(ctx, v); err != nil {
+					return done, err
+				}
+				return done, s.deleteLocks(ctx, doc("until", doc("$lt", v.now)))
+			case len(rows) == 0:
+				return done, nil
+			case left <= 0 || done.Held != "":
+				done.More, done.Overdue = done.Held == "", v.now.Sub(rows[0].Since.Add(t.RetainOperations))
+				if o := rows[0].Operation; o != nil {
+					done.Overdue = min(done.Overdue, v.now.Sub(o.GrantExpiry.Add(margin)))
+				}
+				return done, nil
+			}
+			if err := s.purgeRows(ctx, rows, &done); err != nil {
+				return done, err
+			}
+		}
+	})
+}
+
+// minRetentionAfterExpiry returns how long after a grant's expiry its operation is always kept, so that no late
+// admission can find the grant unused.
+func (s *Store) minRetentionAfterExpiry() time.Duration {
+	return s.identity.Timings.AdmissionLeeway + max(s.identity.Timings.PurgeMargin, s.maxWriteDelay())
+}
+
+// purgeRows deletes the expired records in rows, and adds them to the counts in done.
+func (s *Store) purgeRows(ctx context.Context, rows []*row, done *driver.PurgeReport) error {
+	counter := map[*row]*int{}
+	rows, err := s.swapRows(ctx, rows, func(r *row, _ view) bool {
+		switch r.Phase {
+		case phaseRequested:
+			counter[r], r.Request = &done.Requests, nil
+		case phaseGranted: // keep the request, whose retention period can end later
+			counter[r], r.Grant = &done.Grants, nil
+		default:
+			counter[r], r.Operation, r.Grant, r.Request = &done.Operations, nil, nil, nil
+		}
+		return true
+	})
+	for _, r := range rows {
+		*counter[r]++
+	}
+	return err
+}
+
+// probeValidator verifies that MongoDB accepts a write that is sealed with v, and rejects a late one. The first
+// write proves that v isn't ahead of a shard's clock, which the validator doesn't check for a deletion. If
+// MongoDB accepts the late write, probeValidator returns a description of the problem.
+func (s *Store) probeValidator(ctx context.Context, v view) (problem string, _ error) {
+	try := func() error {
+		_, err := s.write(ctx,
+			doc("update", 0, "filter", doc("_id", "probe"), "updateMods", v.seal(), "upsert", true))
+		return err
+	}
+	if err := try(); err != nil {
+		return "", err
+	}
+	v.until = v.from.Add(-time.Second)
+	switch err := try(); {
+	case err == nil:
+		return "MongoDB accepts late writes; restore the collection's validator, as pawl check shows", nil
+	case !errors.Is(err, errLateWrite):
+		return "", err
+	}
+	return "", nil
+}
+
+// deleteLocks deletes the claims or seats that match filter.
+func (s *Store) deleteLocks(ctx context.Context, filter bson.D) error {
+	return runCommand(ctx, s.db,
+		doc("delete", s.locks.Name(), "deletes", bson.A{doc("q", filter, "limit", 0)}, "writeConcern", majority()), nil)
+}
