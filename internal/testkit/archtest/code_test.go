@@ -63,7 +63,7 @@ func clockReaders() map[string]string {
 		"jwtauth/":              "whether a caller's token has expired",
 		"jwtgrant/keyfile.go":   "when a key was created",
 		"memstore/store.go":     "the store is in the process, so this is the store's clock",
-		"mongostore/group.go":   "how long a request has waited",
+		"mongostore/queue.go":   "how long a request has waited",
 		"mongostore/view.go":    "the age of a reading of the store's clock, which the shard checks",
 		"pgstore/call.go":       "how long to wait for the server",
 		"pgstore/parallel_batches.go":   "how long a round trip takes",

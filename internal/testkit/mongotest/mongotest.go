@@ -1,6 +1,8 @@
-// Package mongotest runs real MongoDB for tests: replica sets and sharded clusters, from the programs that test/setup installs.
+// Package mongotest runs real MongoDB replica sets and sharded clusters for tests, from the binaries that
+// test/setup installs. Start with a [Lab].
 //
-// Servers listen on loopback, and let everybody in. If the test process dies, its servers stop, and their data is removed.
+// The servers listen on the loopback interface and require no authentication by default. If the test process
+// dies, its servers stop and their data is removed.
 package mongotest
 
 import (
@@ -26,9 +28,11 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-const patience = 3 * time.Minute // Only a wait in vain gets there.
+// timeout limits each wait. It is generous, because only a failing test reaches it.
+const timeout = 3 * time.Minute
 
-// Programs returns the folder with mongod and mongos, or skips the test.
+// Programs returns the directory that contains mongod and mongos. It skips the test in short mode, and calls
+// needtest.Missing if MongoDB isn't installed.
 func Programs(tb testing.TB) string {
 	tb.Helper()
 	if testing.Short() {
@@ -39,17 +43,17 @@ func Programs(tb testing.TB) string {
 	for !exists(top+"/test/setup") && top != filepath.Dir(top) {
 		top = filepath.Dir(top)
 	}
-	folder := cmp.Or(os.Getenv("PAWL_CACHE"), top+"/.cache") + "/mongodb-8.3"
-	if !exists(folder + "/installed") {
+	dir := cmp.Or(os.Getenv("PAWL_CACHE"), top+"/.cache") + "/mongodb-8.3"
+	if !exists(dir + "/installed") {
 		needtest.Missing(tb, "MongoDB isn't installed; run make setup")
 	}
-	return folder + "/bin"
+	return dir + "/bin"
 }
 
-// Lab starts servers, which end with the test.
+// A Lab starts servers, and stops them when the test ends.
 type Lab struct {
 	testing.TB
-	Folder string // for the data; the default is in memory
+	Folder string // the parent of the data directories; the default is /dev/shm if it has room
 }
 
 // Server is one mongod or mongos.
@@ -58,10 +62,10 @@ type Server struct {
 	Client  *mongo.Client // connected only to this server
 
 	lab     Lab
-	folder  string
+	dir     string
 	command []string
 	process *exec.Cmd
-	alive   io.WriteCloser
+	stdin   io.WriteCloser
 }
 
 func (l Lab) must(err error) {
@@ -71,10 +75,10 @@ func (l Lab) must(err error) {
 	}
 }
 
-// Await calls try until it succeeds.
+// Await calls try until it succeeds, and fails the test after three minutes. what describes the condition.
 func (l Lab) Await(what string, try func() error) {
 	l.Helper()
-	end := time.Now().Add(patience)
+	end := time.Now().Add(timeout)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(end) {
 			l.Fatalf("waited in vain until %s: %v", what, err)
@@ -83,7 +87,7 @@ func (l Lab) Await(what string, try func() error) {
 	}
 }
 
-// Connect returns a client that ends with the test.
+// Connect returns a client that is disconnected when the test ends.
 func (l Lab) Connect(uri string) *mongo.Client {
 	client, err := mongo.Connect(options.Client().ApplyURI(uri))
 	l.must(err)
@@ -95,7 +99,8 @@ func (l Lab) Connect(uri string) *mongo.Client {
 	return client
 }
 
-// freePort returns a port below those of outgoing connections, so that none takes it during a restart.
+// freePort returns an unused port below the ephemeral range, so that no outgoing connection can take it while its
+// server restarts.
 func (l Lab) freePort() (port string) {
 	l.Await("a port is free", func() error {
 		port = fmt.Sprint(10000 + rand.IntN(22000))
@@ -108,60 +113,67 @@ func (l Lab) freePort() (port string) {
 	return port
 }
 
-func (l Lab) server(program string, args ...string) *Server {
+func (l Lab) startServer(program string, args ...string) *Server {
 	program, port := filepath.Join(Programs(l), program), l.freePort()
 	var disk string // Containers often have little shared memory.
 	if exec.Command("sh", "-c", `[ $(df --output=avail /dev/shm | tail -n 1) -gt 4000000 ]`).Run() == nil {
 		disk = "/dev/shm"
 	}
-	folder, err := os.MkdirTemp(cmp.Or(l.Folder, disk), "pawl-mongo-")
+	dir, err := os.MkdirTemp(cmp.Or(l.Folder, disk), "pawl-mongo-")
 	l.must(err)
-	s := &Server{Address: "127.0.0.1:" + port, lab: l, folder: folder, command: append([]string{
-		program, "--bind_ip=127.0.0.1", "--port=" + port, "--nounixsocket", "--quiet", "--slowms=60000", "--networkMessageCompressors=disabled",
+	s := &Server{Address: "127.0.0.1:" + port, lab: l, dir: dir, command: append([]string{
+		program, "--bind_ip=127.0.0.1", "--port=" + port, "--nounixsocket", "--quiet", "--slowms=60000",
+		"--networkMessageCompressors=disabled",
 		"--setParameter=diagnosticDataCollectionEnabled=false",
 	}, args...)}
 	s.Start()
 	l.Cleanup(func() {
 		s.Kill()
-		if log, _ := os.ReadFile(folder + "/log"); l.Failed() {
+		if log, _ := os.ReadFile(dir + "/log"); l.Failed() {
 			l.Logf("the end of the log of %s: %s", s.Address, log[max(0, len(log)-500):])
 		}
-		_ = os.RemoveAll(folder)
+		_ = os.RemoveAll(dir)
 	})
 	s.Client = l.Connect("mongodb://" + s.Address + "/?directConnection=true")
 	return s
 }
 
-// Mongod starts a server, and doesn't wait for it.
+// Mongod starts a server, and returns without waiting until it is ready.
 func (l Lab) Mongod(args ...string) *Server {
-	args = append(args, "--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")
+	args = append(args,
+		"--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")
 
-	// Tests create thousands of tables on one server, and a checkpoint locks the schema until it has visited each. A new index
-	// waits for that lock with its place in the oplog, so no later write gets a majority: for 15 seconds on a busy machine.
-	// The journal keeps the data without checkpoints.
+	// Avoid checkpoints. Tests create thousands of tables on one server, and a checkpoint holds the schema lock
+	// until it has visited all of them. A new index waits for that lock while it holds its slot in the oplog, so
+	// no later write reaches a majority, for 15 seconds on a busy machine. The journal still keeps the data.
 	ownDelay := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--syncdelay") })
 	if l.Folder == "" && !ownDelay {
 		args = append(args, "--syncdelay=3600")
 	}
-	return l.server("mongod", args...)
+	return l.startServer("mongod", args...)
 }
 
-// Start starts a server that was killed, and doesn't wait for it.
+// Start restarts a server that was killed, and returns without waiting until it is ready.
 func (s *Server) Start() {
-	s.process = exec.Command("sh", slices.Concat([]string{"-c", `"$@" >log 2>&1 & read keep; kill -KILL $!; wait; [ "$keep" ] || rm -rf -- "$0"`, s.folder}, s.command)...)
-	s.process.Dir = s.folder
+	// The shell kills the server when it reads a line or EOF. EOF means that the test process has died, so the
+	// shell then also removes the data.
+	s.process = exec.Command("sh", slices.Concat([]string{
+		"-c", `"$@" >log 2>&1 & read keep; kill -KILL $!; wait; [ "$keep" ] || rm -rf -- "$0"`, s.dir,
+	}, s.command)...)
+	s.process.Dir = s.dir
 	var err error
-	s.alive, err = s.process.StdinPipe()
+	s.stdin, err = s.process.StdinPipe()
 	s.lab.must(cmp.Or(err, s.process.Start()))
 }
 
-// Kill ends a server with SIGKILL.
+// Kill stops the server with SIGKILL, and keeps its data.
 func (s *Server) Kill() {
-	_, _ = io.WriteString(s.alive, "keep\n")
+	_, _ = io.WriteString(s.stdin, "keep\n")
 	_ = s.process.Wait()
 }
 
-// Run runs a command, given in JSON, in the database admin.
+// Run runs a command on the admin database, with limit as the timeout. format and args produce the command as
+// Extended JSON.
 func (s *Server) Run(limit time.Duration, format string, args ...any) (bson.Raw, error) {
 	var command bson.D
 	s.lab.must(bson.UnmarshalExtJSON(fmt.Appendf(nil, format, args...), false, &command))
@@ -170,11 +182,11 @@ func (s *Server) Run(limit time.Duration, format string, args ...any) (bson.Raw,
 	return s.Client.Database("admin").RunCommand(ctx, command).Raw()
 }
 
-// Insist repeats a command until it succeeds.
+// Insist is like [Server.Run], but retries the command until it succeeds.
 func (s *Server) Insist(format string, args ...any) (response bson.Raw) {
 	s.lab.Helper()
 	s.lab.Await(format+" succeeds", func() (err error) {
-		response, err = s.Run(patience, format, args...)
+		response, err = s.Run(timeout, format, args...)
 		return err
 	})
 	return response
@@ -186,7 +198,7 @@ type Set struct {
 	Members []*Server
 }
 
-// Set starts a replica set, and waits until it is whole.
+// Set starts a replica set, and waits until it has a primary and all other members are secondaries.
 func (l Lab) Set(name string, members int, args ...string) Set {
 	set := Set{Name: name}
 	var list []string
@@ -197,13 +209,14 @@ func (l Lab) Set(name string, members int, args ...string) Set {
 	for _, s := range set.Members {
 		s.Insist(`{"ping": 1}`)
 	}
-	set.Members[0].Insist(`{"replSetInitiate": {"_id": %q, "members": [%s], "settings": {"electionTimeoutMillis": 3000, "heartbeatIntervalMillis": 500}}}`,
+	set.Members[0].Insist(`{"replSetInitiate": {"_id": %q, "members": [%s], `+
+		`"settings": {"electionTimeoutMillis": 3000, "heartbeatIntervalMillis": 500}}}`,
 		name, strings.Join(list, ","))
 	set.Whole()
 	return set
 }
 
-// Whole waits until one member is the primary and all others follow it. It returns the primary.
+// Whole waits until one member is the primary and all others are secondaries. It returns the primary.
 func (set Set) Whole() (primary *Server) {
 	set.Members[0].lab.Await(set.Name+" is whole", func() error {
 		primary = nil
@@ -225,7 +238,7 @@ func (set Set) Whole() (primary *Server) {
 	return primary
 }
 
-// Hosts returns the addresses of servers, with commas.
+// Hosts returns the servers' addresses, separated by commas.
 func Hosts(servers ...*Server) string {
 	var all []string
 	for _, s := range servers {
@@ -239,11 +252,12 @@ func URI(servers ...*Server) string {
 	return fmt.Sprintf("mongodb://%s/test%x", Hosts(servers...), rand.Uint64())
 }
 
-// Routers starts a cluster without shards, and returns its routers. args are for the routers.
+// Routers starts a cluster that has no shards yet, and returns its n routers. args are passed to the routers.
 func (l Lab) Routers(n int, args ...string) (routers []*Server) {
 	config := l.Set("config", 1, "--configsvr")
 	for range n {
-		routers = append(routers, l.server("mongos", append(args, "--configdb=config/"+Hosts(config.Members...))...))
+		routers = append(routers,
+			l.startServer("mongos", append(args, "--configdb=config/"+Hosts(config.Members...))...))
 	}
 	for _, r := range routers {
 		r.Insist(`{"ping": 1}`)
@@ -251,7 +265,7 @@ func (l Lab) Routers(n int, args ...string) (routers []*Server) {
 	return routers
 }
 
-// AddShard adds a set that was started with --shardsvr to a router's cluster.
+// AddShard adds a replica set to the cluster of the router s. The set must have been started with --shardsvr.
 func (s *Server) AddShard(set Set) {
 	s.Insist(`{"addShard": "%s/%s"}`, set.Name, Hosts(set.Members...))
 }
