@@ -116,7 +116,8 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 				}
 				return err
 			})
-			if driver.ClassOf(err) != driver.ErrNotConfirmed || !strings.Contains(err.Error(), "return each error") {
+			if driver.ClassOf(err) != driver.ErrNotConfirmed ||
+				!strings.Contains(err.Error(), "return every statement's error") {
 				t.Errorf("%s: InTx returned %v, want ErrNotConfirmed with what to change", name, err)
 			}
 			if n := credits(); n != 0 || !admitted(t, s, "ticket-1") {

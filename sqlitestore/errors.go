@@ -23,13 +23,13 @@ func (o outageError) Error() string { return string(o) }
 const (
 	errMoved outageError = "the file, or the -wal or -shm file beside it, was moved, deleted, or replaced " +
 		"while the store was open; stop all processes that use it, and start them again"
-	errWALMissing outageError = "another process has the file open, but its -wal and -shm files aren't beside it: " +
+	errWALMissing outageError = "another process has the file open, but its -wal and -shm files are missing: " +
 		"they were deleted, or that process uses another path; " +
-		"stop that process, which saves what they have, and use one path"
+		"stop that process normally so that it saves their data, and use the same path everywhere"
 	errLocked  outageError = "another process held the write lock"
 	errUnsafe  outageError = "unsafe connection"
-	errTxEnded outageError = "nothing was written, because the transaction ended before its function did; " +
-		"return each error of a statement, and run no COMMIT or ROLLBACK"
+	errTxEnded outageError = "nothing was written, because the transaction ended before its function returned; " +
+		"return every statement's error, and don't run COMMIT or ROLLBACK"
 )
 
 // errCommitUncertain wraps the error of a commit that may still have taken effect.
@@ -96,7 +96,7 @@ func classifyError(err error, class driver.Class) error {
 	case isOutage(err):
 		return &driver.Error{
 			Class: class, Reason: reasonOf(err), Cause: err,
-			Text: "the SQLite store didn't confirm the call: " + describeOutage(err) + "; repeat the same call",
+			Text: "the SQLite store didn't confirm the call: " + describeOutage(err) + "; retry the same call",
 		}
 	}
 	return fmt.Errorf("sqlitestore: %w", err)
@@ -136,7 +136,8 @@ func classifyOpenError(err error) error {
 		sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_CORRUPT:
 		return &driver.Error{
 			Class: driver.ErrMisconfigured, Cause: err,
-			Text: "the file can't be used as a store: " + describeOutage(err) + "; check its path, its folder, and the rights of this user",
+			Text: "the file can't be used as a store: " + describeOutage(err) +
+				"; check its path, its directory, and this user's permissions",
 		}
 	}
 	if errors.Is(err, errUnsafe) || errors.Is(err, errWALMissing) || errors.Is(err, errNoIdentity) {

@@ -67,7 +67,7 @@ func checkNewName(path string) error {
 // nameWarnings returns a warning if the name of an existing store looks like a typo.
 func nameWarnings(path string) []string {
 	if flaw := describeNameTypo(path); flaw != "" {
-		return []string{flaw + "; check that no program uses a second store under the name without it"}
+		return []string{flaw + "; check that no application uses a second store whose name lacks that character"}
 	}
 	return nil
 }
@@ -117,13 +117,19 @@ type volume struct {
 func (v volume) checkSafe(path string, info os.FileInfo) error {
 	switch {
 	case v.shared:
-		return driver.Errorf(driver.ErrMisconfigured, "%s is on %s, which several hosts can share, and SQLite can't; move the store to a local disk or a named volume of Docker, or use PostgreSQL", path, v.name)
+		return driver.Errorf(driver.ErrMisconfigured,
+			"%s is on %s, which several hosts can share, but SQLite's locks work only on one host; "+
+				"move the store to a local disk or a named Docker volume, or use PostgreSQL", path, v.name)
 	case info.IsDir(): // the file is new
 		return nil
 	case v.mountRoot:
-		return driver.Errorf(driver.ErrMisconfigured, "%s is mounted without its folder, so that each mount has a log of its own; mount the folder", path)
+		return driver.Errorf(driver.ErrMisconfigured,
+			"%s is mounted without its directory, so each mount would have its own write-ahead log; "+
+				"mount the directory", path)
 	case hardLinkCount(info) > 1:
-		return driver.Errorf(driver.ErrMisconfigured, "%s has several names (hard links), and SQLite protects it only under one; remove the others", path)
+		return driver.Errorf(driver.ErrMisconfigured,
+			"%s has several hard links, but SQLite is safe only if all processes use the same name; "+
+				"remove the other links", path)
 	}
 	return nil
 }
@@ -134,7 +140,8 @@ func (v volume) warnings() []string {
 	case v.volatile:
 		return []string{"the file is in memory (" + v.name + "); move it to a disk"}
 	case !v.local:
-		return []string{"the file is on " + v.name + ", which Pawl doesn't know to be local; if another host or a virtual machine shares it, move the store to a local disk"}
+		return []string{"the file is on " + v.name +
+			", which Pawl doesn't recognize as local; if another host or VM shares it, move it to a local disk"}
 	}
 	return nil
 }

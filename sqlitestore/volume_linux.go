@@ -29,9 +29,10 @@ func classifyFileSystem(number uint32) volume {
 		0x6969: "NFS", 0x517b: "SMB", 0xff534d42: "CIFS", 0xfe534d42: "SMB", 0x01021997: "9p",
 		0x5346414f: "AFS", 0x6b414653: "AFS", 0x00c36400: "Ceph", 0x73757245: "Coda", 0x564c: "NCP",
 		0x0bd00bd0: "Lustre", 0x01161970: "GFS2", 0x7461636f: "OCFS2", 0x47504653: "GPFS",
-		0xbacbacbc: "a folder of the virtual machine's host", 0x786f4256: "a folder of the virtual machine's host",
+		0xbacbacbc: "a directory shared with the VM's host", 0x786f4256: "a directory shared with the VM's host",
 		0x19830326: "BeeGFS", 0xaad7aaea: "PanFS", 0x20030528: "PVFS2", 0x61636673: "ACFS", 0x65735546: "FUSE",
-		0x6a656a63: "a folder of Docker Desktop's host", 0x7c7c6673: "a folder of the virtual machine's host",
+		0x6a656a63: "a directory shared with Docker Desktop's host",
+		0x7c7c6673: "a directory shared with the VM's host",
 		0xbeefdead: "StorNext", 0xa501fcf5: "VxFS", 0x013111a8: "IBRIX",
 	}
 	if name, ok := shared[number]; ok {
