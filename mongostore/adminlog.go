@@ -87,8 +87,7 @@ func (s *Store) insertAuditEntry(ctx context.Context, v view, e driver.AdminEntr
 	wrote, err := s.write(ctx,
 		doc("insert", 0, "document", adminEntry{ID: adminEntryID(e.Position), Seal: v.seal(), Admin: e}))
 	if err == nil && !wrote {
-		return misconfigured("a unique index refuses the entry for the admin log, so nothing was changed; " +
-			"run pawl check")
+		return misconfigured("a unique index rejected the audit log entry, so nothing was changed; run pawl check")
 	}
 	return err
 }

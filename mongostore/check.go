@@ -190,7 +190,7 @@ func (s *Store) examineReplicaSet(ctx context.Context, d *deployment, h helloRes
 		"writeConcernMajorityJournalDefault is false, so a crash can undo what a read confirmed; "+
 			"set it to true with rs.reconfig()")
 	appendIf(&d.Problems, shard.Enabled,
-		"the replica set is part of a sharded cluster, and can lack rows; connect to the routers")
+		"the replica set is part of a sharded cluster, so it may hold only some of the rows; connect to the routers")
 	appendIf(&d.Warnings, len(h.Arbiters) > 0,
 		"the replica set has an arbiter, so the loss of one member can stop all admissions; "+
 			"replace it by a member with data")
@@ -217,7 +217,7 @@ func (s *Store) examineCollection(ctx context.Context, d *deployment) error {
 			s.namespace())
 		appendIf(&d.Problems,
 			!reflect.DeepEqual(o.Validator, validator()) || cmp.Or(o.Level, "strict") != "strict" || o.Action == "warn",
-			"%s lacks the validator that refuses late writes; if it holds your own data, name another collection; "+
+			"%s lacks the validator that rejects late writes; if it holds your own data, name another collection; "+
 				"only if Pawl created it, run "+
 				`db.runCommand({collMod: %q, validationLevel: "strict", validationAction: "error", validator: %v})`,
 			s.namespace(), s.options.Collection, validator())
@@ -237,7 +237,7 @@ func (s *Store) examineIndexes(ctx context.Context, d *deployment) error {
 		appendIf(&d.Problems, i.Expires != nil, // [P1]
 			"%s is a TTL index, and only Pawl may delete rows; remove it with dropIndex", i.Name)
 		appendIf(&d.Problems, i.Unique && i.Name != "_id_",
-			"%s is a unique index, which can refuse valid rows; remove it with dropIndex", i.Name)
+			"%s is a unique index, which can reject valid rows; remove it with dropIndex", i.Name)
 	}
 	for _, i := range indexes() {
 		appendIf(&d.Warnings, !d.indexes[i.Name],
@@ -263,7 +263,7 @@ func (s *Store) examineShardKey(ctx context.Context, d *deployment) error {
 	if d.sharded = len(found) == 1 && !found[0].Unsplittable; d.sharded {
 		d.Settings = append(d.Settings, fmt.Sprint("shard key = ", found[0].Key))
 		appendIf(&d.Problems, !reflect.DeepEqual(found[0].Key, doc("_id", "hashed")), // [A2]
-			`the shard key is %v, and must be {"_id":"hashed"}, so that one shard decides about each ID; `+
+			`the shard key is %v, and must be {"_id":"hashed"}, so that each ID belongs to exactly one shard; `+
 				"change it with reshardCollection", found[0].Key)
 	}
 	appendIf(&d.Warnings, !d.sharded, "%s isn't sharded, so one shard has all rows; run pawl migrate", s.namespace())

@@ -80,7 +80,7 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 		Timings: timings.Timings{MaxGrantLifetime: 1000 * time.Hour},
 		now:     func() time.Time { return time.Now().Add(time.Hour) },
 	}
-	refused(t, uri, Options{Realm: "other"}, "Realm")
+	refused(t, uri, Options{Realm: "other"}, "the configured realm")
 	refused(t, uri, longer, "--adopt-timings")
 	longer.AdoptTimings = true
 	s, _ := openWired(t, uri, longer)

@@ -47,7 +47,7 @@ func permanentCodes() []permanentCode {
 	const (
 		login       = "check the user, the password, authSource, and authMechanism"
 		unsupported = "the server lacks something that Pawl needs; use MongoDB 8"
-		index       = "an index of the collection is in the way of one of Pawl's; drop it"
+		index       = "an index on the collection conflicts with one of Pawl's; drop it"
 		smaller     = "write less in one transaction or document"
 	)
 	return []permanentCode{
@@ -96,7 +96,7 @@ func permanentCodes() []permanentCode {
 		{code: 10334, name: "BSONObjectTooLarge", advice: smaller},
 		{
 			code: 13297, name: "DatabaseDifferCase",
-			advice: "a database has the same name in another case; spell the name as that one does",
+			advice: "a database with the same name in a different case exists; use its exact name",
 		},
 		{code: 14031, name: "OutOfDiskSpace", advice: "the server's disk is full; make room on it"},
 		{code: 40415, name: "IDLUnknownField", advice: unsupported},
@@ -153,7 +153,7 @@ func describePermanent(err error) string {
 	for _, known := range permanentCodes() {
 		// An authentication error may contain only the code's name.
 		if server.HasErrorCode(known.code) || isAuthError(err) && strings.Contains(err.Error(), "("+known.name+")") {
-			return fmt.Sprintf("MongoDB refused the request (%s, code %d), and repeating it won't help: %s",
+			return fmt.Sprintf("MongoDB rejected the request (%s, code %d), and retrying won't help: %s",
 				known.name, known.code, known.advice)
 		}
 	}
@@ -195,7 +195,7 @@ func describeNoResponse(err error) string {
 		case errors.Is(server.LastError, io.EOF), errors.Is(server.LastError, syscall.ECONNRESET):
 			// Either the TLS settings don't match, or a proxy has no server behind it.
 			return "MongoDB closed each new connection; " +
-				"check that tls in the connection string is as the server needs it, and that the server is running"
+				"check that tls in the connection string matches the server's setting, and that the server is running"
 		}
 	}
 	switch {
@@ -203,9 +203,9 @@ func describeNoResponse(err error) string {
 		return badCertificate
 	case strings.Contains(err.Error(), "Type: RSGhost"): // an uninitiated member, or one that is still starting
 		return "MongoDB has no primary, and a server hasn't joined its replica set; " +
-			"if the set is new, run rs.initiate(), and repeat the request"
+			"if the set is new, run rs.initiate(), and retry the request"
 	}
-	return "MongoDB didn't respond; check that a primary is running and reachable, and repeat the request"
+	return "MongoDB didn't respond; check that a primary is running and reachable, and retry the request"
 }
 
 // An outageError explains why a call wasn't confirmed. Its text is safe to show to any caller.
@@ -213,7 +213,7 @@ type outageError string
 
 func (f outageError) Error() string { return string(f) }
 
-const errQueueTimeout = outageError("the request didn't get its turn at MongoDB in time, and nothing was written; repeat it")
+const errQueueTimeout = outageError("the request timed out in the queue for MongoDB, and nothing was written; retry it")
 
 // A callerError wraps the result of a caller's function, which can be nil. classify returns it unchanged.
 type callerError struct{ error }
@@ -237,7 +237,7 @@ func classify(err error, class driver.Class) error {
 	case outage != "":
 		e.Text = string(outage)
 	case errors.As(err, new(*bson.DecodeError)):
-		return fmt.Errorf("a document isn't as Pawl writes it: %w", err)
+		return fmt.Errorf("a document doesn't have Pawl's format: %w", err)
 	case strings.Contains(err.Error(), "reports wire version"): // the driver has no error types for these two
 		return misconfigured("the server is too old for MongoDB's driver; use MongoDB 8")
 	case strings.Contains(err.Error(), "load balancing mode"):
@@ -245,13 +245,13 @@ func classify(err error, class driver.Class) error {
 	case hasCode(err, codeAborted):
 		e.Cause = nil
 		e.Text = "MongoDB rolled the transaction back; if a write of your function failed, return its error; " +
-			"otherwise, repeat the request"
+			"otherwise, retry the request"
 	case hasCode(err, codeOtherUUID):
-		e.Text, e.Cause = "the store's collection was dropped, replaced, or resharded; repeat the request", nil
+		e.Text, e.Cause = "the store's collection was dropped, replaced, or resharded; retry the request", nil
 	case errors.Is(err, context.Canceled):
-		e.Text = "the caller stopped waiting for MongoDB; repeat the request"
+		e.Text = "the caller stopped waiting for MongoDB; retry the request"
 	case server != nil && !mongo.IsNetworkError(err):
-		e.Text, e.Cause = fmt.Sprintf("MongoDB didn't confirm the request (%s); repeat it", codeName(err)), nil
+		e.Text, e.Cause = fmt.Sprintf("MongoDB didn't confirm the request (%s); retry it", codeName(err)), nil
 	default:
 		e.Text = describeNoResponse(err)
 	}

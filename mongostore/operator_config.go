@@ -52,8 +52,8 @@ func (s *Store) requireTrustIfForbidden(d *deployment, err error, command, fact 
 		return false, err
 	}
 	if !s.uriOptions.trusted { // [A11]
-		return false, misconfigured("MongoDB refuses %s (%s), so Pawl can't verify that %s; "+
-			"give the user the role clusterMonitor, or if that is so, add %s=true to the connection string",
+		return false, misconfigured("MongoDB doesn't allow %s (%s), so Pawl can't verify that %s; "+
+			"give the user the role clusterMonitor, or verify it yourself and add %s=true to the connection string",
 			command, codeName(err), fact, trustDeployment)
 	}
 	d.Declared = append(d.Declared, trustDeployment+" = true: "+fact)
@@ -137,7 +137,7 @@ func (s *Store) awaitConcern(ctx context.Context) error {
 	if err := s.writeNothing(ctx, doc("w", w, "j", true)); err != nil {
 		// Don't return err, which could be classified as "nothing was written" [A6].
 		return outageError(fmt.Sprintf("a majority has the write, but MongoDB didn't confirm w=%v; "+
-			"check that these members are running, and repeat the request", w))
+			"check that these members are running, and retry the request", w))
 	}
 	return nil
 }

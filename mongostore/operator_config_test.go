@@ -74,8 +74,8 @@ func mustExist(t *testing.T, uri string) { // [A1]
 func halfAChange(t *testing.T, uri string) {
 	s, _ := openWired(t, uri, Options{wait: func(context.Context, time.Duration) error { return context.Canceled }})
 	ctx := t.Context()
-	wantError(t, errorOf(s.RaiseEpoch(ctx)), driver.ErrUnavailable, "grants are rejected")
-	wantError(t, s.Guard(ctx, []string{"credit"}), driver.ErrUnavailable, "now need an approval")
+	wantError(t, errorOf(s.RaiseEpoch(ctx)), driver.ErrUnavailable, "grants are invalidated")
+	wantError(t, s.Guard(ctx, []string{"credit"}), driver.ErrUnavailable, "now require approval")
 	wantError(t, s.RequireCounting(ctx), driver.ErrUnavailable, "locked out")
 	wantError(t, s.Release(ctx, "credit"), driver.ErrUnavailable, "is released")
 }

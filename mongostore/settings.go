@@ -63,7 +63,8 @@ func (s *Store) loadIdentity(m settings) (problems []string) {
 	appendIf(&problems, m.StoreID != driver.StoreIDOf(m.Realm, m.Secret),
 		"realm or secret were changed in the store's settings; restore a backup")
 	appendIf(&problems, s.options.Realm != "" && s.options.Realm != m.Realm,
-		"Realm is %q, and the store's is %q; leave it out, or correct the connection string", s.options.Realm, m.Realm)
+		"the configured realm is %q, but the store's is %q; omit the realm, or correct the connection string",
+		s.options.Realm, m.Realm)
 	appendIf(&problems, mismatch != nil, "%v", mismatch)
 	appendIf(&problems, mismatch == nil && invalid != nil,
 		"the timings don't fit together with those in the store: %v", invalid)
@@ -147,7 +148,7 @@ func (s *Store) awaitFormerAdmissions(ctx context.Context, agreed timings.Agreed
 	if err != nil || former.AdmissionLeeway+maxWriteDelayOf(&former) <= s.minRetentionAfterExpiry() {
 		return err
 	}
-	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way",
+	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions in flight",
 		"for", maxWriteDelayOf(&former).String())
 	return s.options.wait(ctx, maxWriteDelayOf(&former))
 }
@@ -159,9 +160,9 @@ func (s *Store) drainWrites(ctx context.Context) error {
 		return err
 	}
 	if why := s.describeClockSkew(v); why != "" {
-		return misconfigured("%s; then repeat the change", why)
+		return misconfigured("%s; then retry the change", why)
 	}
-	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions that are under way",
+	s.options.Logger.InfoContext(ctx, "pawl: waiting for admissions in flight",
 		"for", s.maxWriteDelay().String())
 	if err := s.options.wait(ctx, s.maxWriteDelay()); err != nil {
 		return err
@@ -185,7 +186,7 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 		if err != nil || guarded.GuardsInForce == guarded.Guards {
 			return err
 		}
-		const done = "the kinds of the rules now need an approval, " +
+		const done = "the kinds that have rules now require approval, " +
 			"and versions of Pawl without approvals are locked out"
 		if err := s.drainWrites(ctx); err != nil { // [Q5]
 			return wrapPartial(done, err)
@@ -243,7 +244,8 @@ func (s *Store) RaiseEpoch(ctx context.Context) (driver.Epoch, error) {
 		if err == nil {
 			err = s.markUnsettled(ctx, m.Epoch.Number)
 		}
-		return m.Epoch, wrapPartial("all earlier grants are rejected, but not yet in admissions that were under way", err)
+		return m.Epoch, wrapPartial("all earlier grants are invalidated, but admissions in flight may still use them",
+			err)
 	})
 }
 

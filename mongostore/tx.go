@@ -202,10 +202,10 @@ func (t *transaction) commit(ctx context.Context, failed error) error {
 	switch {
 	case ctx.Err() != nil, mongo.IsTimeout(failed) && errors.As(failed, new(mongo.ServerError)):
 		return outageError("the transaction took longer than the caller or AdmissionBound allows, " +
-			"and was rolled back; repeat the request")
+			"and was rolled back; retry the request")
 	case isConflict(failed):
 		return outageError("MongoDB rolled the transaction back, because of another transaction or a failover; " +
-			"repeat the request")
+			"retry the request")
 	case failed != nil || t.retry:
 		return callerError{failed}
 	case !t.session.TransactionRunning():

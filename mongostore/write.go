@@ -30,7 +30,9 @@ const maxCommandSize = 15 << 20 // MongoDB accepts 16 MiB
 // shard key's.
 const idIndex = "_id_"
 
-const errLateWrite = outageError("MongoDB refused a write that came too late, or from a clock that is ahead; repeat the request, and compare the servers' clocks with ClockStepBound")
+const errLateWrite = outageError("MongoDB rejected a write that arrived too late, " +
+	"or came from a clock that is ahead; retry the request, " +
+	"and check that the servers' clocks differ by at most ClockStepBound")
 
 // majority returns the write concern for a journaled majority.
 func majority() bson.D { return doc("w", "majority", "j", true) }
@@ -94,7 +96,7 @@ func (s *Store) writeSplitBatch(ctx context.Context, head, rest []writeOp) ([]wr
 	second, err := s.writeBatch(ctx, rest)
 	// Every caller in the batch gets this error, and head was written, so it must not claim that nothing was.
 	if unsentReason(err) != "" || describePermanent(err) != "" {
-		return nil, outageError("MongoDB didn't confirm the request; repeat it")
+		return nil, outageError("MongoDB didn't confirm the request; retry it")
 	}
 	return append(first, second...), err
 }
