@@ -81,7 +81,7 @@ func (l Lab) Await(what string, try func() error) {
 	end := time.Now().Add(timeout)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(end) {
-			l.Fatalf("waited in vain until %s: %v", what, err)
+			l.Fatalf("timed out waiting until %s: %v", what, err)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -218,7 +218,7 @@ func (l Lab) Set(name string, members int, args ...string) Set {
 
 // Whole waits until one member is the primary and all others are secondaries. It returns the primary.
 func (set Set) Whole() (primary *Server) {
-	set.Members[0].lab.Await(set.Name+" is whole", func() error {
+	set.Members[0].lab.Await(set.Name+" is healthy", func() error {
 		primary = nil
 		for _, s := range set.Members {
 			switch hello, err := s.Run(time.Second, `{"hello": 1}`); {
@@ -227,7 +227,7 @@ func (set Set) Whole() (primary *Server) {
 			case hello.Lookup("isWritablePrimary").Boolean():
 				primary = s
 			case !hello.Lookup("secondary").Boolean():
-				return errors.New(s.Address + " doesn't follow")
+				return errors.New(s.Address + " isn't a secondary")
 			}
 		}
 		if primary == nil {
