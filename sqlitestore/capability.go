@@ -102,8 +102,12 @@ func (c *conn) hasTables(ctx context.Context, part capability) (found bool, err 
 
 // disabledError returns the error for an optional capability whose tables are missing.
 func (c capability) disabledError() error {
-	return driver.Errorf(driver.ErrMisconfigured, "%s are off, because %s is missing; run pawl migrate",
-		c.name, strings.Join(c.tables, ", "))
+	verb := "is"
+	if len(c.tables) > 1 {
+		verb = "are"
+	}
+	return driver.Errorf(driver.ErrMisconfigured, "%s are off, because %s %s missing; run pawl migrate",
+		c.name, strings.Join(c.tables, " and "), verb)
 }
 
 // isRequired reports whether the store's schema version requires the capability's tables.
