@@ -127,7 +127,7 @@ var wrongStores = []wrong{
 
 	{"approvals: all rules share a limit", "&& rules.SameRule(q, step.Request)", "&& rules.SameRule(q, q)", "only the requests of one rule"},
 	{"approvals: a kind's rules share a limit", "&& LastAskedRule(a) == LastAskedRule(b)", "", "only the requests of one rule"},
-	{"approvals: the first rule counts", "slices.Backward(q.Log)", "slices.All(q.Log)", "only the requests of one rule"},
+	{"approvals: the first rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[0].Rule == b.Log[0].Rule", "only the requests of one rule"},
 	{"approvals: an answer's rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[len(a.Log)-1].Rule == b.Log[len(b.Log)-1].Rule", "only the requests of one rule"},
 
 	{"counts: counts, then writes", "s.counts[p.Count] = append(", pause + "s.counts[p.Count] = append(", "many callers take"},
