@@ -87,7 +87,7 @@ func TestConnectionRefused(t *testing.T) {
 	wantError(t, err, driver.ErrUnavailable, "connection refused")
 	for _, schema := range []string{"Pawl", "a-b", "1", strings.Repeat("a", 64)} {
 		_, err := Open(t.Context(), server.DSN("postgres", "postgres"), &Options{Schema: schema})
-		wantError(t, err, driver.ErrMisconfigured, "Schema")
+		wantError(t, err, driver.ErrMisconfigured, "the schema name is")
 	}
 	_, err = Open(t.Context(), server.DSN("postgres", "postgres"), &Options{Timings: timings.Timings{PurgeMargin: 1}})
 	wantError(t, err, driver.ErrMisconfigured, "PurgeMargin > ")
