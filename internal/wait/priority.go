@@ -4,8 +4,8 @@ import "context"
 
 type priorityKey struct{}
 
-// WithPriority marks a call to a store as one that continues admitted work. In a store's queue, it goes before new work,
-// and can wait as long as the store's declared bounds.
+// WithPriority marks the store calls made with the returned context as work on an existing operation. A store queues
+// such calls ahead of new work, and lets them wait for as long as its declared time bounds allow.
 func WithPriority(ctx context.Context) context.Context {
 	return context.WithValue(ctx, priorityKey{}, true)
 }

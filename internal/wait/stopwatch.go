@@ -2,8 +2,9 @@ package wait
 
 import "time"
 
-// Stopwatch measures the time since [Start], including the time while the machine is suspended [O5]. The zero value
-// has run for centuries.
+// A Stopwatch measures the time since [Start]. Unlike time.Since, it includes time during which the machine was
+// suspended, so that a resumed process doesn't use an expired call permit [O5]. The zero value reports centuries, which
+// exceeds any timeout.
 type Stopwatch struct{ monotonic, wall time.Time }
 
 // Start starts a stopwatch.
@@ -13,10 +14,10 @@ func Start() Stopwatch {
 }
 
 // Elapsed returns the time since the start.
-func (s Stopwatch) Elapsed() time.Duration { return s.until(Start()) }
+func (s Stopwatch) Elapsed() time.Duration { return s.elapsedUntil(Start()) }
 
-// until returns the larger of two differences, because the monotonic clock stops while the machine is suspended, and
-// the wall clock can step back.
-func (s Stopwatch) until(end Stopwatch) time.Duration {
+// elapsedUntil returns the larger of the two clocks' measurements. Either can be too small: the monotonic clock stops
+// while the machine is suspended, and the wall clock can step back.
+func (s Stopwatch) elapsedUntil(end Stopwatch) time.Duration {
 	return max(end.monotonic.Sub(s.monotonic), end.wall.Sub(s.wall))
 }

@@ -15,7 +15,7 @@ func TestCase_CF14_SuspendedTimeCounts(t *testing.T) { // [O5]
 		"the machine was suspended": {Stopwatch{now.Add(time.Second), now.Add(time.Hour)}, time.Hour},
 		"the clock was set back":    {Stopwatch{now.Add(time.Second), now.Add(-time.Hour)}, time.Second},
 	} {
-		if got := start.until(c.end); got != c.want {
+		if got := start.elapsedUntil(c.end); got != c.want {
 			t.Errorf("%s: %v have passed, want %v", name, got, c.want)
 		}
 	}

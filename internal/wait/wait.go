@@ -1,5 +1,8 @@
-// Package wait pauses, backs off, and measures time on the clock of this process. That clock decides nothing: it only
-// sets a pace, or makes an owner stricter than the store.
+// Package wait provides a cancelable [Sleep], exponential [Backoff], a [Stopwatch], and a context flag that prioritizes
+// a store call ([WithPriority]).
+//
+// It uses the local clock, which never authorizes anything in Pawl: leases and expiries use the store's clock. The
+// local clock only schedules work, or makes a process give up earlier than the store would require.
 package wait
 
 import (
@@ -8,10 +11,10 @@ import (
 	"time"
 )
 
-// Sleep reports false if ctx ends first.
+// Sleep waits for d and returns true. If ctx ends first, it returns false.
 func Sleep(ctx context.Context, d time.Duration) bool { return SleepUnless(ctx, nil, d) }
 
-// SleepUnless is Sleep, and also reports false if stop is closed or delivers a value first. stop can be nil.
+// SleepUnless is like [Sleep], but also returns false if stop is closed or delivers a value first. stop may be nil.
 func SleepUnless(ctx context.Context, stop <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -22,15 +25,16 @@ func SleepUnless(ctx context.Context, stop <-chan struct{}, d time.Duration) boo
 	return false
 }
 
-// Backoff has the pauses between the attempts of one loop. They double from First to Longest.
+// A Backoff computes the delays of one retry loop. They start at First and double up to Longest. It isn't safe for
+// concurrent use.
 type Backoff struct {
 	First, Longest time.Duration
-	Jitter         bool // each pause is between a half and one and a half times as long, so that rivals don't keep meeting
+	Jitter         bool // scale each delay by a random 0.5 to 1.5, so that competing retries spread out
 
 	last time.Duration
 }
 
-// Next returns the next pause.
+// Next advances the backoff and returns the next delay.
 func (b *Backoff) Next() time.Duration {
 	b.last = min(max(b.First, 2*b.last), b.Longest)
 	if b.Jitter && b.last > 0 {
@@ -39,20 +43,21 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
-// After returns the pause after a number of attempts, for a loop whose attempts a store counts.
+// After returns the delay that follows the given number of attempts, without advancing b. Use it when the attempts are
+// counted in the store.
 func (b Backoff) After(attempts int) time.Duration {
 	b.Reset()
-	pause := b.Next()
-	for n := 1; n < attempts && pause < b.Longest; n++ {
-		pause = b.Next()
+	delay := b.Next()
+	for n := 1; n < attempts && delay < b.Longest; n++ {
+		delay = b.Next()
 	}
-	return pause
+	return delay
 }
 
-// Sleep sleeps for the next pause, as [SleepUnless] does.
+// Sleep calls [SleepUnless] with the next delay.
 func (b *Backoff) Sleep(ctx context.Context, stop <-chan struct{}) bool {
 	return SleepUnless(ctx, stop, b.Next())
 }
 
-// Reset makes the next pause the first one again.
+// Reset restarts the delays at First.
 func (b *Backoff) Reset() { b.last = 0 }

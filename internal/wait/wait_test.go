@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestBackoff(t *testing.T) {
+func TestBackoff_DoublesUpToTheMaximum(t *testing.T) {
 	for name, c := range map[string]struct {
 		backoff Backoff
 		want    []time.Duration
@@ -35,7 +35,9 @@ func TestBackoff(t *testing.T) {
 
 func TestBackoffAfterAnyNumberOfAttempts(t *testing.T) {
 	b := Backoff{First: time.Second, Longest: time.Hour}
-	for attempts, want := range map[int]time.Duration{-1: time.Second, 0: time.Second, 64: time.Hour, 1 << 30: time.Hour} {
+	for attempts, want := range map[int]time.Duration{
+		-1: time.Second, 0: time.Second, 64: time.Hour, 1 << 30: time.Hour,
+	} {
 		if got := b.After(attempts); got != want {
 			t.Errorf("after %d attempts: got %v, want %v", attempts, got, want)
 		}
