@@ -12,51 +12,54 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Admitter has the calls of an access.Session that admit a task.
+// An Admitter is the subset of access.Session that creates tasks: operations that the caller performs itself.
 type Admitter interface {
-	// AdmitTask uses a grant or key.
+	// AdmitTask consumes a grant or an idempotency key, and creates the task.
 	AdmitTask(context.Context, api.TaskRequest) (api.Task, error)
-	// ReclaimTask returns the task of an attempt whose response was lost, and admits nothing.
+	// ReclaimTask returns the task of an attempt whose response was lost. It never creates one.
 	ReclaimTask(context.Context, api.TaskRequest) (api.Task, error)
 }
 
-// NewAttempt returns a request that gets the same task if it is repeated. Stop repeating it when it has returned a task.
+// NewAttempt adds a random attempt ID to r, so that a retry returns the same task instead of being rejected as a
+// duplicate. Stop retrying once it has returned a task. If start is true, the task includes a call permit.
 func NewAttempt(r api.Request, start bool) api.TaskRequest {
 	return api.TaskRequest{Request: r, Start: &start, Attempt: rand.Text()}
 }
 
-// patience is how long Admit looks for an admission whose response was lost. Such a row has no permission, so giving up
-// only delays the action until the lease's end, and a script must not hang behind a proxy without a server.
-const patience = 30 * time.Second
+// reclaimTimeout limits how long Admit polls for a task after a lost response, so that a script doesn't hang behind a
+// proxy whose server is down. Giving up is safe: the task has no call permit, so the action is only delayed until the
+// lease expires.
+const reclaimTimeout = 30 * time.Second
 
-// Admit returns a task without a permission, for a caller that waits. If an earlier request may have performed the action,
-// it returns only the operation, and ErrRefused.
-func Admit(ctx context.Context, b Admitter, r api.Request) (api.Task, error) {
+// Admit creates a task without a call permit. If the response is lost, it blocks for up to reclaimTimeout to recover
+// the task. If an earlier request may have performed the action, it returns only the operation, with ErrRefused.
+func Admit(ctx context.Context, admitter Admitter, r api.Request) (api.Task, error) {
 	attempt := NewAttempt(r, false)
-	t, err := b.AdmitTask(ctx, attempt)
+	task, err := admitter.AdmitTask(ctx, attempt)
 	if !rules.MayHaveWritten(err) {
-		return t, err
+		return task, err
 	}
-	looking, cancel := context.WithTimeout(ctx, patience)
+	reclaimCtx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
-	return Reclaim(looking, b, attempt, err)
+	return Reclaim(reclaimCtx, admitter, attempt, err)
 }
 
-// Reclaim returns the task of an attempt that ended with the error lost, if that attempt was admitted all the same [G3].
-// It looks until ctx ends, or until the admission can't arrive any more, and then returns lost.
-func Reclaim(ctx context.Context, b Admitter, attempt api.TaskRequest, lost error) (api.Task, error) {
-	arrival := timings.Timings{}.Filled().ExecutionLease
-	pauses, looking := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}, wait.Start()
+// Reclaim polls for the task of an attempt that failed with admitErr, but may have committed anyway [G3]. It gives up
+// and returns admitErr when ctx ends, when the backend rejects the query, or when the task is still missing after the
+// attempt can no longer arrive.
+func Reclaim(ctx context.Context, admitter Admitter, attempt api.TaskRequest, admitErr error) (api.Task, error) {
+	maxArrivalDelay := timings.Timings{}.Filled().ExecutionLease
+	backoff, sinceStart := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}, wait.Start()
 	for {
-		last := looking.Elapsed() > arrival
-		t, err := b.ReclaimTask(ctx, attempt)
-		if t.Operation.ID != "" {
-			return t, err
+		tooLateToArrive := sinceStart.Elapsed() > maxArrivalDelay
+		task, err := admitter.ReclaimTask(ctx, attempt)
+		if task.Operation.ID != "" {
+			return task, err
 		}
 		mayAppear := driver.ClassOf(err) == driver.ErrNotFound || !rules.IsVerdict(err)
-		retry := rules.IsTemporary(err) || mayAppear && !last
-		if !retry || !pauses.Sleep(ctx, nil) {
-			return api.Task{}, lost
+		retry := rules.IsTemporary(err) || mayAppear && !tooLateToArrive
+		if !retry || !backoff.Sleep(ctx, nil) {
+			return api.Task{}, admitErr
 		}
 	}
 }

@@ -11,46 +11,49 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Lookup is how an owner asks the provider for the outcome of an earlier call.
+// A Lookup configures the read-only query to the provider for the outcome of an earlier call.
 type Lookup struct {
-	Intent     driver.Intent // that was approved
+	Intent     driver.Intent // the approved intent
 	Timeout    time.Duration
-	FirstLease time.Duration // how long the first owner's call can well be on its way
+	FirstLease time.Duration // how long after admission the first owner's call may well be in flight
 
-	// Find asks the provider, and ends within the limit.
+	// Find queries the provider, and returns the intent and the outcome that it has on record. It must return within
+	// limit.
 	Find func(ctx context.Context, limit time.Duration) (theirs driver.Intent, out rules.Outcome, err error)
-	// Observe records that the provider has the call with another intent.
+	// Observe records that the provider reported the call with an intent other than the approved one.
 	Observe func(ctx context.Context, theirs driver.Intent, out rules.Outcome) error
 }
 
-// lookUp asks the provider for the call of an operation, and goes on by the answer.
-func (o *Owner) lookUp(ctx context.Context, a Action, s rules.Situation) (Result, error) {
-	l, watch := a.Lookup, wait.Start()
-	theirs, answer, err := l.Find(ctx, min(l.Timeout, o.left()))
-	o.tell(core.EventLookup, watch.Elapsed(), err)
-	s.Young = leastAge(o.Task.Task.Attempt) < l.FirstLease
-	step := rules.AfterLookup(s, answer, err != nil)
+// lookUpOutcome queries the provider, and then saves the outcome, calls again, or escalates to an operator.
+func (o *Owner) lookUpOutcome(ctx context.Context, action Action, situation rules.Situation) (Result, error) {
+	lookup, watch := action.Lookup, wait.Start()
+	reported, outcome, err := lookup.Find(ctx, min(lookup.Timeout, o.timeLeft()))
+	o.emit(core.EventLookup, watch.Elapsed(), err)
+	situation.Young = minOperationAge(o.Task.Task.Attempt) < lookup.FirstLease
+	step := rules.AfterLookup(situation, outcome, err != nil)
 	if step.Move != rules.MoveObserve {
-		return o.take(ctx, a, s, step)
+		return o.runStep(ctx, action, situation, step)
 	}
-	if !rules.Agrees(l.Intent, theirs, answer.Type) {
-		_ = l.Observe(ctx, theirs, answer) // without the right evidence, this is refused, so the reason must say it
+	if !rules.Agrees(lookup.Intent, reported, outcome.Type) {
+		// Observe is rejected if the credential lacks the evidence permission, so ignore its error, and state the
+		// mismatch in the escalation's reason too.
+		_ = lookup.Observe(ctx, reported, outcome)
 		reason := rules.Outcome{Reason: "the provider has the call with another intent"}
-		return o.record(ctx, rules.Step{Move: rules.MoveHandOver, Outcome: reason})
+		return o.reportStep(ctx, rules.Step{Move: rules.MoveHandOver, Outcome: reason})
 	}
-	r, err := o.Report(ctx, api.OutcomeOf(answer))
+	result, err := o.Report(ctx, api.OutcomeOf(outcome))
 	if err != nil {
-		return r, err
+		return result, err
 	}
-	status, _ := rules.ParseStatus(string(r.Operation.Status))
-	if step = rules.AfterObservation(status, answer); step.Move == rules.MoveLeave {
-		return r, nil
+	status, _ := rules.ParseStatus(string(result.Operation.Status))
+	if step = rules.AfterObservation(status, outcome); step.Move == rules.MoveLeave {
+		return result, nil
 	}
-	return o.record(ctx, step)
+	return o.reportStep(ctx, step)
 }
 
-// leastAge returns the least time since an operation was admitted. The pauses between two attempts double, from half a
-// second on.
-func leastAge(attempt int) time.Duration {
+// minOperationAge returns a lower bound on the time since an operation was admitted. It sums recovery's delays before
+// the given attempt, which start at half a second and double each time.
+func minOperationAge(attempt int) time.Duration {
 	return time.Second / 2 * (1<<min(attempt-1, 20) - 1)
 }

@@ -1,6 +1,9 @@
-// Package worker is the one loop of an owner outside the gate: it asks for permission, checks the time, calls, looks up,
-// and reports. Package client, the holder of tool calls, pawl run, and pawl task share it. Like the gate, it takes its
-// decisions from package rules.
+// Package worker runs a task: an operation that a process outside the gate performs. Package client, package toolcall,
+// pawl run, and pawl task share it. As in the gate, package rules makes the decisions.
+//
+// [Admit] creates a task. Its [Owner] holds the lease, acquires a call permit (a durable record that a call may have
+// been sent), calls the provider, and reports the outcome. If an earlier owner may have called, it first tries to look
+// up the outcome. Start reading at [Owner.Run] in worker.go, and then read permit.go.
 package worker
 
 import (
@@ -13,11 +16,11 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Backend has the calls of an access.Session that an owner needs: in this process, or on a server.
+// A Backend is the subset of access.Session that an owner needs. It can be in this process or on a server.
 type Backend interface {
-	// StartTask permits one call.
+	// StartTask records a permit for one provider call.
 	StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
-	// ConfirmTask is StartTask for an owner that has made no call, and can be repeated.
+	// ConfirmTask is an idempotent StartTask, for an owner that hasn't called the provider yet.
 	ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
 	// TaskStatus reports whether the owner has an outstanding call permit.
 	TaskStatus(ctx context.Context, id string, s api.TaskStart) (api.TaskStatus, error)
@@ -25,68 +28,72 @@ type Backend interface {
 	ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error)
 }
 
-// Owner is this process as the owner of one task. It is for one goroutine.
+// An Owner runs one task while this process holds its lease. It isn't safe for concurrent use.
 type Owner struct {
 	Backend Backend
 	Task    api.Task // as the backend last returned it
-	Holds   bool     // a permission can stand although Task has none, because an earlier request asked for one
+	Holds   bool     // an earlier request may have recorded a call permit, even if Task doesn't show one
 
-	// Repeat is the owner's rule for a report that wasn't recorded. It waits, and reports whether to send the report
-	// again. With an empty outcome, it decides about a question for permission. Nil never repeats.
+	// Repeat is the retry policy. It is called after reporting out has failed, waits for the backoff, and returns
+	// whether to retry. For a failed permit request, out is empty. A nil Repeat acts as if it returned false.
 	Repeat func(out api.Outcome, err error) bool
-	// Tell hears the events of core.Event. It can be nil.
+	// Tell, if not nil, receives events for logs and metrics. event is one of the types of core.Event.
 	Tell func(event string, elapsed time.Duration, err error)
 }
 
-// Action is how an owner performs its task. Only Timeout and Call are needed.
+// An Action describes how to perform a task. Only Timeout and Call are required.
 type Action struct {
-	Timeout time.Duration // of the call
-	Whole   bool          // the call starts only if the lease has room for all of Timeout
-	Promise bool          // the provider recognizes repeated calls
-	Doubt   string        // tells a person why the outcome is unknown, in place of the words for handlers
+	Timeout time.Duration // timeout of the provider call
+	Whole   bool          // require the lease to cover all of Timeout, instead of shortening the call
+	Promise bool          // the provider deduplicates calls by idempotency key
+	Doubt   string        // if set, replaces the default reason for escalating, which is worded for handlers
 
-	// Ready runs before the permission is asked for. After an error, nothing is called. The operation shows its text.
+	// Ready runs before the permit is requested. If it fails, the owner reports "not sent" without calling the
+	// provider, and the error's text becomes the operation's reason.
 	Ready func() error
-	// Call calls the provider once, and ends within the limit.
+	// Call calls the provider once. It must return within limit.
 	Call   func(ctx context.Context, limit time.Duration) api.Outcome
 	Lookup *Lookup
 }
 
-// Result is how an ownership ended.
+// A Result describes how an owner's work on a task ended.
 type Result struct {
-	Operation api.Operation // after the report; if none was recorded, as the task has it
-	Outcome   api.Outcome   // that was reported; empty if there was nothing to report
-	Uncalled  error         // why a call that was due wasn't made
+	Operation api.Operation // state after the report, or the task's copy if no report was saved
+	Outcome   api.Outcome   // the reported outcome; empty if there was nothing to report
+	Uncalled  error         // why the owner got no usable permit, and so skipped the call
 }
 
-// Run brings the task to its end. The error says why its outcome wasn't recorded.
-func (o *Owner) Run(ctx context.Context, a Action) (Result, error) {
-	s := rules.Situation{
+// Run performs or recovers the task, with at most one provider call, and reports the outcome. An error means that the
+// report wasn't confirmed. The action's own success or failure is in the Result.
+func (o *Owner) Run(ctx context.Context, action Action) (Result, error) {
+	situation := rules.Situation{
 		Called:  o.Task.Task.MayHaveBeenCalled,
 		Overdue: o.Task.Task.Overdue,
-		Finds:   a.Lookup != nil,
-		Promise: a.Promise,
+		Finds:   action.Lookup != nil,
+		Promise: action.Promise,
 	}
-	step := rules.FirstStep(s)
+	step := rules.FirstStep(situation)
 	switch {
 	case step.Move == rules.MoveLookUp:
-		return o.lookUp(ctx, a, s)
-	case step.Move == rules.MoveHandOver && a.Doubt != "":
-		step.Outcome.Reason = a.Doubt
+		return o.lookUpOutcome(ctx, action, situation)
+	case step.Move == rules.MoveHandOver && action.Doubt != "":
+		step.Outcome.Reason = action.Doubt
 	}
-	return o.take(ctx, a, s, step)
+	return o.runStep(ctx, action, situation, step)
 }
 
-// take takes a step that needs no lookup.
-func (o *Owner) take(ctx context.Context, a Action, s rules.Situation, step rules.Step) (Result, error) {
+// runStep carries out a step that needs no lookup.
+func (o *Owner) runStep(
+	ctx context.Context, action Action, situation rules.Situation, step rules.Step,
+) (Result, error) {
 	if step.Move == rules.MoveCall {
-		return o.call(ctx, a, s)
+		return o.permitAndCall(ctx, action, situation)
 	}
-	return o.record(ctx, step)
+	return o.reportStep(ctx, step)
 }
 
-// record writes the outcome of a step, if it has one.
-func (o *Owner) record(ctx context.Context, step rules.Step) (Result, error) {
+// reportStep reports a step's outcome or its escalation. For MoveLeave, it writes nothing.
+func (o *Owner) reportStep(ctx context.Context, step rules.Step) (Result, error) {
 	if step.Move == rules.MoveLeave {
 		return Result{Operation: o.Task.Operation}, nil
 	}
@@ -98,50 +105,53 @@ func (o *Owner) record(ctx context.Context, step rules.Step) (Result, error) {
 	return r, rules.KeepUncertain(err) // [C2] the operation exists, and can still run
 }
 
-// call calls the provider once, if the backend permits it, and reports the outcome.
-func (o *Owner) call(ctx context.Context, a Action, s rules.Situation) (Result, error) {
-	if a.Ready != nil {
-		if err := a.Ready(); err != nil {
+// permitAndCall acquires a call permit, calls the provider once, and reports the outcome. Without a usable permit, it
+// skips the call and sets Result.Uncalled.
+func (o *Owner) permitAndCall(ctx context.Context, action Action, situation rules.Situation) (Result, error) {
+	if action.Ready != nil {
+		if err := action.Ready(); err != nil {
 			return o.GiveBack(ctx, err.Error())
 		}
 	}
-	need := time.Duration(0)
-	if a.Whole {
-		need = a.Timeout
+	requiredTime := time.Duration(0)
+	if action.Whole {
+		requiredTime = action.Timeout
 	}
-	why := o.permit(ctx, need)
-	if why == nil {
-		return o.Report(ctx, a.Call(ctx, min(a.Timeout, o.left()))) // [E1]
+	permitErr := o.acquirePermit(ctx, requiredTime)
+	if permitErr == nil {
+		return o.Report(ctx, action.Call(ctx, min(action.Timeout, o.timeLeft()))) // [E1]
 	}
-	o.tell(core.EventCall, o.Task.Elapsed(), why)
-	step := o.withoutPermission(s, why)
-	if step.Move == rules.MoveHandOver && a.Doubt != "" {
-		step.Outcome.Reason = a.Doubt + ", and the timings of its kind allow no other call"
+	o.emit(core.EventCall, o.Task.Elapsed(), permitErr)
+	step := o.decideWithoutPermit(situation, permitErr)
+	if step.Move == rules.MoveHandOver && action.Doubt != "" {
+		step.Outcome.Reason = action.Doubt + ", and the timings of its kind allow no other call"
 	}
-	r, err := o.record(ctx, step)
-	r.Uncalled = whyUncalled(r, why)
+	r, err := o.reportStep(ctx, step)
+	r.Uncalled = explainSkippedCall(r, permitErr)
 	return r, err
 }
 
-// left returns the time until a call or a lookup must have ended.
-func (o *Owner) left() time.Duration {
+// timeLeft returns the time until a call or a lookup must have ended to stay within the lease.
+func (o *Owner) timeLeft() time.Duration {
 	return time.Duration(o.Task.Task.FinishWithin)*time.Millisecond - o.Task.Elapsed()
 }
 
-// GiveBack reports that this owner has made no call. It must make none afterwards.
+// GiveBack reports "not sent", which releases the task and this owner's call permit. The owner must not have called the
+// provider, and must not call it afterward.
 func (o *Owner) GiveBack(ctx context.Context, reason string) (Result, error) {
 	return o.Report(ctx, api.OutcomeOf(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason}))
 }
 
-// Report records an outcome. If the backend doesn't confirm it, the owner's rule decides whether to send it again.
+// Report saves an outcome. Unless the backend definitely rejects it, Report retries for as long as o.Repeat allows.
 func (o *Owner) Report(ctx context.Context, out api.Outcome) (Result, error) {
 	for {
 		watch := wait.Start()
-		op, err := o.Backend.ReportTask(ctx, o.Task.Operation.ID, api.TaskReport{Token: o.Task.Task.Token, Outcome: out})
-		o.tell(core.EventReport, watch.Elapsed(), err)
+		op, err := o.Backend.ReportTask(ctx, o.Task.Operation.ID,
+			api.TaskReport{Token: o.Task.Task.Token, Outcome: out})
+		o.emit(core.EventReport, watch.Elapsed(), err)
 		if err == nil {
 			if op.Status == api.NeedsReconciliation {
-				o.tell(core.EventWaiting, 0, api.StatusError(op.Operation))
+				o.emit(core.EventWaiting, 0, api.StatusError(op.Operation))
 			}
 			return Result{Operation: op, Outcome: out}, nil
 		}
@@ -151,7 +161,7 @@ func (o *Owner) Report(ctx context.Context, out api.Outcome) (Result, error) {
 	}
 }
 
-func (o *Owner) tell(event string, elapsed time.Duration, err error) {
+func (o *Owner) emit(event string, elapsed time.Duration, err error) {
 	if o.Tell != nil {
 		o.Tell(event, elapsed, err)
 	}

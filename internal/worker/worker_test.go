@@ -27,8 +27,8 @@ type fault struct {
 	lose  bool          // the response is lost
 }
 
-// line is the real session of a command, behind a connection with faults.
-type line struct {
+// faultyConn is the real session of a command, behind a connection with faults.
+type faultyConn struct {
 	*access.Session
 	store  *memstore.Store
 	fault  func(call string, number int) fault // number counts the calls of one name, from 1
@@ -41,17 +41,17 @@ var (
 	errNoRoute = &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonNotPawl}
 )
 
-func newLine(t *testing.T, tm timings.Timings, f func(string, int) fault) *line {
+func newFaultyConn(t *testing.T, tm timings.Timings, f func(string, int) fault) *faultyConn {
 	t.Helper()
 	store, err := memstore.New(&memstore.Options{Timings: tm})
 	if err != nil {
 		t.Fatal(err)
 	}
 	session := access.Direct(t.Context(), store, access.DirectOptions{User: "alice"})
-	return &line{Session: session, store: store, fault: f, counts: map[string]int{}}
+	return &faultyConn{Session: session, store: store, fault: f, counts: map[string]int{}}
 }
 
-func send[T any](l *line, call string, do func() (T, error)) (none T, _ error) {
+func send[T any](l *faultyConn, call string, do func() (T, error)) (none T, _ error) {
 	l.counts[call]++
 	f, lost := l.fault(call, l.counts[call]), driver.Errorf(driver.ErrUnavailable, "no response")
 	if f.err != nil {
@@ -68,43 +68,43 @@ func send[T any](l *line, call string, do func() (T, error)) (none T, _ error) {
 	return answer, err
 }
 
-func (l *line) AdmitTask(ctx context.Context, r api.TaskRequest) (api.Task, error) {
+func (l *faultyConn) AdmitTask(ctx context.Context, r api.TaskRequest) (api.Task, error) {
 	if l.older {
 		r.Attempt = ""
 	}
 	return send(l, "admit", func() (api.Task, error) { return l.Session.AdmitTask(ctx, r) })
 }
 
-func (l *line) ReclaimTask(ctx context.Context, r api.TaskRequest) (api.Task, error) {
+func (l *faultyConn) ReclaimTask(ctx context.Context, r api.TaskRequest) (api.Task, error) {
 	if l.older {
 		return api.Task{}, errTooOld
 	}
 	return send(l, "reclaim", func() (api.Task, error) { return l.Session.ReclaimTask(ctx, r) })
 }
 
-func (l *line) StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
+func (l *faultyConn) StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
 	return send(l, "ask", func() (api.Task, error) { return l.Session.StartTask(ctx, id, s) })
 }
 
-func (l *line) ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
+func (l *faultyConn) ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error) {
 	if l.older {
 		return api.Task{}, errTooOld
 	}
 	return send(l, "ask", func() (api.Task, error) { return l.Session.ConfirmTask(ctx, id, s) })
 }
 
-func (l *line) TaskStatus(ctx context.Context, id string, s api.TaskStart) (api.TaskStatus, error) {
+func (l *faultyConn) TaskStatus(ctx context.Context, id string, s api.TaskStart) (api.TaskStatus, error) {
 	if l.older {
 		return api.TaskStatus{}, errTooOld
 	}
 	return send(l, "status", func() (api.TaskStatus, error) { return l.Session.TaskStatus(ctx, id, s) })
 }
 
-func (l *line) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
+func (l *faultyConn) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
 	return send(l, "report", func() (api.Operation, error) { return l.Session.ReportTask(ctx, id, r) })
 }
 
-func (l *line) row(t *testing.T) driver.Operation {
+func (l *faultyConn) row(t *testing.T) driver.Operation {
 	t.Helper()
 	page, err := l.store.Operations(t.Context(), driver.Filter{})
 	if err != nil || len(page.Items) != 1 {
@@ -121,14 +121,17 @@ func order() api.Request {
 	}
 }
 
-// admit returns the owner of the order, which repeats each second what wasn't recorded.
-func (l *line) admit(t *testing.T) *worker.Owner {
+// admit returns the owner of the order, which retries failed requests every second.
+func (l *faultyConn) admit(t *testing.T) *worker.Owner {
 	t.Helper()
 	task, err := worker.Admit(t.Context(), l, order())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &worker.Owner{Backend: l, Task: task, Repeat: func(api.Outcome, error) bool { return wait.Sleep(t.Context(), time.Second) }}
+	return &worker.Owner{
+		Backend: l, Task: task,
+		Repeat: func(api.Outcome, error) bool { return wait.Sleep(t.Context(), time.Second) },
+	}
 }
 
 // once is a fault of the first call of one name.
@@ -143,7 +146,7 @@ func once(name string, f fault) func(string, int) fault {
 
 func always(f fault) func(string, int) fault { return func(string, int) fault { return f } }
 
-// outage loses the response to the first question for permission, and then as many requests as it lasts seconds.
+// outage loses the response to the first permit request, and then fails one request for each second that it lasts.
 func outage(seconds int) func(string, int) fault {
 	failed := 0
 	return func(call string, number int) fault {
@@ -155,8 +158,8 @@ func outage(seconds int) func(string, int) fault {
 	}
 }
 
-// TestRun: the action runs under the first ownership, or the row says that no call has left [G1, G3, O5].
-func TestRun(t *testing.T) {
+// Either the first owner runs the action, or the row shows that no call was sent [G1, G3, O5].
+func TestRun_CallsOnceOrReleasesThePermit(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault   func(string, int) fault
 		timings timings.Timings
@@ -177,26 +180,32 @@ func TestRun(t *testing.T) {
 		"an older server":                   {fault: always(fault{}), older: true, called: true},
 		"an older server's lost permission": {fault: once("ask", fault{lose: true}), older: true},
 		"a FirstCallWithin that was set": {
-			fault: always(fault{delay: 1100 * time.Millisecond}), timings: timings.Timings{FirstCallWithin: time.Second},
+			fault:   always(fault{delay: 1100 * time.Millisecond}),
+			timings: timings.Timings{FirstCallWithin: time.Second},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, calls := newLine(t, c.timings, c.fault), 0
+				l, calls := newFaultyConn(t, c.timings, c.fault), 0
 				l.older = c.older
-				r, err := l.admit(t).Run(t.Context(), worker.Action{Timeout: 10 * time.Second, Call: func(_ context.Context, limit time.Duration) api.Outcome {
-					calls++
-					if left := time.Until(l.row(t).LeaseUntil); limit != 10*time.Second || left < limit+7*time.Second {
-						t.Errorf("the call has %v, and its lease %v", limit, left)
-					}
-					return api.Outcome{Status: api.Succeeded}
-				}})
+				r, err := l.admit(t).Run(t.Context(), worker.Action{
+					Timeout: 10 * time.Second,
+					Call: func(_ context.Context, limit time.Duration) api.Outcome {
+						calls++
+						if left := time.Until(l.row(t).LeaseUntil); limit != 10*time.Second ||
+							left < limit+7*time.Second {
+							t.Errorf("the call has %v, and its lease %v", limit, left)
+						}
+						return api.Outcome{Status: api.Succeeded}
+					},
+				})
 				want := "0 calls, admitted, 0 permissions, 0 takeovers, uncalled true"
 				if c.called {
 					want = "1 calls, succeeded, 1 permissions, 0 takeovers, uncalled false"
 				}
 				row := l.row(t)
-				got := fmt.Sprintf("%d calls, %v, %d permissions, %d takeovers, uncalled %v", calls, row.Status, row.Standing, row.Takeovers, r.Uncalled != nil)
+				got := fmt.Sprintf("%d calls, %v, %d permissions, %d takeovers, uncalled %v",
+					calls, row.Status, row.Standing, row.Takeovers, r.Uncalled != nil)
 				if err != nil || got != want {
 					t.Errorf("got %s and the error %v, want %s", got, err, want)
 				}
@@ -205,8 +214,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestPermit: a permit that can't be used is released, so that no later run takes it for a call [O5].
-func TestPermit(t *testing.T) {
+// An unusable permit is released, so that no later run mistakes it for a call [O5].
+func TestPermit_ReleasesAnUnusablePermit(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault func(string, int) fault
 		need  time.Duration
@@ -222,7 +231,7 @@ func TestPermit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLine(t, timings.Timings{}, c.fault)
+				l := newFaultyConn(t, timings.Timings{}, c.fault)
 				err := l.admit(t).Permit(t.Context(), c.need)
 				if permits := l.row(t).Standing; driver.ClassOf(err) != c.want || (permits == 1) != (err == nil) {
 					t.Errorf("got the error %v with %d permits, want %q", err, permits, c.want)
@@ -246,7 +255,7 @@ func TestStart_ReleasesOnlyAPermitKnownToBeUnused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLine(t, timings.Timings{}, c.fault)
+				l := newFaultyConn(t, timings.Timings{}, c.fault)
 				l.older = c.older
 				err := l.admit(t).Start(t.Context())
 				if permits := l.row(t).Standing; !errors.Is(err, driver.ErrUnavailable) || permits != c.permits {
@@ -269,7 +278,7 @@ func TestStart_KeepsAUsedPermit(t *testing.T) {
 		"an expired token":      {err: rules.Refused(rules.ReasonUnauthorized, "the status is 401")},
 	} {
 		for _, older := range []bool{false, true} {
-			l := newLine(t, timings.Timings{}, always(fault{}))
+			l := newFaultyConn(t, timings.Timings{}, always(fault{}))
 			l.older = older
 			first := l.admit(t)
 			second := *first
@@ -290,7 +299,7 @@ func TestAdmit_SameAttemptAfterAReport(t *testing.T) {
 	for _, status := range []string{api.Unknown, api.NeedsReconciliation, api.NotSent, api.Failed, api.Succeeded} {
 		for _, start := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLine(t, timings.Timings{}, always(fault{}))
+				l := newFaultyConn(t, timings.Timings{}, always(fault{}))
 				attempt := worker.NewAttempt(order(), start)
 				var task api.Task
 				for range 2 {
@@ -309,7 +318,8 @@ func TestAdmit_SameAttemptAfterAReport(t *testing.T) {
 					reclaimed, reclaimErr := l.ReclaimTask(t.Context(), attempt)
 					refused := errors.Is(admitErr, driver.ErrRefused) && errors.Is(reclaimErr, driver.ErrRefused)
 					if !refused || admitted.Task.Token+reclaimed.Task.Token != "" {
-						t.Errorf("%v after %s, with start %v: got the errors %v and %v", delay, status, start, admitErr, reclaimErr)
+						t.Errorf("%v after %s, with start %v: got the errors %v and %v",
+							delay, status, start, admitErr, reclaimErr)
 					}
 				}
 			})
@@ -317,10 +327,10 @@ func TestAdmit_SameAttemptAfterAReport(t *testing.T) {
 	}
 }
 
-// A command that stops before it has a permission frees its task, so that the repeated one needn't wait for the lease.
-func TestPermit_Stopped(t *testing.T) {
+// A command that stops before it has a permit releases its task, so that a retry doesn't wait for the lease.
+func TestPermit_ReleasesTheTaskWhenRetriesStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, timings.Timings{}, always(fault{}))
+		l := newFaultyConn(t, timings.Timings{}, always(fault{}))
 		owner := l.admit(t)
 		owner.Repeat = nil
 		l.fault = func(call string, _ int) fault {
@@ -338,10 +348,10 @@ func TestPermit_Stopped(t *testing.T) {
 }
 
 // Of two identical requests whose responses are lost, only the one that was admitted gets a task [G3].
-func TestAdmit_Rivals(t *testing.T) {
+func TestAdmit_OnlyTheAdmittedAttemptGetsTheTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first := newLine(t, timings.Timings{}, once("admit", fault{lose: true, delay: time.Second}))
-		second := &line{Session: first.Session, fault: once("admit", fault{lose: true}), counts: map[string]int{}}
+		first := newFaultyConn(t, timings.Timings{}, once("admit", fault{lose: true, delay: time.Second}))
+		second := &faultyConn{Session: first.Session, fault: once("admit", fault{lose: true}), counts: map[string]int{}}
 		var won, lost error
 		var both sync.WaitGroup
 		both.Go(func() { _, won = worker.Admit(t.Context(), first, order()) })
@@ -357,8 +367,9 @@ func TestAdmit_Rivals(t *testing.T) {
 // An attempt that never arrived isn't admitted by the search for it.
 func TestAdmit_NeverArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, timings.Timings{}, once("admit", fault{fail: true}))
-		if _, err := worker.Admit(t.Context(), l, order()); !errors.Is(err, driver.ErrUnavailable) || l.counts["admit"] != 1 {
+		l := newFaultyConn(t, timings.Timings{}, once("admit", fault{fail: true}))
+		if _, err := worker.Admit(t.Context(), l, order()); !errors.Is(err, driver.ErrUnavailable) ||
+			l.counts["admit"] != 1 {
 			t.Errorf("got the error %v after %d admissions", err, l.counts["admit"])
 		}
 	})

@@ -1,0 +1,169 @@
+package worker
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file acquires and releases call permits. A permit is the store's record that a provider call may have been sent,
+// and is valid only for a short time. An owner releases an unused permit by reporting "not sent". Leaving it
+// outstanding can cause a needless escalation, but releasing a used permit could run the action twice.
+
+// Permit acquires a call permit for an external command, whose call starts now and can take up to callTimeout. This
+// process must have received the task itself, so that no call can have been made with it.
+//
+// After an error, the provider must not be called. An unusable permit is released, so that a retry gets the task again.
+func (o *Owner) Permit(ctx context.Context, callTimeout time.Duration) error {
+	return o.releasePermitOnError(ctx, o.acquirePermit(ctx, callTimeout))
+}
+
+// Start is Permit for a task that another process may have used already. It requests the permit only once.
+//
+// A "not sent" report names the owner, and releases whichever permit that owner has. So Start first reads whether there
+// is one already. If so, or if the server is too old to tell, it never releases a permit whose response it lost [C3].
+func (o *Owner) Start(ctx context.Context) error {
+	before, err := o.Backend.TaskStatus(ctx, o.Task.Operation.ID, api.TaskStart{Token: o.Task.Task.Token})
+	if err != nil && !rules.IsUnsupported(err) {
+		return err
+	}
+	knownUnused := err == nil && !before.HasPermit
+
+	err = o.requestPermit(ctx, o.Backend.StartTask)
+	if err == nil {
+		return o.releasePermitOnError(ctx, o.checkPermit(0))
+	}
+	o.Holds = knownUnused && rules.MayHaveWritten(err)
+	return o.releasePermitOnError(ctx, err)
+}
+
+// releasePermitOnError releases the owner's unused permit if cause isn't nil, and returns the error for the caller.
+func (o *Owner) releasePermitOnError(ctx context.Context, cause error) error {
+	if cause == nil {
+		return nil
+	}
+	r, err := o.reportStep(ctx, o.decideWithoutPermit(rules.Situation{}, cause))
+	if err != nil {
+		return err
+	}
+	return explainSkippedCall(r, cause)
+}
+
+// explainSkippedCall returns the error for a call that had no usable permit. If the task was released, a retry can get
+// it again, so ErrNotOwner becomes the retryable ErrUnavailable.
+func explainSkippedCall(r Result, cause error) error {
+	if r.Outcome.Status == api.NotSent && driver.ClassOf(cause) == driver.ErrNotOwner {
+		return driver.Errorf(driver.ErrUnavailable,
+			"the permission to start came too late; nothing ran; repeat the request in a few seconds")
+	}
+	return cause
+}
+
+// maxLatePermits is the number of permits that can arrive too late to use before acquirePermit gives up.
+const maxLatePermits = 3
+
+// acquirePermit returns nil if a call that takes up to callTimeout may start now [O5].
+//
+// If the permit arrives too late, or the response is lost, it retries with the idempotent ConfirmTask [G1]. It retries
+// the first lost response immediately, and later ones only while the lease lasts and o.Repeat allows it.
+func (o *Owner) acquirePermit(ctx context.Context, callTimeout time.Duration) error {
+	var lastErr error
+	if o.Task.Task.CallWithin > 0 { // the task came with a permit
+		o.Holds = true
+	} else {
+		lastErr = o.requestFirstPermit(ctx)
+	}
+	for late, lost := 0, 0; ; {
+		switch {
+		case lastErr == nil:
+			late++
+			lastErr = o.checkPermit(callTimeout)
+		case rules.IsTemporary(lastErr):
+			lost++
+		default:
+			return rules.KeepUncertain(lastErr) // [C2] the operation exists, and can still run
+		}
+		if !rules.IsTemporary(lastErr) || late == maxLatePermits {
+			return lastErr
+		}
+		if lost > 1 && (o.timeLeft() <= 0 || o.Repeat == nil || !o.Repeat(api.Outcome{}, lastErr)) {
+			return rules.KeepUncertain(lastErr)
+		}
+		err := o.requestPermit(ctx, o.Backend.ConfirmTask)
+		if rules.IsUnsupported(err) {
+			return lastErr
+		}
+		lastErr = err
+	}
+}
+
+// requestFirstPermit prefers ConfirmTask, because a delayed StartTask that arrived after a retry would add a second
+// permit.
+func (o *Owner) requestFirstPermit(ctx context.Context) error {
+	held := o.Holds
+	err := o.requestPermit(ctx, o.Backend.ConfirmTask)
+	if !rules.IsUnsupported(err) {
+		return err
+	}
+	o.Holds = held // an older server lacks ConfirmTask, so that request recorded no permit
+	return o.requestPermit(ctx, o.Backend.StartTask)
+}
+
+// A permitEndpoint is Backend.StartTask or Backend.ConfirmTask.
+type permitEndpoint func(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
+
+// requestPermit sends one permit request, and sets o.Holds unless the backend definitely rejected it. It sets o.Holds
+// even if the request was never sent, so that the owner releases its task and a retry doesn't wait for the lease.
+func (o *Owner) requestPermit(ctx context.Context, endpoint permitEndpoint) error {
+	permitted, err := endpoint(ctx, o.Task.Operation.ID, api.TaskStart{Token: o.Task.Task.Token})
+	o.Holds = o.Holds || !rules.IsVerdict(err)
+	if err == nil {
+		o.Task = permitted
+	}
+	return err
+}
+
+// checkPermit returns nil if the task's permit is still valid for a call that takes up to callTimeout. It returns
+// ErrMisconfigured if the lease is too short for such a call, and ErrUnavailable if the permit arrived too late.
+func (o *Owner) checkPermit(callTimeout time.Duration) error {
+	startWithin := time.Duration(o.Task.Task.CallWithin) * time.Millisecond
+	finishWithin := time.Duration(o.Task.Task.FinishWithin) * time.Millisecond
+	if finishWithin < callTimeout {
+		return driver.Errorf(driver.ErrMisconfigured,
+			"the action can take %v, by --timeout or its default, and the server gives the kind %s only %v; "+
+				"nothing ran; repeat the command with a shorter --timeout, "+
+				"or raise the kind's call_timeout on the server",
+			callTimeout, o.Task.Operation.Kind, finishWithin.Truncate(time.Second))
+	}
+	// The backend's deadline assumes its own timeout for this kind, so tighten it if this call can take longer. The
+	// lease's margin covers the minimum of one second.
+	startWithin = min(startWithin, max(finishWithin-callTimeout, time.Second))
+	if elapsed := o.Task.Elapsed(); elapsed > startWithin {
+		return driver.Errorf(driver.ErrUnavailable,
+			"permission to start took %v, and it must take at most %v; nothing ran; repeat the request, "+
+				"and if that happens often, raise CallWithin or FirstCallWithin of the store's timings",
+			elapsed.Round(time.Millisecond), startWithin)
+	}
+	return nil
+}
+
+// decideWithoutPermit returns the next step after a failure to get a permit. It adapts rules.WithoutPermission to a
+// backend's errors.
+func (o *Owner) decideWithoutPermit(situation rules.Situation, cause error) rules.Step {
+	// An older server sends no reason. While the lease lasts, it rejects only a second call, so assume that reason.
+	if driver.ReasonOf(cause) == string(driver.ErrNotOwner) && o.timeLeft() > 0 {
+		cause = &driver.Error{Class: driver.ErrNotOwner, Reason: rules.ReasonNoPromise}
+	}
+	situation.Holds = o.Holds
+	step := rules.WithoutPermission(situation, cause)
+	if step.Outcome.Type == rules.OutcomeFailed && !o.Holds { // the backend has already saved this failure
+		return rules.Step{Move: rules.MoveLeave}
+	}
+	if step.Move == rules.MoveReport && driver.ClassOf(cause) == driver.ErrMisconfigured {
+		step.Outcome.Reason = "the permission couldn't be used: " + cause.Error()
+	}
+	return step
+}
