@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// AdminLog implements driver.AdminLogger.
+// AdminLog returns one page of the audit log, newest first. It implements [driver.AdminLogger].
 func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page[driver.AdminEntry], error) {
 	start, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
@@ -22,7 +22,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	var found []driver.AdminEntry
 	for _, e := range s.adminLog {
 		follows := f.Cursor == "" || newestFirst(start, e.Position) < 0
-		if follows && selected(f.Kinds, e.Kind) && selected(f.TenantHashes, e.TenantHash) {
+		if follows && isSelected(f.Kinds, e.Kind) && isSelected(f.TenantHashes, e.TenantHash) {
 			found = append(found, e)
 		}
 	}
@@ -30,8 +30,9 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	return driver.PageOf(found, f.Limit, func(e driver.AdminEntry) driver.Position { return e.Position }), nil
 }
 
-// record adds an entry, under the lock of its change [L1].
-func (s *Store) record(e driver.AdminEntry, now time.Time) {
+// appendAuditEntry adds e to the audit log. The caller must hold s.mu for both the entry and the change that it
+// describes, so that they are atomic [L1].
+func (s *Store) appendAuditEntry(e driver.AdminEntry, now time.Time) {
 	e.At = now
 	s.adminLog = append(s.adminLog, e)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Guard implements driver.Approver.
+// Guard makes the given kinds require an approval request, in addition to those that already do. It implements
+// [driver.Approver].
 func (s *Store) Guard(ctx context.Context, kinds []string) error {
 	if _, err := s.lock(ctx, driver.ErrUnavailable); err != nil {
 		return err
@@ -19,7 +20,8 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 	return nil
 }
 
-// Release implements driver.Approver.
+// Release lets a kind run without an approval request again, and records the change in the audit log. It implements
+// [driver.Approver].
 func (s *Store) Release(ctx context.Context, kind string) error {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
@@ -27,13 +29,13 @@ func (s *Store) Release(ctx context.Context, kind string) error {
 	}
 	defer s.mu.Unlock()
 	if slices.Contains(s.guarded, kind) {
-		s.record(rules.ReleaseEntry(ctx, kind), now)
+		s.appendAuditEntry(rules.ReleaseEntry(ctx, kind), now)
 	}
 	s.guarded = slices.DeleteFunc(s.guarded, func(k string) bool { return k == kind })
 	return nil
 }
 
-// Guarded implements driver.Approver.
+// Guarded returns the kinds that require an approval request, sorted. It implements [driver.Approver].
 func (s *Store) Guarded(ctx context.Context) ([]string, error) {
 	if _, err := s.lock(ctx, driver.ErrUnavailable); err != nil {
 		return nil, err
@@ -42,52 +44,65 @@ func (s *Store) Guarded(ctx context.Context) ([]string, error) {
 	return slices.Clone(s.guarded), nil
 }
 
-// Consider implements driver.Approver. decide must not call the store.
-func (s *Store) Consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+// Consider atomically updates an approval request: it passes the records under id to decide, writes the returned step,
+// and returns the resulting records. It implements [driver.Approver].
+//
+// It writes nothing if decide fails, or if the step has no request, is for another store, or would exceed MaxWaiting.
+// decide runs under the store's lock, and must not call the store.
+func (s *Store) Consider(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return driver.Known{}, err
 	}
 	defer s.mu.Unlock()
-	k := s.known(id, now)
+	k := s.snapshot(id, now)
 	step, err := decide(k)
-	if err != nil || step.Request == nil || step.StoreID != s.identity.StoreID || s.tooMany(step, now) {
+	if err != nil || step.Request == nil || step.StoreID != s.identity.StoreID || s.exceedsPendingLimit(step, now) {
 		return k, err
 	}
 	k = k.After(step)
-	r := s.at(id)
+	r := s.ensureRow(id)
 	r.request, r.grant = cloneRequest(k.Request), nil
 	if k.Grant != nil {
 		r.grant = new(*k.Grant)
 	}
 	if step.Revocation != nil {
-		r.operation = clone(*k.Operation)
+		r.operation = cloneOperation(*k.Operation)
 	}
-	s.file(id)
+	s.updateIndex(id)
 	return k, nil
 }
 
-func (s *Store) tooMany(step driver.Step, now time.Time) bool {
-	return step.MaxWaiting > 0 && step.MaxWaiting <= len(s.requests(now, driver.StageWaiting, func(q *driver.Request) bool {
-		return q.ID != step.Request.ID && q.For.SameIdentity(step.Request.For) && rules.SameRule(q, step.Request)
-	}))
+// exceedsPendingLimit reports whether the requester already has MaxWaiting other pending requests of the same kind and
+// under the same rule.
+func (s *Store) exceedsPendingLimit(step driver.Step, now time.Time) bool {
+	return step.MaxWaiting > 0 &&
+		step.MaxWaiting <= len(s.findRequests(now, driver.StageWaiting, func(q *driver.Request) bool {
+			return q.ID != step.Request.ID && q.For.SameIdentity(step.Request.For) && rules.SameRule(q, step.Request)
+		}))
 }
 
-// requests returns copies of the requests at a stage that match. The stage zero selects all.
-func (s *Store) requests(now time.Time, stage driver.Stage, match func(*driver.Request) bool) (found []driver.Known) {
-	for id, r := range s.asked {
+// findRequests returns snapshots of the matching approval requests at a stage. A zero stage selects all stages.
+func (s *Store) findRequests(
+	now time.Time, stage driver.Stage, match func(*driver.Request) bool,
+) (found []driver.Known) {
+	for id, r := range s.withRequest {
 		if r.request == nil {
 			continue
 		}
-		at, _ := driver.Known{Operation: r.operation, Grant: r.grant, Request: r.request, Now: now, Epoch: s.epoch}.Stage()
-		if (stage == 0 || at == stage) && match(r.request) {
-			found = append(found, s.known(id, now))
+		current, _ := driver.Known{
+			Operation: r.operation, Grant: r.grant, Request: r.request, Now: now, Epoch: s.epoch,
+		}.Stage()
+		if (stage == 0 || current == stage) && match(r.request) {
+			found = append(found, s.snapshot(id, now))
 		}
 	}
 	return found
 }
 
-// Requests implements driver.Approver.
+// Requests returns one page of approval requests, most recently submitted first. It implements [driver.Approver].
 func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (none driver.Page[driver.Known], _ error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if err != nil {
@@ -98,37 +113,42 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (none driv
 		return none, err
 	}
 	defer s.mu.Unlock()
-	place := func(k driver.Known) driver.Position { return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID} }
-	rows := s.requests(now, f.Stage, func(q *driver.Request) bool {
-		return selected(f.Kinds, q.Intent.Kind) && selected(f.Tenants, q.For.Tenant) && selected(f.Principals, q.For.Principal) &&
-			(f.Cursor == "" || newestFirst(after, place(driver.Known{Request: q})) < 0)
+	position := func(k driver.Known) driver.Position {
+		return driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
+	}
+	rows := s.findRequests(now, f.Stage, func(q *driver.Request) bool {
+		return isSelected(f.Kinds, q.Intent.Kind) && isSelected(f.Tenants, q.For.Tenant) &&
+			isSelected(f.Principals, q.For.Principal) &&
+			(f.Cursor == "" || newestFirst(after, position(driver.Known{Request: q})) < 0)
 	})
-	slices.SortFunc(rows, func(a, b driver.Known) int { return newestFirst(place(a), place(b)) })
-	return driver.PageOf(rows, f.Limit, place), nil
+	slices.SortFunc(rows, func(a, b driver.Known) int { return newestFirst(position(a), position(b)) })
+	return driver.PageOf(rows, f.Limit, position), nil
 }
 
-// RequestNotices implements driver.Approver.
+// RequestNotices returns up to limit approval requests whose notification is due, earliest first. If failed is true, it
+// instead returns those whose last delivery failed. It implements [driver.Approver].
 func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	rows := s.requests(now, 0, func(q *driver.Request) bool {
+	rows := s.findRequests(now, 0, func(q *driver.Request) bool {
 		return !q.NoticeAt.IsZero() && (failed && q.Problem != "" || !failed && !now.Before(q.NoticeAt))
 	})
 	slices.SortFunc(rows, func(a, b driver.Known) int { return a.Request.NoticeAt.Compare(b.Request.NoticeAt) })
 	return rows[:min(limit, len(rows))], nil
 }
 
-// CountWaiting implements driver.Approver.
+// CountWaiting returns the number of pending approval requests, and the age of the oldest. It implements
+// [driver.Approver].
 func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, err error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer s.mu.Unlock()
-	for _, k := range s.requests(now, driver.StageWaiting, func(*driver.Request) bool { return true }) {
+	for _, k := range s.findRequests(now, driver.StageWaiting, func(*driver.Request) bool { return true }) {
 		n, oldest = n+1, max(oldest, now.Sub(k.Request.AskedAt))
 	}
 	return n, oldest, nil

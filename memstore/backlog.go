@@ -10,14 +10,15 @@ import (
 
 var _ driver.BacklogCounter = (*Store)(nil)
 
-// CountBacklog implements driver.BacklogCounter.
+// CountBacklog counts the approval requests that are about to expire, those that expired within the last period, and
+// the notifications whose delivery is failing. It implements [driver.BacklogCounter].
 func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b driver.Backlog, err error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return b, err
 	}
 	defer s.mu.Unlock()
-	b.Expiring = len(s.requests(now, driver.StageWaiting, func(q *driver.Request) bool {
+	b.Expiring = len(s.findRequests(now, driver.StageWaiting, func(q *driver.Request) bool {
 		return !now.Before(rules.ExpiringFrom(q))
 	}))
 	abandoned := now.Add(-rules.AbandonedAfter)

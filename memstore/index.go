@@ -8,15 +8,16 @@ import (
 
 type rows = map[driver.OperationID]*row
 
-// index keeps recovery and purge from reading all rows, while all callers wait for the lock.
+// An index lets background work, such as recovery and purging, avoid scanning all rows. A scan holds the store's only
+// lock, and so blocks every other call.
 type index struct {
-	open      rows      // those with an open operation
-	asked     rows      // those that have or had a request
-	nextPurge time.Time // no row is due earlier; zero if none will be
+	open        rows      // rows whose operation has the status Admitted or Unknown
+	withRequest rows      // rows that have or had an approval request
+	nextPurge   time.Time // no row can be purged before this time; zero if none is scheduled
 }
 
-// file updates the index after a write to a row.
-func (s *Store) file(id driver.OperationID) {
+// updateIndex indexes a row after a write. The caller must hold s.mu.
+func (s *Store) updateIndex(id driver.OperationID) {
 	r := s.rows[id]
 	if r.operation != nil && r.operation.Status.Open() {
 		s.open[id] = r
@@ -24,7 +25,7 @@ func (s *Store) file(id driver.OperationID) {
 		delete(s.open, id)
 	}
 	if r.request != nil {
-		s.asked[id] = r
+		s.withRequest[id] = r
 	}
 	s.schedulePurge(r)
 }

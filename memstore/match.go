@@ -8,7 +8,11 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Match implements driver.Matcher.
+// Match finds the approval requests or operations that have one of p's intents, for duplicate warnings. It implements
+// [driver.Matcher].
+//
+// It searches the p.Limit newest rows of p's period. If it reaches that limit, end is the time of the oldest row
+// searched. A search of unsettled operations ignores the period and the limit.
 func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Match, end time.Time, _ error) {
 	if err := p.Validate(); err != nil {
 		return nil, end, err
@@ -19,7 +23,7 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 	defer s.mu.Unlock()
 	var read []time.Time
 	for _, r := range s.rows {
-		if !r.isOf(p.Of) {
+		if !r.belongsTo(p.Of) {
 			continue
 		}
 		m, fits := p.Match(driver.Known{Operation: r.operation, Request: r.request})
@@ -36,12 +40,13 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 	if len(read) < p.Limit {
 		return found, end, nil
 	}
+	// The map is unordered, so the limit can be applied only after the scan.
 	slices.SortFunc(read, time.Time.Compare)
 	end = read[len(read)-p.Limit]
 	return slices.DeleteFunc(found, func(m driver.Match) bool { return m.At.Before(end) }), end, nil
 }
 
-func (r *row) isOf(of driver.Rows) bool {
+func (r *row) belongsTo(of driver.Rows) bool {
 	if of == driver.AllRequests {
 		return r.request != nil
 	}

@@ -47,7 +47,7 @@ func TestCase_CC12_ClockStepsBack(t *testing.T) {
 	}
 }
 
-func TestNew(t *testing.T) {
+func TestNew_CreatesAnIdentityAndValidatesTimings(t *testing.T) {
 	a, err := memstore.New(nil)
 	if err != nil {
 		t.Fatal(err)

@@ -8,8 +8,12 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// TakeNotices implements driver.Notifier.
-func (s *Store) TakeNotices(ctx context.Context, events []string, limit int, lease time.Duration) ([]driver.Notice, error) {
+// TakeNotices creates the missing notifications for the given events, and claims up to limit that are due. A claimed
+// notification becomes due again after lease, unless [Store.AnswerNotice] records a result first. It implements
+// [driver.Notifier].
+func (s *Store) TakeNotices(
+	ctx context.Context, events []string, limit int, lease time.Duration,
+) ([]driver.Notice, error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return nil, err
@@ -20,7 +24,7 @@ func (s *Store) TakeNotices(ctx context.Context, events []string, limit int, lea
 	}
 	for _, r := range s.rows {
 		for _, event := range events {
-			if r.operation != nil && r.notices[event] == nil && s.happened(event, r.operation) {
+			if r.operation != nil && r.notices[event] == nil && s.hasEvent(event, r.operation) {
 				if r.notices == nil {
 					r.notices = map[string]*driver.Notice{}
 				}
@@ -28,7 +32,9 @@ func (s *Store) TakeNotices(ctx context.Context, events []string, limit int, lea
 			}
 		}
 	}
-	taken := s.notices(limit, func(n *driver.Notice) bool { return slices.Contains(events, n.Event) && !now.Before(n.DueAt) })
+	taken := s.findUndelivered(limit, func(n *driver.Notice) bool {
+		return slices.Contains(events, n.Event) && !now.Before(n.DueAt)
+	})
 	for i := range taken {
 		taken[i].Attempts, taken[i].DueAt = taken[i].Attempts+1, now.Add(lease)
 		*s.rows[taken[i].Operation.ID].notices[taken[i].Event] = taken[i]
@@ -36,8 +42,8 @@ func (s *Store) TakeNotices(ctx context.Context, events []string, limit int, lea
 	return taken, nil
 }
 
-// happened reports whether an operation has a notice of an event.
-func (s *Store) happened(event string, o *driver.Operation) bool {
+// hasEvent reports whether o's current state calls for a notification of event.
+func (s *Store) hasEvent(event string, o *driver.Operation) bool {
 	switch event {
 	case driver.EventWaiting:
 		return !o.Status.Open() && !o.Status.Settled()
@@ -47,13 +53,14 @@ func (s *Store) happened(event string, o *driver.Operation) bool {
 	return o.Status.Settled() && !o.SettledAt.Before(s.noticesSince)
 }
 
-// notices returns copies of notices that weren't accepted and that match, the next due first.
-func (s *Store) notices(limit int, match func(*driver.Notice) bool) (found []driver.Notice) {
+// findUndelivered returns copies of up to limit matching notifications that the receiver hasn't accepted, earliest due
+// first. Each has its operation's current state.
+func (s *Store) findUndelivered(limit int, match func(*driver.Notice) bool) (found []driver.Notice) {
 	for _, r := range s.rows {
 		for _, n := range r.notices {
 			if !n.DueAt.IsZero() && match(n) {
 				found = append(found, *n)
-				found[len(found)-1].Operation = *clone(*r.operation)
+				found[len(found)-1].Operation = *cloneOperation(*r.operation)
 			}
 		}
 	}
@@ -61,8 +68,10 @@ func (s *Store) notices(limit int, match func(*driver.Notice) bool) (found []dri
 	return found[:min(limit, len(found))]
 }
 
-// AnswerNotice implements driver.Notifier.
-func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem string, pause time.Duration) error {
+// AnswerNotice records the result of a delivery attempt. An empty problem means that the notification was delivered.
+// Otherwise, it is due again after delay. The result is ignored if the notification has been claimed again since. It
+// implements [driver.Notifier].
+func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem string, delay time.Duration) error {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return err
@@ -72,23 +81,24 @@ func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem strin
 	if r == nil || r.notices[n.Event] == nil || r.notices[n.Event].Attempts != n.Attempts {
 		return nil
 	}
-	r.notices[n.Event].Problem, r.notices[n.Event].DueAt = problem, now.Add(pause)
+	r.notices[n.Event].Problem, r.notices[n.Event].DueAt = problem, now.Add(delay)
 	if problem == "" {
 		r.notices[n.Event].DueAt = time.Time{}
 	}
 	return nil
 }
 
-// Notices implements driver.Notifier.
+// Notices returns up to limit undelivered notifications, earliest due first. It implements [driver.Notifier].
 func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error) {
 	if _, err := s.lock(ctx, driver.ErrUnavailable); err != nil {
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	return s.notices(limit, func(*driver.Notice) bool { return true }), nil
+	return s.findUndelivered(limit, func(*driver.Notice) bool { return true }), nil
 }
 
-// RetryNotices implements driver.Notifier.
+// RetryNotices makes all undelivered notifications due now, and returns how many it rescheduled. It implements
+// [driver.Notifier].
 func (s *Store) RetryNotices(ctx context.Context) (n int, err error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
@@ -108,17 +118,18 @@ func (s *Store) RetryNotices(ctx context.Context) (n int, err error) {
 
 var _ driver.Pacer = (*Store)(nil)
 
-// ChangePace implements driver.Pacer. decide must not call the store.
+// ChangePace atomically replaces the rate limiter state of a notification receiver with the result of decide. It
+// implements [driver.Pacer]. decide runs under the store's lock, and must not call the store.
 func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(string, time.Time) string) error {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return err
 	}
 	defer s.mu.Unlock()
-	if s.paces == nil {
-		s.paces = map[string]string{}
+	if s.rateLimits == nil {
+		s.rateLimits = map[string]string{}
 	}
-	next := decide(s.paces[receiver], now)
-	s.paces[receiver] = next
+	next := decide(s.rateLimits[receiver], now)
+	s.rateLimits[receiver] = next
 	return nil
 }

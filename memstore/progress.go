@@ -8,8 +8,11 @@ import (
 
 var _ driver.Watcher = (*Store)(nil)
 
-// Progress implements driver.Watcher.
-func (s *Store) Progress(ctx context.Context, ids []driver.OperationID) (map[driver.OperationID]driver.Progress, error) {
+// Progress returns a summary of the state under each ID, for callers that poll for a decision or an outcome. It omits
+// unknown IDs. It implements [driver.Watcher].
+func (s *Store) Progress(
+	ctx context.Context, ids []driver.OperationID,
+) (map[driver.OperationID]driver.Progress, error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Scan implements driver.Scanner. A store in memory has no index, so it reads all rows.
+// Scan returns summaries of up to scan.Limit matching operations or grants, newest first. It has no index to use, so
+// every call reads all rows. It implements [driver.Scanner].
 func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief, err error) {
 	start, err := scan.Start()
 	if err != nil {
@@ -19,7 +20,8 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 	defer s.mu.Unlock()
 	for _, r := range s.rows {
 		b, ok := r.brief(scan.Of)
-		if ok && selected(scan.Tenants, b.Caller.Tenant) && selected(scan.Kinds, b.Intent.Kind) && selected(scan.Issuers, b.Issuer) &&
+		if ok && isSelected(scan.Tenants, b.Caller.Tenant) && isSelected(scan.Kinds, b.Intent.Kind) &&
+			isSelected(scan.Issuers, b.Issuer) &&
 			(scan.Cursor == "" || newestFirst(start, b.Position) < 0) {
 			rows = append(rows, b)
 		}
@@ -28,6 +30,7 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 	return rows[:min(len(rows), scan.Limit)], nil
 }
 
+// brief returns a summary of the row's grant or operation, and whether the row belongs to the given set.
 func (r *row) brief(of driver.Rows) (b driver.Brief, ok bool) {
 	switch {
 	case of == driver.AllGrants && r.grant != nil:
@@ -38,5 +41,7 @@ func (r *row) brief(of driver.Rows) (b driver.Brief, ok bool) {
 		return b, false
 	}
 	b = r.operation.Brief()
-	return b, of == driver.AllOperations || of == driver.UnsettledOperations && !b.Status.Settled() || of == driver.MarkedOperations && b.Marks != 0
+	return b, of == driver.AllOperations ||
+		of == driver.UnsettledOperations && !b.Status.Settled() ||
+		of == driver.MarkedOperations && b.Marks != 0
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-func TestSuite(t *testing.T) {
+func TestStoreConformance(t *testing.T) {
 	storetest.Run(t, func(t *testing.T, tm timings.Timings) storetest.Data {
 		clock := &storetest.Clock{}
 		s, err := memstore.New(&memstore.Options{Timings: tm, Now: clock.Now})

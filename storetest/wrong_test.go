@@ -11,48 +11,49 @@ import (
 	"testing"
 )
 
-// wrong is a store with one mistake: package memstore with a copy of the terms of admission and of the rules for counts,
-// and with one piece of that source replaced.
+// A wrong describes a store with one planted bug. The store is a copy of package memstore and of the rules for
+// admission, quotas, and key retention, in which old is replaced by new. old must occur exactly once in that source.
 type wrong struct {
 	name     string
 	old, new string
-	caught   string // by the check with this name, or the start of its name
+	caught   string // name, or prefix of the name, of the check that must fail
 }
 
-// pause lets other callers in, where a right store holds its lock.
+// pause briefly releases the lock where a correct store holds it, which creates a race.
 const (
 	pause       = "s.pause(); "
-	pauseSource = `package memstore; import "time"; func (s *Store) pause() { s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock() }`
+	pauseSource = `package memstore; import "time"; ` +
+		`func (s *Store) pause() { s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock() }`
 )
 
 var wrongStores = []wrong{
 	{"a map for each handle", "return s }, //", "s, _ = memstore.New(&memstore.Options{Now: clock.Now}); return s }, //", "admission writes"},
 	{"reads, then writes", "o := n.At(", pause + "o := n.At(", "C-A1"},
 	{"ignores the fence that it is given", "o := n.At(", "n.Fence = 0; o := n.At(", "admission writes the fence"},
-	{"permits the fence 1", "s.at(n.ID).operation = clone(o)", "o.Permitted = min(1, o.Permitted); s.at(n.ID).operation = clone(o)", "admission writes the fence"},
-	{"a repeated admission replaces the row", "if k.Operation != nil { // one row", "if false { // one row", "C-A5"},
-	{"admits for another store ID", "if n.StoreID != store.StoreID", "if false", "C-F17"},
+	{"permits the fence 1", "s.ensureRow(n.ID).operation = cloneOperation(o)", "o.Permitted = min(1, o.Permitted); s.ensureRow(n.ID).operation = cloneOperation(o)", "admission writes the fence"},
+	{"a repeated admission replaces the row", "if known.Operation != nil { // already used", "if false { // already used", "C-A5"},
+	{"admits for another store ID", "if op.StoreID != store.StoreID", "if false", "C-F17"},
 	{"issues for another store ID", "i.StoreID != s.identity.StoreID ||", "", "C-F17"},
 	{"revokes for another store ID", "r.StoreID != s.identity.StoreID ||", "", "C-F17"},
-	{"shares memory with the caller", "s.at(n.ID).operation = clone(o)", "s.at(n.ID).operation = &o", "C-B13"},
+	{"shares memory with the caller", "s.ensureRow(n.ID).operation = cloneOperation(o)", "s.ensureRow(n.ID).operation = &o", "C-B13"},
 
-	{"stored grant: any grant", "|| g.Use != n.Use", "", "C-B4"},
-	{"stored grant: names are joined", "g.Use != n.Use", "g.Use.Issuer+g.Use.Namespace+g.Use.Name != n.Use.Issuer+n.Use.Namespace+n.Use.Name", "C-B4"},
-	{"stored grant: any intent", "g.Intent != n.Intent", "false", "C-B4"},
-	{"stored grant: any identity", "!g.For.SameIdentity(n.Caller)", "false", "C-B4"},
-	{"stored grant: any epoch", "g.Epoch != k.Epoch.Number", "false", "C-A23"},
-	{"stored grant: no deadline", "tooLate(g.ExpiresAt, limits.AdmissionLeeway, k.Now)", "false", "C-B8"},
+	{"stored grant: any grant", "|| grant.Use != op.Use", "", "C-B4"},
+	{"stored grant: names are joined", "grant.Use != op.Use", "grant.Use.Issuer+grant.Use.Namespace+grant.Use.Name != op.Use.Issuer+op.Use.Namespace+op.Use.Name", "C-B4"},
+	{"stored grant: any intent", "grant.Intent != op.Intent", "false", "C-B4"},
+	{"stored grant: any identity", "!grant.For.SameIdentity(op.Caller)", "false", "C-B4"},
+	{"stored grant: any epoch", "grant.Epoch != known.Epoch.Number", "false", "C-A23"},
+	{"stored grant: no deadline", "isPastDeadline(grant.ExpiresAt, limits.AdmissionLeeway, known.Now)", "false", "C-B8"},
 	{"stored grant: the deadline is included", "!now.Before(expiry.Add(leeway))", "now.After(expiry.Add(leeway))", "C-B8"},
-	{"stored grant: no leeway", "tooLate(g.ExpiresAt, limits.AdmissionLeeway,", "tooLate(g.ExpiresAt, 0,", "C-B8"},
-	{"stored grant: the deadline on the process's clock", "g.ExpiresAt, limits.AdmissionLeeway, k.Now", "g.ExpiresAt, limits.AdmissionLeeway, time.Now()", "C-B8"},
-	{"signed grant: any epoch", "n.IssuedAt.Before(k.Epoch.Since)", "false", "signed grants"},
-	{"signed grant: issued at any time", "n.IssuedAt.After(k.Now.Add(limits.IssueSkew))", "false", "signed grants"},
-	{"signed grant: any lifetime", "n.ExpiresAt.Sub(n.IssuedAt) > longestLifetime(limits, n.IssuedAt)", "false", "signed grants"},
-	{"signed grant: no deadline", "tooLate(n.ExpiresAt, limits.AdmissionLeeway, k.Now)", "false", "signed grants"},
-	{"a grant counts as a key", "driver.TermsNone && n.Use.IsKey()", "driver.TermsNone", "keys admit"},
+	{"stored grant: no leeway", "isPastDeadline(grant.ExpiresAt, limits.AdmissionLeeway,", "isPastDeadline(grant.ExpiresAt, 0,", "C-B8"},
+	{"stored grant: the deadline on the process's clock", "grant.ExpiresAt, limits.AdmissionLeeway, known.Now", "grant.ExpiresAt, limits.AdmissionLeeway, time.Now()", "C-B8"},
+	{"signed grant: any epoch", "op.IssuedAt.Before(known.Epoch.Since)", "false", "signed grants"},
+	{"signed grant: issued at any time", "op.IssuedAt.After(known.Now.Add(limits.IssueSkew))", "false", "signed grants"},
+	{"signed grant: any lifetime", "op.ExpiresAt.Sub(op.IssuedAt) > maxLifetimeAt(limits, op.IssuedAt)", "false", "signed grants"},
+	{"signed grant: no deadline", "isPastDeadline(op.ExpiresAt, limits.AdmissionLeeway, known.Now)", "false", "signed grants"},
+	{"a grant counts as a key", "driver.TermsNone && op.Use.IsKey()", "driver.TermsNone", "keys admit"},
 
-	{"revokes a used grant", "|| s.operation(r.ID) != nil", "", "C-C2"},
-	{"reads, then revokes", "s.at(r.ID).operation =", pause + "s.at(r.ID).operation =", "C-C1"},
+	{"revokes a used grant", "|| s.copyOperation(r.ID) != nil", "", "C-C2"},
+	{"reads, then revokes", "s.ensureRow(r.ID).operation =", pause + "s.ensureRow(r.ID).operation =", "C-C1"},
 	{"each approval is a new grant", "old != nil {", "false {", "C-A25"},
 	{"issues a grant for a used one", "|| known.Operation != nil", "", "a grant isn't issued"},
 	{"renews for another grant", "old.Use != g.Use ||", "", "an equal approval"},
@@ -64,7 +65,7 @@ var wrongStores = []wrong{
 	{"a new epoch keeps the leases", "o.LeaseUntil = now\n\t\t\t}", "}", "C-F9"},
 
 	{"a change is lost beside an error", "if c.Write {\n\t\tr :=", "if c.Write && err == nil {\n\t\tr :=", "a change writes"},
-	{"a change reads without a lock", "_, err = s.decide(", pause + "_, err = s.decide(", "C-E4"},
+	{"a change reads without a lock", "_, err = s.applyDecision(", pause + "_, err = s.applyDecision(", "C-E4"},
 	{"the time is from before the lock", "(time.Time, error) {\n", "(now time.Time, err error) {\n\tearly := s.clock()\n\tdefer func() { now = early }()\n", "C-D16"},
 	{"takes over under a lease", "!now.Before(o.RecoverAt) &&", " true &&", "C-D2"},
 	{"takes over what is settled", " && r.operation.Status.Open() {", " {", "C-D2"},
@@ -80,38 +81,38 @@ var wrongStores = []wrong{
 	{"short report: keeps the permission", "o.Permitted, o.RecoverAt = 0,", "o.RecoverAt =", "the short report writes"},
 
 	{"purges from the admission", "o.SettledAt.Add(t.RetainOperations)", "o.CreatedAt.Add(t.RetainOperations)", "C-C9"},
-	{"purges before the grant can't be admitted", "used.After(kept)", "false", "C-C5"},
+	{"purges before the grant can't be admitted", "unusableAt.After(retainedUntil)", "false", "C-C5"},
 	{"purges at the end of the margin", "+ time.Microsecond", "", "C-C5"},
 	{"purges what is unsettled", "!o.Status.Settled():\n\t\treturn time.Time{}", "false:\n\t\treturn time.Time{}", "C-C10"},
 	{"purges a grant at its expiry", "r.grant.ExpiresAt.Add(t.RetainOperations)", "r.grant.ExpiresAt", "an unused grant"},
-	{"retention: an erased grant counts as a key", " && o.GrantExpiry.IsZero()", "", "a kind's retention is only"},
-	{"retention: forgets a suspected duplicate", " || o.Marks != 0 {\n\t\treturn time", " {\n\t\treturn time", "a kind's retention is only"},
-	{"retention: ignores the call window", "called.After(o.SettledAt.Add(retention))", "false", "a key is kept for its call"},
+	{"retention: an erased grant counts as a key", " && op.GrantExpiry.IsZero()", "", "a kind's retention is only"},
+	{"retention: forgets a suspected duplicate", " || op.Marks != 0 {\n\t\treturn time", " {\n\t\treturn time", "a kind's retention is only"},
+	{"retention: ignores the call window", "callsEnd.After(op.SettledAt.Add(retention))", "false", "a key is kept for its call"},
 	{"erases what is unsettled", "!o.Status.Settled():\n\t\treturn driver", "false:\n\t\treturn driver", "an unsettled operation can't"},
 	{"an open operation's age counts from its next recovery", "facts.OldestOpen, now.Sub(o.CreatedAt)", "facts.OldestOpen, now.Sub(o.RecoverAt)", "the age of the oldest open"},
 	{"erases twice", "case o.Erased != nil:", "case false:", "an erased operation"},
 	{"leaves reasons in the log", `r.entries[i].Reason = ""`, "_ = i", "an erased operation"},
-	{"reads a grant and its operation at two times", "return s.known(id, now), nil", "k := s.known(id, now); " + pause + "k.Grant = s.known(id, now).Grant; return k, nil", "a snapshot"},
-	{"a page begins with the last row of the one before", "newestFirst(after, placeOf(*o)) < 0", "newestFirst(after, placeOf(*o)) <= 0", "operations are listed"},
+	{"reads a grant and its operation at two times", "return s.snapshot(id, now), nil", "k := s.snapshot(id, now); " + pause + "k.Grant = s.snapshot(id, now).Grant; return k, nil", "a snapshot"},
+	{"a page begins with the last row of the one before", "newestFirst(after, positionOf(*o)) < 0", "newestFirst(after, positionOf(*o)) <= 0", "operations are listed"},
 
 	{"notices: a search forgets what happened before it", "s.noticesSince.IsZero() && slices", "slices", "no settled operation"},
 	{"notices: only what fits is written, and the rest is forgotten", "found[:min(limit, len(found))]", "func() []driver.Notice { for _, n := range found[min(limit, len(found)):] { s.rows[n.Operation.ID].notices[n.Event].DueAt = time.Time{} }; return found[:min(limit, len(found))] }()", "no settled operation"},
 	{"notices: earlier settlements have one", "now.Add(-time.Minute)", "time.Unix(0, 0)", "an earlier settlement"},
 	{"notices: lost with the sender that took it", "taken[i].DueAt = taken[i].Attempts+1, now.Add(lease)", "taken[i].DueAt = taken[i].Attempts+1, time.Time{}", "a notice without an answer"},
 	{"notices: a late answer counts", "|| r.notices[n.Event].Attempts != n.Attempts", "", "an answer counts only"},
-	{"pace: reads, then writes", "s.paces[receiver] = next", pause + "s.paces[receiver] = next", "many senders change"}, // [Q14]
-	{"pace: all receivers have one", "next := decide(s.paces[receiver], now)", "receiver = \"\"; next := decide(s.paces[receiver], now)", "each receiver has"},
-	{"pace: the process's clock", "decide(s.paces[receiver], now)", "decide(s.paces[receiver], time.Now().Add(time.Since(now)))", "each receiver has"},
+	{"pace: reads, then writes", "s.rateLimits[receiver] = next", pause + "s.rateLimits[receiver] = next", "many senders change"}, // [Q14]
+	{"pace: all receivers have one", "next := decide(s.rateLimits[receiver], now)", "receiver = \"\"; next := decide(s.rateLimits[receiver], now)", "each receiver has"},
+	{"pace: the process's clock", "decide(s.rateLimits[receiver], now)", "decide(s.rateLimits[receiver], time.Now().Add(time.Since(now)))", "each receiver has"},
 	{"backlog: a started request expires", "r.request != nil && r.operation == nil", "r.request != nil", "the backlog has"},
 	{"progress: an operation is overlooked", "k := driver.Known{Operation: r.operation, Request: r.request,", "k := driver.Known{Request: r.request,", "the progress of"},
 	{"progress: a request never expires", "Grant: r.grant, Now: now, Epoch: s.epoch}\n\t\t\tfound[id]", "Grant: r.grant, Now: now.AddDate(-1, 0, 0), Epoch: s.epoch}\n\t\t\tfound[id]", "the progress of requests"},
 	{"notices: two senders take the same", "for i := range taken {", pause + "for i := range taken {", "many senders"},
 
-	{"approvals: a key passes the guard", "&& guarded &&", "&& guarded && n.Terms != driver.TermsNone &&", "a guarded kind"},
-	{"approvals: a signed grant passes the guard", "&& guarded &&", "&& guarded && n.Terms != driver.TermsSigned &&", "a guarded kind"},
-	{"approvals: any grant passes the guard", "return k.Request != nil &&", "return k.Request == nil ||", "a guarded kind"},
-	{"approvals: a request counts as approved", "&& k.Request.ApprovedAt.Equal(k.Grant.IssuedAt)", "", "a guarded kind"},
-	{"approvals: issues a guarded kind", "|| slices.Contains(s.guarded, i.Intent.Kind)", "", "a guarded kind"},
+	{"approvals: a key passes the guard", "&& guarded &&", "&& guarded && op.Terms != driver.TermsNone &&", "a guarded kind"},
+	{"approvals: a signed grant passes the guard", "&& guarded &&", "&& guarded && op.Terms != driver.TermsSigned &&", "a guarded kind"},
+	{"approvals: any grant passes the guard", "return known.Request != nil &&", "return known.Request == nil ||", "a guarded kind"},
+	{"approvals: a request counts as approved", "&& known.Request.ApprovedAt.Equal(known.Grant.IssuedAt)", "", "a guarded kind"},
+	{"approvals: issues a guarded kind", "||\n\t\tslices.Contains(s.guarded, i.Intent.Kind)", "", "a guarded kind"},
 	{"approvals: issues under a request's ID", "|| known.Request != nil", "", "a guarded kind"},
 	{"approvals: new rules free the other kinds", "append(s.guarded, kinds...)", "kinds", "a guarded kind"},
 	{"approvals: writes beside an error", "err != nil || step.Request == nil", "step.Request == nil", "a step is written"},
@@ -119,10 +120,10 @@ var wrongStores = []wrong{
 	{"approvals: forgets a tool call's order", "c := *q\n", "c := *q\nc.Ordered = \"\"\n", "the largest tool call"},
 	{"approvals: a no leaves the grant usable", "if step.Revocation != nil", "if false", "a request's revocation"},
 	{"approvals: reads, then answers", "k = k.After(step)", pause + "k = k.After(step)", "each of many answers"},
-	{"approvals: any number can wait", "|| s.tooMany(step, now)", "", "only so many"},
-	{"approvals: a used request is started again", "Known{Operation: r.operation, Grant: r.grant, ", "Known{Grant: r.grant, ", "requests are listed by their stage"},
-	{"approvals: lists all tenants", "selected(f.Tenants, q.For.Tenant) &&", "", "requests are listed in pages"},
-	{"approvals: erases no request", "clone(*o), nil, nil", "clone(*o), nil, r.request", "requests are erased"},
+	{"approvals: any number can wait", "|| s.exceedsPendingLimit(step, now)", "", "only so many"},
+	{"approvals: a used request is started again", "Operation: r.operation, Grant: r.grant, ", "Grant: r.grant, ", "requests are listed by their stage"},
+	{"approvals: lists all tenants", "isSelected(f.Tenants, q.For.Tenant) &&", "", "requests are listed in pages"},
+	{"approvals: erases no request", "cloneOperation(*o), nil, nil", "cloneOperation(*o), nil, r.request", "requests are erased"},
 	{"approvals: purges a request at its expiry", "r.request.AnswerBy.Add(t.RetainOperations)", "r.request.AnswerBy", "requests are erased"},
 
 	{"approvals: all rules share a limit", "&& rules.SameRule(q, step.Request)", "&& rules.SameRule(q, q)", "only the requests of one rule"},
@@ -130,27 +131,27 @@ var wrongStores = []wrong{
 	{"approvals: the first rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[0].Rule == b.Log[0].Rule", "only the requests of one rule"},
 	{"approvals: an answer's rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[len(a.Log)-1].Rule == b.Log[len(b.Log)-1].Rule", "only the requests of one rule"},
 
-	{"counts: counts, then writes", "s.counts[p.Count] = append(", pause + "s.counts[p.Count] = append(", "many callers take"},
-	{"counts: one place too many", "len(places) >= p.Most", "len(places) > p.Most", "many callers take"},
-	{"counts: all counts are one", "places := slices.DeleteFunc(", "p.Count[31] = 0; places := slices.DeleteFunc(", "many callers take"},
+	{"counts: counts, then writes", "s.quotas[p.Count] = append(", pause + "s.quotas[p.Count] = append(", "many callers take"},
+	{"counts: one place too many", "len(slots) >= p.Most", "len(slots) > p.Most", "many callers take"},
+	{"counts: all counts are one", "slots := slices.DeleteFunc(", "p.Count[31] = 0; slots := slices.DeleteFunc(", "many callers take"},
 	{"counts: a place never expires", "now.Sub(old.takenAt) >= p.Period", "false", "a place is free again"},
 	{"counts: a place expires late", "now.Sub(old.takenAt) >= p.Period", "now.Sub(old.takenAt) > p.Period", "a place is free again"},
 	{"counts: all places expire at midnight", "now.Sub(old.takenAt) >= p.Period", "now.Day() != old.takenAt.Day()", "a place is free again"},
 	{"counts: a repeated ID takes a second place", "old.id == p.ID &&", "false &&", "a repeated ID"},
 	{"counts: an ID keeps its place all day", "&& now.Sub(old.takenAt) < rules.SamePlaceWithin", "", "a repeated ID"},
-	{"counts: a repeated ID keeps the old period", "places[i].takenAt = now", "_ = i", "a repeated ID"},
-	{"counts: a smaller count forgets places", "] = places", "] = places[:min(p.Most, len(places))]", "a count obeys"},
-	{"counts: beside older versions", "return false, rules.NotCounting()", "s.counts = map[[32]byte][]place{}", "a refused call takes"},
+	{"counts: a repeated ID keeps the old period", "slots[i].takenAt = now", "_ = i", "a repeated ID"},
+	{"counts: a smaller count forgets places", "] = slots", "] = slots[:min(p.Most, len(slots))]", "a count obeys"},
+	{"counts: beside older versions", "return false, rules.NotCounting()", "s.quotas = map[[32]byte][]quotaSlot{}", "a refused call takes"},
 	{"counts: counts for another store ID", "case p.StoreID != storeID:", "case false:", "a refused call takes"},
-	{"counts: each start empties the counts", "if s.counts == nil {\n\t\ts.counts =", "{\n\t\ts.counts =", "places remain"},
+	{"counts: each start empties the counts", "if s.quotas == nil {\n\t\ts.quotas =", "{\n\t\ts.quotas =", "places remain"},
 
-	{"admin log: no entry for an erasure", "s.record(rules.ErasureEntry(ctx, s.identity, *o), now)", "_ = now", "each change of an operator"},
-	{"admin log: no entry for an invalidation", "s.record(driver.NewAdminEntry(ctx, rules.AdminInvalidate), now)", "", "each change of an operator"},
+	{"admin log: no entry for an erasure", "s.appendAuditEntry(rules.ErasureEntry(ctx, s.identity, *o), now)", "_ = now", "each change of an operator"},
+	{"admin log: no entry for an invalidation", "s.appendAuditEntry(driver.NewAdminEntry(ctx, rules.AdminInvalidate), now)", "", "each change of an operator"},
 	{"admin log: the process's clock", "e.At = now", "e.At = time.Now()", "each change of an operator"},
-	{"admin log: an entry for an idle release", "if slices.Contains(s.guarded, kind) {\n\t\ts.record", "{\n\t\ts.record", "a call that changes nothing"},
+	{"admin log: an entry for an idle release", "if slices.Contains(s.guarded, kind) {\n\t\ts.appendAuditEntry", "{\n\t\ts.appendAuditEntry", "a call that changes nothing"},
 	{"admin log: keeps the tenant", "rules.ErasureEntry(ctx, s.identity, *o)", "driver.AdminEntry{TenantHash: o.Caller.Tenant}", "an entry keeps nothing"},
 	{"admin log: records, then erases", "o.Use, o.Intent.Details, o.Caller, o.Reason,", pause + "o.Use, o.Intent.Details, o.Caller, o.Reason,", "many erasures"},
-	{"admin log: lists all tenants", "&& selected(f.TenantHashes, e.TenantHash)", "", "the admin log is listed"},
+	{"admin log: lists all tenants", "&& isSelected(f.TenantHashes, e.TenantHash)", "", "the admin log is listed"},
 	{"admin log: ends with its operation", "retention := rules.AdminLogRetention(&s.identity.Timings)", "retention := min(s.identity.Timings.RetainOperations, rules.AdminLogRetention(&s.identity.Timings))", "the admin log outlasts"},
 
 	{"a closed store says that nothing was admitted", "Class: class, Reason: rules.ReasonClosed", "Class: driver.ErrRefused, Reason: rules.ReasonClosed", "a closed store"},
@@ -176,7 +177,8 @@ func TestSuiteCatchesWrongStores(t *testing.T) {
 	run.Dir = dir
 	out, _ := run.CombinedOutput() // it fails, as it should
 	for i, w := range wrongStores {
-		if failed := fmt.Sprintf("--- FAIL: TestWrong%d/%s", i, strings.ReplaceAll(w.caught, " ", "_")); !strings.Contains(string(out), failed) {
+		if failed := fmt.Sprintf("--- FAIL: TestWrong%d/%s",
+			i, strings.ReplaceAll(w.caught, " ", "_")); !strings.Contains(string(out), failed) {
 			t.Errorf("%s: the check %q doesn't notice", w.name, w.caught)
 		}
 	}
@@ -200,7 +202,8 @@ func overlay(t *testing.T, dir string) string {
 	if err != nil || len(sources) == 0 {
 		t.Fatal("package memstore isn't there:", err)
 	}
-	sources = append(sources, "../internal/rules/terms.go", "../internal/rules/count.go", "../internal/rules/forgetting.go")
+	sources = append(sources,
+		"../internal/rules/terms.go", "../internal/rules/quota.go", "../internal/rules/key_purge.go")
 	ownRules := strings.NewReplacer("package rules", "package memstore", "rules.FailedTerm(", "FailedTerm(",
 		"rules.CheckPlace(", "CheckPlace(", "rules.ForgetAt(", "ForgetAt(",
 		"rules.SameRule(", "rules.MostPlaces > 0 && SameRule(") // the file must still use its import
@@ -229,8 +232,10 @@ func overlay(t *testing.T, dir string) string {
 			found += strings.Count(string(b), w.old)
 			text := ownRules.Replace(strings.Replace(string(b), w.old, w.new, 1))
 			if name == "suite_test.go" {
-				text = strings.Replace(text, `"github.com/pawl-go/pawl/memstore"`, fmt.Sprintf(`memstore "github.com/pawl-go/pawl/storetest/wrong/wrong%d"`, i), 1)
-				write(fmt.Sprintf("wrong%d_test.go", i), strings.Replace(text, "TestSuite(", fmt.Sprintf("TestWrong%d(", i), 1))
+				text = strings.Replace(text, `"github.com/pawl-go/pawl/memstore"`,
+					fmt.Sprintf(`memstore "github.com/pawl-go/pawl/storetest/wrong/wrong%d"`, i), 1)
+				write(fmt.Sprintf("wrong%d_test.go", i),
+					strings.Replace(text, "TestStoreConformance(", fmt.Sprintf("TestWrong%d(", i), 1))
 			} else if !strings.HasSuffix(name, "_test.go") {
 				write(fmt.Sprintf("wrong%d/%s", i, name), text)
 			}

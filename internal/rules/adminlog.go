@@ -13,25 +13,27 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// This file has the entries of the admin log, for all stores. They lack only their time [L1].
+// This file builds the audit log entries for all stores. The store sets an entry's time when it writes it [L1].
 
-// ErasureEntry returns the entry of an erasure. It has only what the erased operation keeps, and a keyed hash.
-func ErasureEntry(ctx context.Context, store driver.Identity, o driver.Operation) driver.AdminEntry {
+// ErasureEntry returns the audit log entry for erasing op's data. So that the log doesn't preserve that data, the entry
+// identifies op only by its ID, its kind, and a keyed hash of its tenant.
+func ErasureEntry(ctx context.Context, store driver.Identity, op driver.Operation) driver.AdminEntry {
 	e := driver.NewAdminEntry(ctx, AdminErase)
-	e.Operation = o.ID
-	e.Kind = o.Intent.Kind
-	e.TenantHash = store.HashTenant(o.Caller.Tenant)
+	e.Operation = op.ID
+	e.Kind = op.Intent.Kind
+	e.TenantHash = store.HashTenant(op.Caller.Tenant)
 	return e
 }
 
-// ReleaseEntry returns the entry for the end of a kind's guard.
+// ReleaseEntry returns the audit log entry for releasing a kind, which lets it run without an approval request again.
 func ReleaseEntry(ctx context.Context, kind string) driver.AdminEntry {
 	e := driver.NewAdminEntry(ctx, AdminRelease)
 	e.Kind = kind
 	return e
 }
 
-// TimingsEntry returns the entry for a change of what all instances agree on. others describe further changes of the same write.
+// TimingsEntry returns the audit log entry for a change to the timings that all instances share. others describes any
+// additional changes in the same write.
 func TimingsEntry(ctx context.Context, from, to timings.Agreed, others ...string) driver.AdminEntry {
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(to)) {
@@ -44,30 +46,33 @@ func TimingsEntry(ctx context.Context, from, to timings.Agreed, others ...string
 	return e
 }
 
-// AdminLogRetention returns how long a store keeps an entry.
+// AdminLogRetention returns how long a store keeps an audit log entry.
 func AdminLogRetention(t *timings.Timings) time.Duration {
 	return max(t.RetainOperations, driver.MinAdminLogRetention)
 }
 
-// AdminLogName is the subject of "… are off, because …".
+// AdminLogName names the audit log among a store's optional features, in messages of the form "… are off, because …".
 const AdminLogName = "entries of the admin log"
 
-// TellUnrecorded warns that a change gets no entry. The warning is then its only trace.
-func TellUnrecorded(ctx context.Context, log *slog.Logger, e driver.AdminEntry, why error) {
-	log.WarnContext(ctx, "pawl: the store doesn't record who makes this change", "what", e.Type, "by", e.By, "reason", why.Error())
+// TellUnrecorded logs a warning that e can't be written to the audit log. The warning is then the only record of the
+// change.
+func TellUnrecorded(ctx context.Context, log *slog.Logger, e driver.AdminEntry, cause error) {
+	log.WarnContext(ctx, "pawl: the store doesn't record who makes this change",
+		"what", e.Type, "by", e.By, "reason", cause.Error())
 }
 
-// AdminLogOf returns a store's admin log, or ErrMisconfigured.
+// AdminLogOf returns a store's audit log, or ErrMisconfigured if the store doesn't implement one.
 func AdminLogOf(s driver.Store) (driver.AdminLogger, error) {
 	l, ok := s.(driver.AdminLogger)
 	if !ok {
 		return nil, driver.Errorf(driver.ErrMisconfigured,
-			"a %T keeps no admin log, so it doesn't record who erases, releases, or invalidates; use a store that is a driver.AdminLogger", s)
+			"a %T keeps no admin log, so it doesn't record who erases, releases, or invalidates; "+
+				"use a store that is a driver.AdminLogger", s)
 	}
 	return l, nil
 }
 
-// WarnWithoutAdminLog calls TellUnrecorded if a store has no admin log.
+// WarnWithoutAdminLog calls [TellUnrecorded] with the default logger if s has no audit log.
 func WarnWithoutAdminLog(ctx context.Context, s driver.Store, entryType string) {
 	if _, err := AdminLogOf(s); err != nil {
 		TellUnrecorded(ctx, slog.Default(), driver.NewAdminEntry(ctx, entryType), err)

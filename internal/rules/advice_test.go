@@ -7,12 +7,15 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// TestNoAdviceLeadsToASecondAction holds the texts of errors that are possible while an operation exists or can
-// still start. If such a text suggests another ID, grant, or key, it must first make the old one unusable.
+// TestNoAdviceLeadsToASecondAction checks the errors that are possible while an operation exists or can still start. If
+// one suggests another ID, grant, or key, it must first tell the reader to make the old one unusable.
 func TestNoAdviceLeadsToASecondAction(t *testing.T) {
 	use := driver.Use{Issuer: "billing", Name: "ticket-42"}
 	key := driver.Use{Name: "order-17"}
-	texts := []error{NotConfirmed(nil), expired(use), KeyReused(use), KeyReused(key), NotFound(), NotGranted(use), NotOwner(driver.Operation{})}
+	texts := []error{
+		NotConfirmed(nil), newExpiredError(use), KeyReused(use), KeyReused(key),
+		NotFound(), NotGranted(use), NotOwner(driver.Operation{}),
+	}
 	for _, s := range []driver.Status{driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict} {
 		texts = append(texts, StatusError(driver.Operation{Status: s}))
 	}

@@ -6,15 +6,16 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// The limits of a driver.Backlog.
+// Thresholds for computing the metrics in a driver.Backlog.
 const (
-	ExpiringWithin = time.Hour      // no request is expiring earlier than this before its AnswerBy
-	BacklogReads   = 20_000         // so many of the newest requests are searched for expiries
-	AbandonedAfter = 24 * time.Hour // a notice that has been due for so long has no sender
+	ExpiringWithin = time.Hour      // a request counts as expiring for at most this long before its deadline
+	BacklogReads   = 20_000         // number of most recent requests to search for expired ones
+	AbandonedAfter = 24 * time.Hour // a notification that is overdue by this much is assumed to have no sender
 )
 
-// ExpiringFrom returns from when a waiting request counts as expiring. Its reminder is due then.
-func ExpiringFrom(q *driver.Request) time.Time {
-	left := min(q.AnswerBy.Sub(q.AskedAt)/4, ExpiringWithin)
-	return q.AnswerBy.Add(-left.Truncate(time.Microsecond))
+// ExpiringFrom returns when a pending approval request starts to count as expiring, which is also when its reminder is
+// due. That is when a quarter of its lifetime remains, but at most ExpiringWithin before its deadline.
+func ExpiringFrom(request *driver.Request) time.Time {
+	left := min(request.AnswerBy.Sub(request.AskedAt)/4, ExpiringWithin)
+	return request.AnswerBy.Add(-left.Truncate(time.Microsecond))
 }

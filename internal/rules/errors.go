@@ -8,7 +8,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Exact reasons of errors, for logs and metrics. Callers read the class [S2].
+// Values of driver.Error.Reason, which gives logs and metrics the exact cause of an error. Callers act on the error's
+// class instead [S2].
 const (
 	ReasonGrant         = "no_grant"
 	ReasonCaller        = "wrong_caller"
@@ -31,9 +32,9 @@ const (
 	ReasonClosed        = "closed"
 	ReasonCredentials   = "provider_credentials" // a provider rejected the credentials of a provider file
 
-	// After these, nothing was written, and no write is on its way.
-	ReasonOverloaded  = "overloaded"  // the request was refused at the entrance, or waited too long for its turn
-	ReasonUnreachable = "unreachable" // there was no connection to send it on
+	// These reasons guarantee that nothing was written, and that no write is in flight.
+	ReasonOverloaded  = "overloaded"  // the concurrency limiter rejected the request, or it timed out in a queue
+	ReasonUnreachable = "unreachable" // no connection was available, so the request wasn't sent
 
 	// Clients set these reasons. See verdict.go.
 	ReasonUnauthorized = "unauthorized"      // the response has the status 401
@@ -47,72 +48,86 @@ func Refused(reason, format string, args ...any) error {
 	return &driver.Error{Class: driver.ErrRefused, Reason: reason, Text: fmt.Sprintf(format, args...)}
 }
 
-// NotFound is the one answer for an operation that doesn't exist and for one of another caller.
+// NotFound returns the error for an operation that doesn't exist or belongs to another caller. The two cases are
+// deliberately identical, so that a caller can't probe for other callers' operations.
 func NotFound() error {
-	return driver.Errorf(driver.ErrNotFound, "there is no such operation for this caller; an earlier request can still create it")
+	return driver.Errorf(driver.ErrNotFound,
+		"there is no such operation for this caller; an earlier request can still create it")
 }
 
-// NotConfirmed returns the error of a request whose admission the store didn't confirm. cause can be nil.
+// NotConfirmed returns the error for an admission that the store didn't confirm, and that may still have committed.
+// cause may be nil.
 func NotConfirmed(cause error) error {
-	text := "the store didn't confirm the operation; nothing has run yet, but it can still run; repeat the same request"
-	if errors.Is(cause, context.DeadlineExceeded) { // the store had no time to say why
+	text := "the store didn't confirm the operation; nothing has run yet, but it can still run; " +
+		"repeat the same request"
+	if errors.Is(cause, context.DeadlineExceeded) { // a timeout carries no diagnosis, so suggest the likely causes
 		text += "; if this lasts, the store may be down or lack a standby, which pawl check shows"
 	}
 	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: driver.ReasonOf(cause), Text: text, Cause: cause}
 }
 
-// NoStore returns the problem of a place that must have a store, and has none.
-func NoStore(place string) string {
-	return place + " has no store; check its name, or create the store with pawl migrate; " +
+// NoStore returns the message for a location, such as a path or a schema, that should contain a store but doesn't.
+func NoStore(location string) string {
+	return location + " has no store; check its name, or create the store with pawl migrate; " +
 		"if it had one, restore a backup, because a new store runs used approvals again"
 }
 
-// CreatedStore is the warning of a store that was created on a server.
-const CreatedStore = "pawl: created a new store; if you expected an existing one, stop and restore it, because used keys and approvals " +
-	"would run again; Options.MustExist prevents that"
+// CreatedStore is the warning to log after creating a new store on a database server.
+const CreatedStore = "pawl: created a new store; if you expected an existing one, stop and restore it, " +
+	"because used keys and approvals would run again; Options.MustExist prevents that"
 
-// NotGranted is the same error whether there is no such grant, or the caller may not see it [S2].
-func NotGranted(u driver.Use) error {
-	if u.IsKey() {
-		return Refused(ReasonKind, "this caller can't use key %s for this kind", Quoted(u.Name))
+// NotGranted returns the rejection for a grant or key that the caller can't use. It is the same whether the grant
+// doesn't exist or is hidden from the caller [S2].
+func NotGranted(use driver.Use) error {
+	if use.IsKey() {
+		return Refused(ReasonKind, "this caller can't use key %s for this kind", Quoted(use.Name))
 	}
-	return Refused(ReasonGrant, "there is no grant %s for this caller", Named(u.Name))
+	return Refused(ReasonGrant, "there is no grant %s for this caller", Named(use.Name))
 }
 
-func expired(u driver.Use) error {
-	return driver.Errorf(driver.ErrExpired, "grant %s expired, and no operation is known; an earlier request can still start one; revoke the grant before you approve the action again", Quoted(u.Name))
+func newExpiredError(use driver.Use) error {
+	return driver.Errorf(driver.ErrExpired,
+		"grant %s expired, and no operation is known; an earlier request can still start one; "+
+			"revoke the grant before you approve the action again", Quoted(use.Name))
 }
 
-// KeyReused returns the error of a request whose grant or key was used for another intent.
-func KeyReused(u driver.Use) error {
+// KeyReused returns the error for a grant or key that was already used with a different intent.
+func KeyReused(use driver.Use) error {
 	what := "grant"
-	if u.IsKey() {
+	if use.IsKey() {
 		what = "key"
 	}
-	return driver.Errorf(driver.ErrKeyReused, "%s %s was already used for a different intent, and that operation stays; use another one only for another action", what, Quoted(u.Name))
+	return driver.Errorf(driver.ErrKeyReused,
+		"%s %s was already used for a different intent, and that operation stays; "+
+			"use another one only for another action", what, Quoted(use.Name))
 }
 
-func revoked(o driver.Operation) error {
+func newRevokedError(op driver.Operation) error {
 	return Refused(ReasonRevoked, "the grant was revoked; nothing ran under it, and nothing will")
 }
 
-// StatusError returns the error that stands for an operation's status: nil only if the action happened.
-func StatusError(o driver.Operation) error {
-	switch o.Status {
+// StatusError converts an operation's status to an error. It returns nil only if the action succeeded.
+func StatusError(op driver.Operation) error {
+	switch op.Status {
 	case driver.Succeeded:
 		return nil
 	case driver.Failed:
-		return &driver.Error{Class: driver.ErrFailed, Text: fmt.Sprintf("operation %s failed, and nothing happened; if the action is still wanted, approve it again with a new ID", o.ID)}
+		return &driver.Error{Class: driver.ErrFailed, Text: fmt.Sprintf(
+			"operation %s failed, and nothing happened; if the action is still wanted, approve it again with a new ID",
+			op.ID)}
 	case driver.Revoked:
-		return revoked(o)
+		return newRevokedError(op)
 	case driver.NeedsReconciliation, driver.Conflict:
-		return driver.Errorf(driver.ErrPending, "the outcome of operation %s isn't known, and an operator must find it out; don't repeat the action in another way", o.ID)
+		return driver.Errorf(driver.ErrPending,
+			"the outcome of operation %s isn't known, and an operator must find it out; "+
+				"don't repeat the action in another way", op.ID)
 	}
-	return driver.Errorf(driver.ErrPending, "operation %s isn't finished; ask for its status again", o.ID)
+	return driver.Errorf(driver.ErrPending, "operation %s isn't finished; ask for its status again", op.ID)
 }
 
-// Overloaded returns the error of a request that was refused at the entrance.
+// Overloaded returns the error for a request that the concurrency limiter rejected before it wrote anything.
 func Overloaded() error {
-	const text = "the store is overloaded or doesn't respond, and this request wrote nothing; repeat the same request later"
+	const text = "the store is overloaded or doesn't respond, and this request wrote nothing; " +
+		"repeat the same request later"
 	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonOverloaded, Text: text}
 }

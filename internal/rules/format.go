@@ -6,23 +6,24 @@ import (
 	"strings"
 )
 
-// The formats in this file are frozen. They are stored, and released instances on the same store parse them.
+// The strings in this file are frozen. They are stored, and older versions that share the store parse them.
 
-// Effects of an outcome, as the log stores them. Each one that marks the operation starts with "marked".
+// Values of driver.Entry.Effect, which records what an outcome changed. The effects that mark the operation as a
+// suspected duplicate must start with "marked"; see EffectMarks.
 const (
-	applied   = "applied"
-	logged    = "logged"
-	duplicate = "duplicate"
+	effectApplied   = "applied"
+	effectLogged    = "logged"
+	effectDuplicate = "duplicate"
 
-	mismatched  = "marked as a mismatch"
-	diverged    = "marked as another result"
-	failedLater = "marked as a contradiction" // a failure after a success
+	effectMismatched   = "marked as a mismatch"
+	effectDiverged     = "marked as another result"
+	effectContradicted = "marked as a contradiction" // a failure after a success
 )
 
-// SourceLookup is the source of an observation that comes from a handler's lookup. The clients of all versions send it.
+// SourceLookup is the source of an observation that comes from a handler's lookup. Clients of all versions send it.
 const SourceLookup = "lookup"
 
-// The types of entries in the admin log.
+// The types of audit log entries.
 const (
 	AdminErase      = "erase"
 	AdminRelease    = "release"
@@ -30,39 +31,42 @@ const (
 	AdminTimings    = "change-timings"
 )
 
-// largeResult returns the JSON that is stored in place of a result that is too large.
-func largeResult(result []byte) []byte {
+// summarizeLargeResult returns the JSON that is stored instead of a result larger than MaxResult.
+func summarizeLargeResult(result []byte) []byte {
 	return fmt.Appendf(nil, `{"size":%d,"sha256":"%x"}`, len(result), sha256.Sum256(result))
 }
 
-// VoidOf returns the Why of the entry that voids a person's yes. Only this text tells whose rule the entry has.
-func VoidOf(person, why string) string {
-	text := "the yes of " + person + " is void"
+// VoidOf returns the Why field of the log entry that invalidates an approver's approval. This text is the only link
+// between that entry and the approver, so findInvalidatedRule matches it.
+func VoidOf(approver, why string) string {
+	text := "the yes of " + approver + " is void"
 	if why != "" {
 		text += ": " + why
 	}
 	return text
 }
 
-// The beginnings of the reason of a tool call that has ended with an answer. One instance writes them, and another reads them.
+// Prefixes of the reason of an MCP tool call that received a response other than a success. The instance that reads
+// them may not be the one that wrote them.
 const (
 	ToolError       = "the tool answered with an error: "
 	ToolServerError = "the MCP server answered with an error: "
 	ToolQuestion    = "the tool answered with a question, and the client didn't answer that in time"
 )
 
-// ApprovedAgain begins the reason of a tool call that the yes to a later request has recorded as failed.
+// ApprovedAgain returns the prefix of the reason of a tool call that was recorded as failed because a later request for
+// the same call was approved.
 func ApprovedAgain(laterID string) string {
 	return "a person approved the same call again, as " + laterID + ", after "
 }
 
-// beforeProviderID is in the reason of an operation, before the provider's own ID for the action. The ID ends the reason.
-const beforeProviderID = "; the provider's ID is "
+// providerIDSeparator precedes the provider's ID for the action, at the end of an operation's reason.
+const providerIDSeparator = "; the provider's ID is "
 
-// noOutcomeYet begins the reason of an operation whose provider last said that the action is pending.
-const noOutcomeYet = "the provider has no final outcome yet"
+// pendingPrefix starts an operation's reason if the provider last reported the action as pending.
+const pendingPrefix = "the provider has no final outcome yet"
 
-// CredentialsAdvice is in the reason of an operation whose last attempt failed because of the provider's credentials.
+// CredentialsAdvice appears in an operation's reason if its last attempt failed because of the provider's credentials.
 const CredentialsAdvice = "; an operator must correct the credentials, which needs no restart"
 
 // EffectMarks reports whether a log entry's effect is one that marks the operation as a possible duplicate.

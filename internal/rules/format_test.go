@@ -8,11 +8,12 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
-// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+// Older versions store and parse the values in this file. If a test fails, change the code, not the value.
 
 func TestFormatOfLargeResult(t *testing.T) {
 	out := Outcome{Type: OutcomeSucceeded, Result: make([]byte, 100_000)}.Bounded()
-	formattest.Frozen(t, string(out.Result), `{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
+	formattest.Frozen(t, string(out.Result),
+		`{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
 }
 
 func TestFormatOfDifference(t *testing.T) {
@@ -69,11 +70,14 @@ func TestFormatOfVoid(t *testing.T) {
 		{Type: EntryYes, By: "bob"},
 		{Type: EntryVoided, Why: "the yes of bob is void", Rule: "third"},
 	}
-	formattest.Frozen(t, voidedRule(log, 0)+" "+voidedRule(log, 1)+" "+voidedRule(log, 4), "first second third")
+	formattest.Frozen(t,
+		findInvalidatedRule(log, 0)+" "+findInvalidatedRule(log, 1)+" "+findInvalidatedRule(log, 4),
+		"first second third")
 }
 
 func TestFormatOfAdminLog(t *testing.T) {
-	formattest.Frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings, "erase release invalidate-grants change-timings")
+	formattest.Frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings,
+		"erase release invalidate-grants change-timings")
 	formattest.Frozen(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
 }
 

@@ -9,25 +9,25 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// The statuses of a grant without an operation.
+// The statuses of an unused grant.
 const (
 	GrantOpen        = "open"
 	GrantExpired     = "expired"
 	GrantInvalidated = "invalidated"
 )
 
-// GrantStatus returns whether a grant without an operation can be used now.
-func GrantStatus(store driver.Identity, k driver.Known) string {
+// GrantStatus returns the status of known.Grant, which must exist and must not have an operation.
+func GrantStatus(store driver.Identity, known driver.Known) string {
 	switch {
-	case k.Grant.Epoch != k.Epoch.Number:
+	case known.Grant.Epoch != known.Epoch.Number:
 		return GrantInvalidated
-	case HasExpired(store, k.Grant.ExpiresAt, k.Now):
+	case HasExpired(store, known.Grant.ExpiresAt, known.Now):
 		return GrantExpired
 	}
 	return GrantOpen
 }
 
-// NextID suggests the ID of the next approval of the same action: ticket-42/2 after ticket-42.
+// NextID suggests an ID for approving the same action again: ticket-42/2 after ticket-42, and then ticket-42/3.
 func NextID(id string) string {
 	id = spelling.Clean(id)
 	if base, number, ok := strings.Cut(id, "/"); ok && !strings.Contains(number, "/") {
@@ -38,7 +38,7 @@ func NextID(id string) string {
 	return id + "/2"
 }
 
-// HasExpired reports whether it is too late to admit a grant with this expiry.
+// HasExpired reports whether a grant with this expiry can no longer be used, allowing for the store's AdmissionLeeway.
 func HasExpired(store driver.Identity, expiry, now time.Time) bool {
-	return tooLate(expiry, store.Timings.AdmissionLeeway, now)
+	return isPastDeadline(expiry, store.Timings.AdmissionLeeway, now)
 }

@@ -9,30 +9,33 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// OperationID computes the ID of the operation that uses a grant or key [A2]. For a grant, it depends on
-// nothing but the grant; for a key, on the caller's identity and the key.
-func OperationID(secret [32]byte, u driver.Use, c driver.Caller) driver.OperationID {
+// OperationID derives the ID of the operation that uses a grant or an idempotency key. The ID is the row's primary key,
+// so a second use collides with the first [A2].
+//
+// For a grant, the ID doesn't depend on the caller. A key is scoped to the caller's identity.
+func OperationID(secret [32]byte, use driver.Use, c driver.Caller) driver.OperationID {
 	var sum [sha256.Size]byte
-	if u.IsKey() {
-		sum = KeyedHash(secret, "key", c.IdentityProvider, c.Tenant, c.Principal, u.Name)
+	if use.IsKey() {
+		sum = KeyedHash(secret, "key", c.IdentityProvider, c.Tenant, c.Principal, use.Name)
 	} else {
-		sum = KeyedHash(secret, "grant", u.Issuer, u.Namespace, u.Name)
+		sum = KeyedHash(secret, "grant", use.Issuer, use.Namespace, use.Name)
 	}
 	id := driver.OperationID(sum[:16])
-	id[6] = id[6]&0x0f | 0x40 // the form of a random UUID, version 4
+	id[6] = id[6]&0x0f | 0x40 // set the version and variant bits of a version 4 UUID
 	id[8] = id[8]&0x3f | 0x80
 	return id
 }
 
-// GrantOperationID returns the ID of the operation that uses a grant which the store issued.
+// GrantOperationID returns the operation ID for a grant that this store issued.
 func GrantOperationID(store driver.Identity, tenant, id string) driver.OperationID {
 	return OperationID(store.Secret, driver.Use{Issuer: store.Realm, Namespace: tenant, Name: id}, driver.Caller{})
 }
 
-// KeyedHash is an HMAC-SHA-256 over fields, each after its length, so that ("ab", "c") and ("a", "bc")
-// differ [A5].
+// KeyedHash returns the HMAC-SHA-256 of fields. Each field is length-prefixed, so that ("ab", "c") and ("a", "bc") have
+// different hashes [A5].
 //
-// It is written out, because crypto/hmac allocates as much as a fifth of an operation.
+// It implements HMAC directly, because crypto/hmac would account for up to a fifth of an operation's allocations.
+// TestKeyedHash compares the two implementations.
 func KeyedHash(secret [32]byte, fields ...string) [sha256.Size]byte {
 	inner, outer := make([]byte, sha256.BlockSize, 512), [sha256.BlockSize + sha256.Size]byte{}
 	copy(inner, secret[:])
@@ -47,21 +50,21 @@ func KeyedHash(secret [32]byte, fields ...string) [sha256.Size]byte {
 	return sha256.Sum256(outer[:])
 }
 
-// The hashes of an erased operation, 32 bytes each, in this order.
+// Positions of the 32-byte hashes in driver.Operation.Erased.
 const (
 	erasedUse = iota
 	erasedIntent
 	erasedIdentity
-	erasedCaller
+	erasedSession
 )
 
-// RequestHashes returns what remains of an operation that is erased: enough to recognize the same
-// request.
-func RequestHashes(secret [32]byte, u driver.Use, i driver.Intent, c driver.Caller) []byte {
+// RequestHashes returns the keyed hashes that replace an operation's data when it is erased. They let [Compare]
+// recognize a retry of the original request without that data.
+func RequestHashes(secret [32]byte, use driver.Use, intent driver.Intent, c driver.Caller) []byte {
 	var all []byte
 	for _, fields := range [][]string{
-		{"use", u.Issuer, u.Namespace, u.Name},
-		{"intent", i.Kind, i.Details},
+		{"use", use.Issuer, use.Namespace, use.Name},
+		{"intent", intent.Kind, intent.Details},
 		{"identity", c.IdentityProvider, c.Tenant, c.Principal},
 		append([]string{"caller", c.Generation}, c.Scopes...),
 	} {
@@ -71,24 +74,25 @@ func RequestHashes(secret [32]byte, u driver.Use, i driver.Intent, c driver.Call
 	return all
 }
 
-// Match says in which respects an operation equals a request.
+// A Match records which parts of a request equal an operation's. Use is the grant or key. Identity is the caller's
+// identity provider, tenant, and principal. Session is the caller's scopes and generation.
 type Match struct{ Use, Intent, Identity, Session bool }
 
-// Compare compares an operation with a request, also after the operation was erased.
-func Compare(secret [32]byte, o driver.Operation, u driver.Use, i driver.Intent, c driver.Caller) Match {
-	if o.Erased != nil {
-		given := RequestHashes(secret, u, i, c)
+// Compare compares an operation with a request. If the operation was erased, it compares their hashes.
+func Compare(secret [32]byte, op driver.Operation, use driver.Use, intent driver.Intent, c driver.Caller) Match {
+	if op.Erased != nil {
+		given := RequestHashes(secret, use, intent, c)
 		same := func(part int) bool {
 			from, to := part*sha256.Size, (part+1)*sha256.Size
-			return len(o.Erased) >= to && hmac.Equal(o.Erased[from:to], given[from:to])
+			return len(op.Erased) >= to && hmac.Equal(op.Erased[from:to], given[from:to])
 		}
-		return Match{same(erasedUse), same(erasedIntent), same(erasedIdentity), same(erasedCaller)}
+		return Match{same(erasedUse), same(erasedIntent), same(erasedIdentity), same(erasedSession)}
 	}
 	return Match{
-		Use:      o.Use == u,
-		Intent:   o.Intent == i,
-		Identity: o.Caller.SameIdentity(c),
-		Session:  sameSession(o.Caller, c),
+		Use:      op.Use == use,
+		Intent:   op.Intent == intent,
+		Identity: op.Caller.SameIdentity(c),
+		Session:  sameSession(op.Caller, c),
 	}
 }
 

@@ -50,7 +50,8 @@ func TestCase_CB1_CB2_DifferentRequestsHaveDifferentIDs(t *testing.T) { // [A2, 
 			t.Errorf("request %d has the same ID in another store", i)
 		}
 	}
-	if a, b := grant("x", "", "t"), (driver.Caller{Principal: "ana"}); rules.OperationID([32]byte{}, a, b) != rules.OperationID([32]byte{}, a, driver.Caller{}) {
+	if a, b := grant("x", "", "t"), (driver.Caller{Principal: "ana"}); rules.OperationID([32]byte{}, a, b) !=
+		rules.OperationID([32]byte{}, a, driver.Caller{}) {
 		t.Error("a grant's ID depends on the caller, so two callers could use it")
 	}
 }
@@ -67,7 +68,9 @@ func TestKeyedHash(t *testing.T) {
 		}
 		want := driver.OperationID(mac.Sum(nil)[:16])
 		want[6], want[8] = want[6]&0x0f|0x40, want[8]&0x3f|0x80
-		if got := rules.OperationID(secret, driver.Use{Issuer: "issuer", Namespace: "namespace", Name: name}, driver.Caller{}); got != want {
+		if got := rules.OperationID(secret, driver.Use{
+			Issuer: "issuer", Namespace: "namespace", Name: name,
+		}, driver.Caller{}); got != want {
 			t.Errorf("with %d characters, the ID is %s, want %s", size, got, want)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/internal/canonical"
 )
 
-// NewIntent checks an intent and returns it with canonical details, so that two spellings of the same
-// JSON are the same intent.
+// NewIntent validates an intent and canonicalizes its JSON details, so that whitespace and field order don't affect
+// equality. It returns ErrInvalid if the kind or the details are invalid, or if the details are too large.
 func NewIntent(kind string, details []byte) (driver.Intent, error) {
 	if err := CheckKind(kind); err != nil {
 		return driver.Intent{}, err
@@ -23,10 +23,11 @@ func NewIntent(kind string, details []byte) (driver.Intent, error) {
 		limit = MaxToolDetails
 	}
 	object, err := canonical.Object(details, limit)
-	if wrong, ok := errors.AsType[*canonical.Error](err); ok {
-		text := fmt.Sprintf("the details of %s can't be used: %s", kind, wrong.Explain(details))
-		if wrong.Reason == canonical.ReasonTooLarge {
-			const tooLarge = "the details of %s must be at most %d KiB of JSON; replace large content with its ID or hash"
+	if jsonErr, ok := errors.AsType[*canonical.Error](err); ok {
+		text := fmt.Sprintf("the details of %s can't be used: %s", kind, jsonErr.Explain(details))
+		if jsonErr.Reason == canonical.ReasonTooLarge {
+			const tooLarge = "the details of %s must be at most %d KiB of JSON; " +
+				"replace large content with its ID or hash"
 			text = fmt.Sprintf(tooLarge, kind, limit>>10)
 		}
 		return driver.Intent{}, &driver.Error{Class: driver.ErrInvalid, Text: text, Cause: err}
@@ -34,7 +35,7 @@ func NewIntent(kind string, details []byte) (driver.Intent, error) {
 	return driver.Intent{Kind: kind, Details: string(object)}, err
 }
 
-// RawIntent is an intent whose details are JSON.
+// A RawIntent is an intent whose details are already encoded as JSON. [Encode] returns its Record unchanged.
 type RawIntent struct{ Record driver.Intent }
 
 // Kind returns the intent's kind.
@@ -43,7 +44,8 @@ func (i RawIntent) Kind() string { return i.Record.Kind }
 // MarshalJSON returns the details.
 func (i RawIntent) MarshalJSON() ([]byte, error) { return []byte(i.Record.Details), nil }
 
-// Encode returns an intent as it is stored. A nil intent is the zero value.
+// Encode converts an application's intent to its stored form. It returns the zero Intent for nil, and ErrInvalid for a
+// typed nil or a value that can't be encoded.
 func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	if i == nil {
 		return driver.Intent{}, nil
@@ -54,7 +56,7 @@ func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	if raw, ok := i.(RawIntent); ok {
 		return raw.Record, nil
 	}
-	// encoding/json would replace bytes that aren't UTF-8, and so perform another intent than the caller's.
+	// Reject invalid UTF-8. encoding/json would silently replace it, and the action would run with altered details.
 	details, err := jsonv2.Marshal(i, jsonv1.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
 	if err != nil {
 		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the intent %T can't be written as JSON: %w", i, err)
@@ -62,20 +64,21 @@ func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	return NewIntent(i.Kind(), details)
 }
 
-// WithTypes explains an error about two intents that people can take for the same, such as with 250.00 and "250.00".
-func WithTypes(recorded, asked driver.Intent, err error) error {
-	if recorded.Kind != asked.Kind { // the recorded one can be outside the credential's limits
+// WithTypes adds a hint to an error about mismatched intents if a field has different JSON types in the two. A
+// difference such as 250.00 versus "250.00" is otherwise easy to miss.
+func WithTypes(recorded, requested driver.Intent, err error) error {
+	if recorded.Kind != requested.Kind { // reveal nothing about a kind that the credential may not be allowed to see
 		return err
 	}
-	return ExplainTypes(err, recorded.Details, "the record", asked.Details, "this request")
+	return ExplainTypes(err, recorded.Details, "the record", requested.Details, "this request")
 }
 
-// ExplainTypes adds to an error which member has different types in the details a and b. Logs show only the inner error, because the
-// member's name is a part of the details [S2].
-func ExplainTypes(err error, a, ofA, b, ofB string) error {
-	member, inA, inB := canonical.OtherType([]byte(a), []byte(b))
-	if member == "" {
+// ExplainTypes wraps err with the name of a field that has different JSON types in the details a and b. If there is no
+// such field, it returns err. Logs show only the wrapped error, because field names are part of the details [S2].
+func ExplainTypes(err error, a, labelA, b, labelB string) error {
+	field, inA, inB := canonical.OtherType([]byte(a), []byte(b))
+	if field == "" {
 		return err
 	}
-	return fmt.Errorf("the field %s is %s in %s, and %s in %s: %w", Quoted(member), inA, ofA, inB, ofB, err)
+	return fmt.Errorf("the field %s is %s in %s, and %s in %s: %w", Quoted(field), inA, labelA, inB, labelB, err)
 }

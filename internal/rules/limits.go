@@ -5,24 +5,25 @@ import (
 	"slices"
 )
 
-// Limits are the tenants, kinds, and issuers that a gate can see. A nil list is all, and an empty one is
-// none.
+// Limits restricts the tenants, kinds, and issuers that a gate can see. A nil list allows all values, and an empty list
+// allows none.
 type Limits struct{ Tenants, Kinds, Issuers []string }
 
-// Allow reports whether something is within the limits. A key has no issuer, so a limit on issuers excludes it,
-// unless the list contains "".
+// Allow reports whether the tenant, kind, and issuer are all allowed. An idempotency key has no issuer, so a list of
+// issuers excludes keys unless it contains "".
 func (l Limits) Allow(tenant, kind, issuer string) bool {
 	return Includes(l.Tenants, tenant) && Includes(l.Kinds, kind) && Includes(l.Issuers, issuer)
 }
 
 // AllowsNothing reports whether one of the lists is empty without being nil.
 func (l Limits) AllowsNothing() bool {
-	return slices.ContainsFunc([][]string{l.Tenants, l.Kinds, l.Issuers}, func(list []string) bool { return list != nil && len(list) == 0 })
+	return slices.ContainsFunc([][]string{l.Tenants, l.Kinds, l.Issuers},
+		func(list []string) bool { return list != nil && len(list) == 0 })
 }
 
-// Within returns the limits that both allow.
+// Within returns the intersection of l and m.
 func (l Limits) Within(m Limits) Limits {
-	both := func(a, b []string) []string {
+	intersect := func(a, b []string) []string {
 		if a == nil {
 			return slices.Clone(b)
 		}
@@ -31,10 +32,11 @@ func (l Limits) Within(m Limits) Limits {
 		}
 		return slices.DeleteFunc(append([]string{}, a...), func(s string) bool { return !slices.Contains(b, s) })
 	}
-	return Limits{both(l.Tenants, m.Tenants), both(l.Kinds, m.Kinds), both(l.Issuers, m.Issuers)}
+	return Limits{intersect(l.Tenants, m.Tenants), intersect(l.Kinds, m.Kinds), intersect(l.Issuers, m.Issuers)}
 }
 
-// Validate returns an error unless a store can select by these limits. PostgreSQL can't read every text.
+// Validate returns ErrInvalid if a value can't be used in a store's query. For example, PostgreSQL rejects text that
+// contains NUL or invalid UTF-8.
 func (l Limits) Validate() error {
 	var err error
 	for _, kind := range l.Kinds {

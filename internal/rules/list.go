@@ -9,17 +9,18 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// SelectsOnlyUnsettled reports whether a filter can't select a settled operation. Every store has an index of the unsettled ones.
+// SelectsOnlyUnsettled reports whether f matches only operations without a final outcome. Every store has an index of
+// those, so such a filter needs no full scan.
 func SelectsOnlyUnsettled(f driver.Filter) bool {
 	return f.StalledFor > 0 || f.Statuses != nil && !slices.ContainsFunc(f.Statuses, driver.Status.Settled)
 }
 
-// Includes reports whether a filter's list selects a value. A nil list selects all values, and an empty one selects none.
+// Includes reports whether a filter's list matches value. A nil list matches everything, and an empty list nothing.
 func Includes[T comparable](list []T, value T) bool {
 	return list == nil || slices.Contains(list, value)
 }
 
-// NewestFirst compares two rows in the order of all lists.
+// NewestFirst is the sort order of all lists: by time and then by ID, both descending.
 func NewestFirst(a, b driver.Position) int {
 	return cmp.Or(b.At.Compare(a.At), bytes.Compare(b.ID[:], a.ID[:]))
 }
@@ -33,10 +34,11 @@ func IDsOf(positions []driver.Position) []driver.OperationID {
 	return ids
 }
 
-// ScanBudget ends a page of a list after a number of rows were read, whether or not they were returned.
+// A ScanBudget limits the rows that are read for one page of a list, including the rows that are filtered out.
 //
-// The page's cursor must not reveal a row that the reader can't see [S1]. After such a row, the scan therefore finishes the
-// current second, and the cursor names only that second.
+// A cursor normally contains the last row's ID and timestamp, but it must not reveal a row that is hidden from the
+// reader [S1]. If the budget runs out on a hidden row, the scan therefore continues until it has read a visible row or
+// all rows of the same second. In the latter case, the cursor contains only that second.
 type ScanBudget struct {
 	Rows int // how many more rows can be read; must start above zero
 
@@ -44,7 +46,8 @@ type ScanBudget struct {
 	lastVisible bool
 }
 
-// Spend counts the next row of a scan. If the page must end before that row, Spend returns the next page's cursor instead.
+// Spend charges the next row to the budget and returns "". If the page must end before that row, it returns the next
+// page's cursor instead.
 func (b *ScanBudget) Spend(row driver.Position, visible bool) (cursor string) {
 	if b.Rows <= 0 {
 		if b.lastVisible {

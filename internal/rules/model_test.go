@@ -12,39 +12,42 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// This file checks the rules exhaustively: one operation, three owners, one provider, and every order of
-// events. A process can pause permanently at any point, and any report can arrive late or again. It must
-// never happen that the provider performs the action twice, or that the record is wrong about it. Nor may a
-// permission stand that no owner has used or still holds, because a person would be asked about it for nothing.
+// This file is a model checker for the rules: one operation, three owners, one provider, and every order of events. A
+// process can pause permanently at any point, and any report can arrive late or twice. The provider must never perform
+// the action twice, and the record must never be wrong about it. Nor may a permit be outstanding that no owner has used
+// or still holds, because that would cause a needless escalation.
 
-type permission = func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
+type permitFunc = func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
 
-// ruleSet has the functions under test. A mistake replaces one of them.
+// ruleSet has the functions under test. A planted bug replaces one of them.
 type ruleSet struct {
-	permit            permission
-	confirm           permission
-	report            func(driver.Operation, rules.Owner, rules.Outcome, time.Duration, time.Time) (driver.Change, error)
-	resolve           func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
-	callsAfterNotSent bool // an owner can use its permission while its report is on the way
-	restored          int  // what a restore adds to the standing permissions
-	lostIsTurnedAway  bool // an owner takes a call without a clear response for one that the provider turned away
+	permit  permitFunc
+	confirm permitFunc
+	report  func(driver.Operation, rules.Owner, rules.Outcome, time.Duration, time.Time) (driver.Change, error)
+	resolve func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
 
-	// pending lets the provider name its ID for a call. To keep the number of states low, there are then no backups and no
-	// confirmations, which never write a reason.
+	callsAfterNotSent bool // an owner can use its permit while its report is in flight
+	restored          int  // what a restore adds to the outstanding permits
+	lostIsNotSent     bool // an owner treats a call without a clear response as "not sent"
+
+	// pending lets the provider return its ID for a call. To keep the number of states low, there are then no backups
+	// and no confirmations, which never write a reason.
 	pending bool
 }
 
-func rightRules() ruleSet {
+func correctRules() ruleSet {
 	return ruleSet{
 		permit: rules.Permit, confirm: rules.Confirm, report: rules.Report, resolve: rules.Resolve,
 		restored: driver.ManyStanding,
 	}
 }
 
-// providers are one that promises nothing, and one that keeps its promise but forgets refusals.
+// providers has one provider without idempotency support, and one that deduplicates all but declined calls.
 var providers = []timings.Provider{{}, promise}
 
-var promise = timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Second}
+var promise = timings.Provider{
+	AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Second,
+}
 
 // record is the part of the row that the rules depend on.
 type record struct {
@@ -60,28 +63,28 @@ type record struct {
 // Where a call is.
 const (
 	none = iota
-	underWay
+	inFlight
 	performed
 	refused
 )
 
 type owner struct {
 	fence     uint8 // 0: it isn't an owner yet
-	first     bool  // no call can have left before it became the owner, and it didn't call yet
-	permitted bool  // it has a permission that it didn't use yet
-	holds     bool  // a permission of its own stands, which it didn't use; it may not know that
+	first     bool  // no call can have been sent before it became the owner, and it hasn't called yet
+	permitted bool  // it has received a permit that it hasn't used yet
+	holds     bool  // the store has an unused permit for it, possibly without its knowledge
 	confirmed bool  // it asked for a confirmation, which can arrive again
 	notSent   bool  // it reported "not sent", which can arrive again
 	calls     [2]uint8
 }
 
 type state struct {
-	row, backup record
-	owners      [3]owner
-	effects     uint8
-	saved, back bool // a backup was made, and restored
-	over        bool // the call window has ended
-	told        bool // a report with the provider's ID has reached the store
+	row, backup     record
+	owners          [3]owner
+	effects         uint8
+	saved, restored bool // a backup was made, and restored
+	over            bool // the call window has ended
+	idReported      bool // a report with the provider's ID has reached the store
 }
 
 // begins returns when an owner's ownership begins. No two begin together.
@@ -135,16 +138,16 @@ func (s state) violation() string {
 		return "the record says failed, and the action happened"
 	case s.effects == 0 && s.row.status == driver.Succeeded:
 		return "the record says succeeded, and nothing happened"
-	case !s.back && int(s.row.standing) > s.permissions(): // [G1, G3]
+	case !s.restored && int(s.row.standing) > s.countPermits(): // [G1, G3]
 		return "a permission stands that no owner has used or holds"
-	case s.told && !s.row.hasID && s.row.status <= driver.NeedsReconciliation: // [G7]
+	case s.idReported && !s.row.hasID && s.row.status <= driver.NeedsReconciliation: // [G7]
 		return "the provider's ID is lost, and the outcome isn't known"
 	}
 	return ""
 }
 
-// permissions returns how many permissions the owners have used, or hold.
-func (s state) permissions() (n int) {
+// countPermits returns how many permits the owners have used or hold.
+func (s state) countPermits() (n int) {
 	for _, o := range s.owners {
 		for _, counts := range []bool{o.holds, o.calls[0] != none, o.calls[1] != none} {
 			if counts {
@@ -166,9 +169,9 @@ func (s state) events(r ruleSet, p timings.Provider, add next) {
 	if !s.saved && s.row.fence == 1 && !r.pending { // a later backup only knows more
 		add(0, "a backup is made", func(s *state) { s.backup, s.saved = s.row, true })
 	}
-	if s.saved && !s.back {
+	if s.saved && !s.restored {
 		add(0, "the backup is restored, and all grants are invalidated", func(s *state) {
-			s.row, s.backup, s.back = s.backup, record{}, true
+			s.row, s.backup, s.restored = s.backup, record{}, true
 			s.row.lease = false
 			s.row.fence++
 			if !s.row.status.Settled() {
@@ -186,13 +189,14 @@ func (s state) events(r ruleSet, p timings.Provider, add next) {
 	if !p.Complete() { // with a promise, these events only add states
 		add(0, "the call window ends", func(s *state) { s.over = true })
 		add(0, "a success is reported for another intent", func(s *state) {
-			s.apply(rules.Observe(s.operation(), rules.Observation{Outcome: rules.Outcome{Type: rules.OutcomeSucceeded}}, false, s.now()), nil)
+			s.apply(rules.Observe(s.operation(),
+				rules.Observation{Outcome: rules.Outcome{Type: rules.OutcomeSucceeded}}, false, s.now()), nil)
 		})
 	}
 	for i := range s.owners {
 		if s.owners[i].fence > 0 {
-			s.owning(i, r, p, add)
-			s.calling(i, r, p, add)
+			s.addOwnerEvents(i, r, p, add)
+			s.addCallEvents(i, r, p, add)
 		} else if s.owners[i-1].fence > 0 {
 			add(i+1, "takes over", func(s *state) {
 				c, _ := rules.TakeOver(s.operation(), 2*time.Hour, "recovery", begins(i))
@@ -205,25 +209,25 @@ func (s state) events(r ruleSet, p timings.Provider, add next) {
 	}
 }
 
-// owning is what a process can do as an owner, or while it believes that it still is one.
-func (s state) owning(i int, r ruleSet, p timings.Provider, add next) {
+// addOwnerEvents adds what a process can do as an owner, or before it detects that it has been replaced.
+func (s state) addOwnerEvents(i int, r ruleSet, p timings.Provider, add next) {
 	o, by := s.owners[i], s.owner(i)
 	report := func(s *state, out rules.OutcomeType) {
 		s.apply(r.report(s.operation(), by, rules.Outcome{Type: out}, 0, s.now()))
 	}
-	// ask applies a question for permission. If heard is false, its response is lost, or too late.
-	ask := func(s *state, rule permission, heard bool) {
+	// ask applies a permit request. If delivered is false, its response is lost or too late.
+	ask := func(s *state, rule permitFunc, delivered bool) {
 		c, err := rule(s.operation(), by, p, s.now())
 		switch {
 		case s.apply(c, err):
-			s.owners[i].holds, s.owners[i].permitted = true, heard
-		case driver.ReasonOf(err) == rules.ReasonCallWindow && o.first && heard: // [E5]
+			s.owners[i].holds, s.owners[i].permitted = true, delivered
+		case driver.ReasonOf(err) == rules.ReasonCallWindow && o.first && delivered: // [E5]
 			report(s, rules.OutcomeFailed)
 			s.owners[i].permitted = false
 		}
 	}
 	notSent := func(s *state) {
-		if op := s.operation(); by.Owns(op) && op.Status.Open() && op.Permitted != 0 { // "unknown" says that it was used
+		if op := s.operation(); by.Owns(op) && op.Status.Open() && op.Permitted != 0 { // "unknown" marks it as used
 			s.owners[i].holds = false
 		}
 		report(s, rules.OutcomeNotSent)
@@ -233,15 +237,17 @@ func (s state) owning(i int, r ruleSet, p timings.Provider, add next) {
 		add(i+1, "asks for permission", func(s *state) { ask(s, r.permit, true) })
 	}
 	if uncalled && !o.notSent && i < 2 && !r.pending { // the third owner would only add states
-		for _, heard := range []bool{true, false} {
-			add(i+1, fmt.Sprintf("confirms, and hears the response: %v", heard), func(s *state) {
+		for _, delivered := range []bool{true, false} {
+			add(i+1, fmt.Sprintf("confirms, and hears the response: %v", delivered), func(s *state) {
 				s.owners[i].confirmed = true
-				ask(s, r.confirm, heard)
+				ask(s, r.confirm, delivered)
 			})
 		}
 	}
 	if o.confirmed {
-		add(i+1, "has a copy of its confirmation arrive", func(s *state) { s.apply(r.confirm(s.operation(), by, p, s.now())) })
+		add(i+1, "has a copy of its confirmation arrive", func(s *state) {
+			s.apply(r.confirm(s.operation(), by, p, s.now()))
+		})
 	}
 	if !o.notSent && (o.permitted || uncalled) {
 		add(i+1, `sends "not sent"`, func(s *state) {
@@ -262,17 +268,18 @@ func (s state) owner(i int) rules.Owner {
 	return rules.Owner{Fence: uint64(s.owners[i].fence), Since: begins(i)}
 }
 
-// calling is what can happen to the calls of an owner.
-func (s state) calling(i int, r ruleSet, p timings.Provider, add next) {
+// addCallEvents adds what can happen to the calls of an owner.
+func (s state) addCallEvents(i int, r ruleSet, p timings.Provider, add next) {
 	by := s.owner(i)
 	for n, call := range s.owners[i].calls {
 		if call == none && s.owners[i].permitted {
 			add(i+1, "calls", func(s *state) {
-				s.owners[i].calls[n], s.owners[i].permitted, s.owners[i].holds, s.owners[i].first = underWay, false, false, false
+				s.owners[i].calls[n], s.owners[i].permitted,
+					s.owners[i].holds, s.owners[i].first = inFlight, false, false, false
 			})
 			return
 		}
-		if call == underWay {
+		if call == inFlight {
 			add(i+1, "has its call performed", func(s *state) {
 				s.owners[i].calls[n] = performed
 				if s.effects == 0 || !p.Complete() {
@@ -280,18 +287,18 @@ func (s state) calling(i int, r ruleSet, p timings.Provider, add next) {
 				}
 			})
 		}
-		if call == underWay && (s.effects == 0 || !p.Complete()) {
+		if call == inFlight && (s.effects == 0 || !p.Complete()) {
 			add(i+1, "has its call refused", func(s *state) { s.owners[i].calls[n] = refused })
 		}
 		if call != none && r.pending {
 			add(i+1, "reports that its call is pending", func(s *state) {
-				s.told = true
+				s.idReported = true
 				s.apply(r.report(s.operation(), by, rules.Outcome{Reason: "pending", ProviderID: "re_1"}, 0, s.now()))
 			})
 		}
 		o := s.owners[i]
 		latest := !o.holds && !o.notSent && (n == 1 || o.calls[1] == none)
-		if latest && (call == underWay || call == performed && r.lostIsTurnedAway) { // [G6]
+		if latest && (call == inFlight || call == performed && r.lostIsNotSent) { // [G6]
 			add(i+1, `has its call turned away, and sends "not sent"`, func(s *state) {
 				s.owners[i].calls[n], s.owners[i].holds, s.owners[i].notSent = none, true, true
 			})
@@ -301,7 +308,9 @@ func (s state) calling(i int, r ruleSet, p timings.Provider, add next) {
 			if call == refused {
 				out.Type = rules.OutcomeFailed
 			}
-			add(i+1, "reports the provider's answer", func(s *state) { s.apply(r.report(s.operation(), by, out, 0, s.now())) })
+			add(i+1, "reports the provider's answer", func(s *state) {
+				s.apply(r.report(s.operation(), by, out, 0, s.now()))
+			})
 			add(i+1, "has the provider's answer reported by a webhook", func(s *state) {
 				s.apply(rules.Observe(s.operation(), rules.Observation{Outcome: out}, true, s.now()), nil)
 			})
@@ -357,7 +366,7 @@ func TestRulesHoldInEveryOrder(t *testing.T) {
 		for _, pending := range []bool{false, true} {
 			t.Run(fmt.Sprintf("promise=%v,pending=%v", p.Complete(), pending), func(t *testing.T) {
 				t.Parallel()
-				r := rightRules()
+				r := correctRules()
 				r.pending = pending
 				trace, reached := search(r, p)
 				if trace != nil {

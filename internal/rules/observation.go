@@ -12,58 +12,67 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file compares what a provider reports with what was approved. Requests never use it: their intent must be exact.
+// This file compares the intent that a provider reports, in a webhook or a lookup, with the approved intent. The
+// comparison tolerates differences in JSON types. It is never used for callers' requests, which must match exactly.
 
-// CompareAndObserve decides what an observation changes.
-func CompareAndObserve(secret [32]byte, o driver.Operation, ob Observation, now time.Time) driver.Change {
-	if o.Erased != nil { // only hashes of the details and the caller are left
-		if ob.For.fitsErased(secret, o) {
-			ob.For = ObservedCaller{}
+// CompareAndObserve compares the observed intent with op's, and passes the result to [Observe]. It follows the rules of
+// [Agrees], except that an erased operation requires an exact match.
+func CompareAndObserve(secret [32]byte, op driver.Operation, observed Observation, now time.Time) driver.Change {
+	if op.Erased != nil { // only hashes of the details and the caller are left
+		if observed.For.matchesErased(secret, op) {
+			observed.For = ObservedCaller{} // verified, so Observe has nothing left to compare
 		}
-		return Observe(o, ob, Compare(secret, o, o.Use, ob.Intent, o.Caller).Intent, now)
+		return Observe(op, observed, Compare(secret, op, op.Use, observed.Intent, op.Caller).Intent, now)
 	}
-	c := comparison{allowNull: ob.Outcome.Type != OutcomeFailed}
-	same := c.intents(o.Intent, ob.Intent)
-	if c.sawNull && ob.Outcome.Type == OutcomeSucceeded {
-		ob.Outcome.Reason = "some details are null, so the provider didn't confirm them"
+	c := intentMatcher{allowNull: observed.Outcome.Type != OutcomeFailed}
+	same := c.matchIntents(op.Intent, observed.Intent)
+	if c.sawNull && observed.Outcome.Type == OutcomeSucceeded {
+		observed.Outcome.Reason = "some details are null, so the provider didn't confirm them"
 	}
-	return Observe(o, ob, same, now)
+	return Observe(op, observed, same, now)
 }
 
-// Agrees reports whether a provider's intent is the approved one. The provider may send a number or a boolean as text, and
-// null for any value. A failure with null could be that of another call, and would let a person approve the action again.
-func Agrees(approved, reported driver.Intent, as OutcomeType) bool {
-	return (&comparison{allowNull: as != OutcomeFailed}).intents(approved, reported)
+// Agrees reports whether the intent that a provider reported with the given outcome matches the approved intent.
+// The provider may send a number or a boolean as a string.
+//
+// Null matches any value, except in a failure. Such a failure could belong to a different call, and recording it could
+// lead an approver to approve an action again that has already happened.
+func Agrees(approved, reported driver.Intent, outcome OutcomeType) bool {
+	return (&intentMatcher{allowNull: outcome != OutcomeFailed}).matchIntents(approved, reported)
 }
 
-type comparison struct{ allowNull, sawNull bool }
+// An intentMatcher compares intents recursively. If allowNull is set, a reported null matches any value. sawNull
+// records that a null was reported for a value that isn't null.
+type intentMatcher struct{ allowNull, sawNull bool }
 
-func (c *comparison) intents(approved, reported driver.Intent) bool {
+func (c *intentMatcher) matchIntents(approved, reported driver.Intent) bool {
 	if approved == reported {
 		return true
 	}
-	var a, r map[string]any // canonical JSON has only numbers that a float64 tells apart
+	var a, r map[string]any // lossless: distinct numbers in canonical JSON are distinct as float64
 	return approved.Kind == reported.Kind &&
-		json.Unmarshal([]byte(approved.Details), &a) == nil && json.Unmarshal([]byte(reported.Details), &r) == nil && c.values(a, r)
+		json.Unmarshal([]byte(approved.Details), &a) == nil &&
+		json.Unmarshal([]byte(reported.Details), &r) == nil &&
+		c.matchValues(a, r)
 }
 
-func (c *comparison) values(approved, reported any) bool {
+func (c *intentMatcher) matchValues(approved, reported any) bool {
 	switch r := reported.(type) {
 	case nil:
 		c.sawNull = c.sawNull || approved != nil
 		return c.allowNull || approved == nil
 	case map[string]any:
 		a, ok := approved.(map[string]any)
-		return ok && maps.EqualFunc(a, r, c.values)
+		return ok && maps.EqualFunc(a, r, c.matchValues)
 	case []any:
 		a, ok := approved.([]any)
-		return ok && slices.EqualFunc(a, r, c.values)
-	case float64: // the text "250.00" isn't the number 250, which can be cents
-		return approved == r || approved == decimal(r)
+		return ok && slices.EqualFunc(a, r, c.matchValues)
+	case float64: // an approved "250.00" must not match a reported 250, which could mean cents
+		return approved == r || approved == formatDecimal(r)
 	case string:
 		switch a := approved.(type) {
-		case float64: // digits are compared, because parsing the text would round it
-			return decimal(a) == withoutTrailingZeros(r)
+		case float64: // compare as strings, because parsing r could round it
+			return formatDecimal(a) == trimTrailingZeros(r)
 		case bool:
 			return strconv.FormatBool(a) == r
 		}
@@ -71,12 +80,12 @@ func (c *comparison) values(approved, reported any) bool {
 	return approved == reported
 }
 
-func decimal(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
+func formatDecimal(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
-var fraction = regexp.MustCompile(`^-?\d+\.\d+$`)
+var decimalPattern = regexp.MustCompile(`^-?\d+\.\d+$`)
 
-func withoutTrailingZeros(number string) string {
-	if !fraction.MatchString(number) {
+func trimTrailingZeros(number string) string {
+	if !decimalPattern.MatchString(number) {
 		return number
 	}
 	return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")

@@ -12,11 +12,14 @@ func refundOf(amount string) driver.Intent {
 	return driver.Intent{Kind: "refund.create", Details: `{"amount":` + amount + `}`}
 }
 
-func TestAgrees(t *testing.T) {
+func TestAgrees_AcceptsOnlyEquivalentValues(t *testing.T) {
 	for approved, reports := range map[string]map[bool][]string{
 		`250`: {
-			true:  {`250`, `"250"`, `"250.00"`, `null`},
-			false: {`25`, `"25"`, `"2500"`, `"-250"`, `"0250"`, `"250,00"`, `"250."`, `" 250"`, `"25e1"`, `"250.00000000000000000001"`, `[250]`, `"null"`},
+			true: {`250`, `"250"`, `"250.00"`, `null`},
+			false: {
+				`25`, `"25"`, `"2500"`, `"-250"`, `"0250"`, `"250,00"`, `"250."`, `" 250"`, `"25e1"`,
+				`"250.00000000000000000001"`, `[250]`, `"null"`,
+			},
 		},
 		`0`:                {true: {`"0"`, `"0.00"`}, false: {`""`, `false`}},
 		`2.5`:              {true: {`"2.50"`}, false: {`"2.05"`, `"2.5.0"`}},
@@ -37,7 +40,8 @@ func TestAgrees(t *testing.T) {
 			}
 		}
 	}
-	if rules.Agrees(refundOf("1"), driver.Intent{Kind: "credit.create", Details: refundOf("1").Details}, rules.OutcomeSucceeded) {
+	if rules.Agrees(refundOf("1"),
+		driver.Intent{Kind: "credit.create", Details: refundOf("1").Details}, rules.OutcomeSucceeded) {
 		t.Error("another kind agrees")
 	}
 }
@@ -48,7 +52,9 @@ func TestAgrees_Amounts(t *testing.T) {
 		approved := fmt.Sprint(float64(cents) / 100)
 		for _, other := range []int{cents, cents + 1, cents * 10, cents * 100, cents / 10, -cents} {
 			reported := fmt.Sprintf(`"%.2f"`, float64(other)/100)
-			if got := rules.Agrees(refundOf(approved), refundOf(reported), rules.OutcomeSucceeded); got != (other == cents) {
+			if got := rules.Agrees(
+				refundOf(approved), refundOf(reported), rules.OutcomeSucceeded,
+			); got != (other == cents) {
 				t.Fatalf("approved %s, reported %s: got %v", approved, reported, got)
 			}
 		}

@@ -12,9 +12,17 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file decides what an outcome changes. No other code changes a status [M1].
+// This file is the state machine of an operation. No other code decides a change of status [M1]. An outcome comes from
+// an owner (Report), from a webhook or a lookup (Observe), or from an operator (Resolve).
+//
+// A status only increases, in this order: Admitted, Unknown, NeedsReconciliation, Conflict, Failed, Succeeded. Revoked
+// never changes. A success can therefore replace a failure, but never the reverse.
+//
+// A failure implies that the action can be approved again, so it counts only if no other call can have succeeded. That
+// depends on op.Standing, the number of outstanding call permits, each of which represents a call that may have been
+// sent.
 
-// OutcomeType is the type of an outcome. The zero value is unknown.
+// OutcomeType classifies the result of a provider call or a lookup. The zero value is OutcomeUnknown.
 type OutcomeType uint8
 
 // The types of outcomes.
@@ -22,16 +30,16 @@ const (
 	OutcomeUnknown   OutcomeType = iota
 	OutcomeSucceeded             // the action happened
 	OutcomeFailed                // the provider confirmed that nothing happened and nothing will
-	OutcomeNotSent               // the call did nothing and can be made again: it never left, or the provider turned it away
+	OutcomeNotSent               // no effect, and safe to retry: never sent, or the provider responded "try later"
 	OutcomeAbsent                // only from a lookup: the provider has no such call
 )
 
-// String returns the type as logs say it.
+// String returns the type's name as it is stored in an operation's log.
 func (t OutcomeType) String() string {
 	return [...]string{"unknown", "succeeded", "failed", "not sent", "absent"}[t]
 }
 
-// Outcome is the outcome of a provider call.
+// An Outcome is the result of a provider call or a lookup.
 type Outcome struct {
 	Type   OutcomeType
 	Result []byte
@@ -39,21 +47,22 @@ type Outcome struct {
 
 	// Only the handlers of provider files and the middleware set these fields. The HTTP API doesn't carry them.
 	ProviderID string        // the provider's own ID for an action that is pending or has failed
-	RetryAfter time.Duration // the least pause before the next call or lookup
-	Problem    error         // what the log says about this outcome; unlike Reason, it has no word of the provider's
+	RetryAfter time.Duration // minimum delay before the next call or lookup
+	Problem    error         // error to log; unlike Reason, it contains no text from the provider
 }
 
-// The limits of an outcome.
+// Limits on what an operation stores. MaxResult and MaxReason are in bytes.
 const (
 	MaxResult = 64 << 10
 	MaxReason = 1 << 10
-	// MaxEntries is how many log entries an operation keeps of those that changed nothing. Later ones are
-	// only counted [M6].
+	// MaxEntries is the length of an operation's log beyond which entries that change nothing are counted, but not
+	// stored [M6].
 	MaxEntries = 100
 )
 
-// Bounded returns the outcome within the limits. A larger result is replaced by its size and hash,
-// because the operation succeeds all the same.
+// Bounded returns the outcome in a form that every store can save. It truncates the reason, replaces NUL and invalid
+// UTF-8 in it, and keeps a result only for a success. An oversized result is replaced by its size and hash instead of
+// causing an error, because the action has already succeeded.
 func (o Outcome) Bounded() Outcome {
 	if o.Type != OutcomeSucceeded {
 		o.Result = nil
@@ -61,358 +70,389 @@ func (o Outcome) Bounded() Outcome {
 		o.Result = []byte{}
 	}
 	if len(o.Result) > MaxResult {
-		o.Result = largeResult(o.Result)
+		o.Result = summarizeLargeResult(o.Result)
 	}
 	o.Reason = strings.ReplaceAll(strings.ToValidUTF8(o.Reason, "�"), "\x00", "�")
-	o.Reason = shortened(o.Reason, MaxReason)
+	o.Reason = truncateUTF8(o.Reason, MaxReason)
 	return o
 }
 
-// shortened cuts valid UTF-8 to at most this many bytes.
-func shortened(text string, most int) string {
-	if len(text) <= most {
+// truncateUTF8 cuts text, which must be valid UTF-8, at a character boundary.
+func truncateUTF8(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
 		return text
 	}
-	for !utf8.RuneStart(text[most]) {
-		most--
+	for !utf8.RuneStart(text[maxBytes]) {
+		maxBytes--
 	}
-	return text[:most]
+	return text[:maxBytes]
 }
 
-// Owner names one ownership of an operation [O1].
+// An Owner identifies one period of ownership of an operation, by its fencing token and its start time [O1].
 type Owner struct {
 	ID    driver.OperationID
 	Fence uint64
 	Since time.Time
 }
 
-// OwnerOf returns the present owner of an operation.
-func OwnerOf(o driver.Operation) Owner { return Owner{o.ID, o.Fence, o.OwnedSince} }
+// OwnerOf returns the current owner of op.
+func OwnerOf(op driver.Operation) Owner { return Owner{op.ID, op.Fence, op.OwnedSince} }
 
-// Owns reports whether by is the present owner. The start of the ownership tells it apart from an owner
-// with the same fence before a restore [A12].
-func (by Owner) Owns(o driver.Operation) bool {
-	return by.ID == o.ID && by.Fence == o.Fence && by.Since.Equal(o.OwnedSince)
+// Owns reports whether owner is the current owner of op. It also compares the start time, because a fencing token can
+// be assigned a second time after a backup is restored [A12].
+func (owner Owner) Owns(op driver.Operation) bool {
+	return owner.ID == op.ID && owner.Fence == op.Fence && owner.Since.Equal(op.OwnedSince)
 }
 
-// Report decides what an owner's outcome changes. pause is how long recovery then leaves the operation
-// alone, if the outcome isn't final.
+// Report returns the change for an outcome that an owner reports. If the outcome isn't final, the lease ends, and
+// recovery waits for delay before it takes over.
 //
-// If by isn't the owner any more, its success or failure counts as an observation, or is only logged if it proves nothing.
-// Anything else is refused, but the operation keeps the provider's ID from it.
-func Report(o driver.Operation, by Owner, out Outcome, pause time.Duration, now time.Time) (driver.Change, error) {
-	c := change{next: o, now: now}
-	e := driver.Entry{Type: "report", Fence: by.Fence, Source: "owner"}
-	if !by.Owns(o) || !o.Status.Open() {
-		if out.Type == OutcomeFailed && by.mayMissACall(o) { // [C3]
-			c.log(e, out, logged)
-			return c.done(), nil
+// If owner has been replaced, or op is no longer open, a success or failure is treated as an observation, or is only
+// logged if it is inconclusive. Any other outcome is rejected with ErrNotOwner. The store must write the returned
+// change even then, because it can contain a log entry or the provider's ID.
+func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, now time.Time) (driver.Change, error) {
+	c := changeBuilder{next: op, now: now}
+	entry := driver.Entry{Type: "report", Fence: owner.Fence, Source: "owner"}
+	if !owner.Owns(op) || !op.Status.Open() {
+		if out.Type == OutcomeFailed && owner.hasInconclusiveFailure(op) { // [C3]
+			c.addEntry(entry, out, effectLogged)
+			return c.build(), nil
 		}
 		if out.Final() { // [M3]
-			c.observe(out, e)
-			return c.done(), nil
+			c.applyObserved(out, entry)
+			return c.build(), nil
 		}
-		if out.Type == OutcomeNotSent && by.Holds(o) && !o.Status.Settled() {
-			c.log(e, out, logged) // a person who must decide learns that this owner made no call [G3]
-			return c.done(), NotOwner(o)
+		if out.Type == OutcomeNotSent && owner.Holds(op) && !op.Status.Settled() {
+			// Show the operator who reconciles the operation that this owner made no call [G3].
+			c.addEntry(entry, out, effectLogged)
+			return c.build(), NotOwner(op)
 		}
-		if out.ProviderID != "" && ProviderID(o.Reason) == "" && o.Status <= driver.NeedsReconciliation { // [G7]
-			c.next.Status = max(o.Status, driver.Unknown)
-			c.explain(out)
-			c.log(e, out, applied)
-			return c.done(), NotOwner(o)
+		if out.ProviderID != "" && ProviderID(op.Reason) == "" && op.Status <= driver.NeedsReconciliation { // [G7]
+			c.next.Status = max(op.Status, driver.Unknown)
+			c.setReason(out)
+			c.addEntry(entry, out, effectApplied)
+			return c.build(), NotOwner(op)
 		}
-		return driver.Change{}, NotOwner(o)
+		return driver.Change{}, NotOwner(op)
 	}
 	switch out.Type {
 	case OutcomeSucceeded, OutcomeFailed:
-		if effect := c.settle(out); effect != applied { // each further call would get the same refusal [G5]
-			c.log(e, out, effect)
-			c.handOver(by, doubtfulFailure(out.Reason))
+		if effect := c.applyFinalOutcome(out); effect != effectApplied {
+			// The failure doesn't rule out an earlier call's success. Escalate, because the provider would decline
+			// every further call in the same way [G5].
+			c.addEntry(entry, out, effect)
+			c.escalate(owner, describeInconclusiveFailure(out.Reason))
 		}
 	case OutcomeNotSent:
-		if by.Holds(o) {
-			c.next.Standing, c.next.Permitted = o.Standing-1, 0 // [G6] the permissions of earlier calls stay
+		if owner.Holds(op) {
+			c.next.Standing, c.next.Permitted = op.Standing-1, 0 // [G6] earlier calls' permits stay outstanding
 		}
-		if by.Holds(o) && o.Standing > 1 { // the log has this permission as another call
-			c.log(e, out, logged)
+		if owner.Holds(op) && op.Standing > 1 { // Permit logged this as "another call", so log its release too
+			c.addEntry(entry, out, effectLogged)
 		}
-		c.explain(out)
-		c.release(pause)
+		c.setReason(out)
+		c.releaseOwnership(delay)
 	default:
 		c.next.Status = driver.Unknown
-		c.explain(out)
-		if by.Holds(o) { // it has used its permission; an earlier owner can still say that it didn't use its own
+		c.setReason(out)
+		// This owner's permit is now used, and must never be released. If the permit is a former owner's, leave it, so
+		// that the former owner can still report "not sent".
+		if owner.Holds(op) {
 			c.next.Permitted = 0
 		}
-		c.release(pause)
+		c.releaseOwnership(delay)
 	}
 	c.write = true
-	return c.done(), nil
+	return c.build(), nil
 }
 
-// mayMissACall reports whether by is a former owner whose failure proves nothing, because the outstanding permit isn't
-// known to be its own. Another owner's call can be in flight, or can have succeeded without a response.
-func (by Owner) mayMissACall(o driver.Operation) bool {
-	return !by.Owns(o) && o.Standing > 0 && !by.Holds(o) && o.Status != driver.Failed
+// hasInconclusiveFailure reports whether owner is a former owner whose failure proves nothing, because the outstanding
+// permit isn't known to be its own. Another owner's call can be in flight, or can have succeeded without a response.
+func (owner Owner) hasInconclusiveFailure(op driver.Operation) bool {
+	return !owner.Owns(op) && op.Standing > 0 && !owner.Holds(op) && op.Status != driver.Failed
 }
 
 // ReportTask is Report for an owner outside the gate, which also uses a report to record the result of a lookup. If
 // that owner holds no permit, its final outcome is treated as a lookup, and so doesn't settle a conflict [M10].
-func ReportTask(o driver.Operation, by Owner, out Outcome, pause time.Duration, now time.Time) (driver.Change, error) {
-	if o.Status != driver.Conflict || !out.Final() || by.Holds(o) {
-		return Report(o, by, out, pause, now)
+func ReportTask(
+	op driver.Operation, owner Owner, out Outcome, delay time.Duration, now time.Time,
+) (driver.Change, error) {
+	if op.Status != driver.Conflict || !out.Final() || owner.Holds(op) {
+		return Report(op, owner, out, delay, now)
 	}
-	c := change{next: o, now: now}
-	c.log(driver.Entry{Type: "report", Fence: by.Fence, Source: "owner"}, out, logged)
-	return c.done(), nil
+	c := changeBuilder{next: op, now: now}
+	c.addEntry(driver.Entry{Type: "report", Fence: owner.Fence, Source: "owner"}, out, effectLogged)
+	return c.build(), nil
 }
 
-// doubtfulFailure returns why a person must decide although the provider reported a failure.
-func doubtfulFailure(providersReason string) string {
-	reason := joined("the provider reports a failure, but another call can have succeeded", providersReason)
+// describeInconclusiveFailure returns the reason for escalating although the provider reported a failure.
+func describeInconclusiveFailure(providersReason string) string {
+	reason := appendCause("the provider reports a failure, but another call can have succeeded", providersReason)
 	return Outcome{Reason: reason}.Bounded().Reason
 }
 
 // NotOwner returns the error of an owner that has lost its operation.
-func NotOwner(o driver.Operation) error {
+func NotOwner(op driver.Operation) error {
 	return &driver.Error{
 		Class: driver.ErrNotOwner, Reason: ReasonNotOwner,
-		Text: fmt.Sprintf("operation %s has another owner or a final outcome; don't call the provider", o.ID),
+		Text: fmt.Sprintf("operation %s has another owner or a final outcome; don't call the provider", op.ID),
 	}
 }
 
-// HandOver decides that a person must find out the outcome, because recovery may not.
-func HandOver(o driver.Operation, by Owner, reason string, now time.Time) (driver.Change, error) {
-	if !by.Owns(o) || !o.Status.Open() {
-		return driver.Change{}, NotOwner(o)
+// HandOver escalates op to an operator, by setting its status to NeedsReconciliation. An owner uses it if it can
+// neither determine the outcome nor safely call again. It returns ErrNotOwner unless owner owns op and op is open.
+func HandOver(op driver.Operation, owner Owner, reason string, now time.Time) (driver.Change, error) {
+	if !owner.Owns(op) || !op.Status.Open() {
+		return driver.Change{}, NotOwner(op)
 	}
-	c := change{next: o, now: now}
-	c.handOver(by, reason)
-	return c.done(), nil
+	c := changeBuilder{next: op, now: now}
+	c.escalate(owner, reason)
+	return c.build(), nil
 }
 
-func (c *change) handOver(by Owner, reason string) {
+func (c *changeBuilder) escalate(owner Owner, reason string) {
 	c.next.Status = driver.NeedsReconciliation
-	c.explain(Outcome{Reason: reason})
+	c.setReason(Outcome{Reason: reason})
 	c.endLease()
-	c.log(driver.Entry{Type: "hand over", Fence: by.Fence, Source: "recovery"}, Outcome{Reason: reason}, applied)
+	c.addEntry(driver.Entry{Type: "hand over", Fence: owner.Fence, Source: "recovery"},
+		Outcome{Reason: reason}, effectApplied)
 }
 
-// Observation is an outcome from anybody but the owner.
+// An Observation is an outcome from a source other than the owner's call, such as a webhook or a lookup.
 type Observation struct {
 	ID      driver.OperationID
-	Intent  driver.Intent // as the provider has it
+	Intent  driver.Intent // as the provider reports it
 	For     ObservedCaller
 	Outcome Outcome
 	Source  string
 }
 
-// Observe decides what an observation changes. sameIntent says whether its intent is the operation's. An observation for
-// another intent or another caller settles nothing.
-func Observe(o driver.Operation, ob Observation, sameIntent bool, now time.Time) driver.Change {
-	c := change{next: o, now: now}
-	e := driver.Entry{Type: "observation", Source: ob.Source}
-	if o.Status == driver.Conflict && ob.Source == SourceLookup && ob.For == (ObservedCaller{}) {
-		// [M10] A lookup doesn't compare callers, so it may have found the same provider record that caused the conflict.
-		c.log(e, ob.Outcome, logged)
-		return c.done()
+// Observe returns the change for an observation. sameIntent is whether the observed intent matches op's.
+//
+// An observation with a different intent or caller never settles op. If it is a success, it marks op as a suspected
+// duplicate, unless op is revoked, and moves an unsettled op to Conflict.
+func Observe(op driver.Operation, observed Observation, sameIntent bool, now time.Time) driver.Change {
+	c := changeBuilder{next: op, now: now}
+	entry := driver.Entry{Type: "observation", Source: observed.Source}
+	if op.Status == driver.Conflict && observed.Source == SourceLookup && observed.For == (ObservedCaller{}) {
+		// [M10] A lookup doesn't compare callers, so it may have found the same provider record that caused the
+		// conflict.
+		c.addEntry(entry, observed.Outcome, effectLogged)
+		return c.build()
 	}
-	other := ob.For.against(o)
-	if sameIntent && other == (otherCaller{}) { // [M10]
-		c.observe(ob.Outcome, e)
-		return c.done()
+	diff := observed.For.diffFrom(op)
+	if sameIntent && diff == (callerDiff{}) { // [M10]
+		c.applyObserved(observed.Outcome, entry)
+		return c.build()
 	}
-	effect := logged
-	if ob.Outcome.Type == OutcomeSucceeded && o.Status != driver.Revoked {
-		if c.mark(driver.Mismatched) {
-			effect = mismatched
+	effect := effectLogged
+	if observed.Outcome.Type == OutcomeSucceeded && op.Status != driver.Revoked {
+		if c.addMark(driver.Mismatched) {
+			effect = effectMismatched
 		}
-		if o.Status < driver.Conflict {
-			c.next.Status, c.next.Reason = driver.Conflict, conflictReason(sameIntent, other)
-			c.next.RecoverAt = time.Time{} // no call may start [M8]; a running one can still report
-			effect = applied
+		if op.Status < driver.Conflict {
+			c.next.Status, c.next.Reason = driver.Conflict, conflictReason(sameIntent, diff)
+			c.next.RecoverAt = time.Time{} // no new call may start [M8]; one in flight can still be reported
+			effect = effectApplied
 		}
 	}
-	c.log(e, Outcome{Type: ob.Outcome.Type, Reason: mismatch(o, ob, sameIntent, other)}.Bounded(), effect)
-	return c.done()
+	c.addEntry(entry,
+		Outcome{Type: observed.Outcome.Type, Reason: describeMismatch(op, observed, sameIntent, diff)}.Bounded(),
+		effect)
+	return c.build()
 }
 
-// conflictReason returns the reason of a conflict. The operation's caller reads it, so it has no reported value [S1].
-func conflictReason(sameIntent bool, other otherCaller) string {
+// conflictReason returns the reason for the status Conflict. The operation's caller can read it, so it names the
+// differing fields but not their values [S1].
+func conflictReason(sameIntent bool, diff callerDiff) string {
 	const reported = "a success was reported for "
 	switch {
-	case other.parts == "":
+	case diff.fields == "":
 		return reported + "another intent"
 	case sameIntent:
-		return reported + "another caller; what differs: " + other.parts
+		return reported + "another caller; what differs: " + diff.fields
 	}
-	return reported + "another intent and another caller; what differs: intent, " + other.parts
+	return reported + "another intent and another caller; what differs: intent, " + diff.fields
 }
 
-// Resolution is a person's decision about an operation.
+// A Resolution is an outcome that an operator records manually.
 type Resolution struct {
 	Outcome Outcome // succeeded or failed
 	By      string
 	Reason  string
-	// MayStillRun confirms a failure although a paused process can still call the provider, however long
-	// one waits.
+	// MayStillRun acknowledges that a paused process could still call the provider, which no amount of waiting rules
+	// out. It is required to record a failure while a call permit is outstanding.
 	MayStillRun bool
 }
 
-// Resolve decides what a person's resolution changes.
-func Resolve(o driver.Operation, r Resolution, now time.Time) (driver.Change, error) {
-	refuse := func(text string) (driver.Change, error) {
-		return driver.Change{}, &driver.Error{Class: driver.ErrRefused, Reason: ReasonNotResolvable, Text: fmt.Sprintf("operation %s %s", o.ID, text)}
+// Resolve returns the change for an operator's resolution, or ErrInvalid if its outcome isn't final.
+//
+// It returns ErrRefused while the lease is active, if a failure requires MayStillRun, or if op is already settled. As
+// an exception, an operator can correct a failure to a success, which marks op as a suspected duplicate.
+func Resolve(op driver.Operation, r Resolution, now time.Time) (driver.Change, error) {
+	reject := func(text string) (driver.Change, error) {
+		return driver.Change{}, &driver.Error{
+			Class: driver.ErrRefused, Reason: ReasonNotResolvable,
+			Text: fmt.Sprintf("operation %s %s", op.ID, text),
+		}
 	}
 	switch {
 	case r.Outcome.Type != OutcomeSucceeded && r.Outcome.Type != OutcomeFailed:
 		return driver.Change{}, driver.Errorf(driver.ErrInvalid, "a resolution must be succeeded or failed")
-	case o.Status.Settled() && !(o.Status == driver.Failed && r.Outcome.Type == OutcomeSucceeded): // a wrong "failed" can be corrected
-		return refuse("already has the outcome " + o.Status.String())
-	case now.Before(o.LeaseUntil):
-		return refuse(fmt.Sprintf("can still be in the hands of a process; resolve it in %v", o.LeaseUntil.Sub(now).Round(time.Second)))
-	case r.Outcome.Type == OutcomeFailed && o.Standing > 0 && !r.MayStillRun:
-		return refuse("may have been called, and the call can still arrive; ask the provider first; only if it can't arrive any more, add MayStillRun (--may-still-run)")
+	case op.Status.Settled() && !(op.Status == driver.Failed && r.Outcome.Type == OutcomeSucceeded):
+		return reject("already has the outcome " + op.Status.String())
+	case now.Before(op.LeaseUntil):
+		return reject(fmt.Sprintf("can still be in the hands of a process; resolve it in %v",
+			op.LeaseUntil.Sub(now).Round(time.Second)))
+	case r.Outcome.Type == OutcomeFailed && op.Standing > 0 && !r.MayStillRun:
+		return reject("may have been called, and the call can still arrive; ask the provider first; " +
+			"only if it can't arrive any more, add MayStillRun (--may-still-run)")
 	}
-	c := change{next: o, now: now}
-	if o.Status == driver.Failed {
-		c.mark(driver.Contradicted)
+	c := changeBuilder{next: op, now: now}
+	if op.Status == driver.Failed {
+		c.addMark(driver.Contradicted)
 	}
 	out := r.Outcome
 	if out.Type == OutcomeFailed {
 		out.Reason = r.Reason
 	}
-	c.finish(out)
+	c.setFinalStatus(out)
 	c.next.SettledBy = r.By
-	c.log(driver.Entry{Type: "resolution", Source: r.By}, Outcome{Type: out.Type, Reason: r.Reason}, applied)
-	return c.done(), nil
+	c.addEntry(driver.Entry{Type: "resolution", Source: r.By},
+		Outcome{Type: out.Type, Reason: r.Reason}, effectApplied)
+	return c.build(), nil
 }
 
-// Reversed reports whether an operation is marked only because the provider reported a failure after its own success.
-func Reversed(o driver.Operation, log []driver.Entry) bool {
-	return o.Marks == driver.Contradicted && o.SettledBy == "" &&
-		slices.ContainsFunc(log, func(e driver.Entry) bool { return e.Type == "observation" && e.Effect == failedLater })
+// Reversed reports whether op is marked as a suspected duplicate only because the provider first reported a success and
+// later a failure.
+func Reversed(op driver.Operation, log []driver.Entry) bool {
+	return op.Marks == driver.Contradicted && op.SettledBy == "" &&
+		slices.ContainsFunc(log, func(e driver.Entry) bool {
+			return e.Type == "observation" && e.Effect == effectContradicted
+		})
 }
 
-// change collects what one call changes.
-type change struct {
+// A changeBuilder accumulates an operation's next state and its new log entries.
+type changeBuilder struct {
 	next    driver.Operation
 	now     time.Time
 	write   bool
 	entries []driver.Entry
 }
 
-func (c *change) done() driver.Change {
+func (c *changeBuilder) build() driver.Change {
 	return driver.Change{Write: c.write, Next: c.next, Entries: c.entries}
 }
 
-// observe applies an outcome with the operation's intent that isn't its owner's.
-func (c *change) observe(out Outcome, e driver.Entry) {
+// applyObserved applies and logs an outcome that matches the operation, from an observation or a late report.
+func (c *changeBuilder) applyObserved(out Outcome, e driver.Entry) {
 	switch out.Type {
 	case OutcomeSucceeded, OutcomeFailed:
-		c.log(e, out, c.settle(out))
+		c.addEntry(e, out, c.applyFinalOutcome(out))
 	case OutcomeUnknown:
-		effect := logged
+		effect := effectLogged
 		if c.next.Status == driver.Admitted {
-			c.next.Status, c.next.Reason, effect = driver.Unknown, out.Reason, applied
+			c.next.Status, c.next.Reason, effect = driver.Unknown, out.Reason, effectApplied
 		}
-		c.log(e, out, effect)
+		c.addEntry(e, out, effect)
 	default:
-		c.log(e, out, logged) // "absent" and "not sent" prove nothing here [E2]
+		c.addEntry(e, out, effectLogged) // "absent" and "not sent" prove nothing here [E2]
 	}
 }
 
-// settle applies a success or a failure with the operation's intent, and returns its effect.
-func (c *change) settle(out Outcome) (effect string) {
-	o := &c.next
+// applyFinalOutcome merges a success or failure into the operation's state, and returns the effect to log. An outcome
+// that contradicts the recorded one marks the operation as a suspected duplicate.
+func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
+	op := &c.next
 	switch {
-	case o.Status == driver.Revoked:
-		return logged
-	case out.Type == OutcomeSucceeded && o.Status == driver.Succeeded:
-		if o.Erased != nil || len(out.Result) == 0 || bytes.Equal(o.Result, out.Result) {
-			return duplicate
+	case op.Status == driver.Revoked:
+		return effectLogged
+	case out.Type == OutcomeSucceeded && op.Status == driver.Succeeded:
+		if op.Erased != nil || len(out.Result) == 0 || bytes.Equal(op.Result, out.Result) {
+			return effectDuplicate
 		}
-		if len(o.Result) == 0 { // a webhook can come before the response, and know less
-			o.Result, c.write = out.Result, true
+		if len(op.Result) == 0 { // a webhook without a result can arrive before the call's response
+			op.Result, c.write = out.Result, true
 			return "added the result"
 		}
-		if c.mark(driver.Diverged) { // the first one stays [M4]
-			return diverged
+		if c.addMark(driver.Diverged) { // keep the first result [M4]
+			return effectDiverged
 		}
-		return logged
+		return effectLogged
 	case out.Type == OutcomeSucceeded:
-		if o.Status == driver.Failed {
-			c.mark(driver.Contradicted)
+		if op.Status == driver.Failed {
+			c.addMark(driver.Contradicted)
 		}
-	case o.Status == driver.Failed:
-		return duplicate
-	case o.Standing > 1: // another call can have succeeded, so a failure proves nothing [M3]
-		return logged
-	case o.Status == driver.Succeeded:
-		if c.mark(driver.Contradicted) {
-			return failedLater
+	case op.Status == driver.Failed:
+		return effectDuplicate
+	case op.Standing > 1: // another call can have succeeded, so a failure proves nothing [M3]
+		return effectLogged
+	case op.Status == driver.Succeeded:
+		if c.addMark(driver.Contradicted) {
+			return effectContradicted
 		}
-		return logged
+		return effectLogged
 	}
-	out.Reason = c.reasonOf(out)
-	c.finish(out)
-	return applied
+	out.Reason = c.reasonWithProviderID(out)
+	c.setFinalStatus(out)
+	return effectApplied
 }
 
-// explain writes the reason of an outcome that isn't final.
-func (c *change) explain(out Outcome) { c.next.Reason = c.reasonOf(out) }
+func (c *changeBuilder) setReason(out Outcome) { c.next.Reason = c.reasonWithProviderID(out) }
 
-// reasonOf returns an outcome's reason, with the first ID that the provider has named for the operation [G7].
-func (c *change) reasonOf(out Outcome) string {
+// reasonWithProviderID returns out's reason, followed by the first ID that the provider reported for the operation. The
+// ID is stored only in the reason, so a new reason must carry it over [G7].
+func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
 	return WithProviderID(out.Reason, cmp.Or(ProviderID(c.next.Reason), out.ProviderID))
 }
 
-// finish writes a final outcome. It moves the fence, so that an owner's next write fails [M2].
-func (c *change) finish(out Outcome) {
-	o := &c.next
-	o.Status, o.Result, o.Reason = driver.Failed, nil, out.Reason
+// setFinalStatus records a success or failure. It increments the fencing token, so that the current owner becomes a
+// former owner and can no longer change the status, except by reporting a success [M2].
+func (c *changeBuilder) setFinalStatus(out Outcome) {
+	op := &c.next
+	op.Status, op.Result, op.Reason = driver.Failed, nil, out.Reason
 	if out.Type == OutcomeSucceeded {
-		o.Status, o.Result, o.Reason = driver.Succeeded, out.Result, ""
+		op.Status, op.Result, op.Reason = driver.Succeeded, out.Result, ""
 	}
-	if o.Erased != nil { // what was erased doesn't return with a late report
-		o.Reason = ""
-		if o.Result != nil {
-			o.Result = []byte{}
+	if op.Erased != nil { // a late report must not restore erased data
+		op.Reason = ""
+		if op.Result != nil {
+			op.Result = []byte{}
 		}
 	}
-	o.SettledAt, o.SettledBy = c.now, ""
-	o.Fence++
+	op.SettledAt, op.SettledBy = c.now, ""
+	op.Fence++
 	c.endLease()
 	c.write = true
 }
 
-// release ends the ownership and lets recovery take over after the pause.
-func (c *change) release(pause time.Duration) {
+// releaseOwnership ends the lease, and schedules recovery after delay.
+func (c *changeBuilder) releaseOwnership(delay time.Duration) {
 	c.endLease()
-	c.next.RecoverAt = c.now.Add(pause).Truncate(time.Microsecond)
+	c.next.RecoverAt = c.now.Add(delay).Truncate(time.Microsecond)
 }
 
-func (c *change) endLease() {
+// endLease ends the lease and clears the time of the next recovery.
+func (c *changeBuilder) endLease() {
 	if c.next.LeaseUntil.After(c.now) {
 		c.next.LeaseUntil = c.now
 	}
 	c.next.RecoverAt = time.Time{}
 }
 
-// mark sets a mark, and reports whether it is new. No mark is ever cleared [M7].
-func (c *change) mark(m driver.Marks) bool {
+// addMark marks the operation as a suspected duplicate, and reports whether m is new. No mark is ever cleared [M7].
+func (c *changeBuilder) addMark(m driver.Marks) bool {
 	fresh := c.next.Marks&m == 0
 	c.next.Marks |= m
 	return fresh
 }
 
-// log appends an entry for whatever is unusual [M9]. Entries that changed nothing are bounded, and counted
-// beyond that [M6].
-func (c *change) log(e driver.Entry, out Outcome, effect string) {
+// addEntry appends to the operation's log, which records only unusual events [M9]. Beyond MaxEntries, an entry that
+// changed nothing is only counted, so that duplicate reports can't grow the log without limit [M6].
+func (c *changeBuilder) addEntry(e driver.Entry, out Outcome, effect string) {
 	c.write = true
 	c.next.Entries++
-	if (effect == logged || effect == "duplicate") && c.next.Entries > MaxEntries {
+	if (effect == effectLogged || effect == "duplicate") && c.next.Entries > MaxEntries {
 		return
 	}
 	e.Number, e.At, e.Outcome, e.Reason, e.Effect = c.next.Entries, c.now, out.Type.String(), out.Reason, effect

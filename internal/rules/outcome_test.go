@@ -52,14 +52,18 @@ func byOwner(by rules.Owner, t rules.OutcomeType, text string) report {
 
 func webhook(t rules.OutcomeType, text string, sameIntent bool) report {
 	return func(r *row) error {
-		return r.apply(rules.Observe(r.Operation, rules.Observation{Outcome: outcome(t, text), Source: "webhook"}, sameIntent, r.now), nil)
+		return r.apply(rules.Observe(r.Operation,
+			rules.Observation{Outcome: outcome(t, text), Source: "webhook"}, sameIntent, r.now), nil)
 	}
 }
 
 // webhookFor is a webhook with the operation's intent. The row's caller has the generation "".
 func webhookFor(generation string, t rules.OutcomeType, text string) report {
 	return func(r *row) error {
-		ob := rules.Observation{For: rules.ObservedCaller{Generation: &generation}, Outcome: outcome(t, text), Source: "webhook"}
+		ob := rules.Observation{
+			For:     rules.ObservedCaller{Generation: &generation},
+			Outcome: outcome(t, text), Source: "webhook",
+		}
 		return r.apply(rules.Observe(r.Operation, ob, true, r.now), nil)
 	}
 }
@@ -84,7 +88,7 @@ const (
 	failed    = rules.OutcomeFailed
 )
 
-func TestOutcomes(t *testing.T) {
+func TestReportsDetermineStatusResultAndMarks(t *testing.T) {
 	// Each report arrives once or twice, which must not matter.
 	for name, c := range map[string]struct {
 		standing int
@@ -138,7 +142,8 @@ func TestCase_CE12_EveryOrderOfReportsEndsAlike(t *testing.T) { // [M4]
 		var extend func(set int, r row)
 		extend = func(set int, r row) {
 			if other, ok := ends[set]; ok && other != r.end() {
-				t.Errorf("%d standing: the reports %04b end as %+v, and in another order as %+v", standing, set, r.end(), other)
+				t.Errorf("%d standing: the reports %04b end as %+v, and in another order as %+v",
+					standing, set, r.end(), other)
 			}
 			ends[set] = r.end()
 			for i, report := range reports {
@@ -170,7 +175,10 @@ func TestCase_CE10_CE13_TheLogIsBoundedAndCounted(t *testing.T) { // [M6, M9]
 func TestNothingChangesARevokedGrant(t *testing.T) {
 	r := takenOver(0)
 	r.Status = driver.Revoked
-	for _, report := range []report{owner2(succeeded, "cr_1"), webhook(failed, "no", true), webhook(succeeded, "cr_1", true), webhook(succeeded, "cr_9", false)} {
+	for _, report := range []report{
+		owner2(succeeded, "cr_1"), webhook(failed, "no", true),
+		webhook(succeeded, "cr_1", true), webhook(succeeded, "cr_9", false),
+	} {
 		_ = report(r)
 		if got := r.end(); got != (end{driver.Revoked, "", 0}) {
 			t.Errorf("it became %+v", got)
@@ -178,7 +186,7 @@ func TestNothingChangesARevokedGrant(t *testing.T) {
 	}
 }
 
-func TestNotSentTakesBackOnlyTheOwnersPermission(t *testing.T) {
+func TestNotSentReleasesOnlyTheOwnersPermit(t *testing.T) {
 	for name, c := range map[string]struct {
 		standing  int
 		permitted uint64
@@ -208,12 +216,13 @@ func TestNotSentTakesBackOnlyTheOwnersPermission(t *testing.T) {
 	}
 }
 
-func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
+func TestRecordedStateNeverRegresses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := takenOver(rapid.IntRange(0, 2).Draw(t, "standing"))
 		owners := []rules.Owner{first}
 		for range rapid.IntRange(1, 200).Draw(t, "calls") {
-			out := outcome(rules.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")), rapid.SampledFrom([]string{"a", "b"}).Draw(t, "text"))
+			out := outcome(rules.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")),
+				rapid.SampledFrom([]string{"a", "b"}).Draw(t, "text"))
 			by := rapid.SampledFrom(owners).Draw(t, "owner")
 			r.now = r.now.Add(time.Duration(rapid.IntRange(0, 40).Draw(t, "passed")) * time.Second)
 			before := r.Operation
@@ -238,7 +247,8 @@ func TestNoCallTakesBackWhatIsKnown(t *testing.T) {
 			}
 			switch {
 			case r.Status < before.Status || r.Fence < before.Fence:
-				t.Fatalf("status and fence went from %v, %d to %v, %d [M2]", before.Status, before.Fence, r.Status, r.Fence)
+				t.Fatalf("status and fence went from %v, %d to %v, %d [M2]",
+					before.Status, before.Fence, r.Status, r.Fence)
 			case r.Status.Settled() && !before.Status.Settled() && r.Fence == before.Fence:
 				t.Fatalf("a final outcome didn't move the fence [M2]")
 			case !r.Status.Open() && !r.RecoverAt.IsZero():

@@ -10,82 +10,98 @@ import (
 )
 
 // This file decides who owns an operation, and who may call the provider.
+//
+// An owner holds a lease, and is identified by a fencing token (Fence) that increases with each takeover. Before a
+// provider call, it needs a call permit: a durable record that the call may have been sent. Two fields of the operation
+// track the permits:
+//
+//   - Standing counts the outstanding permits. Only a "not sent" report releases a permit, so zero proves that no call
+//     can have taken effect.
+//   - Permitted is the fencing token of the owner that got the latest permit. It is reset when that owner reports "not
+//     sent" or "unknown".
 
-// TakeOver decides that recovery becomes the owner of an operation that is due [O2].
-func TakeOver(o driver.Operation, lease time.Duration, by string, now time.Time) (driver.Change, error) {
-	if !o.Status.Open() || now.Before(o.LeaseUntil) || now.Before(o.RecoverAt) {
+// TakeOver gives op a new owner, with a new lease and fencing token, and logs source as the initiator. It changes
+// nothing unless op is open, its lease has expired, and it is due for recovery, so only one of several concurrent
+// attempts succeeds [O2].
+func TakeOver(op driver.Operation, lease time.Duration, source string, now time.Time) (driver.Change, error) {
+	if !op.Status.Open() || now.Before(op.LeaseUntil) || now.Before(op.RecoverAt) {
 		return driver.Change{}, nil
 	}
-	c := change{next: o, now: now, write: true}
+	c := changeBuilder{next: op, now: now, write: true}
 	c.next.Fence++
 	c.next.Takeovers++
 	c.next.OwnedSince, c.next.LeaseUntil = now, now.Add(lease)
 	c.next.RecoverAt = c.next.LeaseUntil
-	c.log(driver.Entry{Type: "takeover", Fence: c.next.Fence, Source: by}, Outcome{}, logged)
-	return c.done(), nil
+	c.addEntry(driver.Entry{Type: "takeover", Fence: c.next.Fence, Source: source}, Outcome{}, effectLogged)
+	return c.build(), nil
 }
 
-// Permit decides whether an owner may send one provider call now, and records the permission [O5].
-func Permit(o driver.Operation, by Owner, promise timings.Provider, now time.Time) (driver.Change, error) {
-	if err := mayCall(o, by, now); err != nil {
+// Permit records a permit for one provider call [O5]. It returns ErrNotOwner if owner has lost the operation, or if the
+// lease or the call window has ended. It does the same if an earlier permit is outstanding, unless the provider
+// deduplicates calls by idempotency key.
+func Permit(op driver.Operation, owner Owner, provider timings.Provider, now time.Time) (driver.Change, error) {
+	if err := checkCallAllowed(op, owner, now); err != nil {
 		return driver.Change{}, err
 	}
-	if o.Standing > 0 && !promise.Complete() {
+	if op.Standing > 0 && !provider.Complete() {
 		const why = "an earlier call may have arrived, and the provider doesn't promise to recognize its key"
-		return driver.Change{}, noPermission(o, ReasonNoPromise, why)
+		return driver.Change{}, newPermitError(op, ReasonNoPromise, why)
 	}
-	c := change{next: o, now: now, write: true}
+	c := changeBuilder{next: op, now: now, write: true}
 	c.next.Standing++
-	c.next.Permitted = by.Fence
-	if o.Status == driver.Admitted {
-		c.next.Reason = "" // it says why an earlier call wasn't sent
+	c.next.Permitted = owner.Fence
+	if op.Status == driver.Admitted {
+		c.next.Reason = "" // clear the explanation of why an earlier call wasn't sent
 	}
 	if c.next.Standing > 1 {
-		c.log(driver.Entry{Type: "another call", Fence: by.Fence, Source: "owner"}, Outcome{}, logged)
+		c.addEntry(driver.Entry{Type: "another call", Fence: owner.Fence, Source: "owner"}, Outcome{}, effectLogged)
 	}
-	return c.done(), nil
+	return c.build(), nil
 }
 
-// Confirm is Permit for an owner that has made no call. If its permission stands already, Confirm only checks that the
-// owner may still use it. So a late owner goes on, and a repeated question adds no permission [G1].
-func Confirm(o driver.Operation, by Owner, promise timings.Provider, now time.Time) (driver.Change, error) {
-	if !by.Holds(o) {
-		return Permit(o, by, promise, now)
+// Confirm is an idempotent [Permit] for an owner that hasn't called the provider yet. If the owner already holds a
+// permit, Confirm only checks that it is still usable. A delayed owner can thus continue, and a retry doesn't add a
+// second permit [G1].
+func Confirm(op driver.Operation, owner Owner, provider timings.Provider, now time.Time) (driver.Change, error) {
+	if !owner.Holds(op) {
+		return Permit(op, owner, provider, now)
 	}
-	return driver.Change{Next: o}, mayCall(o, by, now)
+	return driver.Change{Next: op}, checkCallAllowed(op, owner, now)
 }
 
-// Holds reports whether the operation's latest permission is this owner's, and can be taken back.
-func (by Owner) Holds(o driver.Operation) bool { return o.Standing > 0 && o.Permitted == by.Fence }
+// Holds reports whether op's latest call permit belongs to this owner, and can still be released.
+func (owner Owner) Holds(op driver.Operation) bool {
+	return op.Standing > 0 && op.Permitted == owner.Fence
+}
 
 // OwesReport reports whether the operation still waits for this owner to report an outcome.
-func (by Owner) OwesReport(o driver.Operation) bool {
-	if by.Owns(o) { // a report ends the lease, and postpones or cancels recovery
-		return o.Status.Open() && o.RecoverAt.Equal(o.LeaseUntil)
+func (owner Owner) OwesReport(op driver.Operation) bool {
+	if owner.Owns(op) { // a report ends the lease, and postpones or cancels recovery
+		return op.Status.Open() && op.RecoverAt.Equal(op.LeaseUntil)
 	}
-	return by.Holds(o) && !o.Status.Settled()
+	return owner.Holds(op) && !op.Status.Settled()
 }
 
-// mayCall returns nil if by owns an open operation, within its lease and its call window.
-func mayCall(o driver.Operation, by Owner, now time.Time) error {
+// checkCallAllowed returns nil if owner owns op, op is open, and neither the lease nor the call window has ended.
+func checkCallAllowed(op driver.Operation, owner Owner, now time.Time) error {
 	switch {
-	case !by.Owns(o) || !o.Status.Open():
-		return NotOwner(o)
-	case !now.Before(o.LeaseUntil):
-		return noPermission(o, ReasonNotOwner, "the lease has expired")
-	case !now.Before(o.CallBy):
-		return noPermission(o, ReasonCallWindow, "the time for provider calls is over")
+	case !owner.Owns(op) || !op.Status.Open():
+		return NotOwner(op)
+	case !now.Before(op.LeaseUntil):
+		return newPermitError(op, ReasonNotOwner, "the lease has expired")
+	case !now.Before(op.CallBy):
+		return newPermitError(op, ReasonCallWindow, "the time for provider calls is over")
 	}
 	return nil
 }
 
-func noPermission(o driver.Operation, reason, why string) error {
-	text := fmt.Sprintf("operation %s: %s; don't call the provider", o.ID, why)
+func newPermitError(op driver.Operation, reason, why string) error {
+	text := fmt.Sprintf("operation %s: %s; don't call the provider", op.ID, why)
 	return &driver.Error{Class: driver.ErrNotOwner, Reason: reason, Text: text}
 }
 
-// Renew adds to a permission or its confirmation a lease that has room for the response and for the whole call, however
-// long the owner has waited before [O4, G1].
+// Renew adds a lease extension to the change from [Permit] or [Confirm]. The lease then covers the store's response and
+// the whole provider call, no matter how long the owner was delayed before [O4, G1].
 func Renew(c driver.Change, t *timings.Timings, now time.Time) driver.Change {
 	c.Write = true // only a confirmed write proves that an unconfirmed admission is durable [A3]
 	if until := now.Add(t.ExecutionLease).Truncate(time.Microsecond); until.After(c.Next.LeaseUntil) {
@@ -94,43 +110,45 @@ func Renew(c driver.Change, t *timings.Timings, now time.Time) driver.Change {
 	return c
 }
 
-// FinishWithin returns how soon after now the owner's call must have ended.
-func FinishWithin(o driver.Operation, t *timings.Timings, now time.Time) time.Duration {
-	return o.LeaseUntil.Sub(now) - t.LeaseMargin - t.ClockStepBound
+// FinishWithin returns the time from now until the owner's call must have ended: the rest of the lease, less margins.
+func FinishWithin(op driver.Operation, t *timings.Timings, now time.Time) time.Duration {
+	return op.LeaseUntil.Sub(now) - t.LeaseMargin - t.ClockStepBound
 }
 
-// CallWithin returns how soon after now a permitted call must start: within the call window, and so that all of it fits
-// into the lease [O5]. An owner counts that from before it asked the store.
-func CallWithin(o driver.Operation, t *timings.Timings, now time.Time) time.Duration {
-	allowed := cmp.Or(t.CallWithin, t.FirstCallWithin, time.Second) // a store's own timings can lack it
-	return min(allowed, o.CallBy.Sub(now), FinishWithin(o, t, now)-t.CallTimeout)
+// CallWithin returns how long after now a permitted call may still start. The call must start within the call window,
+// and early enough to finish within the lease [O5]. An owner must measure this time from before it sent its request to
+// the store, so that a slow response counts against it.
+func CallWithin(op driver.Operation, t *timings.Timings, now time.Time) time.Duration {
+	allowed := cmp.Or(t.CallWithin, t.FirstCallWithin, time.Second) // a store's timings may leave CallWithin unset
+	return min(allowed, op.CallBy.Sub(now), FinishWithin(op, t, now)-t.CallTimeout)
 }
 
-// The range of an admission's random fence. Each number in it is exact in any JSON, and far from the fences that count
-// from 1.
+// The range of random initial fencing tokens. They are below 2^53, so that any JSON parser represents them exactly, and
+// far above the tokens that count up from 1.
 const (
-	leastRandomFence = 1 << 32
-	randomFences     = 1 << 51
+	minRandomFence   = 1 << 32
+	randomFenceCount = 1 << 51
 )
 
-// RandomFence returns a first fence from a random number.
-func RandomFence(random uint64) uint64 { return leastRandomFence + random%randomFences }
+// RandomFence maps a random number to an operation's initial fencing token.
+func RandomFence(random uint64) uint64 { return minRandomFence + random%randomFenceCount }
 
-// FirstOwner returns the owner that the admission with this random fence made, and false if another admission wrote
-// the row. Identical rivals write identical rows, so nothing else proves whose row it is [G3].
-func FirstOwner(o driver.Operation, fence uint64) (Owner, bool) {
-	const mostChanges = 1 << 16
-	if fence < leastRandomFence || o.Fence < fence || o.Fence-fence > mostChanges {
+// FirstOwner returns op's first owner if op was inserted with the random fencing token fence, and false otherwise. A
+// process uses it to recognize its own row after the insert's response was lost. Concurrent identical requests insert
+// otherwise identical rows, so only the token shows which request won [G3].
+func FirstOwner(op driver.Operation, fence uint64) (Owner, bool) {
+	const maxIncrements = 1 << 16 // the token may have increased since the insert, for example by takeovers
+	if fence < minRandomFence || op.Fence < fence || op.Fence-fence > maxIncrements {
 		return Owner{}, false
 	}
-	return Owner{ID: o.ID, Fence: fence, Since: o.CreatedAt}, true
+	return Owner{ID: op.ID, Fence: fence, Since: op.CreatedAt}, true
 }
 
-// NeverCalled reports whether no call can have left for an operation that isn't finished.
-func NeverCalled(o driver.Operation) bool { return o.Standing == 0 && o.Status.Open() }
+// NeverCalled reports whether op is open and has no outstanding permit, so that no call can have taken effect.
+func NeverCalled(op driver.Operation) bool { return op.Standing == 0 && op.Status.Open() }
 
-// WriteBound returns how long one write of an owner can take on a store that keeps its declared bounds: the wait for its
-// turn, the statement, and the wait for a standby.
+// WriteBound returns the maximum duration of an owner's write on a store that meets its declared bounds: the time in
+// the queue, the statement, and the wait for replication.
 func WriteBound(t *timings.Timings) time.Duration {
 	return t.StoreCallTimeout + t.AdmissionBound + t.ReplicationWaitBound
 }

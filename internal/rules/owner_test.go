@@ -9,9 +9,10 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-func TestWhoMayAct(t *testing.T) {
+func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 	owned := driver.Operation{
-		Status: driver.Admitted, Fence: 2, OwnedSince: begin, LeaseUntil: begin.Add(time.Minute), RecoverAt: begin.Add(time.Minute),
+		Status: driver.Admitted, Fence: 2, OwnedSince: begin,
+		LeaseUntil: begin.Add(time.Minute), RecoverAt: begin.Add(time.Minute),
 		CallBy: begin.Add(time.Hour),
 	}
 	by := rules.OwnerOf(owned)
@@ -22,10 +23,13 @@ func TestWhoMayAct(t *testing.T) {
 		_, err := rules.Permit(o, by, timings.Provider{}, begin.Add(after))
 		return driver.ReasonOf(err)
 	}
-	resolve := func(out rules.OutcomeType, after time.Duration, status driver.Status, standing int, mayStillRun bool) string {
+	resolve := func(
+		out rules.OutcomeType, after time.Duration, status driver.Status, standing int, mayStillRun bool,
+	) string {
 		o := owned
 		o.Status, o.Standing = status, standing
-		_, err := rules.Resolve(o, rules.Resolution{Outcome: rules.Outcome{Type: out}, MayStillRun: mayStillRun}, begin.Add(after))
+		_, err := rules.Resolve(o,
+			rules.Resolution{Outcome: rules.Outcome{Type: out}, MayStillRun: mayStillRun}, begin.Add(after))
 		return driver.ReasonOf(err)
 	}
 	takeOver := func(after time.Duration, status driver.Status, pause time.Duration) string {

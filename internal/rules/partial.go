@@ -1,6 +1,6 @@
 package rules
 
-// Partial is the error of a call that failed after it had changed something. It has the class of Err.
+// Partial is the error of a multi-step call that failed after some steps had taken effect. It has the class of Err.
 type Partial struct {
 	Done string // what was changed, such as "the grants are rejected"
 	Err  error
@@ -12,7 +12,7 @@ func (p Partial) Error() string { return p.Done + "; after that, this failed: " 
 // Unwrap returns Err.
 func (p Partial) Unwrap() error { return p.Err }
 
-// After adds to an error what its call had changed before. It returns nil for nil.
+// After wraps err in a [Partial], where done describes the completed steps. It returns nil if err is nil.
 func After(done string, err error) error {
 	if err == nil {
 		return nil

@@ -7,33 +7,34 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file keeps the provider's own ID for an action that is pending. Released tables have no column for it, so it is at the
-// end of the operation's reason, where each page and command shows it.
+// A provider can accept an action, assign its own ID to it, and complete it later. This file stores that ID at the end
+// of the operation's reason, where the console and the commands display it. The tables have no column for it, and their
+// schema is frozen for compatibility with older versions.
 
-var providerID = regexp.MustCompile(`^[\w.:=@+-]{1,200}$`)
+var providerIDPattern = regexp.MustCompile(`^[\w.:=@+-]{1,200}$`)
 
-// IsProviderID reports whether a reason can keep this ID.
-func IsProviderID(id string) bool { return providerID.MatchString(id) }
+// IsProviderID reports whether id has a length and characters that allow storing it in a reason.
+func IsProviderID(id string) bool { return providerIDPattern.MatchString(id) }
 
-// ProviderID returns the provider's ID that a reason has, or "".
+// ProviderID extracts the provider's ID from a reason. It returns "" if there is none.
 func ProviderID(reason string) string {
 	_, id := splitReason(reason)
 	return id
 }
 
-// WithProviderID returns a reason that ends with this ID, within the limit of a reason. Without a valid ID, it returns the
-// reason as it is.
+// WithProviderID appends id to reason, replacing any previous ID. It truncates the text before the ID to stay within
+// MaxReason. If id is empty or invalid, it returns reason unchanged.
 func WithProviderID(reason, id string) string {
 	if !IsProviderID(id) {
 		return reason
 	}
 	text, _ := splitReason(reason)
-	end := beforeProviderID + id
-	return shortened(text, MaxReason-len(end)) + end
+	end := providerIDSeparator + id
+	return truncateUTF8(text, MaxReason-len(end)) + end
 }
 
 func splitReason(reason string) (text, id string) {
-	text, id, _ = strings.Cut(reason, beforeProviderID)
+	text, id, _ = strings.Cut(reason, providerIDSeparator)
 	if !IsProviderID(id) {
 		return reason, ""
 	}
@@ -41,20 +42,19 @@ func splitReason(reason string) (text, id string) {
 }
 
 // Pending returns the reason of an operation whose provider has no final outcome yet. note can be empty.
-func Pending(note string) string { return joined(noOutcomeYet, note) }
+func Pending(note string) string { return appendCause(pendingPrefix, note) }
 
-// isPending reports whether the provider named its ID, and last said that the action is pending.
+// isPending reports whether reason shows that the provider assigned an ID and last reported the action as pending.
 func isPending(reason string) bool {
-	return ProviderID(reason) != "" && strings.HasPrefix(reason, noOutcomeYet)
+	return ProviderID(reason) != "" && strings.HasPrefix(reason, pendingPrefix)
 }
 
-// WaitsForCredentials reports whether an open operation can't go on until an operator corrects the provider's credentials.
-func WaitsForCredentials(o driver.Operation) bool {
-	return o.Status.Open() && strings.Contains(o.Reason, CredentialsAdvice)
+// WaitsForCredentials reports whether op is open, but blocked until an operator corrects the provider's credentials.
+func WaitsForCredentials(op driver.Operation) bool {
+	return op.Status.Open() && strings.Contains(op.Reason, CredentialsAdvice)
 }
 
-// joined returns a reason with its cause, if there is one.
-func joined(reason, cause string) string {
+func appendCause(reason, cause string) string {
 	if cause == "" {
 		return reason
 	}

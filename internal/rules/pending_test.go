@@ -9,7 +9,9 @@ import (
 )
 
 func TestReasonKeepsProviderID(t *testing.T) {
-	for _, reason := range []string{"", "pending", strings.Repeat("é", rules.MaxReason/2), rules.WithProviderID("earlier", "re_0")} {
+	for _, reason := range []string{
+		"", "pending", strings.Repeat("é", rules.MaxReason/2), rules.WithProviderID("earlier", "re_0"),
+	} {
 		for _, id := range []string{"re_1", "SM1", strings.Repeat("a", 200)} {
 			got := rules.WithProviderID(reason, id)
 			if rules.ProviderID(got) != id || len(got) > rules.MaxReason || !utf8.ValidString(got) {

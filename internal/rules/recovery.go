@@ -6,138 +6,148 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file decides what an owner does next, in the gate and in other programs.
+// This file decides the next step of an owner: the process that holds an operation's lease. The gate and workers carry
+// out the steps. An owner starts with FirstStep, and then passes each result to AfterLookup, AfterObservation, or
+// WithoutPermission.
+//
+// A lookup is a read-only query to the provider for the outcome of an earlier call. The call window is the period in
+// which a provider call may start.
 
-// Move is what an owner does next. The zero value leaves the operation to a person.
+// A Move is the type of a [Step]. The zero value escalates to an operator.
 type Move uint8
 
 // The moves.
 const (
-	MoveHandOver Move = iota // leave the operation to a person, with the reason of the step's outcome
+	MoveHandOver Move = iota // escalate to an operator, with the reason in the step's outcome
 	MoveLeave                // write nothing, because the operation isn't this owner's to change
 	MoveReport               // report the step's outcome
-	MoveObserve              // record the step's outcome, if the provider has the approved intent
-	MoveLookUp               // ask the provider for the outcome
-	MoveCall                 // ask for permission, and call the provider
+	MoveObserve              // record the step's outcome, if the provider reported the approved intent
+	MoveLookUp               // query the provider for the outcome
+	MoveCall                 // acquire a call permit, and call the provider
 )
 
-// Step is a move, and the outcome that it records.
+// A Step is an owner's next move, with the outcome to record, if any.
 type Step struct {
 	Move    Move
 	Outcome Outcome
 }
 
-func handOver(reason string) Step {
+func newEscalationStep(reason string) Step {
 	return Step{Move: MoveHandOver, Outcome: Outcome{Reason: reason}.Bounded()}
 }
 
-func report(t OutcomeType, reason string) Step {
+func newReportStep(t OutcomeType, reason string) Step {
 	return Step{Move: MoveReport, Outcome: Outcome{Type: t, Reason: reason}.Bounded()}
 }
 
-// Situation is what an owner knows about its operation and its handler.
+// A Situation is the input to the recovery rules: the state of an operation, and the capabilities of its handler.
 type Situation struct {
-	Called  bool // an earlier owner's call can have reached the provider
-	Finds   bool // the handler can ask the provider for an outcome
-	Promise bool // the provider recognizes repeated calls
-	Young   bool // the first owner's lease wouldn't be over yet, so its call can well be on the way
+	Called  bool // an earlier owner's call may have reached the provider
+	Finds   bool // the handler supports lookups
+	Promise bool // the provider deduplicates calls by idempotency key
+	Young   bool // the first owner's full lease hasn't elapsed, so its call may well be in flight
 	Overdue bool // the call window had ended when this owner took over
-	Holds   bool // a permission of this owner can stand, which it hasn't used
+	Holds   bool // this owner may have an outstanding call permit, which it hasn't used
 
 	Reason string // the operation's reason when this owner took over; a worker leaves it empty
 }
 
-// accepted reports whether the provider has named its own ID for the action, so that another call would be in vain.
-func (s Situation) accepted() bool { return ProviderID(s.Reason) != "" }
+// hasProviderID reports whether the provider has accepted the action and returned its own ID for it. Another call would
+// then be pointless.
+func (s Situation) hasProviderID() bool { return ProviderID(s.Reason) != "" }
 
-// FirstStep decides how an owner begins. It calls only if no call can have left, or if the provider recognizes repeated
-// calls [E5].
+// FirstStep returns a new owner's first step. That is a provider call only if no earlier call can have been sent, or if
+// the provider deduplicates calls [E5].
 func FirstStep(s Situation) Step {
 	switch {
 	case !s.Called:
 		return Step{Move: MoveCall}
 	case s.Finds:
 		return Step{Move: MoveLookUp}
-	case s.accepted() && s.Overdue:
-		return handOver("the provider has the action, but no webhook has told its outcome in time")
-	case s.accepted(): // [G7] only a webhook can tell
-		return report(OutcomeUnknown, s.Reason)
+	case s.hasProviderID() && s.Overdue:
+		return newEscalationStep("the provider has the action, but no webhook has told its outcome in time")
+	case s.hasProviderID(): // [G7] without lookups, only a webhook can deliver the outcome
+		return newReportStep(OutcomeUnknown, s.Reason)
 	case s.Promise:
 		return Step{Move: MoveCall}
 	}
-	return handOver("a call may have reached the provider, and the handler has no Find")
+	return newEscalationStep("a call may have reached the provider, and the handler has no Find")
 }
 
-// AfterLookup decides what follows from the provider's answer. If failed is true, there was none, and the
-// outcome's reason can say why.
-func AfterLookup(s Situation, answer Outcome, failed bool) Step {
+// AfterLookup returns the step that follows a lookup. If failed is true, the lookup produced no result, and
+// lookup.Reason may explain why.
+func AfterLookup(s Situation, lookup Outcome, failed bool) Step {
 	switch {
-	case failed || answer.Type == OutcomeNotSent:
-		step := afterFailedLookup(s, answer.Reason)
-		step.Outcome.RetryAfter = answer.RetryAfter
+	case failed || lookup.Type == OutcomeNotSent:
+		step := decideAfterFailedLookup(s, lookup.Reason)
+		step.Outcome.RetryAfter = lookup.RetryAfter
 		return step
-	case answer.Type == OutcomeUnknown: // however long it takes, a person knows no more than the provider
-		answer.Reason = cmp.Or(answer.Reason, Pending(""))
-		return Step{Move: MoveReport, Outcome: answer}
-	case answer.Type != OutcomeAbsent:
-		return Step{Move: MoveObserve, Outcome: answer}
-	case s.accepted(): // [G7]
-		return afterFailedLookup(s, "it doesn't find the action that the provider has accepted")
+	case lookup.Type == OutcomeUnknown: // still pending; never escalate, because an operator couldn't decide either
+		lookup.Reason = cmp.Or(lookup.Reason, Pending(""))
+		return Step{Move: MoveReport, Outcome: lookup}
+	case lookup.Type != OutcomeAbsent:
+		return Step{Move: MoveObserve, Outcome: lookup}
+	case s.hasProviderID(): // [G7]
+		return decideAfterFailedLookup(s, "it doesn't find the action that the provider has accepted")
 	case s.Promise:
 		return Step{Move: MoveCall}
 	case s.Young:
-		return report(OutcomeUnknown, "the provider doesn't have the call yet")
+		return newReportStep(OutcomeUnknown, "the provider doesn't have the call yet")
 	}
-	return handOver("the provider has no such call, but an earlier one can still arrive") // [E2]
+	return newEscalationStep("the provider has no such call, but an earlier one can still arrive") // [E2]
 }
 
-// afterFailedLookup tells a person once the call window has ended. Lookups go on for operations that wait [G5].
-func afterFailedLookup(s Situation, why string) Step {
-	if s.Overdue && !isPending(s.Reason) { // an action can be pending for days, and one of so many lookups will fail
-		return handOver(joined("lookups still fail, and the time for provider calls is over", why))
+// decideAfterFailedLookup schedules another lookup, or escalates once the call window has ended. Lookups continue after
+// an escalation [G5].
+func decideAfterFailedLookup(s Situation, why string) Step {
+	// An action can be pending for days, so tolerate one failed lookup if the previous result was "pending".
+	if s.Overdue && !isPending(s.Reason) {
+		return newEscalationStep(appendCause("lookups still fail, and the time for provider calls is over", why))
 	}
-	return report(OutcomeUnknown, joined("the provider didn't answer a lookup", why))
+	return newReportStep(OutcomeUnknown, appendCause("the provider didn't answer a lookup", why))
 }
 
-// AfterObservation decides what follows after the provider's final answer was recorded, and left this status.
-func AfterObservation(status driver.Status, answer Outcome) Step {
+// AfterObservation returns the step that follows saving a lookup's final outcome, given the resulting status. If the
+// operation is still open, the outcome was a failure that doesn't rule out another call's success, so it escalates.
+func AfterObservation(status driver.Status, lookup Outcome) Step {
 	if status.Open() {
-		return handOver(doubtfulFailure(answer.Reason))
+		return newEscalationStep(describeInconclusiveFailure(lookup.Reason))
 	}
 	return Step{Move: MoveLeave}
 }
 
-// NeverStarted returns why an operation failed whose action didn't start in time. last is why its last attempt did nothing,
-// and can be empty.
+// NeverStarted returns the failure reason for an action that didn't start within its call window. last, which may be
+// empty, explains why the last attempt had no effect.
 func NeverStarted(last string) string {
 	reason := "never started: the time for provider calls is over"
 	if last != "" {
 		reason += "; the last attempt: " + last
 	}
-	return shortened(reason, MaxReason)
+	return truncateUTF8(reason, MaxReason)
 }
 
-// WithoutPermission decides what an owner does that got no permission which it can use. why is the refusal, or the reason
-// why there was no answer in time.
-func WithoutPermission(s Situation, why error) Step {
-	switch reason := driver.ReasonOf(why); {
-	case reason == ReasonCallWindow && !s.Called: // [E5] no call can have left
-		return report(OutcomeFailed, NeverStarted(s.Reason))
+// WithoutPermission returns the step for an owner that couldn't get a usable call permit. cause is the store's
+// rejection, or the error that prevented a timely response. Unless the operation fails or is escalated, an owner that
+// may hold a permit releases it by reporting "not sent", so that the next owner can make the call.
+func WithoutPermission(s Situation, cause error) Step {
+	switch reason := driver.ReasonOf(cause); {
+	case reason == ReasonCallWindow && !s.Called: // [E5] no call can have been sent
+		return newReportStep(OutcomeFailed, NeverStarted(s.Reason))
 	case reason == ReasonCallWindow:
-		return handOver("a call may have reached the provider, and the time for another one is over")
+		return newEscalationStep("a call may have reached the provider, and the time for another one is over")
 	case reason == ReasonNoPromise && s.Called:
-		return handOver("a call may have reached the provider, which doesn't promise to recognize its key")
+		return newEscalationStep("a call may have reached the provider, which doesn't promise to recognize its key")
 	}
 	if !s.Holds {
 		return Step{Move: MoveLeave}
 	}
-	return report(OutcomeNotSent, "the store didn't permit the call in time") // [G3]
+	return newReportStep(OutcomeNotSent, "the store didn't permit the call in time") // [G3]
 }
 
-// Settles reports whether the provider's answer can end an operation that waits for a person. A failure can't, if
-// several calls may have left [M3].
-func Settles(answer Outcome, severalCalls bool) bool {
-	return answer.Type == OutcomeSucceeded || answer.Type == OutcomeFailed && !severalCalls
+// Settles reports whether a lookup's outcome can settle an operation that awaits manual reconciliation. A failure can't
+// if several calls may have been sent, because another one may have succeeded [M3].
+func Settles(lookup Outcome, severalCalls bool) bool {
+	return lookup.Type == OutcomeSucceeded || lookup.Type == OutcomeFailed && !severalCalls
 }
 
 // Final reports whether an outcome is a success or a failure.

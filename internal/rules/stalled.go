@@ -7,8 +7,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// StalledAfter returns how long an open operation must be due for recovery to count as stalled. By then, a process that
-// performs its kind would have taken it over [E6].
+// StalledAfter returns how long recovery must be overdue for an open operation to count as stalled. By then, any
+// running process with a handler for its kind should have taken it over [E6].
 func StalledAfter(t timings.Timings) time.Duration { return 10 * t.RecoveryInterval }
 
 // IsStalled reports whether an operation is open, and no process has taken it over for [StalledAfter].

@@ -22,7 +22,8 @@ func TestDiagramOfStatuses(t *testing.T) {
 			resolution := rules.Resolution{Outcome: outcome(kind, "a"), By: "carol", MayStillRun: true}
 			return r.apply(rules.Resolve(r.Operation, resolution, r.LeaseUntil))
 		}
-		events = append(events, owner1(kind, "a"), owner2(kind, "a"), webhook(kind, "a", true), webhook(kind, "a", false), resolve)
+		events = append(events,
+			owner1(kind, "a"), owner2(kind, "a"), webhook(kind, "a", true), webhook(kind, "a", false), resolve)
 	}
 	events = append(events, func(r *row) error {
 		return r.apply(rules.HandOver(r.Operation, rules.OwnerOf(r.Operation), "in doubt", r.now))
@@ -51,7 +52,8 @@ func drawnChanges(t *testing.T) map[string]bool {
 	_, diagram, _ := strings.Cut(pagetest.Read(t, "../../docs/concepts.md"), "```mermaid\nstateDiagram-v2\n")
 	diagram, _, _ = strings.Cut(diagram, "```")
 	boxes := map[string][]string{}
-	for _, box := range regexp.MustCompile(`state ".*" as (\w+) \{\n *(\w+) --> (\w+):.*\n *\}`).FindAllStringSubmatch(diagram, -1) {
+	for _, box := range regexp.MustCompile(`state ".*" as (\w+) \{\n *(\w+) --> (\w+):.*\n *\}`).
+		FindAllStringSubmatch(diagram, -1) {
 		boxes[box[1]] = box[2:]
 	}
 	statuses := func(name string) []string {

@@ -6,12 +6,13 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file has the terms of admission. Each store decides by them, and so does the explanation of a refusal. PostgreSQL
-// checks the same terms in the statements pgstore/sql/admit_*.sql.
+// This file defines the conditions (terms) for admission: the insert that creates an operation and consumes its grant
+// or idempotency key. Stores check them atomically with the insert, and View.Explain uses them to explain a rejection.
+// PostgreSQL checks the same conditions in pgstore/sql/admit_*.sql.
 //
-// The test of storetest plants mistakes in a copy of this file, so it uses nothing else of this package.
+// storetest/wrong_test.go plants bugs in a copy of this file, so the file must not depend on the rest of the package.
 
-// Term is one condition of an admission.
+// A Term is one condition for admission.
 type Term string
 
 // The terms, in the order in which they are checked.
@@ -29,82 +30,88 @@ const (
 	termApproved Term = "a guarded kind has the grant of a request"
 )
 
-// FailedTerm returns the first term that forbids an admission, or "" if all terms hold. k is what the store knows under
-// the operation's ID. guarded says whether the operation's kind is guarded; if it isn't, k.Request isn't read.
-func FailedTerm(store *driver.Identity, n *driver.NewOperation, k driver.Known, guarded bool) Term {
-	if n.StoreID != store.StoreID { // [A1]
+// FailedTerm returns the first condition that op violates, or "" if op can be admitted. known is a snapshot of the
+// records under op's ID. guarded is whether op's kind requires an approval request. If it is false, known.Request isn't
+// read.
+func FailedTerm(store *driver.Identity, op *driver.NewOperation, known driver.Known, guarded bool) Term {
+	if op.StoreID != store.StoreID { // [A1]
 		return termStore
 	}
-	if k.Operation != nil { // one row, one use [A2]
+	if known.Operation != nil { // already used or revoked [A2]
 		return termUnused
 	}
-	limits := limitsOf(store, k)
+	limits := effectiveLimits(store, known)
 	failed := termForm
 	switch {
-	case n.Terms == driver.TermsNone && n.Use.IsKey():
+	case op.Terms == driver.TermsNone && op.Use.IsKey():
 		failed = ""
-	case n.Terms == driver.TermsStored:
-		failed = failedStored(n, k, limits)
-	case n.Terms == driver.TermsSigned && !n.Use.IsKey():
-		failed = failedSigned(n, k, limits)
+	case op.Terms == driver.TermsStored:
+		failed = checkStoredGrant(op, known, limits)
+	case op.Terms == driver.TermsSigned && !op.Use.IsKey():
+		failed = checkSignedGrant(op, known, limits)
 	}
-	if failed == "" && guarded && !FromRequest(n.Terms, k) { // [Q5]
+	if failed == "" && guarded && !FromRequest(op.Terms, known) { // [Q5]
 		return termApproved
 	}
 	return failed
 }
 
-func failedStored(n *driver.NewOperation, k driver.Known, limits driver.GrantLimits) Term {
-	g := k.Grant
+// checkStoredGrant checks op against a grant that this store issued. The epoch's number increases whenever an operator
+// invalidates all grants.
+func checkStoredGrant(op *driver.NewOperation, known driver.Known, limits driver.GrantLimits) Term {
+	grant := known.Grant
 	switch {
-	case g == nil || g.Use != n.Use: // [A5]
+	case grant == nil || grant.Use != op.Use: // [A5]
 		return termGrant
-	case !g.For.SameIdentity(n.Caller): // [A9]
+	case !grant.For.SameIdentity(op.Caller): // [A9]
 		return termCaller
-	case g.Intent != n.Intent: // [A9]
+	case grant.Intent != op.Intent: // [A9]
 		return termIntent
-	case g.Epoch != k.Epoch.Number: // [A12]
+	case grant.Epoch != known.Epoch.Number: // [A12]
 		return termEpoch
-	case tooLate(g.ExpiresAt, limits.AdmissionLeeway, k.Now): // [A4]
+	case isPastDeadline(grant.ExpiresAt, limits.AdmissionLeeway, known.Now): // [A4]
 		return termExpiry
 	}
 	return ""
 }
 
-func failedSigned(n *driver.NewOperation, k driver.Known, limits driver.GrantLimits) Term {
+// checkSignedGrant checks the times of an external issuer's grant, which need the store's clock. The gate has already
+// verified the signature, the caller, and the intent.
+func checkSignedGrant(op *driver.NewOperation, known driver.Known, limits driver.GrantLimits) Term {
 	switch {
-	case n.IssuedAt.Before(k.Epoch.Since): // [A12]
+	case op.IssuedAt.Before(known.Epoch.Since): // [A12]
 		return termEpoch
-	case n.IssuedAt.After(k.Now.Add(limits.IssueSkew)): // [A4]
+	case op.IssuedAt.After(known.Now.Add(limits.IssueSkew)): // [A4]
 		return termIssued
-	case n.ExpiresAt.Sub(n.IssuedAt) > longestLifetime(limits, n.IssuedAt): // [A4, P1]
+	case op.ExpiresAt.Sub(op.IssuedAt) > maxLifetimeAt(limits, op.IssuedAt): // [A4, P1]
 		return termLifetime
-	case tooLate(n.ExpiresAt, limits.AdmissionLeeway, k.Now): // [A4]
+	case isPastDeadline(op.ExpiresAt, limits.AdmissionLeeway, known.Now): // [A4]
 		return termExpiry
 	}
 	return ""
 }
 
-// FromRequest reports whether an admission uses a grant that the answers to a request issued.
-func FromRequest(terms driver.Terms, k driver.Known) bool {
-	if terms != driver.TermsStored || k.Grant == nil {
+// FromRequest reports whether an admission uses a stored grant that was created by approving an approval request.
+func FromRequest(terms driver.Terms, known driver.Known) bool {
+	if terms != driver.TermsStored || known.Grant == nil {
 		return false
 	}
-	return k.Request != nil && k.Request.ApprovedAt.Equal(k.Grant.IssuedAt)
+	return known.Request != nil && known.Request.ApprovedAt.Equal(known.Grant.IssuedAt)
 }
 
-// GrantExpiry returns the expiry of the grant of an admission whose terms hold. Under a key, it is zero.
-func GrantExpiry(n *driver.NewOperation, k driver.Known) time.Time {
-	switch n.Terms {
+// GrantExpiry returns the expiry of op's grant, or zero for an idempotency key. op must have passed [FailedTerm].
+func GrantExpiry(op *driver.NewOperation, known driver.Known) time.Time {
+	switch op.Terms {
 	case driver.TermsStored:
-		return k.Grant.ExpiresAt
+		return known.Grant.ExpiresAt
 	case driver.TermsSigned:
-		return n.ExpiresAt
+		return op.ExpiresAt
 	}
 	return time.Time{}
 }
 
-// LimitsWith returns a store's limits for grants, with the lifetimes from before a raise.
+// LimitsWith returns the grant limits from a store's timings. former lists the values that MaxGrantLifetime had before
+// it was increased.
 func LimitsWith(store *driver.Identity, former ...driver.FormerLifetime) *driver.GrantLimits {
 	return &driver.GrantLimits{
 		AdmissionLeeway:  store.Timings.AdmissionLeeway,
@@ -114,15 +121,16 @@ func LimitsWith(store *driver.Identity, former ...driver.FormerLifetime) *driver
 	}
 }
 
-func limitsOf(store *driver.Identity, k driver.Known) driver.GrantLimits {
-	if k.Limits != nil {
-		return *k.Limits
+func effectiveLimits(store *driver.Identity, known driver.Known) driver.GrantLimits {
+	if known.Limits != nil {
+		return *known.Limits
 	}
 	return *LimitsWith(store)
 }
 
-// longestLifetime returns how long a signed grant may last that was issued at a time.
-func longestLifetime(limits driver.GrantLimits, issued time.Time) time.Duration {
+// maxLifetimeAt returns the maximum lifetime of a signed grant with the given issue time. An increase of the limit
+// doesn't apply to earlier grants, because their operations may already have been purged.
+func maxLifetimeAt(limits driver.GrantLimits, issued time.Time) time.Duration {
 	longest := limits.MaxGrantLifetime
 	for _, former := range limits.Former {
 		if issued.Before(former.Before) {
@@ -132,6 +140,6 @@ func longestLifetime(limits driver.GrantLimits, issued time.Time) time.Duration 
 	return longest
 }
 
-func tooLate(expiry time.Time, leeway time.Duration, now time.Time) bool {
+func isPastDeadline(expiry time.Time, leeway time.Duration, now time.Time) bool {
 	return !now.Before(expiry.Add(leeway))
 }

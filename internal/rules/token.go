@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Token is an owner's token. It is a secret, because its holder may act as this owner.
+// A Token is a bearer token that lets a worker act as the owner of one operation. It must be kept secret.
 type Token string
 
 // String hides the token, so that no log shows it by accident [S2].
@@ -24,24 +24,26 @@ func (t Token) GoString() string { return t.String() }
 // LogValue hides the token.
 func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
 
-// NewToken returns the token of an owner [O1].
-func NewToken(key [32]byte, by Owner) Token {
-	b := append([]byte{}, by.ID[:]...)
-	b = binary.BigEndian.AppendUint64(b, by.Fence)
-	b = binary.BigEndian.AppendUint64(b, uint64(by.Since.UnixMicro()))
+// NewToken returns the token for owner [O1]. It is the base64url encoding of the operation ID, the fencing token, the
+// ownership's start time, and an HMAC of those three.
+func NewToken(key [32]byte, owner Owner) Token {
+	b := append([]byte{}, owner.ID[:]...)
+	b = binary.BigEndian.AppendUint64(b, owner.Fence)
+	b = binary.BigEndian.AppendUint64(b, uint64(owner.Since.UnixMicro()))
 	mac := KeyedHash(key, "owner", string(b))
 	return Token(base64.RawURLEncoding.EncodeToString(append(b, mac[:]...)))
 }
 
-// ParseToken returns the owner that a token names. It needs no row. An invalid token looks like the token
-// of an operation that doesn't exist.
+// ParseToken verifies a token's HMAC and returns its owner. It doesn't read the store, so that owner may since have
+// been replaced. An invalid token gets the same error as an operation that doesn't exist.
 func ParseToken(key [32]byte, t Token) (Owner, error) {
-	const said = 16 + 8 + 8
+	const payloadSize = 16 + 8 + 8 // operation ID, fencing token, start time
 	b, err := base64.RawURLEncoding.Strict().DecodeString(string(t))
-	if err != nil || strings.ContainsAny(string(t), "\r\n") || len(b) != said+sha256.Size {
+	// The decoder skips line breaks even in strict mode, so reject them here.
+	if err != nil || strings.ContainsAny(string(t), "\r\n") || len(b) != payloadSize+sha256.Size {
 		return Owner{}, NotFound()
 	}
-	if mac := KeyedHash(key, "owner", string(b[:said])); !hmac.Equal(b[said:], mac[:]) {
+	if mac := KeyedHash(key, "owner", string(b[:payloadSize])); !hmac.Equal(b[payloadSize:], mac[:]) {
 		return Owner{}, NotFound()
 	}
 	return Owner{

@@ -9,36 +9,39 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// ToolKinds begins the kinds of tool calls. Their askers perform them, and so can also recover them.
+// ToolKinds is the prefix of the kinds of MCP tool calls. A tool call's requester performs the call itself, and so may
+// also recover it.
 const ToolKinds = "mcp."
 
-// IsToolKind reports whether a kind is one of tool calls.
+// IsToolKind reports whether kind belongs to an MCP tool call.
 func IsToolKind(kind string) bool { return strings.HasPrefix(kind, ToolKinds) }
 
-// ToolAnswered reports whether a tool call waits for a person only because the tool answered without a success. Its
-// only call has then ended. After a lost response, a call can still be running [T2].
-func ToolAnswered(o driver.Operation) bool {
-	if !IsToolKind(o.Intent.Kind) || o.Status != driver.NeedsReconciliation || o.Standing != 1 {
+// ToolAnswered reports whether op is a tool call that awaits manual reconciliation only because the tool's response
+// wasn't a success. Its only call has then ended, whereas after a lost response the call may still be running [T2].
+func ToolAnswered(op driver.Operation) bool {
+	if !IsToolKind(op.Intent.Kind) || op.Status != driver.NeedsReconciliation || op.Standing != 1 {
 		return false
 	}
-	return IsToolAnswer(o.Reason)
+	return IsToolAnswer(op.Reason)
 }
 
-// IsToolAnswer reports whether the reason of a tool call's status is an answer, and not a lost response.
+// IsToolAnswer reports whether a tool call's reason records a response that was received, as opposed to a lost one.
 func IsToolAnswer(reason string) bool {
 	return strings.HasPrefix(reason, ToolError) ||
 		strings.HasPrefix(reason, ToolServerError) ||
 		strings.HasPrefix(reason, ToolQuestion)
 }
 
-// OrderedDetails returns the details of a tool call with the fields in the order in which they were written, because
-// that order can be the meaning, as for the columns of an index. It returns "" for the canonical order and for other kinds.
-func OrderedDetails(i driver.Intent, written []byte) string {
-	if !IsToolKind(i.Kind) {
+// OrderedDetails returns a tool call's details as canonical JSON, but with the field order of the original JSON
+// (written). The order can be significant, as in the columns of an index. It returns "" if the order is already
+// canonical, or if the intent isn't a tool call.
+func OrderedDetails(intent driver.Intent, written []byte) string {
+	if !IsToolKind(intent.Kind) {
 		return ""
 	}
 	ordered := jsontext.Value(bytes.Clone(written))
-	if err := ordered.Canonicalize(jsontext.ReorderRawObjects(false)); err != nil || string(ordered) == i.Details {
+	if err := ordered.Canonicalize(jsontext.ReorderRawObjects(false)); err != nil ||
+		string(ordered) == intent.Details {
 		return ""
 	}
 	return string(ordered)

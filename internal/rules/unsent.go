@@ -8,44 +8,48 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// This file decides about HTTP requests that had no effect. The store doesn't keep a request, so recovery can't perform its
-// operation. Only the client can, by repeating the request.
+// This file handles operations of the HTTP idempotency middleware that have had no effect, for example because the
+// handler called NotSent. The store keeps only a fingerprint of the HTTP request, so recovery can't run such an
+// operation. It runs only if the client retries.
 
 // KindHTTPRequest is the kind of the operations of package idempotency.
 const KindHTTPRequest = "http.request"
 
-// AwaitsClient reports whether an operation is that of an HTTP request which has had no effect so far. It also looks at
-// the details, because a program can have a kind of its own with the same name.
-func AwaitsClient(o driver.Operation) bool {
-	return NeverCalled(o) && o.Use.IsKey() && o.Intent.Kind == KindHTTPRequest &&
-		strings.HasPrefix(o.Intent.Details, `{"fingerprint":`)
+// AwaitsClient reports whether op belongs to the middleware and has had no effect so far. It also checks the details,
+// because an application can define its own kind with the same name.
+func AwaitsClient(op driver.Operation) bool {
+	return NeverCalled(op) && op.Use.IsKey() && op.Intent.Kind == KindHTTPRequest &&
+		strings.HasPrefix(op.Intent.Details, `{"fingerprint":`)
 }
 
-// TakeOverForClient decides that a repeated request becomes the owner of such an operation [B4]. The pause of recovery
-// doesn't apply: the client has chosen the time, and the handler can refuse again.
-func TakeOverForClient(o driver.Operation, lease time.Duration, now time.Time) (driver.Change, error) {
-	if !NeverCalled(o) || now.Before(o.LeaseUntil) {
-		return driver.Change{}, NotOwner(o)
+// TakeOverForClient makes a client's retry the owner of op [B4]. It returns ErrNotOwner if op isn't open, may have had
+// an effect, or is still leased. It ignores recovery's backoff, because the client chooses when to retry, and the
+// handler can reject the request again.
+func TakeOverForClient(op driver.Operation, lease time.Duration, now time.Time) (driver.Change, error) {
+	if !NeverCalled(op) || now.Before(op.LeaseUntil) {
+		return driver.Change{}, NotOwner(op)
 	}
-	o.RecoverAt = now
-	return TakeOver(o, lease, "request", now)
+	op.RecoverAt = now
+	return TakeOver(op, lease, "request", now)
 }
 
-// ClientInterval returns the pause between two searches for such operations. Two of them end before an operation counts
-// as stalled.
+// ClientInterval returns the interval between scans for operations that await a client's retry. Two scans fit into the
+// time before an operation counts as stalled.
 func ClientInterval(t timings.Timings) time.Duration { return StalledAfter(t) / 3 }
 
-// WithoutClient decides about an operation that is due, and whose client hasn't returned. It fails after its call window.
-// Until then, it is set aside, so that it doesn't count as stalled. So no person is asked about it [B4].
-func WithoutClient(o driver.Operation, t timings.Timings, now time.Time) driver.Change {
-	c := change{next: o, now: now}
+// WithoutClient returns the change for an operation that is due for recovery, but whose client hasn't retried. After
+// the call window, the operation fails. Before that, its recovery is postponed to the end of the window, so that it
+// doesn't count as stalled. Neither case involves an operator [B4].
+func WithoutClient(op driver.Operation, t timings.Timings, now time.Time) driver.Change {
+	c := changeBuilder{next: op, now: now}
 	switch {
-	case !AwaitsClient(o) || now.Before(o.LeaseUntil):
-	case !now.Before(o.CallBy):
-		c.finish(Outcome{Type: OutcomeFailed, Reason: NeverStarted("")})
-	case now.Sub(o.RecoverAt) >= ClientInterval(t): // released instances can take it over only while it is due
-		c.next.RecoverAt = o.CallBy
+	case !AwaitsClient(op) || now.Before(op.LeaseUntil):
+	case !now.Before(op.CallBy):
+		c.setFinalStatus(Outcome{Type: OutcomeFailed, Reason: NeverStarted("")})
+	case now.Sub(op.RecoverAt) >= ClientInterval(t):
+		// Postpone only after one interval, because older versions can take over only while the operation is due.
+		c.next.RecoverAt = op.CallBy
 		c.write = true
 	}
-	return c.done()
+	return c.build()
 }

@@ -15,17 +15,18 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// The limits of what callers send.
+// Limits on callers' input. MaxScopes is a count, and the others are in bytes.
 const (
 	MaxID      = 255
 	MaxScopes  = 64
 	MaxDetails = 16 << 10
 
-	// MaxToolDetails is larger, because a tool call has its content in its arguments, and can't name it by an ID.
+	// MaxToolDetails is larger, because an MCP tool call carries its content inline and can't refer to it by an ID.
 	MaxToolDetails = 128 << 10
 )
 
-// CheckID reports whether an identifier is valid. what names it in the error.
+// CheckID returns ErrInvalid unless id is 1 to MaxID bytes of UTF-8 without control characters. what names the value in
+// the error.
 func CheckID(what, id string) error {
 	if id == "" {
 		return driver.Errorf(driver.ErrInvalid, "%s is missing", what)
@@ -43,21 +44,24 @@ func CheckOptionalID(what, id string) error {
 	}
 	for _, r := range id {
 		if unicode.IsControl(r) {
-			return driver.Errorf(driver.ErrInvalid, "%s must not contain control characters; it has %s", what, spelling.Describe(r))
+			return driver.Errorf(driver.ErrInvalid,
+				"%s must not contain control characters; it has %s", what, spelling.Describe(r))
 		}
 	}
 	return nil
 }
 
-// CheckText reports whether a text for people, such as a reason, is valid. what names it in the error.
+// CheckText returns ErrInvalid unless a free-form text, such as a reason, is at most MaxReason bytes of UTF-8 without
+// NUL. what names the value in the error.
 func CheckText(what, text string) error {
 	if len(text) > MaxReason || !utf8.ValidString(text) || slices.Contains([]byte(text), 0) {
-		return driver.Errorf(driver.ErrInvalid, "%s must be at most %d bytes of UTF-8 without NUL; it has %d bytes", what, MaxReason, len(text))
+		return driver.Errorf(driver.ErrInvalid,
+			"%s must be at most %d bytes of UTF-8 without NUL; it has %d bytes", what, MaxReason, len(text))
 	}
 	return nil
 }
 
-// NormalCaller checks a caller and returns it with sorted scopes in memory of its own.
+// NormalCaller validates c, and returns it with a sorted, deduplicated copy of its scopes.
 func NormalCaller(c driver.Caller) (driver.Caller, error) {
 	if c.Scopes != nil {
 		c.Scopes = slices.Compact(slices.Sorted(slices.Values(c.Scopes)))
@@ -69,7 +73,8 @@ func NormalCaller(c driver.Caller) (driver.Caller, error) {
 		CheckOptionalID("the caller's generation", c.Generation),
 	)
 	if len(c.Scopes) > MaxScopes {
-		err = cmp.Or(err, driver.Errorf(driver.ErrInvalid, "the caller has %d scopes; at most %d are allowed", len(c.Scopes), MaxScopes))
+		err = cmp.Or(err, driver.Errorf(driver.ErrInvalid,
+			"the caller has %d scopes; at most %d are allowed", len(c.Scopes), MaxScopes))
 	}
 	for _, s := range c.Scopes {
 		err = cmp.Or(err, CheckID("a scope", s))
@@ -77,20 +82,24 @@ func NormalCaller(c driver.Caller) (driver.Caller, error) {
 	return c, err
 }
 
-// CheckKind reports whether the name of a kind is valid.
+// CheckKind returns ErrInvalid unless kind is a valid name for a kind of action.
 func CheckKind(kind string) error {
 	allowed := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 	}
 	if kind == "" || len(kind) > 64 || strings.IndexFunc(kind, func(r rune) bool { return !allowed(r) }) >= 0 {
-		return driver.Errorf(driver.ErrInvalid, "the kind %s must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen", Quoted(kind))
+		return driver.Errorf(driver.ErrInvalid,
+			"the kind %s must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen", Quoted(kind))
 	}
 	return nil
 }
 
 // ParseStatus returns the status with this name.
 func ParseStatus(name string) (driver.Status, error) {
-	all := []driver.Status{driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict, driver.Failed, driver.Succeeded, driver.Revoked}
+	all := []driver.Status{
+		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict,
+		driver.Failed, driver.Succeeded, driver.Revoked,
+	}
 	for _, s := range all {
 		if s.String() == name {
 			return s, nil
@@ -99,7 +108,7 @@ func ParseStatus(name string) (driver.Status, error) {
 	return 0, driver.Errorf(driver.ErrInvalid, "%q is not a status; use one of %v", name, all)
 }
 
-// Quoted shortens what a caller sent, for an error.
+// Quoted truncates and quotes untrusted input for an error message.
 func Quoted(s string) string {
 	if len(s) > 80 {
 		s = s[:80] + "…"
@@ -107,16 +116,17 @@ func Quoted(s string) string {
 	return fmt.Sprintf("%q", s)
 }
 
-// ParseID reads the ID of an operation.
+// ParseID parses an operation ID. It returns ErrInvalid if s isn't a UUID.
 func ParseID(s string) (driver.OperationID, error) {
 	id, err := uuid.Parse(s)
 	if err != nil {
-		return id, driver.Errorf(driver.ErrInvalid, "%q is not an operation's ID; it must look like 01234567-89ab-4cde-8f01-23456789abcd", s)
+		return id, driver.Errorf(driver.ErrInvalid,
+			"%q is not an operation's ID; it must look like 01234567-89ab-4cde-8f01-23456789abcd", s)
 	}
 	return id, nil
 }
 
-// Named quotes a name that wasn't found, along with what people can't see in it.
+// Named quotes a name for a "not found" error, and points out a hard-to-see flaw in it, such as a trailing space.
 func Named(name string) string {
 	if flaw := spelling.Flaw(name); flaw != "" {
 		return fmt.Sprintf("%s, with %s,", Quoted(name), flaw)

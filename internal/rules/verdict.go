@@ -10,7 +10,8 @@ import (
 // client, the commands, and the MCP proxy all use it. The Python and TypeScript packages have the same rules in their
 // Problem class.
 
-// IsVerdict reports whether err is Pawl's decision about the request itself, so that a retry would get the same error [C1].
+// IsVerdict reports whether err is Pawl's decision about the request itself, so that a retry would get the same error
+// [C1].
 //
 // An error about the credential, the server's configuration, the store, or the network is not a verdict. It can go
 // away, and it proves nothing about the request. A rejection without a reason is about the credential's permissions.
@@ -25,8 +26,9 @@ func IsVerdict(err error) bool {
 	return describesStoredState(err)
 }
 
-// describesStoredState reports whether err describes what the store has recorded for the request, such as a denial or an
-// expiry. Unlike other verdicts, such an error also covers earlier attempts, which another instance may have accepted.
+// describesStoredState reports whether err describes what the store has recorded for the request, such as a denial or
+// an expiry. Unlike other verdicts, such an error also covers earlier attempts, which another instance may have
+// accepted.
 func describesStoredState(err error) bool {
 	switch driver.ClassOf(err) {
 	case driver.ErrExpired, driver.ErrKeyReused, driver.ErrNotOwner, driver.ErrPending, driver.ErrFailed:
@@ -70,8 +72,8 @@ func MayHaveWritten(err error) bool {
 // KeepUncertain returns the error to report for a call that may already have written something, or has seen an open
 // request or operation. Without it, the last attempt's error would imply that nothing happened [C2].
 //
-// It returns err itself if that is nil, describes the stored state, or already reports an uncertain result. Otherwise, it
-// returns a temporary error that has the reason ReasonUncertain, and err as its cause.
+// It returns err itself if that is nil, describes the stored state, or already reports an uncertain result. Otherwise,
+// it returns a temporary error that has the reason ReasonUncertain, and err as its cause.
 func KeepUncertain(err error) error {
 	if err == nil || describesStoredState(err) || IsTemporary(err) && MayHaveWritten(err) {
 		return err
@@ -80,7 +82,8 @@ func KeepUncertain(err error) error {
 	if IsTemporary(err) {
 		class = driver.ClassOf(err)
 	}
-	const text = "the result isn't confirmed, and the request may have taken effect; retry it unchanged; the last error was: "
+	const text = "the result isn't confirmed, and the request may have taken effect; retry it unchanged; " +
+		"the last error was: "
 	return &driver.Error{Class: class, Reason: ReasonUncertain, Text: text + err.Error(), Cause: err}
 }
 

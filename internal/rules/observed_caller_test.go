@@ -14,12 +14,15 @@ import (
 // observer decides what an observation with the operation's intent changes.
 type observer func(o driver.Operation, ob rules.Observation, now time.Time) driver.Change
 
-func rightObserver(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
+func correctObserver(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
 	return rules.CompareAndObserve([32]byte{}, o, ob, now)
 }
 
 func alice() driver.Caller {
-	return driver.Caller{Principal: "alice", Tenant: "acme", IdentityProvider: "okta", Scopes: []string{"read", "refund"}, Generation: "7"}
+	return driver.Caller{
+		Principal: "alice", Tenant: "acme", IdentityProvider: "okta",
+		Scopes: []string{"read", "refund"}, Generation: "7",
+	}
 }
 
 // naming is one way to name a caller, and whether it differs from alice.
@@ -53,9 +56,10 @@ func namings() []naming {
 	return all
 }
 
-// observerMistake returns the first mistake of an observer, or "". For alice, it must do what it does without a caller. For
-// another caller, it must leave the same row as for another intent, so all that is proven about that case holds here too.
-func observerMistake(observe observer) string {
+// findObserverBug describes the first wrong result of observe, or returns "". An observation for alice must act like
+// one without a caller. One for another caller must leave the same row as one for another intent, so that everything
+// proven about that case holds here too.
+func findObserverBug(observe observer) string {
 	for status := driver.Admitted; status <= driver.Revoked; status += 10 {
 		r := takenOver(1)
 		r.Status, r.Caller = status, alice()
@@ -64,11 +68,13 @@ func observerMistake(observe observer) string {
 				got := observe(r.Operation, rules.Observation{For: n.caller, Outcome: out}, r.now)
 				want := rules.Observe(r.Operation, rules.Observation{Outcome: out}, !n.differs, r.now)
 				if n.differs && strings.Contains(got.Next.Reason+string(got.Next.Result), "SECRET") {
-					return fmt.Sprintf("%v, %v: the caller learns %q and %q", status, out.Type, got.Next.Reason, got.Next.Result)
+					return fmt.Sprintf("%v, %v: the caller learns %q and %q",
+						status, out.Type, got.Next.Reason, got.Next.Result)
 				}
 				got.Next.Reason = want.Next.Reason
 				if !reflect.DeepEqual(got.Next, want.Next) || got.Entries[0].Effect != want.Entries[0].Effect {
-					return fmt.Sprintf("%v, %v, differs = %t: got %+v, want %+v", status, out.Type, n.differs, got, want)
+					return fmt.Sprintf("%v, %v, differs = %t: got %+v, want %+v",
+						status, out.Type, n.differs, got, want)
 				}
 			}
 		}
@@ -77,7 +83,7 @@ func observerMistake(observe observer) string {
 }
 
 func TestCase_CE3_AnotherCallerSettlesNothing(t *testing.T) { // [M8, M10, S1]
-	if mistake := observerMistake(rightObserver); mistake != "" {
+	if mistake := findObserverBug(correctObserver); mistake != "" {
 		t.Error(mistake)
 	}
 }
@@ -86,7 +92,7 @@ func TestEveryWrongObserverIsCaught(t *testing.T) {
 	telling := func(edit func(*driver.Operation, *rules.Observation)) observer {
 		return func(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
 			edit(&o, &ob)
-			return rightObserver(o, ob, now)
+			return correctObserver(o, ob, now)
 		}
 	}
 	for name, wrong := range map[string]observer{
@@ -107,23 +113,26 @@ func TestEveryWrongObserverIsCaught(t *testing.T) {
 			}
 		}),
 		"tells the caller who it was": func(o driver.Operation, ob rules.Observation, now time.Time) driver.Change {
-			c := rightObserver(o, ob, now)
+			c := correctObserver(o, ob, now)
 			c.Next.Reason = c.Entries[0].Reason
 			return c
 		},
 	} {
-		if observerMistake(wrong) == "" {
+		if findObserverBug(wrong) == "" {
 			t.Errorf("an observer that %s isn't caught", name)
 		}
 	}
 }
 
-func TestAPersonSeesWhatDiffers(t *testing.T) {
+func TestConflictShowsWhichFieldsDiffer(t *testing.T) {
 	r := takenOver(1)
 	r.Caller, r.Intent = alice(), driver.Intent{Kind: "refund", Details: `{"amount":"1"}`}
-	c := rightObserver(r.Operation, rules.Observation{
-		Intent:  driver.Intent{Kind: "refund", Details: `{"amount":"2"}`},
-		For:     rules.ObservedCaller{Principal: new("alice"), Generation: new("8"), Scopes: &[]string{"e", "d", "c", "b", "a", "read"}},
+	c := correctObserver(r.Operation, rules.Observation{
+		Intent: driver.Intent{Kind: "refund", Details: `{"amount":"2"}`},
+		For: rules.ObservedCaller{
+			Principal: new("alice"), Generation: new("8"),
+			Scopes: &[]string{"e", "d", "c", "b", "a", "read"},
+		},
 		Outcome: outcome(succeeded, "cr_9"),
 	}, r.now)
 	const values = `the generation is "8", not "7"; the scopes add "a", "b", "c", 2 more and lack "refund"`
@@ -141,7 +150,10 @@ func TestAPersonSeesWhatDiffers(t *testing.T) {
 
 // TestObservedCallerOfAnErasedOperation: a late success corrects a failure only if the hashes confirm its caller [M10].
 func TestObservedCallerOfAnErasedOperation(t *testing.T) {
-	o := driver.Operation{Status: driver.Failed, Erased: rules.RequestHashes([32]byte{}, driver.Use{}, driver.Intent{}, alice())}
+	o := driver.Operation{
+		Status: driver.Failed,
+		Erased: rules.RequestHashes([32]byte{}, driver.Use{}, driver.Intent{}, alice()),
+	}
 	for _, n := range namings() {
 		identity, session := 0, 0
 		for _, part := range []*string{n.caller.Principal, n.caller.Tenant, n.caller.IdentityProvider} {
@@ -158,9 +170,10 @@ func TestObservedCallerOfAnErasedOperation(t *testing.T) {
 		if !n.differs && identity%3 == 0 && session%2 == 0 {
 			want = end{Status: driver.Succeeded, Marks: driver.Contradicted}
 		}
-		c := rightObserver(o, rules.Observation{For: n.caller, Outcome: outcome(succeeded, "SECRET")}, begin)
+		c := correctObserver(o, rules.Observation{For: n.caller, Outcome: outcome(succeeded, "SECRET")}, begin)
 		if got := (&row{Operation: c.Next}).end(); got != want || strings.Contains(c.Entries[0].Reason, "SECRET") {
-			t.Fatalf("differs = %t, with %d and %d parts: got %+v and %+v, want %+v", n.differs, identity, session, got, c.Entries, want)
+			t.Fatalf("differs = %t, with %d and %d parts: got %+v and %+v, want %+v",
+				n.differs, identity, session, got, c.Entries, want)
 		}
 	}
 }
@@ -185,7 +198,8 @@ func TestReadObservedCaller(t *testing.T) {
 		if err == nil {
 			got, err = got.Normal()
 		}
-		if want == nil && driver.ClassOf(err) != driver.ErrInvalid || want != nil && (err != nil || !reflect.DeepEqual(got, *want)) {
+		if want == nil && driver.ClassOf(err) != driver.ErrInvalid ||
+			want != nil && (err != nil || !reflect.DeepEqual(got, *want)) {
 			t.Errorf("%s: got %+v and the error %v", raw, got, err)
 		}
 	}

@@ -1,7 +1,7 @@
 package rules
 
-// OwnersFirst returns the order in which a store serves the requests that wait: first the writes of owners, because their
-// operations are admitted already, and then the others. Within both, the order stays.
+// OwnersFirst returns a copy of a store's queue with the writes of operations' owners at the front, so that admitted
+// work has priority over new work. It otherwise preserves the order.
 func OwnersFirst[T any](waiting []T, isOwner func(T) bool) []T {
 	sorted := make([]T, 0, len(waiting))
 	for _, owners := range []bool{true, false} {

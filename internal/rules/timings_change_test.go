@@ -15,17 +15,22 @@ type adopter func(a rules.Adoption, e driver.Epoch, now time.Time) driver.Epoch
 
 // changeOne changes one duration at random, and then as few others as the rules demand.
 func changeOne(r *rand.Rand, t timings.Timings) timings.Timings {
-	fields := []*time.Duration{&t.AdmissionLeeway, &t.ClockStepBound, &t.IssueSkew, &t.MaxGrantLifetime, &t.PurgeMargin, &t.RetainOperations}
+	fields := []*time.Duration{
+		&t.AdmissionLeeway, &t.ClockStepBound, &t.IssueSkew,
+		&t.MaxGrantLifetime, &t.PurgeMargin, &t.RetainOperations,
+	}
 	*fields[r.IntN(len(fields))] = time.Second << r.IntN(7)
 	t.PurgeMargin = max(t.PurgeMargin, t.AdmissionBound+t.ClockStepBound+time.Second)
 	t.RetainOperations = max(t.RetainOperations, t.MaxGrantLifetime+t.IssueSkew+t.AdmissionLeeway+t.PurgeMargin)
 	return t
 }
 
-// runsAgain revokes a grant, and then changes the timings at random. The store deletes the row as early as it may, and its clock
-// can go back by ClockStepBound. runsAgain reports whether the grant is then admitted at some point.
+// runsAgain revokes a grant, and then changes the timings at random. The store deletes the row as early as it may, and
+// its clock can go back by ClockStepBound. runsAgain reports whether the grant is then admitted at some point.
 func runsAgain(r *rand.Rand, adopt adopter) bool {
-	store := driver.Identity{Timings: changeOne(r, timings.Timings{AdmissionBound: time.Second, MaxGrantLifetime: 30 * time.Second})}
+	store := driver.Identity{
+		Timings: changeOne(r, timings.Timings{AdmissionBound: time.Second, MaxGrantLifetime: 30 * time.Second}),
+	}
 	settled := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	n := driver.NewOperation{Terms: driver.TermsSigned, Use: driver.Use{Issuer: "other", Name: "ticket-42"}}
 	n.IssuedAt = settled.Add(time.Duration(r.IntN(100)-30) * time.Second) // a revocation takes a grant with any times
@@ -34,7 +39,8 @@ func runsAgain(r *rand.Rand, adopt adopter) bool {
 	purged := false
 	for now := settled; now.Sub(settled) < 3*time.Minute; now = now.Add(time.Second) {
 		t := store.Timings
-		purged = purged || now.Sub(settled) >= t.RetainOperations && now.Sub(n.ExpiresAt) > t.AdmissionLeeway+t.PurgeMargin
+		purged = purged ||
+			now.Sub(settled) >= t.RetainOperations && now.Sub(n.ExpiresAt) > t.AdmissionLeeway+t.PurgeMargin
 		if r.IntN(10) == 0 {
 			store.Timings = changeOne(r, t)
 			epoch = adopt(rules.Adoption{From: t.Agreed(), To: store.Timings.Agreed()}, epoch, now)
@@ -82,8 +88,8 @@ func TestAdoption_NoPurgedGrantRunsAgain(t *testing.T) {
 	}
 }
 
-// TestAdoption_ShutsOutOnlyWhatItMust: no other change moves the epoch, and nothing moves it back.
-func TestAdoption_ShutsOutOnlyWhatItMust(t *testing.T) {
+// TestAdoption_AdvancesTheEpochOnlyIfNecessary: no other change moves the epoch, and nothing moves it back.
+func TestAdoption_AdvancesTheEpochOnlyIfNecessary(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	from := timings.Timings{}.Filled().Agreed()
 	for name := range from {
@@ -96,7 +102,8 @@ func TestAdoption_ShutsOutOnlyWhatItMust(t *testing.T) {
 					want.Since = now.Add(-from["AdmissionLeeway"])
 				}
 				if got, moved := a.Epoch(driver.Epoch{Number: 7}, now); got != want || moved == want.Since.IsZero() {
-					t.Errorf("%s changes by %v, steady clock = %t: the epoch is %v, want %v", name, by, steady, got, want)
+					t.Errorf("%s changes by %v, steady clock = %t: the epoch is %v, want %v",
+						name, by, steady, got, want)
 				}
 				if got, moved := a.Epoch(driver.Epoch{Since: now}, now); moved || got.Since != now {
 					t.Errorf("%s changes by %v: the epoch went back to %v", name, by, got.Since)

@@ -10,36 +10,48 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// mistakes are wrong rules that look harmless.
-var mistakes = map[string]func(*ruleSet){
-	"NotSent takes back another owner's permission": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+// plantedBugs are changes to the rules that look harmless, and that the model checker must catch.
+var plantedBugs = map[string]func(*ruleSet){
+	"NotSent takes back another owner's permission": wrongReport(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		o.Permitted = by.Fence
 		return rules.Report(o, by, out, 0, now)
 	}),
-	"NotSent doesn't end the lease": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+	"NotSent doesn't end the lease": wrongReport(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		c, err := rules.Report(o, by, out, 0, now)
 		if out.Type == rules.OutcomeNotSent {
 			c.Next.LeaseUntil = o.LeaseUntil
 		}
 		return c, err
 	}),
-	"a failure settles although another call can have succeeded": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+	"a failure settles although another call can have succeeded": wrongReport(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		if out.Type == rules.OutcomeFailed {
 			o.Standing = min(o.Standing, 1)
 		}
 		return rules.Report(o, by, out, 0, now)
 	}),
-	"the first owner calls again without a promise": wrongPermit(func(o *driver.Operation, by rules.Owner, p *timings.Provider, _ time.Time) {
+	"the first owner calls again without a promise": wrongPermit(func(
+		o *driver.Operation, by rules.Owner, p *timings.Provider, _ time.Time,
+	) {
 		if by.Fence == 1 {
 			*p = promise
 		}
 	}),
-	"the next owner calls again without a promise": wrongPermit(func(o *driver.Operation, by rules.Owner, p *timings.Provider, _ time.Time) {
+	"the next owner calls again without a promise": wrongPermit(func(
+		o *driver.Operation, by rules.Owner, p *timings.Provider, _ time.Time,
+	) {
 		if by.Fence > 1 {
 			*p = promise
 		}
 	}),
-	"a permission needs no lease": wrongPermit(func(o *driver.Operation, _ rules.Owner, _ *timings.Provider, now time.Time) {
+	"a permission needs no lease": wrongPermit(func(
+		o *driver.Operation, _ rules.Owner, _ *timings.Provider, now time.Time,
+	) {
 		o.LeaseUntil = now.Add(time.Minute)
 	}),
 	"a confirmation adds a second permission":  func(r *ruleSet) { r.confirm = rules.Permit },
@@ -50,22 +62,30 @@ var mistakes = map[string]func(*ruleSet){
 			return rules.Confirm(o, by, p, now)
 		}
 	},
-	"NotSent leaves the permission standing": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+	"NotSent leaves the permission standing": wrongReport(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		o.Permitted = 0
 		return rules.Report(o, by, out, 0, now)
 	}),
-	"a call that was turned away clears the doubt about an earlier one": wrongReport(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+	"a call that was turned away clears the doubt about an earlier one": wrongReport(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		if out.Type == rules.OutcomeNotSent && by.Holds(o) {
 			o.Standing = 1
 		}
 		return rules.Report(o, by, out, 0, now)
 	}),
-	"a call without a clear response counts as turned away": func(r *ruleSet) { r.lostIsTurnedAway = true },
-	"a later reason replaces the provider's ID": whilePending(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+	"a call without a clear response counts as turned away": func(r *ruleSet) { r.lostIsNotSent = true },
+	"a later reason replaces the provider's ID": whilePending(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		o.Reason = ""
 		return rules.Report(o, by, out, 0, now)
 	}),
-	"the provider's ID counts only from the present owner": whilePending(func(o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time) (driver.Change, error) {
+	"the provider's ID counts only from the present owner": whilePending(func(
+		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
+	) (driver.Change, error) {
 		if !by.Owns(o) {
 			out.ProviderID = ""
 		}
@@ -80,23 +100,29 @@ var mistakes = map[string]func(*ruleSet){
 	},
 }
 
-func wrongReport(wrong func(driver.Operation, rules.Owner, rules.Outcome, time.Time) (driver.Change, error)) func(*ruleSet) {
+func wrongReport(
+	wrong func(driver.Operation, rules.Owner, rules.Outcome, time.Time) (driver.Change, error),
+) func(*ruleSet) {
 	return func(r *ruleSet) {
-		r.report = func(o driver.Operation, by rules.Owner, out rules.Outcome, _ time.Duration, now time.Time) (driver.Change, error) {
+		r.report = func(
+			o driver.Operation, by rules.Owner, out rules.Outcome, _ time.Duration, now time.Time,
+		) (driver.Change, error) {
 			return wrong(o, by, out, now)
 		}
 	}
 }
 
 // whilePending is wrongReport for a provider that names its ID.
-func whilePending(wrong func(driver.Operation, rules.Owner, rules.Outcome, time.Time) (driver.Change, error)) func(*ruleSet) {
+func whilePending(
+	wrong func(driver.Operation, rules.Owner, rules.Outcome, time.Time) (driver.Change, error),
+) func(*ruleSet) {
 	return func(r *ruleSet) {
 		wrongReport(wrong)(r)
 		r.pending = true
 	}
 }
 
-// wrongPermit changes what the right rule is told.
+// wrongPermit alters the input to the correct rule.
 func wrongPermit(wrong func(*driver.Operation, rules.Owner, *timings.Provider, time.Time)) func(*ruleSet) {
 	return func(r *ruleSet) {
 		r.permit = func(o driver.Operation, by rules.Owner, p timings.Provider, now time.Time) (driver.Change, error) {
@@ -113,11 +139,11 @@ func wrongPermit(wrong func(*driver.Operation, rules.Owner, *timings.Provider, t
 	}
 }
 
-func TestEveryMistakeHasACounterexample(t *testing.T) {
-	for name, mistake := range mistakes {
+func TestModelCheckerCatchesEveryPlantedBug(t *testing.T) {
+	for name, mistake := range plantedBugs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			wrong := rightRules()
+			wrong := correctRules()
 			mistake(&wrong)
 			for _, p := range providers {
 				if trace, _ := search(wrong, p); trace != nil {

@@ -8,36 +8,41 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Erase implements driver.Store.
+// Erase removes a settled operation's caller, details, result, and reasons, along with its grant or key and its
+// approval request. It stores hashes instead, so that retries are still recognized. It implements [driver.Store].
+//
+// It returns ErrNotFound if the operation doesn't exist, and ErrRefused if it has no final outcome.
 func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
 		return err
 	}
 	defer s.mu.Unlock()
-	o := s.operation(id)
+	o := s.copyOperation(id)
 	switch {
 	case o == nil:
 		return driver.Errorf(driver.ErrNotFound, "operation %s doesn't exist", id)
 	case !o.Status.Settled():
-		return driver.Errorf(driver.ErrRefused, "operation %s is %s; erase it when it has a final outcome", id, o.Status)
+		return driver.Errorf(driver.ErrRefused,
+			"operation %s is %s; erase it when it has a final outcome", id, o.Status)
 	case o.Erased != nil:
-		return nil // hashes of the emptied fields would recognize nothing
+		return nil // keep the original hashes; hashes of the emptied fields would match no retry
 	}
-	s.record(rules.ErasureEntry(ctx, s.identity, *o), now)
+	s.appendAuditEntry(rules.ErasureEntry(ctx, s.identity, *o), now)
 	o.Use, o.Intent.Details, o.Caller, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{}, "", hashes
 	if o.Result != nil {
 		o.Result = []byte{}
 	}
 	r := s.rows[id]
-	r.operation, r.grant, r.request = clone(*o), nil, nil
+	r.operation, r.grant, r.request = cloneOperation(*o), nil, nil
 	for i := range r.entries {
 		r.entries[i].Reason = ""
 	}
 	return nil
 }
 
-// Purge implements driver.Store.
+// Purge deletes up to limit operations, unused grants, and approval requests whose retention period has passed, and any
+// expired audit log entries. With a limit of 0, it only reports whether a purge is due. It implements [driver.Store].
 func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
@@ -47,28 +52,28 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 	if limit > 0 {
 		s.purgeAdminLog(now)
 	}
-	var done driver.PurgeReport
+	var report driver.PurgeReport
 	if s.nextPurge.IsZero() || now.Before(s.nextPurge) {
-		return done, nil
+		return report, nil
 	}
-	s.nextPurge = time.Time{}
+	s.nextPurge = time.Time{} // the scan recomputes it from the remaining rows
 	for id, r := range s.rows {
 		for due, ok := s.purgeAt(r); ok && !now.Before(due); due, ok = s.purgeAt(r) {
-			if done.Operations+done.Grants+done.Requests == limit {
-				done.More, done.Overdue = true, max(done.Overdue, now.Sub(due))
+			if report.Operations+report.Grants+report.Requests == limit {
+				report.More, report.Overdue = true, max(report.Overdue, now.Sub(due))
 				break
 			}
 			switch {
 			case r.operation != nil:
-				done.Operations, r.request = done.Operations+1, nil
+				report.Operations, r.request = report.Operations+1, nil
 			case r.grant != nil:
-				done.Grants, r.grant = done.Grants+1, nil
+				report.Grants, r.grant = report.Grants+1, nil
 			default:
-				done.Requests, r.request = done.Requests+1, nil
+				report.Requests, r.request = report.Requests+1, nil
 			}
 			if r.request == nil { // a request can outlast its unused grant
 				delete(s.rows, id)
-				delete(s.asked, id)
+				delete(s.withRequest, id)
 				break
 			}
 		}
@@ -76,10 +81,11 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			s.schedulePurge(r)
 		}
 	}
-	return done, nil
+	return report, nil
 }
 
-// purgeAt returns when a row may be deleted, and false if nothing but a settlement can allow it.
+// purgeAt returns when the row's next record may be deleted. It returns false for an operation without a final outcome,
+// which is never purged.
 func (s *Store) purgeAt(r *row) (time.Time, bool) {
 	t := s.identity.Timings
 	o := r.operation
@@ -91,20 +97,24 @@ func (s *Store) purgeAt(r *row) (time.Time, bool) {
 	case !o.Status.Settled():
 		return time.Time{}, false
 	}
-	kept := o.SettledAt.Add(t.RetainOperations)
+	retainedUntil := o.SettledAt.Add(t.RetainOperations)
 	if retention := s.retentions[o.Intent.Kind]; retention > 0 {
-		if early, ok := rules.ForgetAt(o, retention, t.PurgeMargin); ok && early.Before(kept) {
+		if early, ok := rules.ForgetAt(o, retention, t.PurgeMargin); ok && early.Before(retainedUntil) {
 			return early, true
 		}
 	}
-	// After this time, the grant can't be admitted again [A2]. The next microsecond is after it.
-	if used := o.GrantExpiry.Add(t.AdmissionLeeway + t.PurgeMargin + time.Microsecond); used.After(kept) {
-		return used, true
+	// The row is the only record that its grant was used, so keep it until the grant can't be admitted again [A2]. The
+	// extra microsecond, one tick of the store's clock, puts the purge strictly after that deadline.
+	if unusableAt := o.GrantExpiry.Add(
+		t.AdmissionLeeway + t.PurgeMargin + time.Microsecond,
+	); unusableAt.After(retainedUntil) {
+		return unusableAt, true
 	}
-	return kept, true
+	return retainedUntil, true
 }
 
-// Check implements driver.Store.
+// Check returns the numbers and ages of unsettled operations, and a warning that the store isn't durable. It implements
+// [driver.Store].
 func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {

@@ -1,0 +1,262 @@
+package rules
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// This file derives the status and the history of an approval request from its stored record. A driver.Known is a
+// snapshot of the request, the grant, and the operation that share one ID. The request's log lists its submissions and
+// decisions, oldest first. A request can be submitted again after it expires.
+
+// The statuses of an approval request. Once its action has started, it has the operation's status instead.
+const (
+	RequestWaiting   = "waiting"
+	RequestApproved  = "approved"
+	RequestDenied    = "denied"
+	RequestWithdrawn = "withdrawn"
+	RequestExpired   = "expired"
+)
+
+// RequestStatuses returns each status that a request can have.
+func RequestStatuses() []string {
+	all := []string{RequestWaiting, RequestApproved, RequestDenied, RequestWithdrawn, RequestExpired}
+	for _, s := range []driver.Status{
+		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict, driver.Failed, driver.Succeeded,
+	} {
+		all = append(all, s.String())
+	}
+	return all
+}
+
+// InWords returns a status as a phrase for a duplicate warning, such as "was denied". resolved is whether an operator
+// recorded the outcome manually.
+func InWords(status string, resolved bool) string {
+	switch status {
+	case RequestWaiting:
+		return "is waiting too"
+	case RequestApproved, RequestDenied, RequestWithdrawn, driver.Revoked.String():
+		return "was " + status
+	case RequestExpired, driver.Failed.String(), driver.Succeeded.String():
+		if resolved {
+			return "was manually resolved as " + status
+		}
+		return status
+	case driver.Admitted.String():
+		return "has started"
+	}
+	return "may have happened"
+}
+
+// DescribeSame describes one request or operation in a duplicate warning, such as: "ticket-42" was denied by "bob".
+// Pass an empty name or by if the reader isn't allowed to see it. Invisible characters are escaped.
+func DescribeSame(name, status string, resolved bool, by string) string {
+	text := "one that you can't read"
+	if name != "" {
+		text = strconv.Quote(name)
+	}
+	text += " " + InWords(status, resolved)
+	if by != "" {
+		text += " by " + strconv.Quote(by)
+	}
+	return spelling.Reveal(text)
+}
+
+// The types of entries in a request's log.
+const (
+	EntryAsked     = "asked" // the request was submitted or renewed
+	EntryYes       = "yes"   // an approval
+	EntryNo        = "no"    // a denial
+	EntryWithdrawn = "withdrawn"
+	EntryExpired   = "expired"
+	EntryVoided    = "voided" // an approval was invalidated, and its Rule was moved to this entry
+)
+
+// LastEntry returns the newest entry of a request's log, or the zero value if the log is empty.
+func LastEntry(request *driver.Request) (e driver.RequestEntry) {
+	if len(request.Log) > 0 {
+		e = request.Log[len(request.Log)-1]
+	}
+	return e
+}
+
+// RequestStatus returns the status of known.Request, which must not be nil.
+func RequestStatus(known driver.Known) string {
+	request, op, last := known.Request, known.Operation, LastEntry(known.Request).Type
+	switch stage, _ := known.Stage(); {
+	case op != nil && op.Status != driver.Revoked && op.Intent == request.Intent:
+		// The intents must match, because Issue may have won a race for this ID with a grant of another kind.
+		return op.Status.String()
+	case last == EntryNo:
+		return RequestDenied
+	case last == EntryExpired || op == nil && stage == 0: // [Q8]
+		return RequestExpired
+	case op != nil:
+		return RequestWithdrawn
+	case stage == driver.StageApproved:
+		return RequestApproved
+	}
+	return RequestWaiting
+}
+
+// RequestLog returns a copy of the log of known.Request. A request expires without a write, so RequestLog appends an
+// entry for the expiry if none is stored yet.
+func RequestLog(known driver.Known) []driver.RequestEntry {
+	request, log := known.Request, slices.Clone(known.Request.Log)
+	if RequestStatus(known) != RequestExpired || LastEntry(request).Type == EntryExpired {
+		return log
+	}
+	expiry := driver.RequestEntry{At: request.AnswerBy, Type: EntryExpired, Why: "it wasn't approved in time"}
+	if !request.ApprovedAt.IsZero() {
+		expiry.At, expiry.Why = request.ApprovedAt, "it was approved, and didn't start in time"
+	}
+	if known.Grant != nil {
+		expiry.At = known.Grant.ExpiresAt
+	}
+	// Invalidating all grants starts a new epoch, which ends a request before its own deadline.
+	if request.Epoch != known.Epoch.Number && expiry.At.After(known.Epoch.Since) || expiry.At.After(known.Now) {
+		expiry.At, expiry.Why = slices.MinFunc([]time.Time{known.Now, known.Epoch.Since}, time.Time.Compare),
+			"an operator invalidated all grants"
+	}
+	return append(log, expiry)
+}
+
+// Counts reports whether log[i] is an approval that was given under rule since the request's latest submission [Q7].
+func Counts(log []driver.RequestEntry, i int, rule string) bool {
+	return log[i].Type == EntryYes && log[i].Rule == rule &&
+		!slices.ContainsFunc(log[i:], func(e driver.RequestEntry) bool { return e.Type == EntryAsked })
+}
+
+// LastAskedRule returns the rule recorded with the request's latest submission, or "" if the log has no such entry.
+func LastAskedRule(request *driver.Request) string {
+	if current := SinceAsked(request.Log); len(current) > 0 && current[0].Type == EntryAsked {
+		return current[0].Rule
+	}
+	return ""
+}
+
+// SinceAsked returns the entries from the latest submission onward, or the whole log if it has no submission.
+func SinceAsked(log []driver.RequestEntry) []driver.RequestEntry {
+	for i, e := range slices.Backward(log) {
+		if e.Type == EntryAsked {
+			return log[i:]
+		}
+	}
+	return log
+}
+
+// isUnderSatisfiedRule reports whether log[i] is an approval under a rule that has all its required approvals. If a
+// request must satisfy two rules, such an approval still counts while the second rule collects its own.
+func isUnderSatisfiedRule(log []driver.RequestEntry, i int) bool {
+	rule, approvals := log[i].Rule, 0
+	for other := range log {
+		if Counts(log, other, rule) {
+			approvals++
+		}
+	}
+	return Counts(log, i, rule) && approvals >= log[i].People
+}
+
+// LastRuled returns the newest entry that names a rule.
+func LastRuled(log []driver.RequestEntry) (last driver.RequestEntry) {
+	for _, e := range log {
+		if e.Rule != "" {
+			last = e
+		}
+	}
+	return last
+}
+
+// HistoryEvent has the fields of admin.Event, which this package can't import.
+type HistoryEvent = struct {
+	At                                                      time.Time
+	What, Source, Outcome, Effect, Reason, Rule, Credential string
+	Own                                                     bool
+	IdentityProvider, Subject                               string
+}
+
+// RequestEvents converts the log of known.Request to history events, and labels the approvals that were invalidated or
+// no longer count. rule is the approval rule that currently applies.
+func RequestEvents(known driver.Known, rule string) (events []HistoryEvent) {
+	log := RequestLog(known)
+	for i, e := range log {
+		event := HistoryEvent{
+			At: e.At, What: e.Type, Source: e.By, Reason: e.Why,
+			Rule: e.Rule, Credential: e.Credential, Own: e.Own,
+		}
+		event.IdentityProvider = e.IdentityProvider
+		event.Subject = e.Subject
+		if e.Type == EntryYes || e.Type == EntryNo {
+			event.What, event.Outcome = "answered", e.Type
+		}
+		switch {
+		case e.Type != EntryYes:
+		case e.Rule == "":
+			event.Effect = "is void"
+			event.Rule = findInvalidatedRule(log, i)
+		case !Counts(log, i, rule) && !isUnderSatisfiedRule(log, i):
+			event.Effect = "no longer counts"
+		}
+		events = append(events, event)
+	}
+	return events
+}
+
+// findInvalidatedRule returns the original rule of the invalidated approval log[index]. Invalidation moves the rule to
+// an EntryVoided entry, so the approver's nth invalidated approval is paired with the nth such entry for that approver.
+func findInvalidatedRule(log []driver.RequestEntry, index int) string {
+	approver, earlier := log[index].By, 0
+	for _, e := range log[:index] {
+		if e.Type == EntryYes && e.Rule == "" && e.By == approver {
+			earlier++
+		}
+	}
+	for _, e := range log {
+		if e.Type != EntryVoided ||
+			e.Why != VoidOf(approver, "") && !strings.HasPrefix(e.Why, VoidOf(approver, "")+": ") {
+			continue
+		}
+		if earlier == 0 {
+			return e.Rule
+		}
+		earlier--
+	}
+	return ""
+}
+
+// RequestRevocation returns the revocation that makes the ID of known.Request permanently unusable.
+func RequestRevocation(store driver.Identity, known driver.Known, by, reason string) driver.Revocation {
+	request := known.Request
+	r := driver.Revocation{
+		StoreID: store.StoreID, ID: request.ID,
+		Use: request.Use, Intent: request.Intent, For: request.For, ExpiresAt: request.AnswerBy,
+		By: by, Reason: reason,
+	}
+	if known.Grant != nil {
+		r.ExpiresAt = known.Grant.ExpiresAt
+	}
+	return r
+}
+
+// SameAction reports whether every record in known has the same caller identity and intent as request [Q1].
+func SameAction(store driver.Identity, known driver.Known, request *driver.Request) bool {
+	if known.Operation != nil {
+		if same := Compare(store.Secret, *known.Operation, request.Use, request.Intent, request.For); !same.Identity ||
+			!same.Intent {
+			return false
+		}
+	}
+	return (known.Grant == nil || known.Grant.For.SameIdentity(request.For) && known.Grant.Intent == request.Intent) &&
+		(known.Request == nil || known.Request.For.SameIdentity(request.For) && known.Request.Intent == request.Intent)
+}
+
+// RequestExpiry returns the error for an expired approval request.
+func RequestExpiry(id, why string) error {
+	return driver.Errorf(driver.ErrExpired,
+		"%q has expired, because %s; if the action is still wanted, its asker must ask again", id, why)
+}

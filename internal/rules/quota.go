@@ -1,0 +1,59 @@
+package rules
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// This file supports two limits on approval requests: the auto-approval quota (per_day), and the number of pending
+// requests under one rule (max_waiting). Package driver calls a quota a Count, and a quota slot a Place.
+
+const (
+	// MostPlaces is the maximum number of slots in a quota. MongoDB stores all slots of a quota in one document.
+	MostPlaces = 10_000
+
+	// SamePlaceWithin is how long a retry with the same request ID reuses its quota slot instead of consuming another.
+	SamePlaceWithin = time.Minute
+
+	// CountingIsOn is the message that a store logs when RequireCounting has locked out older versions.
+	CountingIsOn = "pawl: from now on, versions of Pawl without per_day and only_asker are locked out of the store"
+)
+
+// CheckPlace validates a request for a quota slot, without checking whether a slot is available. It returns ErrInvalid
+// if the quota's size or period is out of range, and ErrMisconfigured if p is for another store.
+func CheckPlace(p driver.Place, storeID [16]byte) error {
+	switch {
+	case p.Most < 1 || p.Most > MostPlaces:
+		return driver.Errorf(driver.ErrInvalid,
+			"a count must have 1 to %d places, and this one has %d", MostPlaces, p.Most)
+	case p.Period <= 0:
+		return driver.Errorf(driver.ErrInvalid, "a count's period must be positive, and this one is %v", p.Period)
+	case p.StoreID != storeID: // [A1]
+		return driver.Errorf(driver.ErrMisconfigured,
+			"the count belongs to another store, and no place was taken; restart the instance")
+	}
+	return nil
+}
+
+// NotCounting returns the error for requesting a quota slot before RequireCounting was called. Until then, older
+// versions can still use the store, and they auto-approve without consuming a slot.
+func NotCounting() error {
+	return driver.Errorf(driver.ErrMisconfigured,
+		"versions of Pawl that don't count can still use the store, and no place was taken; "+
+			"restart the instance, or call RequireCounting")
+}
+
+// SameRule reports whether two approval requests have the same kind, and were last submitted under the same rule.
+func SameRule(a, b *driver.Request) bool {
+	return a.Intent.Kind == b.Intent.Kind && LastAskedRule(a) == LastAskedRule(b)
+}
+
+// MayShareRule is like [SameRule] for a request that is stored as JSON. It returns true for a corrupt record, so that
+// corruption can't let a requester exceed the limit on pending requests.
+func MayShareRule(record string, request *driver.Request) bool {
+	var other driver.Request
+	err := json.Unmarshal([]byte(record), &other)
+	return err != nil || SameRule(&other, request)
+}
