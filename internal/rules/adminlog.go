@@ -66,7 +66,7 @@ func AdminLogOf(s driver.Store) (driver.AdminLogger, error) {
 	l, ok := s.(driver.AdminLogger)
 	if !ok {
 		return nil, driver.Errorf(driver.ErrMisconfigured,
-			"a %T keeps no admin log, so it doesn't record who erases, releases, or invalidates; "+
+			"a %T keeps no audit log, so it doesn't record who erases, releases, or invalidates; "+
 				"use a store that is a driver.AdminLogger", s)
 	}
 	return l, nil

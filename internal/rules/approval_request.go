@@ -258,5 +258,5 @@ func SameAction(store driver.Identity, known driver.Known, request *driver.Reque
 // RequestExpiry returns the error for an expired approval request.
 func RequestExpiry(id, why string) error {
 	return driver.Errorf(driver.ErrExpired,
-		"%q has expired, because %s; if the action is still wanted, its asker must ask again", id, why)
+		"%q has expired, because %s; if the action is still wanted, the requester must request approval again", id, why)
 }

@@ -59,7 +59,7 @@ func NotFound() error {
 // cause may be nil.
 func NotConfirmed(cause error) error {
 	text := "the store didn't confirm the operation; nothing has run yet, but it can still run; " +
-		"repeat the same request"
+		"retry the same request"
 	if errors.Is(cause, context.DeadlineExceeded) { // a timeout carries no diagnosis, so suggest the likely causes
 		text += "; if this lasts, the store may be down or lack a standby, which pawl check shows"
 	}
@@ -98,7 +98,7 @@ func KeyReused(use driver.Use) error {
 		what = "key"
 	}
 	return driver.Errorf(driver.ErrKeyReused,
-		"%s %s was already used for a different intent, and that operation stays; "+
+		"%s %s was already used for a different intent, and that operation is unchanged; "+
 			"use another one only for another action", what, Quoted(use.Name))
 }
 
@@ -119,15 +119,15 @@ func StatusError(op driver.Operation) error {
 		return newRevokedError(op)
 	case driver.NeedsReconciliation, driver.Conflict:
 		return driver.Errorf(driver.ErrPending,
-			"the outcome of operation %s isn't known, and an operator must find it out; "+
-				"don't repeat the action in another way", op.ID)
+			"the outcome of operation %s isn't known, and an operator must determine it; "+
+				"don't perform the action by other means", op.ID)
 	}
-	return driver.Errorf(driver.ErrPending, "operation %s isn't finished; ask for its status again", op.ID)
+	return driver.Errorf(driver.ErrPending, "operation %s isn't finished; check its status again later", op.ID)
 }
 
 // Overloaded returns the error for a request that the concurrency limiter rejected before it wrote anything.
 func Overloaded() error {
 	const text = "the store is overloaded or doesn't respond, and this request wrote nothing; " +
-		"repeat the same request later"
+		"retry the same request later"
 	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonOverloaded, Text: text}
 }

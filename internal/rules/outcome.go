@@ -302,10 +302,10 @@ func Resolve(op driver.Operation, r Resolution, now time.Time) (driver.Change, e
 	case op.Status.Settled() && !(op.Status == driver.Failed && r.Outcome.Type == OutcomeSucceeded):
 		return reject("already has the outcome " + op.Status.String())
 	case now.Before(op.LeaseUntil):
-		return reject(fmt.Sprintf("can still be in the hands of a process; resolve it in %v",
+		return reject(fmt.Sprintf("can still be running under an active lease; resolve it in %v",
 			op.LeaseUntil.Sub(now).Round(time.Second)))
 	case r.Outcome.Type == OutcomeFailed && op.Standing > 0 && !r.MayStillRun:
-		return reject("may have been called, and the call can still arrive; ask the provider first; " +
+		return reject("may have been called, and the call can still arrive; check with the provider first; " +
 			"only if it can't arrive any more, add MayStillRun (--may-still-run)")
 	}
 	c := changeBuilder{next: op, now: now}

@@ -44,7 +44,7 @@ func Permit(op driver.Operation, owner Owner, provider timings.Provider, now tim
 		return driver.Change{}, err
 	}
 	if op.Standing > 0 && !provider.Complete() {
-		const why = "an earlier call may have arrived, and the provider doesn't promise to recognize its key"
+		const why = "an earlier call may have arrived, and the provider isn't declared to deduplicate calls"
 		return driver.Change{}, newPermitError(op, ReasonNoPromise, why)
 	}
 	c := changeBuilder{next: op, now: now, write: true}
@@ -90,7 +90,7 @@ func checkCallAllowed(op driver.Operation, owner Owner, now time.Time) error {
 	case !now.Before(op.LeaseUntil):
 		return newPermitError(op, ReasonNotOwner, "the lease has expired")
 	case !now.Before(op.CallBy):
-		return newPermitError(op, ReasonCallWindow, "the time for provider calls is over")
+		return newPermitError(op, ReasonCallWindow, "the call window has ended")
 	}
 	return nil
 }

@@ -27,12 +27,12 @@ func CheckPlace(p driver.Place, storeID [16]byte) error {
 	switch {
 	case p.Most < 1 || p.Most > MostPlaces:
 		return driver.Errorf(driver.ErrInvalid,
-			"a count must have 1 to %d places, and this one has %d", MostPlaces, p.Most)
+			"a quota must have 1 to %d slots, but this one has %d", MostPlaces, p.Most)
 	case p.Period <= 0:
-		return driver.Errorf(driver.ErrInvalid, "a count's period must be positive, and this one is %v", p.Period)
+		return driver.Errorf(driver.ErrInvalid, "a quota's period must be positive, but this one is %v", p.Period)
 	case p.StoreID != storeID: // [A1]
 		return driver.Errorf(driver.ErrMisconfigured,
-			"the count belongs to another store, and no place was taken; restart the instance")
+			"the quota belongs to another store, so no slot was consumed; restart the instance")
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func CheckPlace(p driver.Place, storeID [16]byte) error {
 // versions can still use the store, and they auto-approve without consuming a slot.
 func NotCounting() error {
 	return driver.Errorf(driver.ErrMisconfigured,
-		"versions of Pawl that don't count can still use the store, and no place was taken; "+
+		"versions of Pawl that don't enforce quotas can still use the store, so no slot was consumed; "+
 			"restart the instance, or call RequireCounting")
 }
 

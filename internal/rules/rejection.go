@@ -61,8 +61,8 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 		return NotFor(target.Caller, known.Grant.For, NotGranted(target.Use))
 	case termIntent:
 		return WithTypes(known.Grant.Intent, target.Intent, Refused(ReasonIntent,
-			"what was approved as %s differs from what this request asks for; nothing ran; "+
-				"ask for a new approval of what is wanted now",
+			"the intent that was approved as %s differs from this request's intent; nothing ran; "+
+				"request a new approval for the changed intent",
 			Quoted(target.Use.Name)))
 	case termEpoch:
 		return newInvalidatedError(target, known)
@@ -81,14 +81,14 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 func newInvalidatedError(target Target, known driver.Known) error {
 	if target.Terms == driver.TermsStored {
 		return Refused(ReasonEpoch,
-			"grant %s was invalidated by an operator; issue the same approval again, or ask for it again",
+			"grant %s was invalidated by an operator; issue the same approval again, or request it again",
 			Quoted(target.Use.Name))
 	}
 	advice := "sign it again with the same ID"
 	if target.Signed.ExpiresAt.Before(known.Now) {
 		// The grant's operation may have been purged, and a newly signed token would then run it again [P5].
 		advice = "it has also expired, and may have been used; " +
-			"find out whether the action happened before you approve it again"
+			"check whether the action happened before you approve it again"
 	}
 	return Refused(ReasonEpoch, "the grant was issued at %s, and this store accepts none from before %s; %s",
 		target.Signed.IssuedAt.Format(time.RFC3339), known.Epoch.Since.Format(time.RFC3339), advice)
@@ -137,7 +137,8 @@ func (v View) WithoutGrant(target Target, known driver.Known) error {
 		return NotGranted(target.Use)
 	}
 	return Refused(ReasonUnapproved,
-		"%s isn't approved, and nothing ran; ask with the same ID until you get its grant", Quoted(target.Use.Name))
+		"%s isn't approved, and nothing ran; request approval with the same ID until you get its grant",
+		Quoted(target.Use.Name))
 }
 
 // Visible reports whether c may read op: c must have the identity of op's caller, and op must be within the limits. For

@@ -57,7 +57,7 @@ func (o *Owner) releasePermitOnError(ctx context.Context, cause error) error {
 func explainSkippedCall(r Result, cause error) error {
 	if r.Outcome.Status == api.NotSent && driver.ClassOf(cause) == driver.ErrNotOwner {
 		return driver.Errorf(driver.ErrUnavailable,
-			"the permission to start came too late; nothing ran; repeat the request in a few seconds")
+			"the call permit arrived too late; nothing ran; retry the request in a few seconds")
 	}
 	return cause
 }
@@ -143,7 +143,7 @@ func (o *Owner) checkPermit(callTimeout time.Duration) error {
 	startWithin = min(startWithin, max(finishWithin-callTimeout, time.Second))
 	if elapsed := o.Task.Elapsed(); elapsed > startWithin {
 		return driver.Errorf(driver.ErrUnavailable,
-			"permission to start took %v, and it must take at most %v; nothing ran; repeat the request, "+
+			"getting the call permit took %v, but it must take at most %v; nothing ran; retry the request, "+
 				"and if that happens often, raise CallWithin or FirstCallWithin of the store's timings",
 			elapsed.Round(time.Millisecond), startWithin)
 	}
