@@ -9,70 +9,86 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// change asks the store to change one operation, and returns it as it is then.
-func (g *Gate) change(ctx context.Context, id driver.OperationID, decide driver.Decision) (driver.Operation, error) {
-	after, _, err := g.apply(ctx, id, decide)
-	return after, err
+// changeOperation is like applyDecision, but doesn't return the store's time.
+func (g *Gate) changeOperation(
+	ctx context.Context, id driver.OperationID, decide driver.Decision,
+) (driver.Operation, error) {
+	updated, _, err := g.applyDecision(ctx, id, decide)
+	return updated, err
 }
 
-// apply is Apply, and tells if there is a new reason to suspect that the action happened twice [M7].
-func (g *Gate) apply(ctx context.Context, id driver.OperationID, decide driver.Decision) (after driver.Operation, at time.Time, err error) {
-	var before atomic.Uint32 // the marks; the store can go on after the caller left
-	ticket := g.entrance.push()
-	defer g.entrance.leave(ticket)
-	after, at, err = Apply(ctx, g.store, g.writeBound(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		before.Store(uint32(o.Marks))
-		return decide(o, now)
-	})
-	if err == nil && uint32(after.Marks) != before.Load() {
-		g.event(ctx, Event{Type: EventDuplicate, Operation: id, Kind: after.Intent.Kind, Status: after.Status})
+// applyDecision calls Apply on the gate's store, and counts the write toward the concurrency limit without queuing it.
+// It emits EventDuplicate if the change adds a mark, which is evidence that the action may have happened twice [M7].
+func (g *Gate) applyDecision(
+	ctx context.Context, id driver.OperationID, decide driver.Decision,
+) (updated driver.Operation, at time.Time, err error) {
+	var marksBefore atomic.Uint32 // atomic, because the store can still run the callback after a timeout
+	ticket := g.limiter.acquireNow()
+	defer g.limiter.release(ticket)
+	updated, at, err = Apply(ctx, g.store, g.writeTimeout(), id,
+		func(o driver.Operation, now time.Time) (driver.Change, error) {
+			marksBefore.Store(uint32(o.Marks))
+			return decide(o, now)
+		})
+	if err == nil && uint32(updated.Marks) != marksBefore.Load() {
+		g.emitEvent(ctx, Event{Type: EventDuplicate, Operation: id, Kind: updated.Intent.Kind, Status: updated.Status})
 	}
-	return after, at, err
+	return updated, at, err
 }
 
-// Apply asks a store to change one operation, and returns it as it is then, with the store's time.
-func Apply(ctx context.Context, w driver.Writer, timeout time.Duration, id driver.OperationID, decide driver.Decision) (after driver.Operation, at time.Time, err error) {
-	type answer struct {
+// Apply performs an atomic read-modify-write of one operation: the store passes the current row to decide, and saves
+// the change that decide returns. Apply returns the resulting operation and the store's time.
+//
+// If decide ran, Apply returns its view of the operation even with an error, so that state may not have been saved.
+func Apply(
+	ctx context.Context, w driver.Writer, timeout time.Duration, id driver.OperationID, decide driver.Decision,
+) (updated driver.Operation, at time.Time, err error) {
+	type snapshot struct {
 		op driver.Operation
 		at time.Time
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers := make(chan answer, 1) // the store can call decide again, or go on after the caller left
+	// The store can run the callback more than once, or after Change has timed out. The channel holds the latest result
+	// without a data race.
+	latest := make(chan snapshot, 1)
 	err = w.Change(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		c, err := decide(o, now)
 		if c.Write {
 			o = c.Next
 		}
 		select {
-		case <-answers:
+		case <-latest:
 		default:
 		}
-		answers <- answer{o, now}
+		latest <- snapshot{o, now}
 		return c, err
 	})
 	if driver.ClassOf(err) == driver.ErrNotFound {
 		err = rules.NotFound()
 	}
 	select {
-	case last := <-answers:
+	case last := <-latest:
 		return last.op, last.at, err
 	default:
-		return after, at, err
+		return updated, at, err
 	}
 }
 
-// current reads an operation after its owner lost it. If that fails, it returns op.
-func (g *Gate) current(ctx context.Context, op driver.Operation) driver.Operation {
-	if k, err := g.find(ctx, op.ID); err == nil && k.Operation != nil {
-		return *k.Operation
+// refreshOperation rereads op, for example after its owner has lost the lease. If the read fails, it returns op.
+func (g *Gate) refreshOperation(ctx context.Context, op driver.Operation) driver.Operation {
+	if found, err := g.find(ctx, op.ID); err == nil && found.Operation != nil {
+		return *found.Operation
 	}
 	return op
 }
 
-// tellWaiting tells that an operation waits for a person, if it does.
-func (g *Gate) tellWaiting(ctx context.Context, op driver.Operation) {
+// emitIfEscalated emits EventWaiting if op requires manual reconciliation by an operator.
+func (g *Gate) emitIfEscalated(ctx context.Context, op driver.Operation) {
 	if op.Status == driver.NeedsReconciliation || op.Status == driver.Conflict {
-		g.event(ctx, Event{Type: EventWaiting, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status, Err: rules.StatusError(op)})
+		g.emitEvent(ctx, Event{
+			Type: EventWaiting, Operation: op.ID, Kind: op.Intent.Kind,
+			Status: op.Status, Err: rules.StatusError(op),
+		})
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Event is one thing that happened.
+// An Event describes a step in the life of an operation or approval request, for logs, metrics, and traces. Fields that
+// don't apply are zero.
 type Event struct {
 	Type      string
 	Operation driver.OperationID
@@ -21,38 +22,39 @@ type Event struct {
 	Err       error
 }
 
-// The types of events.
+// Values of Event.Type.
 const (
-	EventRequest   = "request"   // a request started an operation, or was refused; Elapsed is until its response
-	EventRepeat    = "repeat"    // a request got the operation of an earlier one; Elapsed is until its response
-	EventAdmission = "admission" // the store answered whether it admits an operation, or didn't answer
+	EventRequest   = "request"   // a request started an operation, or was rejected; Elapsed is its latency
+	EventRepeat    = "repeat"    // a retry received the existing operation; Elapsed is its latency
+	EventAdmission = "admission" // an attempt to insert an operation's row ended
 	EventCall      = "call"      // a provider call ended
 	EventLookup    = "lookup"    // a lookup at the provider ended
-	EventReport    = "report"    // an owner's outcome was written, or couldn't be
-	EventTakeover  = "takeover"  // an operation was taken over
-	EventDuplicate = "duplicate" // there is a new reason to suspect that an action happened twice
-	EventWaiting   = "waiting"   // an operation waits for a person
-	EventStalled   = "stalled"   // nothing takes over an operation, for example because no process handles its kind
-	EventPurge     = "purge"     // a purge failed, or deletes nothing
-	EventAsked     = "asked"
-	EventApproved  = "approved"
-	EventDenied    = "denied"
-	EventWithdrawn = "withdrawn"
+	EventReport    = "report"    // an attempt to save an owner's outcome ended
+	EventTakeover  = "takeover"  // an operation was taken over, or a round of background work failed
+	EventDuplicate = "duplicate" // there is new evidence that an action may have happened twice
+	EventWaiting   = "waiting"   // an operation requires manual reconciliation
+	EventStalled   = "stalled"   // no process is recovering an operation, for example for lack of a handler
+	EventPurge     = "purge"     // a purge failed, or the store has suspended purging
+	EventAsked     = "asked"     // an approval request was created or renewed
+	EventApproved  = "approved"  // an approver approved a request
+	EventDenied    = "denied"    // an approver denied a request
+	EventWithdrawn = "withdrawn" // the requester withdrew a request
 )
 
-// event tells OnEvent, the waiters, and the log what happened.
-func (e *engine) event(ctx context.Context, ev Event) {
+// emitEvent passes ev to OnEvent, wakes local waiters if ev reports a final outcome, and logs ev. Logging of overload
+// rejections is rate limited. e.process is nil when the caller is Log.
+func (e *engine) emitEvent(ctx context.Context, ev Event) {
 	if e.onEvent != nil {
 		e.onEvent(ctx, ev)
 	}
 	if ev.Type == EventReport && ev.Status.Settled() && e.process != nil {
 		e.Announce(ev.Operation, nil)
 	}
-	level := levelOf(ev)
+	level := logLevelOf(ev)
 	if e.quiet || !e.log.Enabled(ctx, level) {
 		return
 	}
-	if e.process != nil && driver.ReasonOf(ev.Err) == rules.ReasonOverloaded && !e.entrance.mayLog() {
+	if e.process != nil && driver.ReasonOf(ev.Err) == rules.ReasonOverloaded && !e.limiter.canLog() {
 		return
 	}
 	attrs := []slog.Attr{slog.String("kind", ev.Kind), slog.Duration("elapsed", ev.Elapsed)}
@@ -65,14 +67,14 @@ func (e *engine) event(ctx context.Context, ev Event) {
 	if reason := driver.ReasonOf(ev.Err); reason != "" {
 		attrs = append(attrs, slog.String("reason", reason))
 	}
-	e.log.LogAttrs(ctx, level, "pawl: "+ev.Type, append(attrs, causeOf(ev.Err)...)...)
+	e.log.LogAttrs(ctx, level, "pawl: "+ev.Type, append(attrs, safeErrorAttrs(ev.Err)...)...)
 }
 
-func levelOf(ev Event) slog.Level {
+func logLevelOf(ev Event) slog.Level {
 	switch ev.Type {
 	case EventWaiting, EventDuplicate:
 		return slog.LevelWarn
-	case EventAdmission: // its request has the same error
+	case EventAdmission: // the request's own event logs the same error
 		return slog.LevelDebug
 	}
 	switch driver.ClassOf(ev.Err) {
@@ -86,18 +88,18 @@ func levelOf(ev Event) slog.Level {
 	switch {
 	case ev.Err == nil:
 		return slog.LevelDebug
-	case driver.ReasonOf(ev.Err) == rules.ReasonCredentials: // only an operator can end that
+	case driver.ReasonOf(ev.Err) == rules.ReasonCredentials: // only an operator can fix this
 		return slog.LevelError
-	case ev.Type == EventCall || ev.Type == EventLookup: // a handler's error, which recovery deals with
+	case ev.Type == EventCall || ev.Type == EventLookup: // a handler's error, which recovery handles
 		return slog.LevelWarn
 	}
 	return slog.LevelError
 }
 
-// causeOf returns what a log may show of an error: the text of Pawl's own errors, and the type of any other,
-// because a handler's or a provider's text can hold anything [S2].
-func causeOf(err error) (attrs []slog.Attr) {
-	var p *panicked
+// safeErrorAttrs returns the parts of err that are safe to log: the text of Pawl's own errors, and only the type of any
+// other error or panic value. Text from a handler or a provider can contain secrets or personal data [S2].
+func safeErrorAttrs(err error) (attrs []slog.Attr) {
+	var p *panicError
 	if errors.As(err, &p) {
 		return []slog.Attr{slog.String("panic", p.typ), slog.String("stack", p.stack)}
 	}
@@ -107,7 +109,8 @@ func causeOf(err error) (attrs []slog.Attr) {
 		err = h.error
 	} else if errors.As(err, &e) {
 		attrs, err = append(attrs, slog.String("error", e.Text)), e.Cause
-		if store, ok := e.Cause.(*driver.Error); ok && e.Class == driver.ErrNotConfirmed { // only the store says why
+		if store, ok := e.Cause.(*driver.Error); ok && e.Class == driver.ErrNotConfirmed {
+			// The text of ErrNotConfirmed is generic. Only the store's error has the cause.
 			attrs = append(attrs, slog.String("store_error", store.Text))
 		}
 	}
@@ -115,16 +118,16 @@ func causeOf(err error) (attrs []slog.Attr) {
 		return attrs
 	}
 	for inner := errors.Unwrap(err); inner != nil; inner = errors.Unwrap(err) {
-		err = inner // wrappers say little: the innermost type is the provider client's
+		err = inner // the innermost type is the most informative, because it comes from the provider's client
 	}
 	return append(attrs, slog.String("error_type", fmt.Sprintf("%T", err)))
 }
 
-// Log logs an event as a gate does.
-func Log(ctx context.Context, log *slog.Logger, ev Event) { (&engine{log: log}).event(ctx, ev) }
+// Log logs ev with the same format and redaction as a gate, for callers that have no gate.
+func Log(ctx context.Context, log *slog.Logger, ev Event) { (&engine{log: log}).emitEvent(ctx, ev) }
 
 // Logger returns the gate's logger.
 func (g *Gate) Logger() *slog.Logger { return g.log }
 
-// Tell passes an event to the gate's log and OnEvent.
-func (g *Gate) Tell(ctx context.Context, e Event) { g.event(ctx, e) }
+// Tell emits an event to the gate's logger and its OnEvent callback.
+func (g *Gate) Tell(ctx context.Context, e Event) { g.emitEvent(ctx, e) }

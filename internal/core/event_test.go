@@ -13,14 +13,18 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-func TestEventsOfTasks(t *testing.T) {
-	o := &office{T: t, now: begin}
+func TestTaskCallsEmitEvents(t *testing.T) {
+	o := &taskFixture{T: t, now: begin}
 	store, err := memstore.New(&memstore.Options{Now: func() time.Time { return o.now }})
 	o.must(err)
 	var events []string
-	o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true, Logger: slog.New(slog.DiscardHandler), OnEvent: func(_ context.Context, e core.Event) {
-		events = append(events, e.Type+" "+e.Kind)
-	}}, nil)
+	o.Gate, err = core.New(t.Context(), store, core.Config{
+		Passive: true,
+		Logger:  slog.New(slog.DiscardHandler),
+		OnEvent: func(_ context.Context, e core.Event) {
+			events = append(events, e.Type+" "+e.Kind)
+		},
+	}, nil)
 	o.must(err)
 	happened := func(what string, want ...string) {
 		t.Helper()

@@ -12,36 +12,41 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Call is one call to the provider.
+// A Call is the input to a handler's functions.
 type Call struct {
 	Operation driver.Operation
-	Attempt   int  // 1 for the first
-	Kept      *any // where a handler can keep something from Precheck for Perform; can be nil
+	Attempt   int  // 1 for the first owner; increases with each takeover
+	Kept      *any // carries a value from Precheck to Perform; may be nil
 }
 
-// Handler performs one kind of operation. Only Kind and Perform are needed.
+// A Handler performs one kind of action by calling an external system, the provider. Only Kind and Perform are
+// required.
 type Handler struct {
 	Kind    string
 	Timings timings.Kind
+	// Perform makes one call to the provider. An error means that the outcome is unknown.
 	Perform func(ctx context.Context, c Call) (rules.Outcome, error)
-	Find    func(ctx context.Context, c Call) (theirs driver.Intent, out rules.Outcome, err error)
-	// Check refuses an operation that the handler doesn't understand. It asks nothing outside the process.
+	// Find looks up the outcome of an earlier call, and the intent that the provider recorded for it.
+	Find func(ctx context.Context, c Call) (providerIntent driver.Intent, outcome rules.Outcome, err error)
+	// Check rejects an intent that the handler can't interpret. It must not do any I/O.
 	Check func(c Call) error
-	// Precheck refuses an operation before its grant is used.
+	// Precheck can reject a request before its grant is used. It runs after Check, with FindTimeout as its timeout.
 	Precheck func(ctx context.Context, c Call) error
-	Err      error // why the handler can't be used
-	NoTasks  bool  // a server gives other programs no task of this kind
+	Err      error // an error from constructing the handler, which Validate returns
+	NoTasks  bool  // whether only the server, and no external worker, may perform this kind
 
-	FindNeedsID bool          // Find works only after the provider has named its own ID for the action
-	CallFor     time.Duration // the call window, as far as the provider keeps its keys; zero is the default
+	FindNeedsID bool          // whether Find requires the ID that the provider assigned to the action
+	CallFor     time.Duration // if not zero, the call window: how long after admission a call may start
 }
 
-// TimingsOn returns the timings of the handler's kind on a store with these timings. Validate the result.
+// TimingsOn returns the store's timings with the handler's overrides applied. The caller must validate the result.
 func (h Handler) TimingsOn(store timings.Timings) timings.Timings {
 	t := store.For(h.Timings)
 	switch {
 	case h.CallFor == 0:
-	case h.Timings.Provider.Complete(): // [E5] a later call could come after the provider has forgotten the key
+	case h.Timings.Provider.Complete():
+		// CallFor can only shorten the window. A later call could arrive after the provider's idempotency key has
+		// expired, and run the action again [E5].
 		t.CallWindow = min(t.CallWindow, h.CallFor)
 	default:
 		t.CallWindow = h.CallFor
@@ -49,12 +54,12 @@ func (h Handler) TimingsOn(store timings.Timings) timings.Timings {
 	return t
 }
 
-// finds reports whether the handler can ask the provider about an operation.
-func (h Handler) finds(op driver.Operation) bool {
+// canLookUp reports whether Find can be called for op.
+func (h Handler) canLookUp(op driver.Operation) bool {
 	return h.Find != nil && (!h.FindNeedsID || rules.ProviderID(op.Reason) != "")
 }
 
-// Validate returns why a handler can't be registered. taken says that its kind has a handler already.
+// Validate returns an error if h can't be registered. taken is whether its kind already has a handler.
 func (h Handler) Validate(taken bool) error {
 	switch err := rules.CheckKind(h.Kind); {
 	case h.Err != nil:
@@ -67,62 +72,67 @@ func (h Handler) Validate(taken bool) error {
 	return nil
 }
 
-// handler is a Handler with the timings that its kind has on this store.
+// A handler is a Handler with its effective timings on this store.
 type handler struct {
 	Handler
 	timings timings.Timings
 }
 
-// Call calls Perform under a time limit. The error is only for the log.
-func (h *Handler) Call(ctx context.Context, c Call, limit time.Duration) (out rules.Outcome, err error) {
-	err = guard(ctx, limit, func(ctx context.Context) (err error) {
-		out, err = h.Perform(ctx, c)
+// Call calls Perform with a timeout. An error or a panic results in an unknown outcome, because the call may have
+// reached the provider. The outcome is always the one to save, and the returned error is only for events and logs.
+func (h *Handler) Call(ctx context.Context, c Call, timeout time.Duration) (outcome rules.Outcome, err error) {
+	err = runGuarded(ctx, timeout, func(ctx context.Context) (err error) {
+		outcome, err = h.Perform(ctx, c)
 		return err
 	})
 	switch {
-	case out.Problem != nil:
-		err = out.Problem
+	case outcome.Problem != nil:
+		err = outcome.Problem
 	case err != nil:
-		out = rules.Outcome{Reason: "the handler returned an error"}
-	case out.Type == rules.OutcomeNotSent:
-		err = driver.Errorf(driver.ErrUnavailable, "the handler didn't reach the provider, or was turned away; the call is tried again")
-	case out.Type == rules.OutcomeAbsent:
-		out = rules.Outcome{Reason: "the handler returned Absent from Perform"}
+		outcome = rules.Outcome{Reason: "the handler returned an error"}
+	case outcome.Type == rules.OutcomeNotSent:
+		err = driver.Errorf(driver.ErrUnavailable,
+			"the handler didn't reach the provider, or was turned away; the call is tried again")
+	case outcome.Type == rules.OutcomeAbsent:
+		outcome = rules.Outcome{Reason: "the handler returned Absent from Perform"}
 	}
-	return out, err
+	return outcome, err
 }
 
-// LookUp calls Find under a time limit. After an error, the outcome is unknown, and its reason can be empty.
-func (h *Handler) LookUp(ctx context.Context, c Call, limit time.Duration) (theirs driver.Intent, out rules.Outcome, err error) {
-	err = guard(ctx, limit, func(ctx context.Context) (err error) {
-		theirs, out, err = h.Find(ctx, c)
+// LookUp calls Find with a timeout. After an error, the outcome is unknown, and its reason can be empty.
+func (h *Handler) LookUp(
+	ctx context.Context, c Call, timeout time.Duration,
+) (providerIntent driver.Intent, outcome rules.Outcome, err error) {
+	err = runGuarded(ctx, timeout, func(ctx context.Context) (err error) {
+		providerIntent, outcome, err = h.Find(ctx, c)
 		return err
 	})
-	if out.Problem != nil {
-		err = out.Problem
+	if outcome.Problem != nil {
+		err = outcome.Problem
 	} else if err != nil {
-		out = rules.Outcome{}
+		outcome = rules.Outcome{}
 	}
-	return theirs, out.Bounded(), err
+	return providerIntent, outcome.Bounded(), err
 }
 
-// panicked is a panic of a handler.
-type panicked struct{ typ, stack string }
+// A panicError records a handler's panic. It keeps only the type of the panic value, which may contain sensitive data.
+type panicError struct{ typ, stack string }
 
-func (p *panicked) Error() string { return "the handler panicked" }
+func (p *panicError) Error() string { return "the handler panicked" }
 
-// handlerError is an error of a handler. Its text can hold anything, so no log shows it [S2].
+// A handlerError marks an error as coming from a handler. Its text may be sensitive, so it is never logged [S2].
 type handlerError struct{ error }
 
 func (e handlerError) Unwrap() error { return e.error }
 
-// guard runs a handler's method under a time limit, and turns a panic into an error.
-func guard(ctx context.Context, limit time.Duration, do func(context.Context) error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// runGuarded calls a handler's function with a context timeout. It converts a panic to a panicError, and wraps an error
+// in a handlerError. It can't interrupt a function that ignores its context.
+func runGuarded(ctx context.Context, timeout time.Duration, do func(context.Context) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer func() {
 		if p := recover(); p != nil {
-			err = &panicked{fmt.Sprintf("%T", p), string(debug.Stack())}
+			err = &panicError{fmt.Sprintf("%T", p), string(debug.Stack())}
 		}
 	}()
 	if err := do(ctx); err != nil {
@@ -131,14 +141,16 @@ func guard(ctx context.Context, limit time.Duration, do func(context.Context) er
 	return nil
 }
 
-// WaitFor waits for calls of handlers, as long as the longest one may take.
-func WaitFor(work *sync.WaitGroup, longest time.Duration) error {
+// WaitFor waits for running handlers during shutdown. It returns ErrUnavailable if they don't finish within timeout.
+func WaitFor(work *sync.WaitGroup, timeout time.Duration) error {
 	ended := make(chan struct{})
 	go func() { work.Wait(); close(ended) }()
 	select {
 	case <-ended:
 		return nil
-	case <-time.After(longest):
-		return driver.Errorf(driver.ErrUnavailable, "a handler is still running %v after Close, although its context ended; recovery finishes its operation", longest)
+	case <-time.After(timeout):
+		return driver.Errorf(driver.ErrUnavailable,
+			"a handler is still running %v after Close, although its context ended; recovery finishes its operation",
+			timeout)
 	}
 }

@@ -7,15 +7,18 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// This file says which kinds only the server performs, and which ones other programs may.
+// This file restricts the kinds of actions that a gate accepts, and the kinds that external workers may perform as
+// tasks.
 
-// KindsWithoutTasks returns the kinds whose handlers have NoTasks, and those that were passed to RefuseTasks.
+// KindsWithoutTasks returns the kinds that only the server may perform: those whose handlers set NoTasks, and those
+// passed to RefuseTasks.
 func (g *Gate) KindsWithoutTasks() []string {
 	ofHandlers := slices.DeleteFunc(g.Kinds(), func(kind string) bool { return !g.handlers[kind].NoTasks })
-	return append(ofHandlers, g.noTasks...)
+	return append(ofHandlers, g.serverOnlyKinds...)
 }
 
-// CanPerform returns an error if only a handler of this gate may perform an intent, and would refuse its details.
+// CanPerform returns the error of the handler's Check if only that handler may perform i (NoTasks). For other kinds, it
+// returns nil, because a worker might accept the intent.
 func (g *Gate) CanPerform(i driver.Intent) error {
 	if h := g.handlers[i.Kind]; h != nil && h.NoTasks && h.Check != nil {
 		return h.Check(Call{Operation: driver.Operation{Intent: i}})
@@ -23,30 +26,34 @@ func (g *Gate) CanPerform(i driver.Intent) error {
 	return nil
 }
 
-// RefuseTasks makes the gate neither admit nor recover tasks of these kinds. Call it before any request.
-func (g *Gate) RefuseTasks(kinds []string) { g.noTasks = kinds }
+// RefuseTasks stops the gate from creating or recovering tasks of these kinds. Call it before any request.
+func (g *Gate) RefuseTasks(kinds []string) { g.serverOnlyKinds = kinds }
 
-// forTasks returns the kinds that other programs may perform, or an error if none is left. So a worker still recovers its other
-// kinds after one has moved to the server.
-func (g *Gate) forTasks(kinds ...string) ([]string, error) {
+// filterTaskKinds validates kinds, and removes those that only the server may perform. It returns ErrRefused only if
+// that removes all of them, so a worker still recovers its other kinds after one has moved to the server.
+func (g *Gate) filterTaskKinds(kinds ...string) ([]string, error) {
 	for _, kind := range kinds {
 		if err := rules.CheckKind(kind); err != nil {
 			return nil, err
 		}
 	}
-	left := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return slices.Contains(g.noTasks, kind) })
+	left := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool {
+		return slices.Contains(g.serverOnlyKinds, kind)
+	})
 	if len(left) == 0 && len(kinds) > 0 {
-		return nil, rules.Refused(rules.ReasonKind, "the server performs the kind %s itself, so it has no tasks; send the request to POST /v1/operations", rules.Quoted(kinds[0]))
+		return nil, rules.Refused(rules.ReasonKind,
+			"the server performs the kind %s itself, so it has no tasks; send the request to POST /v1/operations",
+			rules.Quoted(kinds[0]))
 	}
 	return left, nil
 }
 
-// AllowOnly makes the gates of this process refuse each new grant and task of another kind. Nil allows all. Operations
-// that exist can still be read, repeated, and recovered. Call it before any request.
-func (g *Gate) AllowOnly(kinds []string) { g.onlyKinds = kinds }
+// AllowOnly makes this gate, and gates joined to it, reject new grants and tasks whose kind isn't in kinds. Nil allows
+// all kinds. Existing operations can still be read, retried, and recovered. Call it before any request.
+func (g *Gate) AllowOnly(kinds []string) { g.allowedKinds = kinds }
 
 func (g *Gate) checkKind(kind string) error {
-	if g.onlyKinds == nil || slices.Contains(g.onlyKinds, kind) {
+	if g.allowedKinds == nil || slices.Contains(g.allowedKinds, kind) {
 		return nil
 	}
 	return rules.Refused(rules.ReasonKind, "the configuration has strict_kinds, and doesn't name the kind %s; "+

@@ -11,46 +11,57 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// checkName refuses a new key or approval's ID that can be taken for another one [N2]. It never cleans a name: an instance that
-// doesn't would compute another ID for the same request [N1].
-func (g *Gate) checkName(ctx context.Context, u driver.Use, c driver.Caller) error {
-	flaw := spelling.Flaw(u.Name)
+// checkName guards against lookalike idempotency keys and grant IDs, such as "ticket-42" with a trailing space, which
+// would run the same action twice. A name passes if it is normalized (see package spelling) or already in use. Any
+// other name is rejected if its normalized form exists [N2] or strict names are enabled, and is otherwise logged.
+//
+// checkName never normalizes the name itself: an instance that doesn't do so would derive a different operation ID for
+// the same request [N1].
+func (g *Gate) checkName(ctx context.Context, use driver.Use, caller driver.Caller) error {
+	flaw := spelling.Flaw(use.Name)
 	if flaw == "" {
 		return nil
 	}
-	exists := func(u driver.Use) (bool, error) {
-		k, err := g.find(ctx, rules.OperationID(g.identity.Secret, u, c))
-		if err != nil && u.IsKey() {
-			err = unread(err)
+	exists := func(use driver.Use) (bool, error) {
+		found, err := g.find(ctx, rules.OperationID(g.identity.Secret, use, caller))
+		if err != nil && use.IsKey() {
+			err = wrapReadError(err)
 		}
-		return k.Operation != nil || k.Grant != nil, err
+		return found.Operation != nil || found.Grant != nil, err
 	}
-	if known, err := exists(u); known || err != nil {
+	if known, err := exists(use); known || err != nil {
 		return err
 	}
-	twin := u
-	twin.Name = spelling.Clean(u.Name)
+	normalized := use
+	normalized.Name = spelling.Clean(use.Name)
 	var advice string
-	switch known, err := exists(twin); {
+	switch known, err := exists(normalized); {
 	case err != nil:
 		return err
 	case known:
-		advice = fmt.Sprintf("it looks like %+q, which exists already; if this is the same action, use that name", twin.Name)
+		advice = fmt.Sprintf("it looks like %+q, which exists already; if this is the same action, use that name",
+			normalized.Name)
 	case g.strictNames: // [N3]
-		advice = fmt.Sprintf("only clean names are allowed, such as %+q", cmp.Or(twin.Name, "ticket-42"))
+		advice = fmt.Sprintf("only clean names are allowed, such as %+q", cmp.Or(normalized.Name, "ticket-42"))
 	default:
-		g.log.WarnContext(ctx, "pawl: a new name isn't clean, so the action can run again under a name that looks the same; turn on strict names",
-			"operation", rules.OperationID(g.identity.Secret, u, c).String(), "has", flaw)
+		g.log.WarnContext(ctx,
+			"pawl: a new name isn't clean, so the action can run again under a name that looks the same; "+
+				"turn on strict names",
+			"operation", rules.OperationID(g.identity.Secret, use, caller).String(), "has", flaw)
 		return nil
 	}
-	return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: fmt.Sprintf("the name %+q has %s, and nothing ran: %s", u.Name, flaw, advice)}
+	return &driver.Error{
+		Class:  driver.ErrInvalid,
+		Reason: rules.ReasonName,
+		Text:   fmt.Sprintf("the name %+q has %s, and nothing ran: %s", use.Name, flaw, advice),
+	}
 }
 
-// StrictNames reports whether the gate refuses each new name that isn't clean.
+// StrictNames reports whether the gate rejects all new keys and grant IDs that aren't normalized.
 func (g *Gate) StrictNames() bool { return g.strictNames }
 
-// logOtherCaller leaves a trace of a request under the grant of another caller, which writes no row [A9]. It returns the error
-// that the caller may see.
+// logOtherCaller logs a warning if err reports an attempt to use another caller's grant. A rejected request writes no
+// row [A9], so the store has no trace of it. It returns the error without the details that are only for the log.
 func (g *Gate) logOtherCaller(ctx context.Context, t rules.Target, err error) error {
 	other, ok := errors.AsType[rules.OtherCaller](err)
 	if !ok {

@@ -9,232 +9,302 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// owner is this process as the owner of one operation, for one ownership. It makes at most one call.
+// An owner runs one operation while this process holds the operation's lease. It calls the provider at most once. Each
+// takeover creates a new owner.
+//
+// Before the call, the owner needs a call permit: a durable record in the operation's row that a call may have been
+// sent. If this process crashes, recovery uses the permit to decide whether another call is safe.
+//
+// Package rules makes the decisions. The owner does the I/O and retries failed store writes.
 type owner struct {
 	gate      *Gate
 	handler   *handler
-	by        rules.Owner
-	op        driver.Operation // as the store last returned it
-	situation rules.Situation
-	kept      *any               // see Call.Kept
-	watch     func(calling bool) // hears when the provider call starts, and when it has ended; can be nil
+	ownership rules.Owner      // operation ID, fencing token, and start time of this ownership
+	op        driver.Operation // latest known state of the operation
+	situation rules.Situation  // input to the recovery rules
+
+	// precheckState carries a value from the handler's Precheck to its Perform. It may be nil.
+	precheckState *any
+
+	// onCall, if not nil, is called with true before the provider call and with false after it.
+	onCall func(inFlight bool)
 }
 
-// own returns the present owner of an operation that this process has just admitted or taken over.
-func (g *Gate) own(op driver.Operation, h *handler) *owner {
-	by := rules.OwnerOf(op)
-	return &owner{gate: g, handler: h, by: by, op: op, situation: rules.Situation{
-		Called:  op.Standing > 0 && !by.Holds(op),
-		Holds:   by.Holds(op),
-		Finds:   h.finds(op),
-		Promise: h.Timings.Provider.Complete(),
-		Young:   op.OwnedSince.Before(op.CreatedAt.Add(h.timings.ExecutionLease)),
-		Overdue: !op.OwnedSince.Before(op.CallBy),
-		Reason:  op.Reason,
-	}}
+// newOwner returns the owner of op, which this process has just admitted or taken over.
+func (g *Gate) newOwner(op driver.Operation, h *handler) *owner {
+	ownership := rules.OwnerOf(op)
+	return &owner{
+		gate:      g,
+		handler:   h,
+		ownership: ownership,
+		op:        op,
+		situation: rules.Situation{
+			Called:  op.Standing > 0 && !ownership.Holds(op),
+			Holds:   ownership.Holds(op),
+			Finds:   h.canLookUp(op),
+			Promise: h.Timings.Provider.Complete(),
+			Young:   op.OwnedSince.Before(op.CreatedAt.Add(h.timings.ExecutionLease)),
+			Overdue: !op.OwnedSince.Before(op.CallBy),
+			Reason:  op.Reason,
+		},
+	}
 }
 
-// mayCallFirst reports whether the permission of an admission can be used now, without another write. admitted was
-// started before the admission, so that no wait for its response is forgotten [O5].
-func (o *owner) mayCallFirst(ctx context.Context, admitted wait.Stopwatch) bool {
+// canUseInitialPermit reports whether the owner can call the provider now, using the permit that was inserted with the
+// operation's row. If so, the call needs no additional store write.
+//
+// The caller must start sinceAdmission before it sends the insert, so that a slow response from the store counts
+// against the permit's deadline [O5].
+func (o *owner) canUseInitialPermit(ctx context.Context, sinceAdmission wait.Stopwatch) bool {
 	t := &o.handler.timings
-	within := rules.CallWithin(o.op, t, o.op.OwnedSince)
-	switch elapsed := admitted.Elapsed(); {
-	case !o.situation.Holds || elapsed > within:
+	validFor := rules.CallWithin(o.op, t, o.op.OwnedSince)
+	switch elapsed := sinceAdmission.Elapsed(); {
+	case !o.situation.Holds || elapsed > validFor:
 		return false
 	case elapsed <= t.FirstCallWithin:
 		return true
 	}
-	// A read confirms it. One more write for each late operation would make the next one later still [G1].
-	k, err := o.gate.find(wait.WithPriority(ctx), o.op.ID)
-	if err != nil || k.Operation == nil || !o.by.Holds(*k.Operation) {
+
+	// The insert was slow, so check that this process still owns the operation. Use a read: an extra write per delayed
+	// operation would add load to a store that is already slow [G1].
+	found, err := o.gate.find(wait.WithPriority(ctx), o.op.ID)
+	if err != nil || found.Operation == nil || !o.ownership.Holds(*found.Operation) {
 		return false
 	}
-	_, err = rules.Confirm(*k.Operation, o.by, o.handler.Timings.Provider, k.Now)
-	return err == nil && admitted.Elapsed() <= within
+	_, err = rules.Confirm(*found.Operation, o.ownership, o.handler.Timings.Provider, found.Now)
+	return err == nil && sinceAdmission.Elapsed() <= validFor
 }
 
-// perform gets a permission, calls the provider, and reports the outcome. It returns false if there was no permission.
-func (o *owner) perform(ctx context.Context) (permitted bool) {
+// permitAndCall acquires a call permit, calls the provider, and saves the outcome. If it can't get a usable permit, it
+// returns false without calling the provider.
+func (o *owner) permitAndCall(ctx context.Context) (called bool) {
+	// Stop this process's recovery loop from taking over the operation while it runs here.
 	release := o.gate.hold(o.op.ID)
 	defer release()
-	if err := o.permit(ctx); err != nil {
-		o.record(ctx, rules.WithoutPermission(o.situation, err))
+	if err := o.acquirePermit(ctx); err != nil {
+		o.applyStep(ctx, rules.WithoutPermission(o.situation, err))
 		return false
 	}
-	o.call(ctx)
+	o.callProvider(ctx)
 	return true
 }
 
-// mostLate is how many permissions in a row can come too late, before an owner gives up its ownership.
-const mostLate = 2
+// maxLatePermits is the number of permits that can arrive too late to use before acquirePermit gives up.
+const maxLatePermits = 2
 
-// permit returns nil if the call may start now [O5]. It retries until it gets a verdict, or the lease expires.
-func (o *owner) permit(ctx context.Context) error {
-	t, by := &o.handler.timings, o.by
+// acquirePermit records a call permit, or confirms the one that the owner already has, and renews the lease. If it
+// returns nil, the provider call may start now [O5].
+//
+// Unless an error is a verdict (a decision that a retry wouldn't change), acquirePermit retries with backoff until
+// ExecutionLease has elapsed or the gate closes.
+func (o *owner) acquirePermit(ctx context.Context) error {
+	t, ownership := &o.handler.timings, o.ownership
 	decide := func(op driver.Operation, now time.Time) (driver.Change, error) {
-		c, err := rules.Confirm(op, by, o.handler.Timings.Provider, now)
+		change, err := rules.Confirm(op, ownership, o.handler.Timings.Provider, now)
 		if err != nil {
 			return driver.Change{}, err
 		}
-		return rules.Renew(c, t, now), nil
+		return rules.Renew(change, t, now), nil
 	}
-	pauses, trying := newPauses(), wait.Start()
-	for late := 0; late < mostLate; {
-		asked := wait.Start()
-		next, now, err := o.gate.apply(ctx, by.ID, decide)
+	backoff, sinceFirstAttempt := newStoreBackoff(), wait.Start()
+	for latePermits := 0; latePermits < maxLatePermits; {
+		sinceAttempt := wait.Start()
+		updated, now, err := o.gate.applyDecision(ctx, ownership.ID, decide)
+
+		// A write that returned an error may still have committed. Track that possibility, so that the owner releases
+		// the permit if it never makes the call.
 		o.situation.Holds = o.situation.Holds || !rules.IsVerdict(err)
 		switch {
-		case err == nil && asked.Elapsed() <= rules.CallWithin(next, t, now):
-			o.op = next
+		case err == nil && sinceAttempt.Elapsed() <= rules.CallWithin(updated, t, now):
+			o.op = updated
 			return nil
 		case err == nil:
-			late++
-		case rules.IsVerdict(err) || trying.Elapsed() > t.ExecutionLease:
+			// The write committed, but its response arrived after the permit's deadline.
+			latePermits++
+		case rules.IsVerdict(err) || sinceFirstAttempt.Elapsed() > t.ExecutionLease:
 			return err
-		case !pauses.Sleep(o.gate.background, nil):
-			return err
+		case !backoff.Sleep(o.gate.background, nil):
+			return err // the gate is closing
 		}
 	}
 	return driver.Errorf(driver.ErrUnavailable, "the store's permission came too late to be used")
 }
 
-// call makes one call to the provider under its own timeout, and reports the outcome [E1].
-func (o *owner) call(ctx context.Context) {
+// callProvider calls the provider once, with CallTimeout as the timeout, and saves the outcome [E1]. The owner must
+// already have a valid permit.
+func (o *owner) callProvider(ctx context.Context) {
 	h, op := o.handler, o.op
-	if o.watch != nil {
-		o.watch(true)
+	if o.onCall != nil {
+		o.onCall(true)
 	}
-	begun := wait.Start()
-	out, err := h.Call(ctx, Call{Operation: op, Attempt: op.Takeovers + 1, Kept: o.kept}, h.timings.CallTimeout)
-	o.gate.event(ctx, Event{Type: EventCall, Operation: op.ID, Kind: h.Kind, Status: op.Status, Elapsed: begun.Elapsed(), Err: err})
-	if o.watch != nil {
-		o.watch(false)
+	start := wait.Start()
+	outcome, err := h.Call(ctx,
+		Call{Operation: op, Attempt: op.Takeovers + 1, Kept: o.precheckState}, h.timings.CallTimeout)
+	o.gate.emitEvent(ctx, Event{
+		Type: EventCall, Operation: op.ID, Kind: h.Kind,
+		Status: op.Status, Elapsed: start.Elapsed(), Err: err,
+	})
+	if o.onCall != nil {
+		o.onCall(false)
 	}
-	o.conclude(ctx, out.Bounded())
+	o.saveOutcomeWithRetry(ctx, outcome.Bounded())
 }
 
-// record writes the outcome of a step, if it has one.
-func (o *owner) record(ctx context.Context, step rules.Step) {
+// applyStep carries out a recovery step that doesn't involve the provider: it refreshes o.op without writing, saves the
+// step's outcome, or escalates to an operator.
+func (o *owner) applyStep(ctx context.Context, step rules.Step) {
 	switch step.Move {
 	case rules.MoveLeave:
-		o.op = o.gate.current(ctx, o.op)
+		o.op = o.gate.refreshOperation(ctx, o.op)
 	case rules.MoveReport:
-		o.conclude(ctx, step.Outcome)
+		o.saveOutcomeWithRetry(ctx, step.Outcome)
 	default:
-		o.handOver(ctx, step.Outcome.Reason)
+		o.escalate(ctx, step.Outcome.Reason)
 	}
 }
 
-func (o *owner) handOver(ctx context.Context, reason string) {
-	by := o.by
-	after, err := o.gate.change(ctx, by.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
-		return rules.HandOver(op, by, reason, now)
-	})
+// escalate sets the status to NeedsReconciliation, so that an operator determines the outcome. It doesn't retry a
+// failed write: if the operation is still open when the lease expires, the next owner evaluates it again.
+func (o *owner) escalate(ctx context.Context, reason string) {
+	ownership := o.ownership
+	updated, err := o.gate.changeOperation(ctx, ownership.ID,
+		func(op driver.Operation, now time.Time) (driver.Change, error) {
+			return rules.HandOver(op, ownership, reason, now)
+		})
 	if err != nil {
-		o.op = o.gate.current(ctx, o.op)
+		o.op = o.gate.refreshOperation(ctx, o.op)
 		return
 	}
-	o.op = after
-	o.gate.tellWaiting(ctx, after)
+	o.op = updated
+	o.gate.emitIfEscalated(ctx, updated)
 }
 
-// triesOfUnknown is how often an unknown outcome is sent. The end of the lease says the same.
-const triesOfUnknown = 3
+// maxUnknownAttempts limits the attempts to save an unknown outcome that has no provider ID. Giving up is safe, because
+// recovery also treats the outcome as unknown when the lease expires.
+const maxUnknownAttempts = 3
 
-// conclude writes an outcome. If only this process knows it, as with a success or with a call that wasn't sent, conclude
-// repeats it until the store hears it, or the gate has closed [G3].
-func (o *owner) conclude(ctx context.Context, out rules.Outcome) {
-	retry := retry{gate: o.gate, pauses: newPauses()}
-	for try := 1; ; try++ {
-		after, err := o.report(ctx, out, pauseAfter(o.op, out))
+// saveOutcomeWithRetry saves an outcome, and retries after any error that isn't a verdict. Even an error about the
+// store's configuration can be temporary.
+//
+// A success, a failure, a "not sent" outcome, or a provider ID exists only in this process's memory until it is saved,
+// so the retries continue until shortly after the gate closes [G3]. An unknown outcome without a provider ID gets at
+// most maxUnknownAttempts attempts.
+func (o *owner) saveOutcomeWithRetry(ctx context.Context, outcome rules.Outcome) {
+	retrier := storeRetrier{gate: o.gate, backoff: newStoreBackoff()}
+	for attempt := 1; ; attempt++ {
+		updated, err := o.saveOutcome(ctx, outcome, recoveryDelayAfter(o.op, outcome))
 		if err == nil {
-			o.op = after
-			o.gate.tellWaiting(ctx, after)
+			o.op = updated
+			o.gate.emitIfEscalated(ctx, updated)
 			return
 		}
-		if rules.IsVerdict(err) { // any other error can go away, even one about the store's configuration
-			o.op = o.gate.current(ctx, o.op)
+		if rules.IsVerdict(err) {
+			// The error isn't retryable. For example, another process has taken over.
+			o.op = o.gate.refreshOperation(ctx, o.op)
 			return
 		}
-		if try == 1 {
+		if attempt == 1 {
+			// The lease may expire during the retries. Stop this process's recovery loop from taking over an operation
+			// whose outcome is about to be saved.
 			release := o.gate.hold(o.op.ID)
 			defer release()
 		}
-		saysNothing := out.Type == rules.OutcomeUnknown && out.ProviderID == ""
-		if saysNothing && (try == triesOfUnknown || o.gate.background.Err() != nil) || !retry.pause() {
+		safeToDrop := outcome.Type == rules.OutcomeUnknown && outcome.ProviderID == ""
+		if safeToDrop && (attempt == maxUnknownAttempts || o.gate.background.Err() != nil) || !retrier.waitForRetry() {
 			return
 		}
 	}
 }
 
-// report writes an outcome: in one conditional statement if the store has one and the operation had a normal life, else
-// under its lock.
-func (o *owner) report(ctx context.Context, out rules.Outcome, pause time.Duration) (driver.Operation, error) {
-	begun, op, by := wait.Start(), o.op, o.by
-	after, err := o.shortReport(ctx, out, pause)
-	if err == nil && after.ID != op.ID {
-		after, err = o.gate.change(ctx, op.ID, func(locked driver.Operation, now time.Time) (driver.Change, error) {
-			return rules.Report(locked, by, out, pause, now)
-		})
+// saveOutcome makes one attempt to save an outcome. It tries the fast path first, and falls back to a read-modify-write
+// under the row's lock. If the operation stays open, recovery waits for recoveryDelay before it takes over.
+func (o *owner) saveOutcome(
+	ctx context.Context, outcome rules.Outcome, recoveryDelay time.Duration,
+) (driver.Operation, error) {
+	start, op, ownership := wait.Start(), o.op, o.ownership
+	updated, err := o.saveOutcomeFast(ctx, outcome, recoveryDelay)
+	if err == nil && updated.ID != op.ID { // the fast path didn't apply
+		updated, err = o.gate.changeOperation(ctx, op.ID,
+			func(locked driver.Operation, now time.Time) (driver.Change, error) {
+				return rules.Report(locked, ownership, outcome, recoveryDelay, now)
+			})
 	}
 	if err != nil {
-		after = op
+		updated = op
 	}
-	o.gate.event(ctx, Event{Type: EventReport, Operation: op.ID, Kind: op.Intent.Kind, Status: after.Status, Elapsed: begun.Elapsed(), Err: err})
-	return after, err
+	o.gate.emitEvent(ctx, Event{
+		Type: EventReport, Operation: op.ID, Kind: op.Intent.Kind,
+		Status: updated.Status, Elapsed: start.Elapsed(), Err: err,
+	})
+	return updated, err
 }
 
-// shortReport returns the zero operation if the normal way must decide.
-func (o *owner) shortReport(ctx context.Context, out rules.Outcome, pause time.Duration) (driver.Operation, error) {
+// saveOutcomeFast saves an outcome with a single conditional update (compare-and-swap). It covers the common case, in
+// which the first owner reports the result of the only provider call.
+//
+// It returns the zero Operation and a nil error if the store doesn't implement driver.Reporter, the common case doesn't
+// apply, or the row has changed. Nothing was written in that case, and the caller must use the locking path.
+func (o *owner) saveOutcomeFast(
+	ctx context.Context, outcome rules.Outcome, recoveryDelay time.Duration,
+) (driver.Operation, error) {
 	g, op := o.gate, o.op
-	if g.reporter == nil || out.Type == rules.OutcomeNotSent || op.Status != driver.Admitted || op.Takeovers > 0 || op.Standing > 1 {
+	if g.reporter == nil || outcome.Type == rules.OutcomeNotSent ||
+		op.Status != driver.Admitted || op.Takeovers > 0 || op.Standing > 1 {
 		return driver.Operation{}, nil
 	}
-	decided, err := rules.Report(op, o.by, out, pause, op.OwnedSince) // what is written, but for the times
+
+	// Compute the new state locally. OwnedSince is a placeholder for the current time, because the store sets the row's
+	// timestamps from its own clock.
+	change, err := rules.Report(op, o.ownership, outcome, recoveryDelay, op.OwnedSince)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	ticket := g.entrance.push()
-	defer g.entrance.leave(ticket)
-	ok, err := g.reporter.Report(ctx, driver.Report{
-		ID: op.ID, Fence: o.by.Fence, OwnedSince: o.by.Since,
-		Status: decided.Next.Status, Result: decided.Next.Result, Reason: decided.Next.Reason, Pause: pause,
+
+	// Count this write toward the gate's concurrency limit, but don't queue it behind new work.
+	ticket := g.limiter.acquireNow()
+	defer g.limiter.release(ticket)
+	written, err := g.reporter.Report(ctx, driver.Report{
+		ID: op.ID, Fence: o.ownership.Fence, OwnedSince: o.ownership.Since,
+		Status: change.Next.Status, Result: change.Next.Result, Reason: change.Next.Reason, Pause: recoveryDelay,
 	})
-	if err != nil || !ok {
+	if err != nil || !written {
 		return driver.Operation{}, err
 	}
-	return decided.Next, nil
+	return change.Next, nil
 }
 
-// newPauses returns the pauses between two attempts of an owner at the store. They stay short, because the lease runs.
-func newPauses() wait.Backoff {
+// newStoreBackoff returns the backoff for an owner's store retries. The delays are short because they use up the lease.
+func newStoreBackoff() wait.Backoff {
 	return wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
 }
 
-// lastChance is how long attempts go on after Close, because the next connection can be a good one.
-const lastChance = 1500 * time.Millisecond
+// shutdownGracePeriod is how long store retries continue after Close. A failure may affect only one connection, so a
+// retry on another connection can still succeed.
+const shutdownGracePeriod = 1500 * time.Millisecond
 
-// retry paces the attempts to tell the store what only this process knows.
-type retry struct {
-	gate    *Gate
-	pauses  wait.Backoff
-	closing bool
-	closed  wait.Stopwatch
+// A storeRetrier schedules the retries of a store call that must not be abandoned early. It allows unlimited retries
+// while the gate is open, and then retries for shutdownGracePeriod.
+type storeRetrier struct {
+	gate       *Gate
+	backoff    wait.Backoff
+	closing    bool           // whether waitForRetry has detected that the gate is closing
+	sinceClose wait.Stopwatch // started when closing becomes true
 }
 
-// pause waits for the next attempt, and reports false if there is none.
-func (r *retry) pause() bool {
+// waitForRetry sleeps until the next attempt is due. It returns false if the caller should give up.
+func (r *storeRetrier) waitForRetry() bool {
 	if !r.closing {
-		if !r.pauses.Sleep(r.gate.background, nil) {
-			r.closing, r.closed = true, wait.Start()
-			r.pauses.Reset()
+		if !r.backoff.Sleep(r.gate.background, nil) {
+			// Close interrupted the sleep. Retry immediately, and restart the backoff so that several attempts fit into
+			// the grace period.
+			r.closing, r.sinceClose = true, wait.Start()
+			r.backoff.Reset()
 		}
 		return true
 	}
-	if r.closed.Elapsed() > lastChance {
+	if r.sinceClose.Elapsed() > shutdownGracePeriod {
 		return false
 	}
-	time.Sleep(r.pauses.Next())
+	time.Sleep(r.backoff.Next()) // the gate's context is already canceled, so it can't be used here
 	return true
 }

@@ -7,20 +7,21 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// The pace of purging [P4].
+// Purging deletes rows in small batches, so that it doesn't delay requests for long [P4].
 const (
 	purgeInterval = time.Minute
 	purgeBatch    = 1000
 )
 
-// keeping purges, and tells what is stalled, until the gate closes.
-func (e *engine) keeping() {
+// runPurgeLoop deletes rows whose retention period has passed, until the gate closes. It runs batches back to back
+// while more rows remain. Once per purgeInterval, it also reports operations that no process is recovering.
+func (e *engine) runPurgeLoop() {
 	g := &Gate{engine: e}
-	told := wait.Stopwatch{}
+	sinceStalledCheck := wait.Stopwatch{} // the zero value makes the first check due immediately
 	for e.background.Err() == nil {
-		if told.Elapsed() >= purgeInterval {
-			told = wait.Start()
-			g.tellStalled(e.background)
+		if sinceStalledCheck.Elapsed() >= purgeInterval {
+			sinceStalledCheck = wait.Start()
+			g.emitStalled(e.background)
 		}
 		report, err := e.store.Purge(e.background, purgeBatch)
 		if err == nil && report.Held != "" {
@@ -30,7 +31,7 @@ func (e *engine) keeping() {
 			return
 		}
 		if err != nil {
-			e.event(e.background, Event{Type: EventPurge, Err: err})
+			e.emitEvent(e.background, Event{Type: EventPurge, Err: err})
 		}
 		if err != nil || !report.More {
 			wait.Sleep(e.background, purgeInterval)

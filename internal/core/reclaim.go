@@ -8,69 +8,75 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file finds out whether an admission was written although its confirmation was lost. Its row has a permission, so
-// all others must assume that a call has left. Only this process knows that none has [G3].
+// This file handles an admission (the insert of an operation's row) that returned an error but may have committed. Such
+// a row can include a call permit, so other processes must assume that the provider was called. Only this process knows
+// that it wasn't, so it looks for the row, and then runs the action or releases the permit [G3].
+//
+// Identical concurrent requests would insert identical rows. Each insert therefore carries a random fencing token,
+// which proves which request wrote the row.
 
-// fence returns the first fence for a random number, or zero if the store would write its own.
-func (g *Gate) fence(random uint64) uint64 {
+// initialFence derives an insert's fencing token from a random number. It returns zero if the store chooses its own
+// tokens, in which case the row can't be reclaimed.
+func (g *Gate) initialFence(random uint64) uint64 {
 	if !g.identity.TakesFence {
 		return 0
 	}
 	return rules.RandomFence(random)
 }
 
-// firstOwner returns this request as an owner, if its own admission wrote the row of an unsettled operation. Another
-// owner can have taken over since.
-func (x *execution) firstOwner(op driver.Operation) *owner {
-	by, own := rules.FirstOwner(op, x.fence)
-	if !own || op.Status.Settled() {
+// claimFirstOwnership returns op's first owner if this request inserted op and op isn't settled, and otherwise nil.
+// Another process may have taken over since, which the owner's next write detects.
+func (x *execution) claimFirstOwnership(op driver.Operation) *owner {
+	ownership, isOurs := rules.FirstOwner(op, x.fence)
+	if !isOurs || op.Status.Settled() {
 		return nil
 	}
-	o := x.own(op)
-	o.by, o.situation.Called, o.situation.Holds = by, false, true
+	o := x.newOwner(op)
+	o.ownership, o.situation.Called, o.situation.Holds = ownership, false, true
 	return o
 }
 
-// reclaim looks for the row of an admission that ended with an error. It returns nil if there is none, or if it is a
-// rival's.
-func (x *execution) reclaim(lost error) *owner {
-	g := x.g
-	if x.fence == 0 || !rules.MayHaveWritten(lost) {
+// reclaimAdmission polls for the row of an insert that failed with admitErr, and returns its owner. It returns nil if
+// it finds no row, another request inserted the row, or the operation is settled.
+func (x *execution) reclaimAdmission(admitErr error) *owner {
+	g := x.gate
+	if x.fence == 0 || !rules.MayHaveWritten(admitErr) {
 		return nil
 	}
-	g.entrance.countUnconfirmed(1)
-	defer g.entrance.countUnconfirmed(-1)
-	answered := g.entrance.awaitRead()
-	defer answered()
+	g.limiter.addUnconfirmed(1)
+	defer g.limiter.addUnconfirmed(-1)
+	endReservation := g.limiter.reserveUntilRead()
+	defer endReservation()
 	release := g.hold(x.target.ID)
 	defer release()
-	retry, looking := retry{gate: g, pauses: newPauses()}, wait.Start()
+	retrier, sinceStart := storeRetrier{gate: g, backoff: newStoreBackoff()}, wait.Start()
 	for {
-		// A missing row proves nothing while the write can still be on its way. But such searches must not keep new work
-		// from a store that responds again.
-		last := looking.Elapsed() > g.identity.Timings.ExecutionLease || g.background.Err() != nil ||
-			g.entrance.hasManyUnconfirmed() && looking.Elapsed() > g.identity.Timings.StoreCallTimeout
-		k, err := g.findUntilClose(x.target.ID)
+		// A missing row proves nothing while the insert may still be in flight, so poll for the length of a lease. Stop
+		// sooner if many inserts are unconfirmed, or they would fill the limiter and block new work after the store
+		// recovers.
+		isLastAttempt := sinceStart.Elapsed() > g.identity.Timings.ExecutionLease || g.background.Err() != nil ||
+			g.limiter.hasManyUnconfirmed() && sinceStart.Elapsed() > g.identity.Timings.StoreCallTimeout
+		found, err := g.findUntilClose(x.target.ID)
 		if err == nil {
-			answered()
+			endReservation()
 		}
 		switch {
-		case err == nil && k.Operation != nil:
-			return x.firstOwner(*k.Operation)
-		case last && !rules.IsTemporary(err), rules.IsVerdict(err):
+		case err == nil && found.Operation != nil:
+			return x.claimFirstOwnership(*found.Operation)
+		case isLastAttempt && !rules.IsTemporary(err), rules.IsVerdict(err):
 			return nil
-		case driver.ReasonOf(err) == rules.ReasonClosed || !retry.pause():
+		case driver.ReasonOf(err) == rules.ReasonClosed || !retrier.waitForRetry():
 			return nil
 		}
 	}
 }
 
-// findUntilClose waits for a read as long as for an owner's write, because a replicated store confirms it with one. It
-// doesn't make Close wait that long.
+// findUntilClose reads id with the timeout of a write, because a replicated store confirms a read with a write. So that
+// Close doesn't wait that long, it cancels the read, and later reads get only shutdownGracePeriod.
 func (g *Gate) findUntilClose(id driver.OperationID) (driver.Known, error) {
-	ctx, limit := g.background, g.writeBound()
+	ctx, timeout := g.background, g.writeTimeout()
 	if ctx.Err() != nil {
-		ctx, limit = context.WithoutCancel(ctx), lastChance
+		ctx, timeout = context.WithoutCancel(ctx), shutdownGracePeriod
 	}
-	return g.findWithin(wait.WithPriority(ctx), id, limit)
+	return g.findWithin(wait.WithPriority(ctx), id, timeout)
 }

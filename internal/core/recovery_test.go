@@ -22,14 +22,14 @@ type slowOutcomes struct {
 }
 
 func (s slowOutcomes) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	if k, _ := s.Find(ctx, id); k.Operation.Standing > 0 {
+	if found, _ := s.Find(ctx, id); found.Operation.Standing > 0 {
 		<-s.release
 	}
 	return s.Store.Change(ctx, id, decide)
 }
 
-// TestRecoveryOverlaps: recovery makes 16 calls at a time. It goes on while their outcomes are written, but not far.
-func TestRecoveryOverlaps(t *testing.T) {
+// Recovery makes 16 calls at a time. It starts more while their outcomes are being saved, up to a limit.
+func TestRecoveryOverlapsCallsWithOutcomeWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory, err := memstore.New(nil)
 		if err != nil {
@@ -37,14 +37,18 @@ func TestRecoveryOverlaps(t *testing.T) {
 		}
 		var calls atomic.Int32
 		s, respond := slowOutcomes{memory, make(chan struct{})}, make(chan struct{})
-		g, err := core.New(t.Context(), s, core.Config{Passive: true}, []core.Handler{{Kind: "credit", Perform: func(context.Context, core.Call) (rules.Outcome, error) {
-			calls.Add(1)
-			<-respond
-			return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
-		}}})
+		g, err := core.New(t.Context(), s, core.Config{Passive: true}, []core.Handler{{
+			Kind: "credit",
+			Perform: func(context.Context, core.Call) (rules.Outcome, error) {
+				calls.Add(1)
+				<-respond
+				return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
+			},
+		}})
 		for i := 0; i < 100 && err == nil; i++ {
 			_, _, err = s.Admit(t.Context(), driver.NewOperation{
-				StoreID: s.Identity().StoreID, ID: uuid.New(), Terms: driver.TermsNone, Intent: driver.Intent{Kind: "credit"}, CallWindow: time.Hour,
+				StoreID: s.Identity().StoreID, ID: uuid.New(), Terms: driver.TermsNone,
+				Intent: driver.Intent{Kind: "credit"}, CallWindow: time.Hour,
 			})
 		}
 		if err != nil {

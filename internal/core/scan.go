@@ -8,17 +8,17 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file reads lists whose filter has no index. If the store applied such a filter, one statement could read the whole
-// history. So the rows are read in steps of a fixed size, and filtered here.
+// This file supports lists whose filter has no index. If the store applied such a filter, one statement could read the
+// whole history. Instead, Scan reads a bounded number of rows per query, and its caller filters them.
 
-// The sizes of a scan's steps. The first one is small, because it often fills the page.
+// Rows per query. The first query is small, because it often fills the caller's page.
 const (
 	firstScanStep = 100
 	scanStep      = 2000
 )
 
-// Scan calls visit for the rows of a scan, the newest first, until visit returns false or no rows remain. scan.Limit is the size of
-// the first step, and can be zero.
+// Scan calls visit for each row that scan selects, newest first, until visit returns false or no rows remain.
+// scan.Limit is the size of the first query, and defaults to 100.
 func Scan(ctx context.Context, store driver.Scanner, scan driver.Scan, visit func(driver.Brief) bool) error {
 	scan.Limit = cmp.Or(scan.Limit, firstScanStep)
 	read := 0
@@ -43,17 +43,18 @@ func Scan(ctx context.Context, store driver.Scanner, scan driver.Scan, visit fun
 	}
 }
 
-// findsAtOnce is how many reads FindAll has in flight. Stores batch concurrent reads, and an action's read can share that batch.
-const findsAtOnce = 16
+// maxConcurrentFinds limits the reads that FindAll has in flight. Stores batch concurrent reads, so a large batch would
+// delay a running action whose read shares it.
+const maxConcurrentFinds = 16
 
-// FindAll returns what the store knows under each ID, in the same order.
+// FindAll calls store.Find for each ID, and returns the results in the order of ids. It fails if any read fails.
 func FindAll(ctx context.Context, store driver.Store, ids []driver.OperationID) ([]driver.Known, error) {
 	found := make([]driver.Known, len(ids))
-	errs := make([]error, findsAtOnce)
+	errs := make([]error, maxConcurrentFinds)
 	var readers sync.WaitGroup
-	for reader := range min(findsAtOnce, len(ids)) {
+	for reader := range min(maxConcurrentFinds, len(ids)) {
 		readers.Go(func() {
-			for i := reader; i < len(ids) && errs[reader] == nil; i += findsAtOnce {
+			for i := reader; i < len(ids) && errs[reader] == nil; i += maxConcurrentFinds {
 				found[i], errs[reader] = store.Find(ctx, ids[i])
 			}
 		})

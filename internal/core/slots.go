@@ -8,29 +8,34 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// slotsPerKind is how many operations of one kind a process brings to their provider at the same time, in the background.
+// slotsPerKind is the number of operations of one kind that a Slots lets run concurrently.
 const slotsPerKind = 16
 
-// Slots limit the background work of a process. Each kind has its own, so that a provider that hangs delays no other
-// kind [G4].
+// Slots limits the concurrency of background work. Each kind of action has its own slots, so that a provider that hangs
+// doesn't delay other kinds [G4].
+//
+// Fill counts the free slots, and passes that number to a Starter. The Starter fetches at most that much work, and
+// calls Take for each operation. Fetching an operation starts its lease, so this order ensures that no lease runs out
+// while an operation waits for a slot.
 type Slots struct {
-	filling chan struct{} // is full while one call of Fill starts work, so that two don't count on the same slots
+	filling chan struct{} // a cancelable mutex, which stops concurrent Fill calls from using the same free slots
 
 	mu    sync.Mutex
-	busy  map[string]int
-	freed chan struct{} // is closed, and replaced, when a slot becomes free
+	busy  map[string]int // slots in use, by kind
+	freed chan struct{}  // closed and replaced whenever a slot is released
 }
 
-// NewSlots returns free slots for any number of kinds.
+// NewSlots returns a Slots in which all slots are free.
 func NewSlots() *Slots {
 	return &Slots{filling: make(chan struct{}, 1), busy: map[string]int{}, freed: make(chan struct{})}
 }
 
-// Starter starts work on at most limit operations of these kinds, and takes a slot for each. It returns how many.
+// A Starter starts at most limit operations of these kinds, and calls Take for each. It returns how many it started.
+// Fewer than limit means that no work remains.
 type Starter func(kinds []string, limit int) (started int, err error)
 
-// Fill starts work as slots become free, until none of the kinds has any more, or ctx ends. So no lease runs while its
-// operation waits for a slot.
+// Fill calls start as slots become free. It returns nil when no kind has work left, or an error if start fails or ctx
+// is done first. It doesn't wait for the started work to finish.
 func (s *Slots) Fill(ctx context.Context, kinds []string, start Starter) (err error) {
 	for len(kinds) > 0 && ctx.Err() == nil {
 		select {
@@ -38,7 +43,7 @@ func (s *Slots) Fill(ctx context.Context, kinds []string, start Starter) (err er
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		batches, full, freed := s.free(kinds)
+		batches, full, freed := s.planBatches(kinds)
 		kinds, err = startAll(batches, start)
 		<-s.filling
 		if err != nil {
@@ -58,29 +63,30 @@ func (s *Slots) Fill(ctx context.Context, kinds []string, start Starter) (err er
 	return nil
 }
 
-// batch is one question for work.
+// A batch holds the arguments for one call of a Starter.
 type batch struct {
 	kinds []string
 	limit int
 }
 
-// startAll returns the kinds that can have more work, and the first error. The error of one batch stops no other.
-func startAll(batches []batch, start Starter) (more []string, first error) {
+// startAll calls start for every batch, even after an error. It returns the kinds that may have more work, and the
+// first error.
+func startAll(batches []batch, start Starter) (more []string, firstErr error) {
 	for _, b := range batches {
 		started, err := start(b.kinds, b.limit)
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 		if started >= b.limit {
 			more = append(more, b.kinds...)
 		}
 	}
-	return more, first
+	return more, firstErr
 }
 
-// free returns the batches that fill the free slots, and the kinds that have none. Idle kinds share one batch, so an
-// idle process asks only once.
-func (s *Slots) free(kinds []string) (batches []batch, full []string, freed <-chan struct{}) {
+// planBatches returns the batches that would fill the free slots, the kinds that have no free slot, and a channel that
+// signals the next release. Idle kinds share one batch, so that an idle process makes only one query.
+func (s *Slots) planBatches(kinds []string) (batches []batch, full []string, freed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var idle []string
@@ -100,7 +106,7 @@ func (s *Slots) free(kinds []string) (batches []batch, full []string, freed <-ch
 	return batches, full, s.freed
 }
 
-// Take takes one slot of a kind. Only the first call of release counts.
+// Take marks one slot of kind as used. It never blocks or checks the limit. release is idempotent.
 func (s *Slots) Take(kind string) (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,14 +120,16 @@ func (s *Slots) Take(kind string) (release func()) {
 	})
 }
 
-// Keep fills the slots once in each interval, until ctx ends. While one kind has a backlog, it still asks for the others
-// that often. It calls done with the error of each round, which can be nil.
+// Keep calls Fill in rounds until ctx is done. After a round finishes or fails, it calls done with Fill's result, and
+// sleeps for interval. A round that outlasts interval restarts immediately with all kinds, so that one kind's backlog
+// doesn't stop the polling for the others.
 func (s *Slots) Keep(ctx context.Context, interval time.Duration, kinds []string, start Starter, done func(error)) {
 	for ctx.Err() == nil {
 		round, cancel := context.WithTimeout(ctx, interval)
 		err := s.Fill(round, kinds, start)
 		cancel()
-		if err != nil && err == round.Err() || ctx.Err() != nil { // Fill returns its context's own error only if work is left
+		// Fill returns its context's error only if work remains.
+		if err != nil && err == round.Err() || ctx.Err() != nil {
 			continue
 		}
 		done(err)

@@ -9,92 +9,98 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Status returns the operation of a request. It checks the caller, not the grant, so it also answers after
-// the grant expired [S1].
+// Status returns the operation that r created, with an error unless it has succeeded. Access depends on the caller's
+// identity and not on the grant, so Status still works after the grant expires [S1].
 func (g *Gate) Status(ctx context.Context, r Request) (driver.Operation, error) {
-	op, err := g.lookAt(ctx, r, g.identity.Timings.StoreCallTimeout)
+	op, err := g.readOperation(ctx, r, g.identity.Timings.StoreCallTimeout)
 	if err == nil {
 		err = rules.StatusError(op)
 	}
 	return op, err
 }
 
-// lookAt reads the operation of a request, and waits for the store at most as long as limit.
-func (g *Gate) lookAt(ctx context.Context, r Request, limit time.Duration) (driver.Operation, error) {
-	var read func(string) (driver.SignedGrant, error)
+// readOperation reads the operation that r created. It returns the same ErrNotFound for a missing operation as for one
+// that the caller can't see, and ErrKeyReused if r has a different intent.
+func (g *Gate) readOperation(ctx context.Context, r Request, timeout time.Duration) (driver.Operation, error) {
+	var decode func(string) (driver.SignedGrant, error)
 	if g.verifier != nil {
-		read = g.verifier.Read // a token is only a name here
+		decode = g.verifier.Read // skips the signature check: here, the token only identifies the operation
 	}
-	t, err := g.name(r, read)
+	target, err := g.resolveTarget(r, decode)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	k, err := g.findWithin(ctx, t.ID, limit)
+	found, err := g.findWithin(ctx, target.ID, timeout)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if k.Operation == nil || !g.view().Visible(*k.Operation, t.Caller) {
+	if found.Operation == nil || !g.view().Visible(*found.Operation, target.Caller) {
 		return driver.Operation{}, rules.NotFound()
 	}
-	for _, intent := range []driver.Intent{t.Intent, t.Signed.Intent} {
-		if intent.Kind != "" && !rules.Compare(g.identity.Secret, *k.Operation, t.Use, intent, t.Caller).Intent {
-			return driver.Operation{}, rules.WithTypes(k.Operation.Intent, intent, rules.KeyReused(t.Use))
+	for _, intent := range []driver.Intent{target.Intent, target.Signed.Intent} {
+		if intent.Kind != "" &&
+			!rules.Compare(g.identity.Secret, *found.Operation, target.Use, intent, target.Caller).Intent {
+			return driver.Operation{}, rules.WithTypes(found.Operation.Intent, intent, rules.KeyReused(target.Use))
 		}
 	}
-	return *k.Operation, nil
+	return *found.Operation, nil
 }
 
-// Get returns the operation with this ID, if it is the caller's.
+// Get returns the operation with this ID. It returns ErrNotFound if the operation doesn't exist, belongs to another
+// caller, or is outside the gate's limits.
 func (g *Gate) Get(ctx context.Context, id driver.OperationID, c driver.Caller) (driver.Operation, error) {
 	c, err := rules.NormalCaller(c)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	k, err := g.find(ctx, id)
+	found, err := g.find(ctx, id)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if k.Operation == nil || !g.view().Visible(*k.Operation, c) {
+	if found.Operation == nil || !g.view().Visible(*found.Operation, c) {
 		return driver.Operation{}, rules.NotFound()
 	}
-	return *k.Operation, nil
+	return *found.Operation, nil
 }
 
-// Wait is Status, but waits until the outcome is known or ctx ends.
+// Wait is like Status, but blocks until the outcome is final, ctx is done, or the gate closes.
 func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
-	op, err := g.statusAfterOutage(ctx, r)
+	op, err := g.readStatusWithRetry(ctx, r)
 	if driver.ClassOf(err) != driver.ErrPending {
 		return op, err
 	}
 	waiter := g.NewWaiter(op.ID)
 	defer waiter.Close()
 	for driver.ClassOf(err) == driver.ErrPending && waiter.Sleep(ctx, nil, driver.Progress{Status: op.Status}) {
-		op, err = g.statusAfterOutage(ctx, r)
+		op, err = g.readStatusWithRetry(ctx, r)
 	}
 	return op, err
 }
 
-// statusAfterOutage is Status, but waits while the store is unavailable.
-func (g *Gate) statusAfterOutage(ctx context.Context, r Request) (driver.Operation, error) {
-	pauses := wait.Backoff{First: firstPoll, Longest: slowestPoll}
+// readStatusWithRetry calls Status, and retries with backoff while the store is unavailable.
+func (g *Gate) readStatusWithRetry(ctx context.Context, r Request) (driver.Operation, error) {
+	backoff := wait.Backoff{First: firstPollInterval, Longest: maxPollInterval}
 	for {
 		op, err := g.Status(ctx, r)
-		if driver.ClassOf(err) != driver.ErrUnavailable || !pauses.Sleep(ctx, g.Closed()) {
+		if driver.ClassOf(err) != driver.ErrUnavailable || !backoff.Sleep(ctx, g.Closed()) {
 			return op, err
 		}
 	}
 }
 
-// Observe records an outcome from anybody but the owner.
+// Observe records an outcome from a source other than the operation's owner, such as a provider's webhook. It returns
+// ErrInvalid for an invalid observation, and ErrNotFound if the operation is missing or outside the gate's limits.
 func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operation, error) {
 	if err := rules.CheckID("the observation's source", ob.Source); err != nil {
 		return driver.Operation{}, err
 	}
 	if ob.Intent.Kind == "" {
-		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "the observation must have the intent as the provider has it")
+		return driver.Operation{}, driver.Errorf(driver.ErrInvalid,
+			"the observation must have the intent as the provider has it")
 	}
 	if ob.Outcome.Type > rules.OutcomeFailed {
-		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "an observation must be succeeded, failed, or unknown")
+		return driver.Operation{}, driver.Errorf(driver.ErrInvalid,
+			"an observation must be succeeded, failed, or unknown")
 	}
 	caller, err := ob.For.Normal()
 	if err != nil {
@@ -103,5 +109,5 @@ func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operat
 	ob.For, ob.Outcome = caller, ob.Outcome.Bounded()
 	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
 	defer cancel()
-	return g.observe(ctx, ob)
+	return g.saveObservation(ctx, ob)
 }

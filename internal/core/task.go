@@ -14,175 +14,193 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Task is an operation whose provider call is made by another program, over the network. Who has its token
-// is the owner.
+// A Task is an operation whose provider call is made by a worker outside the gate, usually in another process. Whoever
+// holds Token is the operation's owner.
+//
+// A worker gets a task from AdmitTask or RecoverTasks. Before it calls the provider, it needs a call permit: a durable
+// record that a call may have been sent. It gets the permit from AdmitTask, StartTask, or ConfirmTask, makes one call,
+// and saves the outcome with ReportTask.
 type Task struct {
 	Operation         driver.Operation
 	Token             rules.Token
-	MayHaveBeenCalled bool // an earlier call can have reached the provider
-	Overdue           bool // the call window has ended
+	MayHaveBeenCalled bool // whether an earlier call may have reached the provider
+	Overdue           bool // whether the period in which a call may start has ended
 
-	// These count from before the request was sent.
-	CallWithin   time.Duration // only with a permission: the call must start by then
-	FinishWithin time.Duration // the call must end by then
+	// The worker must measure these durations from before it sent its request, so that a slow response counts against
+	// them.
+	CallWithin   time.Duration // deadline for starting the call; zero without a permit
+	FinishWithin time.Duration // deadline for finishing the call
 }
 
-// AdmitTask admits an operation for a caller that performs it itself. If fresh is false, an earlier request
-// started the operation, and the caller must perform nothing. start asks for the first permission too.
+// AdmitTask creates an operation that the caller performs itself. If start is true, it also requests the first call
+// permit. If fresh is false, an earlier request created the operation, and the caller must not perform it.
 //
-// If no call can have left under an earlier request and its lease ended, the caller gets the operation, as with
-// ExecuteFunc.
+// As with ExecuteFunc, the caller takes over an existing operation if no call was sent and its lease has expired.
 //
-// attempt is a random string of the caller's, or empty. If an earlier request with the same one admitted the operation,
-// its response was lost. The caller then gets that task, and must ask ConfirmTask for the permission [G3].
+// attempt is an optional random ID that the caller reuses when it retries after a lost response. If a request with the
+// same ID created the operation, the caller gets that task, and must call ConfirmTask for the permit [G3].
 func (g *Gate) AdmitTask(ctx context.Context, r Request, start bool, attempt string) (t Task, fresh bool, err error) {
-	return g.attempt(attempt).task(ctx, r, start)
+	return g.newTaskExecution(attempt).handleTaskRequest(ctx, r, start)
 }
 
-// ReclaimTask is AdmitTask for an attempt whose response was lost. It admits nothing, and returns ErrNotFound if there is
-// no operation yet. The attempt can hold a permission, so it goes before new work, and costs one read [G2, G3].
+// ReclaimTask is like AdmitTask, for an attempt whose response was lost. It creates no operation, and returns
+// ErrNotFound if none exists yet. The attempt may hold a permit, so it has priority over new work, and then costs only
+// one read [G2, G3].
 func (g *Gate) ReclaimTask(ctx context.Context, r Request, attempt string) (t Task, fresh bool, err error) {
-	op, err := g.lookAt(wait.WithPriority(ctx), r, g.writeBound())
+	op, err := g.readOperation(wait.WithPriority(ctx), r, g.writeTimeout())
 	if err != nil {
 		return Task{}, false, err
 	}
-	x := g.attempt(attempt)
+	x := g.newTaskExecution(attempt)
 	if !rules.NeverCalled(op) {
-		return x.earlierTask(op, nil)
+		return x.replayTask(op, nil)
 	}
-	x.urgent = true
-	g.recent.add(op.ID)
-	return x.task(ctx, r, false) // it takes the operation over if its lease has ended
+	x.skipQueue = true
+	g.recent.add(op.ID)                       // makes prepareAdmission read the row, which avoids an insert
+	return x.handleTaskRequest(ctx, r, false) // takes the operation over if its lease has expired
 }
 
-// attempt returns the execution of a request for a task. name is the caller's random string, or empty.
-func (g *Gate) attempt(name string) *execution {
-	x := &execution{g: g, again: true, repeatable: name != ""}
-	if x.repeatable {
-		hash := rules.KeyedHash(g.identity.TokenKey, "attempt", name)
-		x.fence = g.fence(binary.BigEndian.Uint64(hash[:]))
+// newTaskExecution returns the execution for a task request. If attemptID isn't empty, the fencing token is derived
+// from it, so that any instance can recognize the row that this attempt inserted.
+func (g *Gate) newTaskExecution(attemptID string) *execution {
+	x := &execution{gate: g, retryUnsent: true, hasAttemptID: attemptID != ""}
+	if x.hasAttemptID {
+		hash := rules.KeyedHash(g.identity.TokenKey, "attempt", attemptID)
+		x.fence = g.initialFence(binary.BigEndian.Uint64(hash[:]))
 	}
 	return x
 }
 
-// task is AdmitTask.
-func (x *execution) task(ctx context.Context, r Request, start bool) (t Task, fresh bool, err error) {
-	if !x.repeatable {
-		x.fence = x.g.fence(rand.Uint64())
+// handleTaskRequest implements AdmitTask, and emits the request's event.
+func (x *execution) handleTaskRequest(ctx context.Context, r Request, start bool) (t Task, fresh bool, err error) {
+	if !x.hasAttemptID {
+		x.fence = x.gate.initialFence(rand.Uint64())
 	}
-	begun := wait.Start()
+	stopwatch := wait.Start()
 	t, fresh, err = x.admitTask(ctx, r, start)
-	err = x.tell(ctx, begun, &t.Operation, err)
+	err = x.recordResult(ctx, stopwatch, &t.Operation, err)
 	return t, fresh, err
 }
 
 func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Task, fresh bool, err error) {
-	g := x.g
-	op, err := x.prepare(ctx, r, func(t rules.Target) (*handler, error) {
-		if _, err := g.forTasks(t.Intent.Kind); err != nil {
+	g := x.gate
+	op, err := x.prepareAdmission(ctx, r, func(t rules.Target) (*handler, error) {
+		if _, err := g.filterTaskKinds(t.Intent.Kind); err != nil {
 			return nil, err
 		}
 		return g.taskHandler(t.Intent.Kind), g.checkKind(t.Intent.Kind)
 	})
 	if x.handler == nil {
-		return x.earlierTask(op, err)
+		return x.replayTask(op, err)
 	}
-	if x.exists { // on a slow store, a worker wouldn't wait for an admission and a takeover
+	if x.rowExists { // skip the insert: on a slow store, the worker would time out during two writes
 		return x.takeOverTask(ctx, start)
 	}
-	if err := x.enter(ctx); err != nil {
+	if err := x.acquireTicket(ctx); err != nil {
 		return Task{}, false, err
 	}
-	admitting, cancel := context.WithTimeout(ctx, g.writeBound())
+	admitCtx, cancel := context.WithTimeout(ctx, g.writeTimeout())
 	defer cancel()
-	op, fresh, err = x.insert(admitting, g.store, start)
-	g.entrance.leave(x.ticket)
-	if err == nil && ctx.Err() != nil { // the caller has left, and would never get the token
+	op, fresh, err = x.insertOperation(admitCtx, g.store, start)
+	g.limiter.release(x.ticket)
+	if err == nil && ctx.Err() != nil { // the caller has disconnected, and would never receive the token
 		err = rules.NotConfirmed(ctx.Err())
 	}
 	switch {
 	case err != nil:
-		x.giveBack(ctx, err)
+		x.releaseUndeliveredTask(ctx, err)
 		return Task{}, false, err
 	case !fresh:
 		return x.takeOverTask(ctx, start)
 	}
 	if g.reporter != nil {
-		g.started.add(op)
+		g.taskCache.add(op)
 	}
-	return g.task(op, x.handler, start, op.OwnedSince), true, nil
+	return g.newTask(op, x.handler, start, op.OwnedSince), true, nil
 }
 
-// giveBack frees the row of an admission whose task no caller got, in the background. If the caller can repeat its
-// attempt, the row stays its own: the caller could be using the permission while this process gives it back.
-func (x *execution) giveBack(ctx context.Context, lost error) {
-	if x.repeatable || !rules.MayHaveWritten(lost) {
+// releaseUndeliveredTask handles an insert that may have committed although no caller received the task. In the
+// background, it looks for the row and reports "not sent", which releases the permit and the lease.
+//
+// It does nothing if the caller has an attempt ID, because a retry could be using the permit while this process
+// releases it.
+func (x *execution) releaseUndeliveredTask(ctx context.Context, admitErr error) {
+	if x.hasAttemptID || !rules.MayHaveWritten(admitErr) {
 		return
 	}
 	ctx = context.WithoutCancel(ctx)
-	x.g.begin(func() {
-		if o := x.reclaim(lost); o != nil {
-			o.conclude(ctx, rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the store didn't confirm the admission in time"})
+	x.gate.startWork(func() {
+		if o := x.reclaimAdmission(admitErr); o != nil {
+			o.saveOutcomeWithRetry(ctx, rules.Outcome{
+				Type:   rules.OutcomeNotSent,
+				Reason: "the store didn't confirm the admission in time",
+			})
 		}
 	})
 }
 
-// takeOverTask answers a request that inserted no row.
+// takeOverTask responds to a request that inserted no row. It takes over the existing operation if no call was sent and
+// the operation is due for recovery. Otherwise, it returns that operation or a rejection.
 func (x *execution) takeOverTask(ctx context.Context, start bool) (t Task, fresh bool, err error) {
-	g := x.g
-	op, err := g.refusal(ctx, x.target)
+	g := x.gate
+	op, err := g.explainNotAdmitted(ctx, x.target)
 	if err != nil {
 		return Task{}, false, err
 	}
-	first, own := rules.FirstOwner(op, x.fence)
-	reported := own && first.Owns(op) && !first.OwesReport(op) // [C3] only a new attempt gets the task again
+	first, isOurs := rules.FirstOwner(op, x.fence)
+	reported := isOurs && first.Owns(op) && !first.OwesReport(op) // then only a new attempt gets the task [C3]
 	if !rules.NeverCalled(op) || reported {
-		return x.earlierTask(op, nil)
+		return x.replayTask(op, nil)
 	}
 	taken, err := g.takeOver(ctx, op.ID, x.handler, rules.NeverCalled)
 	if err != nil {
-		return x.earlierTask(op, nil)
+		return x.replayTask(op, nil)
 	}
-	t = g.task(taken, x.handler, false, taken.OwnedSince)
-	if !start || x.repeatable { // no attempt names this ownership, so a lost response must have no permission
+	t = g.newTask(taken, x.handler, false, taken.OwnedSince)
+	if !start || x.hasAttemptID {
+		// An attempt ID identifies only the first owner. If this response were lost, a retry couldn't reclaim a permit,
+		// so the worker must request it separately.
 		return t, true, nil
 	}
-	o := g.own(taken, x.handler)
+	o := g.newOwner(taken, x.handler)
 	t, err = g.StartTask(ctx, t.Token)
-	if err != nil && !rules.IsVerdict(err) { // no caller has this owner's token
-		work := context.WithoutCancel(ctx)
-		g.begin(func() { o.record(work, rules.WithoutPermission(rules.Situation{Holds: true}, err)) })
+	if err != nil && !rules.IsVerdict(err) {
+		// The permit may have been written, but no caller will receive this token, so release the permit.
+		detachedCtx := context.WithoutCancel(ctx)
+		g.startWork(func() { o.applyStep(detachedCtx, rules.WithoutPermission(rules.Situation{Holds: true}, err)) })
 	}
 	return t, err == nil, err
 }
 
-// earlierTask returns the operation of an earlier request, whatever its status, or the reason why there is none. If that
-// request was the same attempt, the caller gets its task, unless the task's owner has reported. That owner did receive the
-// task and may have called the provider, so a second copy would wrongly claim that no call was made [C3].
-func (x *execution) earlierTask(op driver.Operation, err error) (_ Task, fresh bool, _ error) {
+// replayTask returns an existing operation, whatever its status, or err if op is zero.
+//
+// If the same attempt created op, the caller also gets the first owner's token, unless that owner has already reported.
+// A report proves that the owner received the task and may have called the provider, so a second copy would wrongly
+// claim that no call was made [C3].
+func (x *execution) replayTask(op driver.Operation, err error) (_ Task, fresh bool, _ error) {
 	if op.ID == (driver.OperationID{}) {
 		return Task{}, false, err
 	}
-	by, own := rules.FirstOwner(op, x.fence)
-	if !own || !by.OwesReport(op) {
+	ownership, isOurs := rules.FirstOwner(op, x.fence)
+	if !isOurs || !ownership.OwesReport(op) {
 		return Task{Operation: op}, false, nil
 	}
-	t := x.g.task(op, x.g.taskHandler(op.Intent.Kind), false, op.OwnedSince)
-	t.Token, t.MayHaveBeenCalled = rules.NewToken(x.g.identity.TokenKey, by), false
+	t := x.gate.newTask(op, x.gate.taskHandler(op.Intent.Kind), false, op.OwnedSince)
+	t.Token, t.MayHaveBeenCalled = rules.NewToken(x.gate.identity.TokenKey, ownership), false
 	return t, true, nil
 }
 
-// RegisterTasks sets the timings of kinds that other programs perform. Call it on a passive gate, before any other method.
+// RegisterTasks sets the timings of kinds that workers perform. Call it on a passive gate, before any other method.
 func (g *Gate) RegisterTasks(kinds map[string]timings.Kind) error {
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		if err := g.register(Handler{Kind: kind, Timings: kinds[kind]}); err != nil {
+		if err := g.registerHandler(Handler{Kind: kind, Timings: kinds[kind]}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// taskHandler returns the timings of a kind, whether or not this gate performs it.
+// taskHandler returns the handler registered for kind, or a placeholder with the default timings.
 func (g *Gate) taskHandler(kind string) *handler {
 	if h := g.handlers[kind]; h != nil {
 		return h
@@ -190,8 +208,9 @@ func (g *Gate) taskHandler(kind string) *handler {
 	return &handler{Handler{Kind: kind}, g.identity.Timings}
 }
 
-// task returns the task of an operation as it was at the store's time now.
-func (g *Gate) task(op driver.Operation, h *handler, permitted bool, now time.Time) Task {
+// newTask returns the task for op's current owner. now is the store's time, and permitted is whether op.Standing, the
+// number of outstanding permits, includes one that was just given to this owner.
+func (g *Gate) newTask(op driver.Operation, h *handler, permitted bool, now time.Time) Task {
 	t := Task{
 		Operation:         op,
 		Token:             rules.NewToken(g.identity.TokenKey, rules.OwnerOf(op)),
@@ -205,102 +224,112 @@ func (g *Gate) task(op driver.Operation, h *handler, permitted bool, now time.Ti
 	return t
 }
 
-// StartTask gives the owner permission for one provider call.
+// StartTask records a permit for one provider call, and renews the lease. It returns ErrNotOwner if the token's owner
+// must not call the provider.
 func (g *Gate) StartTask(ctx context.Context, token rules.Token) (Task, error) {
 	return g.permitTask(ctx, token, rules.Permit)
 }
 
-// ConfirmTask is StartTask for an owner that has made no call. It can be repeated, and adds no second permission.
+// ConfirmTask is an idempotent StartTask for an owner that hasn't called the provider. If the owner already has a
+// permit, it confirms that permit instead of adding another.
 func (g *Gate) ConfirmTask(ctx context.Context, token rules.Token) (Task, error) {
 	return g.permitTask(ctx, token, rules.Confirm)
 }
 
 // TaskHasPermit reports whether the token's owner has an outstanding call permit. It writes nothing.
 func (g *Gate) TaskHasPermit(ctx context.Context, token rules.Token) (bool, error) {
-	by, err := rules.ParseToken(g.identity.TokenKey, token)
+	ownership, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return false, err
 	}
 	// A change without a write reads under the row's lock, so the result is never stale.
-	op, _, err := g.changeVisible(ctx, by.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+	op, _, err := g.changeVisible(ctx, ownership.ID, func(driver.Operation, time.Time) (driver.Change, error) {
 		return driver.Change{}, nil
 	})
-	return by.Holds(op), err
+	return ownership.Holds(op), err
 }
 
-// permission is rules.Permit or rules.Confirm.
-type permission func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
+// A permitRule is rules.Permit or rules.Confirm.
+type permitRule func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
 
-func (g *Gate) permitTask(ctx context.Context, token rules.Token, permit permission) (Task, error) {
-	by, err := rules.ParseToken(g.identity.TokenKey, token)
+func (g *Gate) permitTask(ctx context.Context, token rules.Token, permit permitRule) (Task, error) {
+	ownership, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return Task{}, err
 	}
-	op, now, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
+	op, now, err := g.changeVisible(ctx, ownership.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		h := g.taskHandler(o.Intent.Kind)
-		c, err := permit(o, by, h.Timings.Provider, now)
+		c, err := permit(o, ownership, h.Timings.Provider, now)
 		if err == nil {
 			return rules.Renew(c, &h.timings, now), nil
 		}
-		if driver.ReasonOf(err) == rules.ReasonCallWindow && o.Standing == 0 { // [E5] no call can have left
-			c, _ = rules.Report(o, by, rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted(o.Reason)}, 0, now)
+		if driver.ReasonOf(err) == rules.ReasonCallWindow && o.Standing == 0 {
+			// No call was sent, and none may start anymore, so it is safe to record a failure [E5].
+			c, _ = rules.Report(o, ownership,
+				rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted(o.Reason)}, 0, now)
 		}
 		return c, err
 	})
 	if err != nil {
 		return Task{}, err
 	}
-	return g.task(op, g.taskHandler(op.Intent.Kind), true, now), nil
+	return g.newTask(op, g.taskHandler(op.Intent.Kind), true, now), nil
 }
 
-// ReportTask writes the outcome of a task. It is also accepted from an owner that lost the operation, if it
-// is a success or a failure; see rules.Report for when it settles the operation.
-func (g *Gate) ReportTask(ctx context.Context, token rules.Token, out rules.Outcome) (driver.Operation, error) {
-	by, err := rules.ParseToken(g.identity.TokenKey, token)
+// ReportTask saves the outcome of a task. It also accepts a success or a failure from a former owner. See rules.Report
+// for when such a late report settles the operation.
+func (g *Gate) ReportTask(ctx context.Context, token rules.Token, outcome rules.Outcome) (driver.Operation, error) {
+	ownership, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if out.Type > rules.OutcomeNotSent {
-		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "the outcome must be succeeded, failed, unknown, or not sent")
+	if outcome.Type > rules.OutcomeNotSent {
+		return driver.Operation{}, driver.Errorf(driver.ErrInvalid,
+			"the outcome must be succeeded, failed, unknown, or not sent")
 	}
-	out = out.Bounded()
-	begun := wait.Start()
-	op, err := g.reportStarted(ctx, by, out)
-	if err == nil && op.ID != by.ID {
-		op, _, err = g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return rules.ReportTask(o, by, out, pauseAfter(o, out), now)
+	outcome = outcome.Bounded()
+	stopwatch := wait.Start()
+	op, err := g.reportCachedTask(ctx, ownership, outcome)
+	if err == nil && op.ID != ownership.ID { // the fast path didn't apply
+		op, _, err = g.changeVisible(ctx, ownership.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
+			return rules.ReportTask(o, ownership, outcome, recoveryDelayAfter(o, outcome), now)
 		})
 	}
-	g.event(ctx, Event{Type: EventReport, Operation: by.ID, Kind: op.Intent.Kind, Status: op.Status, Elapsed: begun.Elapsed(), Err: err})
+	g.emitEvent(ctx, Event{
+		Type: EventReport, Operation: ownership.ID, Kind: op.Intent.Kind,
+		Status: op.Status, Elapsed: stopwatch.Elapsed(), Err: err,
+	})
 	if err == nil {
-		g.tellWaiting(ctx, op)
+		g.emitIfEscalated(ctx, op)
 	}
 	return op, err
 }
 
-// HandOverTask records that no program can find out the outcome of a task, so that a person decides. Repeating it
-// changes nothing.
+// HandOverTask escalates a task whose outcome the worker can't determine. It sets the status to NeedsReconciliation, so
+// that an operator resolves the operation. It is idempotent.
 func (g *Gate) HandOverTask(ctx context.Context, token rules.Token, reason string) (driver.Operation, error) {
-	by, err := rules.ParseToken(g.identity.TokenKey, token)
+	ownership, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return driver.Operation{}, err
 	}
 	reason = rules.Outcome{Reason: reason}.Bounded().Reason
-	op, _, err := g.changeVisible(ctx, by.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		if by.Owns(o) && o.Status == driver.NeedsReconciliation {
+	op, _, err := g.changeVisible(ctx, ownership.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
+		if ownership.Owns(o) && o.Status == driver.NeedsReconciliation {
 			return driver.Change{}, nil
 		}
-		return rules.HandOver(o, by, reason, now)
+		return rules.HandOver(o, ownership, reason, now)
 	})
 	if err == nil {
-		g.tellWaiting(ctx, op)
+		g.emitIfEscalated(ctx, op)
 	}
 	return op, err
 }
 
-// changeVisible is change, but for an operation outside the gate's limits the error is ErrNotFound.
-func (g *Gate) changeVisible(ctx context.Context, id driver.OperationID, decide driver.Decision) (driver.Operation, time.Time, error) {
-	return g.apply(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
+// changeVisible is like applyDecision, but returns ErrNotFound for an operation outside the gate's limits.
+func (g *Gate) changeVisible(
+	ctx context.Context, id driver.OperationID, decide driver.Decision,
+) (driver.Operation, time.Time, error) {
+	return g.applyDecision(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if !g.limits.Allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) {
 			return driver.Change{}, rules.NotFound()
 		}
@@ -308,22 +337,29 @@ func (g *Gate) changeVisible(ctx context.Context, id driver.OperationID, decide 
 	})
 }
 
-// RecoverTasks takes over stalled operations of these kinds. Operation.Standing says whether a call may have
-// left. First, it admits approved actions that their askers haven't started, because their grants expire [G4].
+// RecoverTasks returns up to limit tasks of these kinds for the worker named by. Approved actions that their requesters
+// haven't started come first, because their grants expire [G4]. It then takes over operations that are due for
+// recovery.
+//
+// The tasks include no permit. If Operation.Standing is positive, an earlier call may have been sent. RecoverTasks can
+// return both tasks and an error.
 func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limit int) ([]Task, error) {
-	kinds, err := g.forTasks(kinds...)
+	kinds, err := g.filterTaskKinds(kinds...)
 	if err != nil {
 		return nil, err
 	}
 	allowed := g.limits.Within(rules.Limits{Kinds: kinds})
 	limit = driver.PageSize(limit)
-	tasks, unread := g.admitApproved(ctx, kinds, limit)
+	tasks, approvedErr := g.admitApproved(ctx, kinds, limit)
 	if len(tasks) == limit {
-		return tasks, unread
+		return tasks, approvedErr
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.writeBound())
+	ctx, cancel := context.WithTimeout(ctx, g.writeTimeout())
 	defer cancel()
-	due := driver.Stalled{Kinds: allowed.Kinds, Tenants: allowed.Tenants, Issuers: allowed.Issuers, Limit: limit - len(tasks)}
+	due := driver.Stalled{
+		Kinds: allowed.Kinds, Tenants: allowed.Tenants, Issuers: allowed.Issuers,
+		Limit: limit - len(tasks),
+	}
 	taken, err := g.store.TakeOver(ctx, due, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if !g.limits.Allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) {
 			return driver.Change{}, nil
@@ -331,27 +367,28 @@ func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limi
 		return rules.TakeOver(o, g.taskHandler(o.Intent.Kind).timings.RecoveryLease, by, now)
 	})
 	for _, op := range taken {
-		g.event(ctx, Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status})
-		tasks = append(tasks, g.task(op, g.taskHandler(op.Intent.Kind), false, op.OwnedSince))
+		g.emitEvent(ctx, Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status})
+		tasks = append(tasks, g.newTask(op, g.taskHandler(op.Intent.Kind), false, op.OwnedSince))
 	}
 	if err != nil {
 		return tasks, err
 	}
-	return tasks, unread
+	return tasks, approvedErr
 }
 
-// ResumeTask takes over k's operation if it has stalled, unless only the server may perform its kind.
-func (g *Gate) ResumeTask(ctx context.Context, k driver.Known) (_ Task, taken bool) {
-	op, h := *k.Operation, g.taskHandler(k.Operation.Intent.Kind)
-	_, reserved := g.forTasks(op.Intent.Kind)
-	due, _ := rules.TakeOver(op, 0, "", k.Now)
-	if !due.Write || reserved != nil { // most calls find that it still runs, and need no lock
+// ResumeTask takes over found.Operation, which must not be nil, if it is due for recovery and workers may perform its
+// kind.
+func (g *Gate) ResumeTask(ctx context.Context, found driver.Known) (_ Task, taken bool) {
+	op, h := *found.Operation, g.taskHandler(found.Operation.Intent.Kind)
+	_, kindErr := g.filterTaskKinds(op.Intent.Kind)
+	due, _ := rules.TakeOver(op, 0, "", found.Now)
+	if !due.Write || kindErr != nil { // usually the operation is still running, so check before locking its row
 		return Task{}, false
 	}
 	op, err := g.takeOver(ctx, op.ID, h, func(driver.Operation) bool { return true })
 	if err != nil {
 		return Task{}, false
 	}
-	g.event(ctx, Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status})
-	return g.task(op, h, false, op.OwnedSince), true
+	g.emitEvent(ctx, Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status})
+	return g.newTask(op, h, false, op.OwnedSince), true
 }

@@ -16,19 +16,21 @@ import (
 )
 
 var (
-	begin   = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	promise = timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Second}
+	begin              = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	idempotentProvider = timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Second,
+	}
 )
 
-// office is a gate for programs that perform their operations themselves, and the store's clock.
-type office struct {
+// taskFixture is a passive gate for workers, on a store with a fake clock.
+type taskFixture struct {
 	*testing.T
 	*core.Gate
 	now time.Time
 }
 
-func newOffice(t *testing.T, handlers ...core.Handler) *office {
-	o := &office{T: t, now: begin}
+func newTaskFixture(t *testing.T, handlers ...core.Handler) *taskFixture {
+	o := &taskFixture{T: t, now: begin}
 	store, err := memstore.New(&memstore.Options{Realm: "support", Now: func() time.Time { return o.now }})
 	o.must(err)
 	o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true}, handlers)
@@ -37,15 +39,15 @@ func newOffice(t *testing.T, handlers ...core.Handler) *office {
 	return o
 }
 
-func (o *office) must(err error) {
+func (o *taskFixture) must(err error) {
 	o.Helper()
 	if err != nil {
 		o.Fatal(err)
 	}
 }
 
-// refused checks the exact reason of an error, or its class if it has none.
-func (o *office) refused(what string, err error, want string) {
+// wantRejection checks the exact reason of an error, or its class if it has none.
+func (o *taskFixture) wantRejection(what string, err error, want string) {
 	o.Helper()
 	if got := driver.ReasonOf(err); got != want {
 		o.Errorf("%s: got %q (%v), want %q", what, got, err, want)
@@ -58,8 +60,8 @@ var order = core.Request{
 	Intent: driver.Intent{Kind: "credit.create", Details: `{"amount":"250.00"}`},
 }
 
-// admit admits a task. start also asks for the first permission.
-func (o *office) admit(start bool) core.Task {
+// admit admits a task. start also requests the first call permit.
+func (o *taskFixture) admit(start bool) core.Task {
 	o.Helper()
 	task, fresh, err := o.AdmitTask(o.Context(), order, start, "")
 	o.must(err)
@@ -70,7 +72,7 @@ func (o *office) admit(start bool) core.Task {
 }
 
 // recover takes over the one operation, whose lease has expired.
-func (o *office) recover() core.Task {
+func (o *taskFixture) recover() core.Task {
 	o.Helper()
 	o.now = o.now.Add(time.Minute)
 	tasks, err := o.RecoverTasks(o.Context(), []string{"credit.create"}, "worker 2", 10)
@@ -81,15 +83,15 @@ func (o *office) recover() core.Task {
 	return tasks[0]
 }
 
-func (o *office) row(id driver.OperationID) driver.Operation {
+func (o *taskFixture) row(id driver.OperationID) driver.Operation {
 	o.Helper()
-	k, err := o.Store().Find(o.Context(), id)
+	found, err := o.Store().Find(o.Context(), id)
 	o.must(err)
-	return *k.Operation
+	return *found.Operation
 }
 
 func TestCase_CA21_OnlyTheOwnersTokenCounts(t *testing.T) { // [O1]
-	o := newOffice(t)
+	o := newTaskFixture(t)
 	old := o.admit(true)
 	task := o.recover()
 	before := o.row(task.Operation.ID)
@@ -104,35 +106,40 @@ func TestCase_CA21_OnlyTheOwnersTokenCounts(t *testing.T) { // [O1]
 		"no token":         {"", "not found"},
 		"a changed token":  {task.Token[:half] + other + task.Token[half+1:], "not found"},
 		"an added newline": {task.Token + "\n", "not found"},
-		"another store's":  {newOffice(t).admit(true).Token, "not found"},
+		"another store's":  {newTaskFixture(t).admit(true).Token, "not found"},
 		"an old token":     {old.Token, rules.ReasonNotOwner},
 	} {
 		_, err := o.StartTask(t.Context(), c.token)
-		o.refused(name+": StartTask", err, c.want)
+		o.wantRejection(name+": StartTask", err, c.want)
 		_, err = o.ReportTask(t.Context(), c.token, rules.Outcome{Type: rules.OutcomeUnknown})
-		o.refused(name+": ReportTask", err, c.want)
+		o.wantRejection(name+": ReportTask", err, c.want)
 	}
 	// C-E14: without a token, a success isn't accepted either.
 	_, err := o.ReportTask(t.Context(), "", rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("cr_1")})
-	o.refused("a success without a token", err, "not found")
+	o.wantRejection("a success without a token", err, "not found")
 	if diff := cmp.Diff(before, o.row(task.Operation.ID)); diff != "" {
 		t.Errorf("the row changed:\n%s", diff)
 	}
-	if s := strings.Join([]string{task.Token.String(), task.Token.GoString()}, " "); strings.Contains(s, string(task.Token)) {
+	if s := strings.Join([]string{
+		task.Token.String(), task.Token.GoString(),
+	}, " "); strings.Contains(s, string(task.Token)) {
 		t.Error("a log would show the token")
 	}
 }
 
-func TestCase_CD1_CD20_APermissionStands(t *testing.T) {
-	o := newOffice(t)
+func TestCase_CD1_CD20_SecondPermitRequiresIdempotentProvider(t *testing.T) {
+	o := newTaskFixture(t)
 	old := o.admit(true)
 	task := o.recover()
 	_, err := o.StartTask(t.Context(), old.Token)
-	o.refused("the first owner, after its lease", err, rules.ReasonNotOwner)
+	o.wantRejection("the first owner, after its lease", err, rules.ReasonNotOwner)
 	_, err = o.StartTask(t.Context(), task.Token)
-	o.refused("the next owner, without the provider's promise", err, rules.ReasonNoPromise)
+	o.wantRejection("the next owner, without the provider's promise", err, rules.ReasonNoPromise)
 
-	promising := newOffice(t, core.Handler{Kind: "credit.create", Timings: timings.Kind{Provider: promise}})
+	promising := newTaskFixture(t, core.Handler{
+		Kind:    "credit.create",
+		Timings: timings.Kind{Provider: idempotentProvider},
+	})
 	promising.admit(true)
 	if task, err = promising.StartTask(t.Context(), promising.recover().Token); err != nil || task.CallWithin == 0 {
 		t.Errorf("the next owner, with the promise: CallWithin is %v, %v", task.CallWithin, err)
@@ -140,7 +147,7 @@ func TestCase_CD1_CD20_APermissionStands(t *testing.T) {
 }
 
 func TestCase_CF11_ARepeatedNotSentChangesNothing(t *testing.T) {
-	o := newOffice(t)
+	o := newTaskFixture(t)
 	old := o.admit(true)
 	notSent := func() error {
 		_, err := o.ReportTask(t.Context(), old.Token, rules.Outcome{Type: rules.OutcomeNotSent})
@@ -148,20 +155,23 @@ func TestCase_CF11_ARepeatedNotSentChangesNothing(t *testing.T) {
 	}
 	o.must(notSent())
 	_, err := o.StartTask(t.Context(), old.Token)
-	o.refused("another call by the same owner", err, rules.ReasonNotOwner)
+	o.wantRejection("another call by the same owner", err, rules.ReasonNotOwner)
 	task, err := o.StartTask(t.Context(), o.recover().Token)
 	o.must(err)
-	o.refused("the repeated report", notSent(), rules.ReasonNotOwner)
+	o.wantRejection("the repeated report", notSent(), rules.ReasonNotOwner)
 	if diff := cmp.Diff(task.Operation, o.row(task.Operation.ID)); diff != "" {
 		t.Errorf("the row changed:\n%s", diff)
 	}
 }
 
 func TestALimitedCredentialRecoversOnlyWhatItSees(t *testing.T) {
-	o := newOffice(t)
+	o := newTaskFixture(t)
 	o.admit(false)
 	o.now = o.now.Add(time.Minute)
-	for name, l := range map[string]rules.Limits{"tenant": {Tenants: []string{"acme"}}, "kind": {Kinds: []string{"refund"}}} {
+	for name, l := range map[string]rules.Limits{
+		"tenant": {Tenants: []string{"acme"}},
+		"kind":   {Kinds: []string{"refund"}},
+	} {
 		if tasks, err := o.Within(l).RecoverTasks(t.Context(), nil, "worker", 0); len(tasks) > 0 || err != nil {
 			t.Errorf("%s: %d tasks and the error %v, want neither", name, len(tasks), err)
 		}
@@ -177,8 +187,8 @@ func (s unconfirmed) Admit(ctx context.Context, n driver.NewOperation) (driver.O
 	return driver.Operation{}, false, driver.Errorf(driver.ErrNotConfirmed, "no response")
 }
 
-// A server that hands out no task gives the permission back, unless the worker can get the task by repeating its attempt [G3].
-func TestTask_LostConfirmation(t *testing.T) {
+// A server that delivers no task releases the permit, unless the worker can retry with the same attempt ID [G3].
+func TestTask_LostConfirmationReleasesPermitUnlessRetryable(t *testing.T) {
 	for attempt, want := range map[string]int{"": 0, "a random string": 1} {
 		store, err := memstore.New(nil)
 		if err != nil {
@@ -188,7 +198,8 @@ func TestTask_LostConfirmation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, fresh, err := g.AdmitTask(t.Context(), order, true, attempt); fresh || driver.ClassOf(err) != driver.ErrNotConfirmed {
+		if _, fresh, err := g.AdmitTask(t.Context(), order, true, attempt); fresh ||
+			driver.ClassOf(err) != driver.ErrNotConfirmed {
 			t.Errorf("attempt %q: got %v, %v", attempt, fresh, err)
 		}
 		if err := g.Close(); err != nil {

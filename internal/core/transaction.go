@@ -12,13 +12,13 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// errNotAdmitted rolls back a transaction whose operation was not admitted.
+// errNotAdmitted rolls back a transaction in which the store didn't insert the operation's row.
 var errNotAdmitted = errors.New("not admitted")
 
-// Write is an action that is a write to the store's own database. Unless it returns an error, its outcome is a success.
+// A Write is an action that writes to the store's own database through tx. It must return a success or an error.
 type Write[T any] func(ctx context.Context, tx T, c Call) (rules.Outcome, error)
 
-// TxStoreOf returns a store with transactions of the type T, if it has them.
+// TxStoreOf returns the interface of s for transactions of type T, or false if s doesn't support that type.
 func TxStoreOf[T any](s driver.Store) (driver.TxStore[T], bool) {
 	if store, ok := s.(driver.TxStore[T]); ok {
 		return store, true
@@ -33,16 +33,23 @@ func TxStoreOf[T any](s driver.Store) (driver.TxStore[T], bool) {
 	return nil, false
 }
 
-// ExecuteTx performs an operation that is a write to the store's own database: one commit, or nothing. An
-// error of check refuses the request before that, and an error of write rolls back everything.
-func ExecuteTx[T any](ctx context.Context, g *Gate, r Request, check func(Call) error, write Write[T]) (driver.Operation, error) {
+// ExecuteTx inserts the operation's row, runs write, and saves the outcome in one database transaction, so that they
+// commit together or not at all. A retry of the request returns the existing operation without running write.
+//
+// An error from check rejects the request before the transaction starts. An error from write rolls it back, which
+// leaves the grant or key unused.
+func ExecuteTx[T any](
+	ctx context.Context, g *Gate, r Request, check func(Call) error, write Write[T],
+) (driver.Operation, error) {
 	store, ok := TxStoreOf[T](g.store)
 	if !ok {
-		return driver.Operation{}, driver.Errorf(driver.ErrInvalid, "the store %T has no transactions of the type %v; use the type that its package documents", g.store, reflect.TypeFor[T]())
+		return driver.Operation{}, driver.Errorf(driver.ErrInvalid,
+			"the store %T has no transactions of the type %v; use the type that its package documents",
+			g.store, reflect.TypeFor[T]())
 	}
-	x := &execution{g: g}
+	x := &execution{gate: g}
 	start := wait.Start()
-	op, err := x.prepare(ctx, r, func(t rules.Target) (*handler, error) {
+	op, err := x.prepareAdmission(ctx, r, func(t rules.Target) (*handler, error) {
 		h := *g.taskHandler(t.Intent.Kind)
 		h.Check = check
 		return &h, nil
@@ -50,23 +57,26 @@ func ExecuteTx[T any](ctx context.Context, g *Gate, r Request, check func(Call) 
 	if err == nil && x.handler != nil {
 		op, err = executeTx(ctx, x, store, write)
 	}
-	err = x.tell(ctx, start, &op, err)
+	err = x.recordResult(ctx, start, &op, err)
 	return op, err
 }
 
-func executeTx[T any](ctx context.Context, x *execution, store driver.TxStore[T], write Write[T]) (op driver.Operation, err error) {
-	g, t := x.g, x.target
-	if !g.enter() {
+func executeTx[T any](
+	ctx context.Context, x *execution, store driver.TxStore[T], write Write[T],
+) (op driver.Operation, err error) {
+	g, t := x.gate, x.target
+	if !g.trackWork() {
 		return op, closedError(driver.ErrNotConfirmed)
 	}
 	defer g.work.Done()
-	if short, ok := store.(driver.TxPerformer[T]); ok && short.Itself(store) {
-		op, err = performTx(ctx, x, short, write)
+	// Itself is false for a wrapper that only inherits PerformTx by embedding. The fast path would bypass its InTx.
+	if performer, ok := store.(driver.TxPerformer[T]); ok && performer.Itself(store) {
+		op, err = performTx(ctx, x, performer, write)
 	} else {
-		op, err = inTx(ctx, x, store, write)
+		op, err = performTxInSteps(ctx, x, store, write)
 	}
 	if errors.Is(err, errNotAdmitted) {
-		op, err = g.refusal(ctx, t)
+		op, err = g.explainNotAdmitted(ctx, t)
 		if err == nil {
 			err = rules.StatusError(op)
 		}
@@ -78,45 +88,54 @@ func executeTx[T any](ctx context.Context, x *execution, store driver.TxStore[T]
 	return op, nil
 }
 
-// inTx admits, writes, and reports with a call of the store for each.
-func inTx[T any](ctx context.Context, x *execution, store driver.TxStore[T], write Write[T]) (op driver.Operation, err error) {
+// performTxInSteps runs the transaction with separate store calls for the insert and the outcome.
+func performTxInSteps[T any](
+	ctx context.Context, x *execution, store driver.TxStore[T], write Write[T],
+) (op driver.Operation, err error) {
 	err = store.InTx(ctx, func(ctx context.Context, tx T, in driver.Writer) error {
-		admitted, fresh, err := x.insert(ctx, in, true) // with a permission, in case that write commits by itself
+		// Include a call permit. If write commits the transaction itself, the row then shows that the action may have
+		// run.
+		admitted, fresh, err := x.insertOperation(ctx, in, true)
 		if err != nil {
 			return err
 		}
 		if !fresh {
 			return errNotAdmitted
 		}
-		out, err := write(ctx, tx, Call{Operation: admitted, Attempt: 1, Kept: &x.kept})
+		outcome, err := write(ctx, tx, Call{Operation: admitted, Attempt: 1, Kept: &x.precheckState})
 		if err != nil {
 			return err
 		}
-		op, _, err = Apply(ctx, in, x.g.identity.Timings.StoreCallTimeout, admitted.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return rules.Report(o, rules.OwnerOf(admitted), out.Bounded(), 0, now)
-		})
+		op, _, err = Apply(ctx, in, x.gate.identity.Timings.StoreCallTimeout, admitted.ID,
+			func(o driver.Operation, now time.Time) (driver.Change, error) {
+				return rules.Report(o, rules.OwnerOf(admitted), outcome.Bounded(), 0, now)
+			})
 		return err
 	})
 	return op, err
 }
 
-// performTx is inTx with one call of the store.
-func performTx[T any](ctx context.Context, x *execution, store driver.TxPerformer[T], write Write[T]) (driver.Operation, error) {
-	var out rules.Outcome
+// performTx is the fast path: it has the effect of performTxInSteps, but uses a single store call.
+func performTx[T any](
+	ctx context.Context, x *execution, store driver.TxPerformer[T], write Write[T],
+) (driver.Operation, error) {
+	var outcome rules.Outcome
 	start := wait.Start()
-	settled, ok, err := store.PerformTx(ctx, x.g.newOperation(x.target, x.handler, true), func(ctx context.Context, tx T, o driver.Operation) (_ []byte, err error) {
-		x.admitted = o
-		x.tellAdmission(ctx, start, &o, true, nil)
-		out, err = write(ctx, tx, Call{Operation: o, Attempt: 1, Kept: &x.kept})
-		out = out.Bounded()
-		return out.Result, err
-	})
-	if !x.first.Load() {
-		x.tellAdmission(ctx, start, &driver.Operation{}, false, err)
+	settledAt, ok, err := store.PerformTx(ctx, x.gate.newOperation(x.target, x.handler, true),
+		func(ctx context.Context, tx T, o driver.Operation) (_ []byte, err error) {
+			x.admitted = o
+			x.recordAdmission(ctx, start, &o, true, nil)
+			outcome, err = write(ctx, tx, Call{Operation: o, Attempt: 1, Kept: &x.precheckState})
+			outcome = outcome.Bounded()
+			return outcome.Result, err
+		})
+	if !x.inserted.Load() {
+		x.recordAdmission(ctx, start, &driver.Operation{}, false, err)
 	}
 	if err != nil || !ok {
 		return driver.Operation{}, cmp.Or(err, errNotAdmitted)
 	}
-	written, err := rules.Report(x.admitted, rules.OwnerOf(x.admitted), out, 0, settled)
+	// Compute the committed row locally, which avoids a read.
+	written, err := rules.Report(x.admitted, rules.OwnerOf(x.admitted), outcome, 0, settledAt)
 	return written.Next, err
 }

@@ -10,19 +10,22 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file ends the operations of HTTP requests that had no effect, if their clients never return.
+// This file handles operations of the HTTP idempotency middleware whose request had no effect ("not sent"). The store
+// doesn't keep the HTTP request, so only the client's retry can run such an operation. If no retry arrives within the
+// call window, recovery marks the operation as failed.
 
-// AwaitClients makes recovery look after such operations from now on. It costs a query every few seconds, so a gate starts
-// only when it gets a middleware, or finds a stalled operation of another gate's middleware.
+// AwaitClients enables the recovery of unsent HTTP requests: in Recover and, unless the gate is passive, in the
+// background. It is idempotent. The loop costs a query every few seconds, so it starts only when a middleware uses the
+// gate, or when the gate finds a stalled operation from another gate's middleware.
 func (g *Gate) AwaitClients() {
 	if g.awaitsClients.Swap(true) || g.passive {
 		return
 	}
-	g.begin(func() {
+	g.startWork(func() {
 		for wait.Sleep(g.background, rules.ClientInterval(g.identity.Timings)) {
 			err := g.recoverUnsent(g.background)
 			if g.background.Err() == nil {
-				g.tellRound(err)
+				g.emitRoundError(err)
 			}
 		}
 	})
@@ -31,17 +34,18 @@ func (g *Gate) AwaitClients() {
 // unsentBatch is how many new operations one query reads.
 const unsentBatch = 1000
 
-// recoverUnsent applies rules.WithoutClient to all operations that are due.
+// recoverUnsent fails the unsent operations whose call window has ended, and postpones the others (see
+// rules.WithoutClient).
 func (g *Gate) recoverUnsent(ctx context.Context) error {
 	if !g.awaitsClients.Load() {
 		return nil
 	}
 	due := driver.Stalled{Kinds: []string{rules.KindHTTPRequest}, Limit: unsentBatch}
 	for {
-		var mu sync.Mutex // the store can go on after the call has returned
+		var mu sync.Mutex // the store can still run the callback after TakeOver has timed out
 		read := map[driver.OperationID]bool{}
-		writing, cancel := context.WithTimeout(ctx, g.writeBound())
-		changed, err := g.store.TakeOver(writing, due, func(o driver.Operation, now time.Time) (driver.Change, error) {
+		writeCtx, cancel := context.WithTimeout(ctx, g.writeTimeout())
+		changed, err := g.store.TakeOver(writeCtx, due, func(o driver.Operation, now time.Time) (driver.Change, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			read[o.ID] = true
@@ -51,17 +55,19 @@ func (g *Gate) recoverUnsent(ctx context.Context) error {
 		if err != nil || len(read) < due.Limit {
 			return err
 		}
-		// Those that wait for an operator stay due, at the front of the queue. The next query must reach past them.
+		// Unchanged operations, such as those that require an operator, stay due at the front of the queue. Raise the
+		// limit, so that the next query reads past them.
 		due.Limit = len(read) - len(changed) + unsentBatch
 	}
 }
 
-// takeOver makes a repeated request the owner of an operation whose call never left.
+// takeOver makes a retried request the owner of an operation for which no call was sent. An HTTP client's retry
+// (x.inline) doesn't have to wait for recovery's backoff.
 func (x *execution) takeOver(ctx context.Context, id driver.OperationID) (driver.Operation, error) {
 	if !x.inline {
-		return x.g.takeOver(ctx, id, x.handler, rules.NeverCalled)
+		return x.gate.takeOver(ctx, id, x.handler, rules.NeverCalled)
 	}
-	return x.g.change(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
+	return x.gate.changeOperation(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		return rules.TakeOverForClient(o, x.handler.timings.RecoveryLease, now)
 	})
 }

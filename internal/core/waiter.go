@@ -11,48 +11,51 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file tells the callers that wait for an answer or an outcome when to read again. One goroutine polls the store for
-// all of them. A poll returns nothing to a caller: only the caller's own read counts, or a confirmed write [A13].
+// This file wakes callers that are waiting for an approver's decision or an operation's outcome. One goroutine polls
+// the store for all of them. A poll only signals that something has changed. The caller's response must come from its
+// own read or from a confirmed write, because only those are guaranteed to survive a failover [A13].
 
-// The pace of polls. The first ones come sooner, because most operations end quickly.
+// Polling starts fast, because most operations finish quickly, and backs off to normalPollInterval. maxPollInterval
+// applies while the store is slow or failing, and if each waiter has to poll separately.
 const (
-	firstPoll   = 25 * time.Millisecond
-	usualPoll   = 250 * time.Millisecond
-	slowestPoll = time.Second // while the store is slow or fails, and for each waiter if it isn't a driver.Watcher
+	firstPollInterval  = 25 * time.Millisecond
+	normalPollInterval = 250 * time.Millisecond
+	maxPollInterval    = time.Second
 
-	idsAtOnce = 1000
+	maxIDsPerPoll = 1000
 )
 
-// waiters are the callers of one process that wait.
-type waiters struct {
+// A waiterSet holds the open waiters of one process.
+type waiterSet struct {
 	mu   sync.Mutex
 	byID map[driver.OperationID]map[*Waiter]struct{}
-	stop context.CancelFunc // ends the polls; nil while no caller waits
+	stop context.CancelFunc // stops the poll loop; nil while it isn't running
 }
 
-// Waiter paces the reads of one caller under one ID. Call Close after the last one.
+// A Waiter schedules one caller's reads of an approval request or operation. The caller alternates between reading the
+// store and calling Sleep with the progress that it read, and finally calls Close.
 type Waiter struct {
-	gate   *Gate
-	id     driver.OperationID
-	woken  chan struct{}
-	pauses wait.Backoff // only if the store isn't a driver.Watcher
-	timer  *time.Timer  // see RefreshBefore
-	due    atomic.Bool  // the timer has fired, and the caller wasn't woken for that yet
+	gate         *Gate
+	id           driver.OperationID
+	woken        chan struct{}
+	backoff      wait.Backoff // only if the store isn't a driver.Watcher
+	refreshTimer *time.Timer  // see RefreshBefore
+	refreshDue   atomic.Bool  // whether refreshTimer has fired and the caller hasn't been woken for it yet
 
-	written atomic.Pointer[driver.Known]
+	written atomic.Pointer[driver.Known] // see Written
 
-	// These belong to waiters.mu.
+	// Guarded by waiterSet.mu.
 	asleep bool
 	seen   driver.Progress
 }
 
-// NewWaiter returns a waiter for the request or operation with this ID.
+// NewWaiter returns a waiter for the approval request or operation with this ID. The first waiter starts the poll loop.
 func (g *Gate) NewWaiter(id driver.OperationID) *Waiter {
 	w := &Waiter{
-		gate:   g,
-		id:     id,
-		woken:  make(chan struct{}, 1),
-		pauses: wait.Backoff{First: firstPoll, Longest: slowestPoll},
+		gate:    g,
+		id:      id,
+		woken:   make(chan struct{}, 1),
+		backoff: wait.Backoff{First: firstPollInterval, Longest: maxPollInterval},
 	}
 	all := &g.waiters
 	all.mu.Lock()
@@ -67,15 +70,15 @@ func (g *Gate) NewWaiter(id driver.OperationID) *Waiter {
 	if all.stop == nil && g.watcher != nil {
 		ctx, stop := context.WithCancel(g.background)
 		all.stop = stop
-		g.begin(func() { g.polling(ctx) }) // after Close, Sleep returns immediately
+		g.startWork(func() { g.runPollLoop(ctx) }) // if the gate is closed, Sleep returns immediately anyway
 	}
 	return w
 }
 
-// Close ends the wait. The polls end with the last one.
+// Close unregisters the waiter. Closing the last waiter stops the poll loop.
 func (w *Waiter) Close() {
-	if w.timer != nil {
-		w.timer.Stop()
+	if w.refreshTimer != nil {
+		w.refreshTimer.Stop()
 	}
 	all := &w.gate.waiters
 	all.mu.Lock()
@@ -87,21 +90,21 @@ func (w *Waiter) Close() {
 	if len(all.byID) > 0 {
 		return
 	}
-	all.byID = nil // a map never shrinks
+	all.byID = nil // free the memory, because a map never shrinks
 	if all.stop != nil {
 		all.stop()
 		all.stop = nil
 	}
 }
 
-// RefreshBefore wakes the caller once shortly before a wait of this length ends, even without progress. It is for callers
-// that return more than the progress, such as the answers so far.
-func (w *Waiter) RefreshBefore(patience time.Duration) {
-	w.timer = time.AfterFunc(patience-slowestPoll-2*usualPoll, func() { w.due.Store(true) })
+// RefreshBefore wakes the caller once, shortly before timeout elapses, even if the progress hasn't changed. Use it if
+// the response includes data that driver.Progress doesn't track, such as the approvals so far.
+func (w *Waiter) RefreshBefore(timeout time.Duration) {
+	w.refreshTimer = time.AfterFunc(timeout-maxPollInterval-2*normalPollInterval, func() { w.refreshDue.Store(true) })
 }
 
-// Sleep returns true when the caller should read again, which is mostly when the progress is no longer as seen. It returns
-// false if ctx ends, stop is closed, or the gate closes. stop can be nil.
+// Sleep blocks until the caller should read again, and returns true. Usually the progress then differs from seen, but
+// spurious wakeups are possible. It returns false if ctx is done, stop is closed, or the gate closes. stop may be nil.
 func (w *Waiter) Sleep(ctx context.Context, stop <-chan struct{}, seen driver.Progress) bool {
 	all := &w.gate.waiters
 	all.mu.Lock()
@@ -109,13 +112,13 @@ func (w *Waiter) Sleep(ctx context.Context, stop <-chan struct{}, seen driver.Pr
 	w.seen = seen
 	all.mu.Unlock()
 
-	var alone <-chan time.Time
+	var fallbackTimer <-chan time.Time
 	if w.gate.watcher == nil {
-		alone = time.After(w.pauses.Next())
+		fallbackTimer = time.After(w.backoff.Next())
 	}
 	select {
 	case <-w.woken:
-	case <-alone:
+	case <-fallbackTimer:
 	case <-ctx.Done():
 	case <-stop:
 		return false
@@ -125,7 +128,7 @@ func (w *Waiter) Sleep(ctx context.Context, stop <-chan struct{}, seen driver.Pr
 	return ctx.Err() == nil
 }
 
-// wake makes the present or next Sleep return. The caller holds waiters.mu.
+// wake makes the current or next Sleep return. The caller must hold waiterSet.mu.
 func (w *Waiter) wake() {
 	w.asleep = false
 	select {
@@ -134,8 +137,8 @@ func (w *Waiter) wake() {
 	}
 }
 
-// Announce wakes the waiters under an ID, so that they needn't wait for the next poll. written is the result of a write
-// that the store has confirmed [A13], or nil.
+// Announce wakes this process's waiters for id without waiting for the next poll. written must be nil, or the result of
+// a write that the store has confirmed [A13].
 func (e *engine) Announce(id driver.OperationID, written *driver.Known) {
 	all := &e.waiters
 	all.mu.Lock()
@@ -146,48 +149,49 @@ func (e *engine) Announce(id driver.OperationID, written *driver.Known) {
 	}
 }
 
-// Written returns what was announced since its last call, or nil. That can save the caller its read. Don't change it.
+// Written returns and clears the state that Announce last delivered, or returns nil. The caller can use it instead of a
+// read, but must not modify it, because other waiters share it.
 func (w *Waiter) Written() *driver.Known { return w.written.Swap(nil) }
 
-// polling wakes the waiters whose progress has changed, until ctx ends.
-func (e *engine) polling(ctx context.Context) {
-	pauses := wait.Backoff{First: firstPoll, Longest: usualPoll}
+// runPollLoop wakes the waiters whose progress has changed, until ctx is done.
+func (e *engine) runPollLoop(ctx context.Context) {
+	backoff := wait.Backoff{First: firstPollInterval, Longest: normalPollInterval}
 	var refreshed wait.Stopwatch
-	for pause := pauses.Next(); wait.Sleep(ctx, pause); {
-		if refreshed.Elapsed() >= slowestPoll { // seldom, so that a store can send these reads as a group
+	for delay := backoff.Next(); wait.Sleep(ctx, delay); {
+		if refreshed.Elapsed() >= maxPollInterval { // wake due refreshes together, so the store can batch the reads
 			refreshed = wait.Start()
-			e.waiters.wakeIf(func(w *Waiter) bool { return w.due.Swap(false) })
+			e.waiters.wakeIf(func(w *Waiter) bool { return w.refreshDue.Swap(false) })
 		}
 		took := wait.Start()
-		err := e.poll(ctx)
+		err := e.pollProgress(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil: // each caller decides what an outage means, and its own read can still work
+		case err != nil: // wake all callers: their own reads may still work, and each handles an outage itself
 			e.waiters.wakeIf(func(*Waiter) bool { return true })
-			pause = slowestPoll
-		default: // polls leave a slow store alone for most of the time
-			pause = max(pauses.Next(), min(4*took.Elapsed(), slowestPoll))
+			delay = maxPollInterval
+		default: // scale the delay with the poll's latency, to limit the load on a slow store
+			delay = max(backoff.Next(), min(4*took.Elapsed(), maxPollInterval))
 		}
 	}
 }
 
-// poll reads the progress of all waiters that sleep.
-func (e *engine) poll(ctx context.Context) error {
-	for ids := range slices.Chunk(e.waiters.sleeping(), idsAtOnce) {
-		reading, cancel := context.WithTimeout(ctx, e.identity.Timings.StoreCallTimeout)
-		found, err := e.watcher.Progress(reading, ids)
+// pollProgress reads the progress for all sleeping waiters, and wakes those for which it has changed.
+func (e *engine) pollProgress(ctx context.Context) error {
+	for ids := range slices.Chunk(e.waiters.listSleepingIDs(), maxIDsPerPoll) {
+		readCtx, cancel := context.WithTimeout(ctx, e.identity.Timings.StoreCallTimeout)
+		found, err := e.watcher.Progress(readCtx, ids)
 		cancel()
 		if err != nil {
 			return err
 		}
-		e.waiters.compare(ids, found)
+		e.waiters.wakeChanged(ids, found)
 	}
 	return nil
 }
 
-// sleeping returns the IDs under which a waiter sleeps.
-func (all *waiters) sleeping() []driver.OperationID {
+// listSleepingIDs returns the IDs that have at least one sleeping waiter.
+func (all *waiterSet) listSleepingIDs() []driver.OperationID {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	ids := make([]driver.OperationID, 0, len(all.byID))
@@ -202,8 +206,8 @@ func (all *waiters) sleeping() []driver.OperationID {
 	return ids
 }
 
-// compare wakes the waiters under some IDs that have seen something else than a poll found.
-func (all *waiters) compare(ids []driver.OperationID, found map[driver.OperationID]driver.Progress) {
+// wakeChanged wakes the sleeping waiters for ids whose last seen progress differs from found.
+func (all *waiterSet) wakeChanged(ids []driver.OperationID, found map[driver.OperationID]driver.Progress) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, id := range ids {
@@ -215,8 +219,8 @@ func (all *waiters) compare(ids []driver.OperationID, found map[driver.Operation
 	}
 }
 
-// wakeIf wakes those of the sleeping waiters that are wanted.
-func (all *waiters) wakeIf(wanted func(*Waiter) bool) {
+// wakeIf wakes each sleeping waiter for which wanted returns true.
+func (all *waiterSet) wakeIf(wanted func(*Waiter) bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, same := range all.byID {

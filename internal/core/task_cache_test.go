@@ -11,25 +11,25 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// locking counts the changes that lock their row.
-type locking struct {
+// lockCountingStore counts the changes that lock their row.
+type lockCountingStore struct {
 	*memstore.Store
 	changes int
 }
 
-func (s *locking) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+func (s *lockCountingStore) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
 	s.changes++
 	return s.Store.Change(ctx, id, decide)
 }
 
-// TestShortReportOfTask: only the success of a task with a normal life needs no lock, and the response is what the store has then.
-func TestShortReportOfTask(t *testing.T) {
+// Only the success of a cached, unsettled task avoids the row lock. The response must match the stored row.
+func TestOnlyCachedTaskSuccessSkipsRowLock(t *testing.T) {
 	success := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9")}
 	failure := rules.Outcome{Type: rules.OutcomeFailed, Reason: "declined"}
 	for _, c := range []struct {
 		name    string
 		details string
-		before  *rules.Outcome // what another instance has heard from the owner
+		before  *rules.Outcome // what the owner has already reported to another instance
 		outcome rules.Outcome
 		changes int
 	}{
@@ -40,10 +40,10 @@ func TestShortReportOfTask(t *testing.T) {
 		{name: "large details", details: `{"note":"` + strings.Repeat("x", 4096) + `"}`, outcome: success, changes: 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			o := &office{T: t}
+			o := &taskFixture{T: t}
 			memory, err := memstore.New(nil)
 			o.must(err)
-			store := &locking{Store: memory}
+			store := &lockCountingStore{Store: memory}
 			o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true}, nil)
 			o.must(err)
 			other, err := core.New(t.Context(), memory, core.Config{Passive: true}, nil)
@@ -75,11 +75,12 @@ func TestShortReportOfTask(t *testing.T) {
 	}
 }
 
-// TestShortReportWithinLimits: a gate that may not see a task can't report its success.
-func TestShortReportWithinLimits(t *testing.T) {
-	o := newOffice(t)
+// A gate can't report the success of a task outside its limits.
+func TestFastTaskReportRespectsGateLimits(t *testing.T) {
+	o := newTaskFixture(t)
 	task := o.admit(true)
-	_, err := o.Within(rules.Limits{Kinds: []string{"another"}}).ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeSucceeded})
+	_, err := o.Within(rules.Limits{Kinds: []string{"another"}}).
+		ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeSucceeded})
 	if driver.ClassOf(err) != driver.ErrNotFound {
 		t.Errorf("the error is %v, want ErrNotFound", err)
 	}

@@ -1,0 +1,43 @@
+package core
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// If a kind has an approval rule, the store accepts only grants that result from an approval request. This file builds
+// the errors that explain such a rejection. Package desk handles the approval requests and decisions.
+
+// rejectIfApprovalRequired returns ErrRefused if the store requires approval for kind, and nil if it doesn't [Q5]. If
+// the read fails, it returns the store's error.
+func (g *Gate) rejectIfApprovalRequired(ctx context.Context, kind string) error {
+	if g.approver == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
+	defer cancel()
+	if kinds, err := g.approver.Guarded(ctx); err != nil || !slices.Contains(kinds, kind) {
+		return err
+	}
+	return rules.Refused(rules.ReasonUnapproved,
+		"the kind %s has a rule for approvals, and nothing ran; "+
+			"ask for the action with Ask, POST /v1/approvals, or pawl ask, and run it under the grant that you get",
+		rules.Quoted(kind))
+}
+
+// explainNotIssued returns an error if the store didn't issue a grant because only an approval request can create it.
+// found is what Store.Issue returned.
+func (g *Gate) explainNotIssued(ctx context.Context, i driver.Issuance, found driver.Known) error {
+	switch {
+	case found.Request != nil:
+		return rules.Refused(rules.ReasonUnapproved,
+			"%s is the ID of a request for approval, so only its answers can issue the grant",
+			rules.Quoted(i.Use.Name))
+	case found.Grant == nil || found.Grant.Epoch != found.Epoch.Number: // missing, or invalidated and not renewed
+		return g.rejectIfApprovalRequired(ctx, i.Intent.Kind)
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// This file starts approved actions that their requesters haven't started, for example because of a crash [Q9]. The
+// action whose grant expires first has priority.
+
+// headStart returns how long background work leaves a newly approved action to its requester. A waiting requester sees
+// an approval within about a second.
+func (g *Gate) headStart() time.Duration { return 2 * g.identity.Timings.RecoveryInterval }
+
+// An approvedAction is an action that was approved, and hadn't started when it was read.
+type approvedAction struct {
+	id      driver.OperationID
+	kind    string
+	request Request   // omits a large intent, which the execution then reads from the grant
+	expires time.Time // when the grant expires
+}
+
+// maxCachedDetails is the size, in bytes, of the largest intent details that an approvedAction keeps. It limits memory
+// use while the whole backlog is sorted.
+const maxCachedDetails = 1024
+
+// readApproved returns all unstarted actions within limits that were approved at least headStart ago, ordered by grant
+// expiry. No index has that order, so it sorts in memory. Grants expire within minutes, so the number of these actions
+// doesn't grow with the store's history.
+func (g *Gate) readApproved(
+	ctx context.Context, limits rules.Limits, headStart time.Duration,
+) (all []approvedAction, _ error) {
+	filter := driver.RequestFilter{Stage: driver.StageApproved, Kinds: limits.Kinds, Tenants: limits.Tenants}
+	for more := g.approver != nil && !limits.AllowsNothing(); more; more = filter.Cursor != "" {
+		readCtx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
+		page, err := g.approver.Requests(readCtx, filter)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		for _, found := range page.Items {
+			request := found.Request
+			if found.Now.Sub(request.ApprovedAt) < headStart {
+				continue
+			}
+			r := Request{Under: Under{Type: UnderGrant, Name: request.Use.Name}, Caller: request.For}
+			if len(request.Intent.Details) <= maxCachedDetails {
+				r.Intent = request.Intent
+			}
+			_, expires := found.Stage()
+			all = append(all, approvedAction{id: request.ID, kind: request.Intent.Kind, request: r, expires: expires})
+		}
+		filter.Cursor = page.Next
+	}
+	slices.Reverse(all) // the store lists the newest first, but the older request should win a tie
+	slices.SortStableFunc(all, func(a, b approvedAction) int { return a.expires.Compare(b.expires) })
+	return all, nil
+}
+
+// A readAhead caches the next part of a backlog of approved actions. Without it, each batch would read the whole
+// backlog again. A cached action may have started elsewhere in the meantime, which costs only a read or a rejected
+// insert.
+type readAhead struct {
+	mu   sync.Mutex
+	next []approvedAction
+}
+
+// readAheadDivisor limits the cache to a tenth of the backlog. A more urgent action that is approved later waits behind
+// no more than that.
+const readAheadDivisor = 10
+
+// take returns up to limit actions within limits, the most urgent first. If the cache has too few, it calls read for
+// the whole backlog, and refills the cache.
+func (r *readAhead) take(
+	limits rules.Limits, limit int, read func() ([]approvedAction, error),
+) (taken []approvedAction, _ error) {
+	r.mu.Lock()
+	r.next = slices.DeleteFunc(r.next, func(a approvedAction) bool {
+		take := len(taken) < limit &&
+			rules.Includes(limits.Kinds, a.kind) && rules.Includes(limits.Tenants, a.request.Caller.Tenant)
+		if take {
+			taken = append(taken, a)
+		}
+		return take
+	})
+	r.mu.Unlock()
+	if len(taken) == limit {
+		return taken, nil
+	}
+	all, err := read()
+	if err != nil || len(all) <= limit {
+		return all, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next = append(r.next, all[limit:max(limit, len(all)/readAheadDivisor)]...)
+	return all[:limit], nil
+}
+
+// approvedLimits narrows the gate's limits to kinds, and to grants that this store issued. It copies kinds to a non-nil
+// slice, because nil would allow all kinds.
+func (g *Gate) approvedLimits(kinds []string) rules.Limits {
+	return g.limits.Within(rules.Limits{Kinds: append([]string{}, kinds...), Issuers: []string{g.identity.Realm}})
+}
+
+// runApprovedLoop starts approved actions until the gate closes. It doesn't share its concurrency slots with recovery,
+// because grants could expire behind a recovery backlog [G4].
+func (e *engine) runApprovedLoop() {
+	g := &Gate{engine: e}
+	var running sync.WaitGroup
+	defer running.Wait()
+	start := g.newApprovedStarter(e.background, g.headStart(), &running)
+	g.approvedSlots.Keep(e.background, e.identity.Timings.RecoveryInterval, g.Kinds(), start, e.emitRoundError)
+}
+
+// newApprovedStarter returns a Starter that runs approved actions with this gate's handlers.
+//
+// A Precheck can keep rejecting an action, which then stays in the backlog. So that it doesn't starve the others, an
+// action that was already tried goes last, and only after a delay.
+func (g *Gate) newApprovedStarter(ctx context.Context, headStart time.Duration, running *sync.WaitGroup) Starter {
+	var backlog readAhead
+	tried := map[driver.OperationID]wait.Stopwatch{}
+	return func(kinds []string, limit int) (int, error) {
+		limits := g.approvedLimits(kinds)
+		next, err := backlog.take(limits, limit, func() ([]approvedAction, error) {
+			maps.DeleteFunc(tried, func(_ driver.OperationID, since wait.Stopwatch) bool {
+				return since.Elapsed() > time.Hour
+			})
+			all, err := g.readApproved(ctx, limits, headStart)
+			return orderUntriedFirst(all, tried, 5*headStart), err
+		})
+		for _, a := range next {
+			tried[a.id] = wait.Start()
+			freeSlot := g.approvedSlots.Take(a.kind)
+			running.Go(func() {
+				defer freeSlot()
+				g.startApproved(ctx, a)
+			})
+		}
+		return len(next), err
+	}
+}
+
+// orderUntriedFirst returns the untried actions, followed by those that were last tried more than retryDelay ago, least
+// recently tried first. If retryDelay is zero, it returns only the untried actions.
+func orderUntriedFirst(
+	all []approvedAction, tried map[driver.OperationID]wait.Stopwatch, retryDelay time.Duration,
+) []approvedAction {
+	var untried, retries []approvedAction
+	idle := map[driver.OperationID]time.Duration{}
+	for _, a := range all {
+		since, wasTried := tried[a.id]
+		switch {
+		case !wasTried:
+			untried = append(untried, a)
+		case retryDelay > 0 && since.Elapsed() > retryDelay:
+			idle[a.id] = since.Elapsed()
+			retries = append(retries, a)
+		}
+	}
+	slices.SortStableFunc(retries, func(a, b approvedAction) int { return cmp.Compare(idle[b.id], idle[a.id]) })
+	return append(untried, retries...)
+}
+
+func (g *Gate) startApproved(ctx context.Context, a approvedAction) {
+	ctx, cancel := context.WithTimeout(ctx, g.handlers[a.kind].timings.ExecutionLease)
+	defer cancel()
+	x := &execution{gate: g, skipQueue: true, storeTimeout: g.writeTimeout()}
+	_, _ = x.handleRequest(ctx, a.request, g.findHandler) // handleRequest emits the error as an event
+}
+
+// admitApproved creates the operations of up to limit approved actions, and returns them as tasks for a worker. It
+// skips actions that are rejected, or that another process has started. It can return both tasks and an error.
+func (g *Gate) admitApproved(ctx context.Context, kinds []string, limit int) (tasks []Task, _ error) {
+	limits := g.approvedLimits(kinds)
+	if limits.AllowsNothing() {
+		return nil, nil
+	}
+	tried := map[driver.OperationID]bool{}
+	read := func() ([]approvedAction, error) {
+		all, err := g.readApproved(ctx, limits, g.headStart())
+		return slices.DeleteFunc(all, func(a approvedAction) bool { return tried[a.id] }), err
+	}
+	for stopwatch := wait.Start(); ; {
+		wanted := limit - len(tasks)
+		next, err := g.approvedTasks.take(limits, wanted, read)
+		for _, a := range next {
+			tried[a.id] = true
+		}
+		admitted, storeFailed := g.admitAll(ctx, next)
+		tasks = append(tasks, admitted...)
+		// The leases of the collected tasks are already running, so don't spend long on filling the batch.
+		outOfTime := len(tasks) > 0 && stopwatch.Elapsed() > g.identity.Timings.StoreCallTimeout/10
+		if err != nil || storeFailed || len(next) < wanted || len(tasks) == limit || outOfTime {
+			return tasks, err
+		}
+	}
+}
+
+// admitAll creates the operations of actions, and returns the new tasks. It inserts concurrently, so that the store can
+// batch the commits, and no lease expires while later actions are inserted.
+func (g *Gate) admitAll(ctx context.Context, actions []approvedAction) (tasks []Task, storeFailed bool) {
+	tasks = make([]Task, len(actions))
+	errs := make([]error, len(actions))
+	var admitting sync.WaitGroup
+	for i, a := range actions {
+		admitting.Go(func() {
+			x := &execution{gate: g, retryUnsent: true, skipQueue: true}
+			t, fresh, err := x.handleTaskRequest(ctx, a.request, false) // emits the error as an event
+			if fresh {
+				tasks[i] = t
+			}
+			errs[i] = err
+		})
+	}
+	admitting.Wait()
+	storeFailed = slices.ContainsFunc(errs, func(err error) bool {
+		return rules.IsTemporary(err) || rules.IsSetupError(err)
+	})
+	return slices.DeleteFunc(tasks, func(t Task) bool { return t.Token == "" }), storeFailed
+}

@@ -1,0 +1,111 @@
+package core
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// This file keeps querying providers about escalated operations (status NeedsReconciliation), so that an operator
+// doesn't have to resolve an outcome that Pawl can determine [G5]. A lookup is read-only, so it requires no lease.
+
+// WaitingInterval is the interval between rounds of lookups for escalated operations.
+const WaitingInterval = 5 * time.Minute
+
+// Pace is a rate limiter that allows one round of lookups per WaitingInterval, however often an application runs a
+// recovery pass. The zero value allows the first round immediately.
+type Pace struct {
+	mu   sync.Mutex
+	last wait.Stopwatch
+}
+
+// Due reports whether a round may begin now. If so, it starts the next interval.
+func (p *Pace) Due() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last.Elapsed() < WaitingInterval {
+		return false
+	}
+	p.last = wait.Start()
+	return true
+}
+
+// runLookupLoops looks up escalated operations until the gate closes. Each kind has its own goroutine, so that a slow
+// provider doesn't delay other kinds [G4].
+func (e *engine) runLookupLoops() {
+	g := &Gate{engine: e}
+	var kinds sync.WaitGroup
+	defer kinds.Wait()
+	for _, h := range e.handlers {
+		kinds.Go(func() {
+			for wait.Sleep(e.background, WaitingInterval) {
+				g.prepareLookupRound(e.background, h)()
+			}
+		})
+	}
+}
+
+// prepareLookupRound reads the newest page of h's escalated operations. It returns a function that looks up each
+// operation on that page and the older pages once, and saves conclusive outcomes. The two steps let Recover read the
+// list before it escalates more operations.
+//
+// A failed read ends the round silently, because recovery reports the same outage.
+func (g *Gate) prepareLookupRound(ctx context.Context, h *handler) func() {
+	if h.Find == nil {
+		return func() {}
+	}
+	kinds := []string{h.Kind}
+	page, err := g.listEscalated(ctx, kinds, "")
+	return func() {
+		for err == nil {
+			for _, op := range page.Items {
+				if ctx.Err() != nil {
+					return
+				}
+				if !h.canLookUp(op) {
+					continue
+				}
+				providerIntent, outcome, _ := g.lookUp(ctx, op, h) // lookUp emits the error as an event
+				if rules.Settles(outcome, op.Standing > 1) {       // a failure is inconclusive after several calls
+					_, _ = g.saveObservation(ctx, rules.Observation{
+						ID: op.ID, Intent: providerIntent, Outcome: outcome, Source: rules.SourceLookup,
+					})
+				}
+			}
+			if page.Next == "" {
+				return
+			}
+			page, err = g.listEscalated(ctx, kinds, page.Next)
+		}
+	}
+}
+
+// WaitingTasks returns one page of escalated operations for a worker to look up. It omits the kinds that only the
+// server may perform.
+func (g *Gate) WaitingTasks(ctx context.Context, kinds []string, cursor string) (driver.Page[driver.Operation], error) {
+	kinds, err := g.filterTaskKinds(kinds...)
+	if err != nil {
+		return driver.Page[driver.Operation]{}, err
+	}
+	return g.listEscalated(ctx, kinds, cursor)
+}
+
+// listEscalated returns one page of the escalated operations of these kinds, within the gate's limits.
+func (g *Gate) listEscalated(
+	ctx context.Context, kinds []string, cursor string,
+) (driver.Page[driver.Operation], error) {
+	allowed := g.limits.Within(rules.Limits{Kinds: kinds})
+	ctx, cancel := context.WithTimeout(ctx, g.identity.Timings.StoreCallTimeout)
+	defer cancel()
+	return g.store.Operations(ctx, driver.Filter{
+		Statuses: []driver.Status{driver.NeedsReconciliation},
+		Kinds:    allowed.Kinds,
+		Tenants:  allowed.Tenants,
+		Issuers:  allowed.Issuers,
+		Cursor:   cursor,
+	})
+}
