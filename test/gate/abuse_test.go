@@ -13,10 +13,10 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// choosy is a handler that refuses everything early.
-type choosy struct{ pawl.Performer[credit] }
+// alwaysRejects is a handler whose Precheck rejects every request.
+type alwaysRejects struct{ pawl.Performer[credit] }
 
-func (choosy) Precheck(context.Context, pawl.Call[credit]) error {
+func (alwaysRejects) Precheck(context.Context, pawl.Call[credit]) error {
 	return driver.Errorf(pawl.ErrInvalid, "account 4711 is closed")
 }
 
@@ -39,9 +39,11 @@ func TestHangingHandlersDontStopRecovery(t *testing.T) { // [E6]
 			}
 		}), pawl.Handle[pawl.Intent](refunds{w.bank}))
 		time.Sleep(time.Minute)
-		_, err := pawl.ExecuteFunc(w.Context(), p.Gate, pawl.Request{Under: pawl.Key("refund"), Caller: ana, Intent: refund(w)}, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-			return pawl.NotSent("no connection"), nil
-		})
+		_, err := pawl.ExecuteFunc(w.Context(), p.Gate,
+			pawl.Request{Under: pawl.Key("refund"), Caller: ana, Intent: refund(w)},
+			func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+				return pawl.NotSent("no connection"), nil
+			})
 		w.fails("a call that wasn't sent", err, pawl.ErrPending)
 		time.Sleep(2 * time.Minute)
 		if w.bank.called() != 1 {
@@ -57,10 +59,10 @@ func refund(w *world) pawl.Intent {
 	return i
 }
 
-func TestRefusalsDontTellWhetherAGrantWasUsed(t *testing.T) { // [A7, S1]
+func TestRejectionsDontRevealWhetherAGrantWasUsed(t *testing.T) { // [A7, S1]
 	scenario(t, func(w *world) {
 		p := w.start()
-		other := w.start(pawl.Handle(choosy{teller{bank: w.bank}}))
+		other := w.start(pawl.Handle(alwaysRejects{teller{bank: w.bank}}))
 		unused, used := w.issue(p, "ticket-1"), w.issue(p, "ticket-2")
 		_, err := p.Execute(w.Context(), used)
 		w.ok(err)
@@ -106,14 +108,15 @@ func TestAClosedGateStartsNothing(t *testing.T) { // [E7]
 		w.ok(g.Close())
 		_, err = g.Issue(w.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: ana, Intent: c250})
 		w.fails("Issue", err, pawl.ErrUnavailable)
-		_, err = pawl.ExecuteTx(w.Context(), g, under("order-17"), func(context.Context, *[]string, pawl.Call[credit]) (any, error) { return nil, nil })
+		_, err = pawl.ExecuteTx(w.Context(), g, under("order-17"),
+			func(context.Context, *[]string, pawl.Call[credit]) (any, error) { return nil, nil })
 		w.fails("ExecuteTx", err, pawl.ErrNotConfirmed)
 	})
 }
 
 func TestLogsHideHandlersTextsAndTokens(t *testing.T) { // [S2]
 	scenario(t, func(w *world) {
-		p := w.start(pawl.Handle(choosy{teller{bank: w.bank}}))
+		p := w.start(pawl.Handle(alwaysRejects{teller{bank: w.bank}}))
 		_, err := p.Execute(w.Context(), under("order-17"))
 		w.fails("a refusal", err, pawl.ErrRefused)
 		if strings.Contains(w.log(), "4711") {

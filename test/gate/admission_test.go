@@ -21,7 +21,8 @@ func TestCase_CA8_LostAdmission(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start(w.teller((*teller).keepKeys))
 		r := w.issue(p, "ticket-42")
-		p.link.disturb(func(call string) fault { return fault{lose: call != "Find"} }) // the row can be read, but no write is confirmed
+		// The row can be read, but no write is confirmed.
+		p.link.disturb(func(call string) fault { return fault{lose: call != "Find"} })
 		_, err := p.Execute(w.Context(), r)
 		w.fails("the lost response", err, pawl.ErrNotConfirmed)
 		time.Sleep(10 * time.Second)
@@ -77,7 +78,11 @@ func TestCase_CA10_AUsedGrantIsRefusedToOthers(t *testing.T) {
 		r := w.issue(p, "ticket-42")
 		used, err := p.Execute(w.Context(), r)
 		w.ok(err)
-		for _, c := range []pawl.Caller{{Principal: "eve", Tenant: "acme"}, {Principal: "ana"}, {Principal: "ana", Tenant: "acme", IdentityProvider: "x"}} {
+		for _, c := range []pawl.Caller{
+			{Principal: "eve", Tenant: "acme"},
+			{Principal: "ana"},
+			{Principal: "ana", Tenant: "acme", IdentityProvider: "x"},
+		} {
 			op, err := p.Execute(w.Context(), pawl.Request{Under: r.Under, Caller: c, Intent: c250})
 			w.fails(fmt.Sprint(c), err, pawl.ErrRefused)
 			if op.ID != "" || op.Details != nil {
@@ -85,10 +90,11 @@ func TestCase_CA10_AUsedGrantIsRefusedToOthers(t *testing.T) {
 			}
 		}
 		// A row with this ID and another grant is damage, never a use [A2].
-		w.ok(w.store.Change(w.Context(), w.row(used.ID).ID, func(o driver.Operation, _ time.Time) (driver.Change, error) {
-			o.Use.Name = "ticket-43"
-			return driver.Change{Write: true, Next: o}, nil
-		}))
+		w.ok(w.store.Change(w.Context(), w.row(used.ID).ID,
+			func(o driver.Operation, _ time.Time) (driver.Change, error) {
+				o.Use.Name = "ticket-43"
+				return driver.Change{Write: true, Next: o}, nil
+			}))
 		_, err = p.Execute(w.Context(), r)
 		w.fails("a planted row", err, "")
 	})
@@ -108,11 +114,14 @@ func TestCase_CA19_CE8_ARequestInFlight(t *testing.T) { // [B1]
 		time.Sleep(5 * time.Millisecond)
 		second, err := p.Execute(w.Context(), under("order-17"))
 		w.fails("the second click", err, pawl.ErrPending)
-		_, err = p.Execute(w.Context(), pawl.Request{Under: pawl.Key("order-17"), Caller: ana, Intent: credit{"A-1187", "300.00"}})
+		_, err = p.Execute(w.Context(), pawl.Request{
+			Under: pawl.Key("order-17"), Caller: ana, Intent: credit{"A-1187", "300.00"},
+		})
 		w.fails("another intent, while the first is in flight", err, pawl.ErrKeyReused)
 		click.Wait()
 		if first.ID != second.ID || first.Status != pawl.StatusSucceeded || w.bank.called() != 1 {
-			w.Errorf("the clicks got %+v and %+v with %d calls, want one operation and call", first, second, w.bank.called())
+			w.Errorf("the clicks got %+v and %+v with %d calls, want one operation and call",
+				first, second, w.bank.called())
 		}
 	})
 }
@@ -128,7 +137,11 @@ func TestCase_CA24_CF17_AnotherStoreUnderARunningProcess(t *testing.T) {
 
 		other := w.newStore("support")
 		p.link.Store, w.store = other, other
-		for what, r := range map[string]pawl.Request{"key": under("order-17"), "grant": stored, "token": {Under: w.sign(nil), Caller: ana}} {
+		for what, r := range map[string]pawl.Request{
+			"key":   under("order-17"),
+			"grant": stored,
+			"token": {Under: w.sign(nil), Caller: ana},
+		} {
 			if _, err := p.Execute(w.Context(), r); err == nil {
 				w.Errorf("%s: Execute returned nil", what)
 			}
@@ -180,7 +193,8 @@ func TestCase_CA25_CA26_CF1_OneApprovalIsOneGrant(t *testing.T) {
 		first, err := p.Execute(w.Context(), pawl.Request{Under: grants[0], Caller: ana})
 		w.ok(err)
 		for _, again := range []pawl.SingleUse{grants[1], token} {
-			if op, err := p.Execute(w.Context(), pawl.Request{Under: again, Caller: ana}); !cmp.Equal(op, first) || err != nil {
+			if op, err := p.Execute(w.Context(), pawl.Request{Under: again, Caller: ana}); !cmp.Equal(op, first) ||
+				err != nil {
 				w.Errorf("under %v: %+v, %v, want the first operation", again, op, err)
 			}
 		}
@@ -228,9 +242,11 @@ func TestCase_CA27_CB15_WhatIsOutsideLooksAsIfItDidntExist(t *testing.T) { // [S
 			"an observation, beyond them": {observe(op.ID), observe(none)},
 		} {
 			text := func(err error) string {
-				return strings.NewReplacer("ticket-42", "?", "ticket-43", "?", "ticket-99", "?", op.ID, "?", none, "?").Replace(fmt.Sprint(err))
+				return strings.NewReplacer("ticket-42", "?", "ticket-43", "?", "ticket-99", "?", op.ID, "?", none, "?").
+					Replace(fmt.Sprint(err))
 			}
-			if c.hidden == nil || text(c.hidden) != text(c.missing) || driver.ClassOf(c.hidden) != driver.ClassOf(c.missing) {
+			if c.hidden == nil || text(c.hidden) != text(c.missing) ||
+				driver.ClassOf(c.hidden) != driver.ClassOf(c.missing) {
 				w.Errorf("%s: %q, and without one: %q", what, c.hidden, c.missing)
 			}
 		}
@@ -269,7 +285,7 @@ func TestCase_CC1_RevokeOrExecuteWins(t *testing.T) {
 	})
 }
 
-func TestCase_CC2_CC3_Revoke(t *testing.T) {
+func TestCase_CC2_CC3_OnlyUnusedAuthenticGrantsCanBeRevoked(t *testing.T) {
 	scenario(t, func(w *world) {
 		var p *process
 		var r pawl.Request
@@ -283,7 +299,8 @@ func TestCase_CC2_CC3_Revoke(t *testing.T) {
 		r = w.issue(p, "ticket-42")
 		_, err := p.Execute(w.Context(), r)
 		w.ok(err)
-		w.fails("a grant that doesn't exist", p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: "ticket-99"}, by), pawl.ErrNotFound)
+		w.fails("a grant that doesn't exist",
+			p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: "ticket-99"}, by), pawl.ErrNotFound)
 		token := w.sign(nil)
 		w.fails("a forged token", p.Revoke(w.Context(), "forged "+token, by), pawl.ErrRefused)
 		w.fails("a key", p.Revoke(w.Context(), pawl.Key("order-17"), by), pawl.ErrInvalid)
@@ -300,7 +317,9 @@ func TestCase_CC2_CC3_Revoke(t *testing.T) {
 func TestCase_CF12_OnlyARevocationMakesExpiryFinal(t *testing.T) {
 	scenario(t, func(w *world) {
 		p, other := w.start(), w.start()
-		grant, err := p.Issue(w.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: ana, Intent: c250, Lifetime: time.Minute})
+		grant, err := p.Issue(w.Context(), pawl.Approval{
+			ID: "ticket-42", By: "bob", For: ana, Intent: c250, Lifetime: time.Minute,
+		})
 		w.ok(err)
 		r := pawl.Request{Under: grant, Caller: ana}
 		p.link.disturb(on("Admit", fault{before: 62 * time.Second})) // still within the leeway of 5 s
@@ -327,14 +346,20 @@ func TestCase_CF12_OnlyARevocationMakesExpiryFinal(t *testing.T) {
 	})
 }
 
-func TestIssueAgain(t *testing.T) {
+func TestReissueRejectsRevokedAndExpiredGrants(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
 		issue := func(id string) error {
-			_, err := p.Issue(w.Context(), pawl.Approval{ID: id, By: "bob", For: ana, Intent: c250, Lifetime: time.Minute})
+			_, err := p.Issue(w.Context(), pawl.Approval{
+				ID: id, By: "bob", For: ana, Intent: c250, Lifetime: time.Minute,
+			})
 			return err
 		}
-		for id, next := range map[string]string{"ticket-42": `"ticket-42/2"`, "ticket-42/2": `"ticket-42/3"`, "a/b/7": `"a/b/7/2"`} {
+		for id, next := range map[string]string{
+			"ticket-42":   `"ticket-42/2"`,
+			"ticket-42/2": `"ticket-42/3"`,
+			"a/b/7":       `"a/b/7/2"`,
+		} {
 			w.ok(issue(id))
 			w.ok(p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: id}, pawl.Revocation{By: "bob"}))
 			err := issue(id)
@@ -359,7 +384,7 @@ func TestIssueAgain(t *testing.T) {
 	})
 }
 
-func TestWhySignedGrantsAreRefused(t *testing.T) {
+func TestSignedGrantRejectionsStateTheCause(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
 		for want, change := range map[string]func(*driver.SignedGrant){
@@ -376,8 +401,8 @@ func TestWhySignedGrantsAreRefused(t *testing.T) {
 	})
 }
 
-// TestRefusedAgain: a request that is refused again costs one read and gets the same answer. The refusal isn't remembered [A9].
-func TestRefusedAgain(t *testing.T) {
+// A retry of a rejected request costs one read, and gets the same error. The rejection itself isn't cached [A9].
+func TestRetryOfRejectedRequestSkipsTheInsert(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
 		r := pawl.Request{Under: pawl.Grant{ID: "ticket-1"}, Caller: ana, Intent: c250}

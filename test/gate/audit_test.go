@@ -11,8 +11,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// TestPeriods reads each period between two operations, in pages of two.
-func TestPeriods(t *testing.T) {
+// TestListReturnsExactlyTheOperationsInAPeriod reads each period between two operations, in pages of two.
+func TestListReturnsExactlyTheOperationsInAPeriod(t *testing.T) {
 	onEachStore(t, func(t *testing.T, store driver.Store) {
 		var all []pawl.Operation
 		for i := range 6 {
@@ -23,7 +23,11 @@ func TestPeriods(t *testing.T) {
 			all = append(all, op)
 		}
 		for i := range 2 * 6 * 6 {
-			f := admin.Filter{Since: all[i%6].CreatedAt, Until: all[i/6%6].CreatedAt.Add(time.Duration(i / 36)), Limit: 2}
+			f := admin.Filter{
+				Since: all[i%6].CreatedAt,
+				Until: all[i/6%6].CreatedAt.Add(time.Duration(i / 36)),
+				Limit: 2,
+			}
 			var got, want []string
 			for _, op := range all {
 				if !op.CreatedAt.Before(f.Since) && op.CreatedAt.Before(f.Until) {

@@ -84,10 +84,12 @@ func newBacklog(t *testing.T, rule approvals.Rule) *backlog {
 	return b
 }
 
-// submit creates the requests with the numbers from until before to, a tenth of a second apart.
+// submit creates the requests numbered from through to-1, a tenth of a second apart.
 func (b *backlog) submit(tenant string, from, to int) {
 	for n := from; n < to; n++ {
-		r := approvals.Request{ID: fmt.Sprint(n), For: pawl.Caller{Principal: "alice", Tenant: tenant}, Intent: ticket{n}}
+		r := approvals.Request{
+			ID: fmt.Sprint(n), For: pawl.Caller{Principal: "alice", Tenant: tenant}, Intent: ticket{n},
+		}
 		if _, err := b.desk.Ask(b.t.Context(), r); driver.ClassOf(err) != driver.ErrPending {
 			b.check(err)
 		}
@@ -138,7 +140,8 @@ func TestNotificationOfPendingRequestOvertakesTheHistory(t *testing.T) {
 	b.submit("", 0, 200)
 	b.clock.Advance(time.Hour)
 	b.submit("", 200, 201)
-	taken, _, err := desk.NoticesOf(b).Take(t.Context(), desk.Audience{Events: []string{driver.EventRequestWaiting}}, 16, time.Minute)
+	taken, _, err := desk.NoticesOf(b).Take(t.Context(),
+		desk.Audience{Events: []string{driver.EventRequestWaiting}}, 16, time.Minute)
 	b.check(err)
 	if len(taken) != 16 || taken[0].Name != "200" || taken[1].Name != "0" {
 		t.Errorf("the first batch is %+v, want the pending request and then the oldest", taken)
@@ -151,7 +154,9 @@ func TestFilteredListFindsOldOperationsInBoundedSteps(t *testing.T) {
 	b.check(b.gate.Recover(t.Context()))
 	for n := range 2500 {
 		b.clock.Advance(time.Millisecond)
-		_, err := b.Revoke(t.Context(), driver.Revocation{StoreID: b.Identity().StoreID, ID: driver.OperationID{0, byte(n >> 8), byte(n), 1}})
+		_, err := b.Revoke(t.Context(), driver.Revocation{
+			StoreID: b.Identity().StoreID, ID: driver.OperationID{0, byte(n >> 8), byte(n), 1},
+		})
 		b.check(err)
 	}
 	f := admin.Filter{Tenants: []string{"small"}, Limit: 2}
@@ -160,7 +165,8 @@ func TestFilteredListFindsOldOperationsInBoundedSteps(t *testing.T) {
 	f.Cursor = next
 	second, next, err := admin.List(t.Context(), b, f)
 	if len(first) != 2 || len(second) != 1 || next != "" || err != nil {
-		t.Errorf("the pages have %d and %d operations, and the last cursor is %q; error = %v", len(first), len(second), next, err)
+		t.Errorf("the pages have %d and %d operations, and the last cursor is %q; error = %v",
+			len(first), len(second), next, err)
 	}
 }
 
@@ -192,7 +198,8 @@ func TestFullPageRevealsNoRequestOfAnotherTenant(t *testing.T) { // [S1]
 	b.submit("small", 0, 1)
 	b.submit("large", 1, 150) // the store's first page ends among these
 	b.submit("small", 150, 151)
-	page, next, err := b.desk.List(t.Context(), pawl.Caller{Principal: "alice", Tenant: "small"}, approvals.Filter{For: "alice", Limit: 1})
+	page, next, err := b.desk.List(t.Context(), pawl.Caller{Principal: "alice", Tenant: "small"},
+		approvals.Filter{For: "alice", Limit: 1})
 	b.check(err)
 	position, err := driver.ParseCursor(next[len("others."):])
 	if len(page) != 1 || position.ID.String() != page[0].OperationID || err != nil {
@@ -205,7 +212,8 @@ func TestUnsentRequestFailsBehindManyStuckOperations(t *testing.T) { // [B4]
 	b := newBacklog(t, approvals.Rule{Free: true})
 	admit := func(n int, permission bool) driver.OperationID {
 		o, _, err := b.Admit(t.Context(), driver.NewOperation{
-			StoreID: b.Identity().StoreID, ID: driver.OperationID{1, byte(n >> 8), byte(n)}, Use: driver.Use{Name: fmt.Sprint(n)},
+			StoreID: b.Identity().StoreID, ID: driver.OperationID{1, byte(n >> 8), byte(n)},
+			Use:    driver.Use{Name: fmt.Sprint(n)},
 			Intent: driver.Intent{Kind: rules.KindHTTPRequest, Details: `{"fingerprint":"1"}`}, Terms: driver.TermsNone,
 			Lease: time.Second, CallWindow: time.Minute, Permission: permission,
 		})

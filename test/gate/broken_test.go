@@ -10,7 +10,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// broken are layers with one mistake each. A check that doesn't find them would prove nothing.
+// broken injects one bug each into the store, the handler, or the operator's procedure. The random histories must
+// detect all of them, or passing would prove nothing.
 var broken = map[string]func(*history){
 	"a store that admits twice": func(h *history) {
 		h.wrap = func(l *link) driver.Store { return admitsTwice{l} }
@@ -31,10 +32,10 @@ var broken = map[string]func(*history){
 		h.handler = func(c client) pawl.Performer[credit] { return onError{c, pawl.NotSent("timeout")} }
 	},
 	"a handler that makes a promise for its provider": func(h *history) {
-		h.handler = func(c client) pawl.Performer[credit] { return promising{c} }
+		h.handler = func(c client) pawl.Performer[credit] { return claimsIdempotency{c} }
 	},
 	"a handler that takes no answer for a failure": func(h *history) {
-		h.handler = func(c client) pawl.Performer[credit] { return gloomy{c} }
+		h.handler = func(c client) pawl.Performer[credit] { return absentAsFailure{c} }
 	},
 	"an operator who restores a backup and invalidates nothing": func(h *history) { h.careless = true },
 }
@@ -43,7 +44,7 @@ func TestBrokenLayersAreFound(t *testing.T) {
 	for name, breakIt := range broken {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(100) {
-				wrong := watch(t, func(w *world) {
+				wrong := collectViolations(t, func(w *world) {
 					h := &history{world: w}
 					breakIt(h)
 					h.play(seed)
@@ -100,13 +101,13 @@ func (h onError) Perform(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome
 	return out, nil
 }
 
-type promising struct{ client }
+type claimsIdempotency struct{ client }
 
-func (promising) Timings() timings.Kind { return timings.Kind{Provider: promise} }
+func (claimsIdempotency) Timings() timings.Kind { return timings.Kind{Provider: deduplication} }
 
-type gloomy struct{ client }
+type absentAsFailure struct{ client }
 
-func (h gloomy) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
+func (h absentAsFailure) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
 	theirs, out, err := h.client.Find(ctx, c)
 	if theirs == (credit{}) || err != nil {
 		return c.Intent, pawl.Failed("not found"), nil

@@ -12,18 +12,18 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// careful is a handler that refuses large credits before the grant is used.
-type careful struct {
+// withPrecheck is a handler whose Precheck returns the error that the test sets.
+type withPrecheck struct {
 	teller
 	refuse *error
 }
 
-func (c careful) Precheck(context.Context, pawl.Call[credit]) error { return *c.refuse }
+func (c withPrecheck) Precheck(context.Context, pawl.Call[credit]) error { return *c.refuse }
 
-func TestPrecheck(t *testing.T) {
+func TestPrecheckRejectsWithoutUsingTheGrant(t *testing.T) {
 	scenario(t, func(w *world) {
 		var refuse error
-		p := w.start(pawl.Handle[credit](careful{teller{bank: w.bank}, &refuse}))
+		p := w.start(pawl.Handle[credit](withPrecheck{teller{bank: w.bank}, &refuse}))
 		r := w.issue(p, "ticket-42")
 		refuse = errors.New("the account is closed")
 		_, err := p.Execute(w.Context(), r)
@@ -46,7 +46,11 @@ func TestPrecheck(t *testing.T) {
 func TestAHandlersTypeMustHoldTheWholeIntent(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
-		for _, details := range []string{`{"account":"A-1","amount":"1","currency":"JPY"}`, `{"Account":"A-1","amount":"1"}`, `{"account":1}`} {
+		for _, details := range []string{
+			`{"account":"A-1","amount":"1","currency":"JPY"}`,
+			`{"Account":"A-1","amount":"1"}`,
+			`{"account":1}`,
+		} {
 			intent, err := pawl.NewIntent("credit.create", []byte(details))
 			w.ok(err)
 			_, err = p.Execute(w.Context(), pawl.Request{Under: pawl.Key("order-17"), Caller: ana, Intent: intent})
@@ -56,7 +60,8 @@ func TestAHandlersTypeMustHoldTheWholeIntent(t *testing.T) {
 		yen, err := pawl.NewIntent("credit.create", []byte(`{"account":"A-1","amount":"1","currency":"JPY"}`))
 		w.ok(err)
 		r := pawl.Request{Under: pawl.Key("order-18"), Caller: ana, Intent: yen}
-		_, err = pawl.ExecuteFunc(w.Context(), p.Gate, r, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) { return pawl.NotSent(""), nil })
+		_, err = pawl.ExecuteFunc(w.Context(), p.Gate, r,
+			func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) { return pawl.NotSent(""), nil })
 		w.fails("ExecuteFunc", err, pawl.ErrPending)
 		w.ends(p, r, pawl.StatusFailed, 0)
 	})
@@ -84,10 +89,11 @@ func TestExecuteFuncCallsAgainIfNothingWasSent(t *testing.T) {
 
 		calls := 0
 		for range 2 {
-			op, err := pawl.ExecuteFunc(w.Context(), p.Gate, under("order-18"), func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-				calls++
-				return pawl.Outcome{}, errors.New("no answer")
-			})
+			op, err := pawl.ExecuteFunc(w.Context(), p.Gate, under("order-18"),
+				func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+					calls++
+					return pawl.Outcome{}, errors.New("no answer")
+				})
 			w.fails("no answer", err, pawl.ErrPending)
 			if op.Status != pawl.StatusUnknown || calls != 1 {
 				w.Errorf("the operation is %s after %d calls, want unknown after 1", op.Status, calls)
@@ -114,7 +120,7 @@ func (l *ledger) InTx(ctx context.Context, do func(context.Context, *[]string, d
 	return err
 }
 
-func TestExecuteTx(t *testing.T) {
+func TestExecuteTxCommitsOnceOrRollsBack(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.config.Passive = true
 		books := &ledger{Store: w.store, w: w}
@@ -126,7 +132,8 @@ func TestExecuteTx(t *testing.T) {
 			return "entry 1", broken
 		}
 		r := under("order-17")
-		if _, err := pawl.ExecuteTx(w.Context(), g, r, write); !errors.Is(err, broken) || len(books.entries)+len(w.operations()) > 0 {
+		if _, err := pawl.ExecuteTx(w.Context(), g, r, write); !errors.Is(err, broken) ||
+			len(books.entries)+len(w.operations()) > 0 {
 			w.Errorf("got %v, with the entries %v; want a rollback", err, books.entries)
 		}
 		broken = nil
@@ -136,7 +143,8 @@ func TestExecuteTx(t *testing.T) {
 				w.Errorf("got %+v, %v, with the entries %v; want one", op, err, books.entries)
 			}
 		}
-		_, err = pawl.ExecuteTx(w.Context(), g, r, func(context.Context, int, pawl.Call[pawl.Intent]) (any, error) { return nil, nil })
+		_, err = pawl.ExecuteTx(w.Context(), g, r,
+			func(context.Context, int, pawl.Call[pawl.Intent]) (any, error) { return nil, nil })
 		w.fails("another type of transaction", err, pawl.ErrInvalid)
 	})
 }

@@ -36,23 +36,23 @@ func (h *history) below(n int) int {
 	return h.rng.IntN(n)
 }
 
-// chance is true in so many of a hundred cases.
+// chance returns true with the given probability, and always false after heal.
 func (h *history) chance(percent int) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.rng.IntN(100) < percent && !h.healed
 }
 
-func (h *history) nap(seconds int) time.Duration {
+func (h *history) randomDelay(seconds int) time.Duration {
 	return time.Duration(h.below(seconds*1000)) * time.Millisecond
 }
 
 func (h *history) disturb(string) (f fault) {
 	if h.chance(4) {
-		f.before = h.nap(100)
+		f.before = h.randomDelay(100)
 	}
 	if h.chance(4) {
-		f.after = h.nap(100)
+		f.after = h.randomDelay(100)
 	}
 	f.fail, f.lose = h.chance(6), h.chance(8)
 	return f
@@ -66,7 +66,7 @@ type client struct {
 
 func (c client) Timings() (k timings.Kind) {
 	if c.bank.keepsFor > 0 {
-		k.Provider = promise
+		k.Provider = deduplication
 		k.Provider.KeepsKeysFor = c.bank.keepsFor
 	}
 	return k
@@ -80,10 +80,10 @@ func (c client) Perform(ctx context.Context, call pawl.Call[credit]) (pawl.Outco
 		return pawl.NotSent("connection refused"), nil
 	}
 	response := make(chan pawl.Outcome, 1)
-	c.travel.Go(func() { // the call arrives, even if its caller doesn't wait any more
-		way := c.nap(5)
+	c.inFlight.Go(func() { // the call arrives, even if its caller doesn't wait any more
+		way := c.randomDelay(5)
 		if c.chance(15) && c.bank.keepsFor == 0 {
-			way = c.nap(200)
+			way = c.randomDelay(200)
 		}
 		time.Sleep(way)
 		out := pawl.Failed("declined")
@@ -94,8 +94,10 @@ func (c client) Perform(ctx context.Context, call pawl.Call[credit]) (pawl.Outco
 			response <- out
 		}
 		if c.chance(30) { // a webhook, which can be late
-			time.Sleep(c.nap(60))
-			_ = c.pick().Observe(context.Background(), pawl.Observation{OperationID: call.OperationID, Intent: call.Intent, Outcome: out, Source: "webhook"})
+			time.Sleep(c.randomDelay(60))
+			_ = c.pick().Observe(context.Background(), pawl.Observation{
+				OperationID: call.OperationID, Intent: call.Intent, Outcome: out, Source: "webhook",
+			})
 		}
 	})
 	select {
@@ -158,7 +160,7 @@ func (h *history) play(seed uint64) {
 		for range 1 + h.below(3) {
 			clients.Go(func() {
 				for range 1 + h.below(4) {
-					time.Sleep(h.nap(60))
+					time.Sleep(h.randomDelay(60))
 					h.execute(h.pick(), r)
 				}
 			})
@@ -166,7 +168,7 @@ func (h *history) play(seed uint64) {
 	}
 	var backup map[driver.OperationID]driver.Operation
 	for round := range 6 {
-		time.Sleep(h.nap(40))
+		time.Sleep(h.randomDelay(40))
 		h.moveClock()
 		switch {
 		case round == 2 && !h.careless:
@@ -195,7 +197,7 @@ func (h *history) play(seed uint64) {
 func (h *history) replace(i int) {
 	if old := h.live[i]; old != nil {
 		old.link.killed.Store(true)
-		h.travel.Go(func() { _ = old.Close() })
+		h.inFlight.Go(func() { _ = old.Close() })
 	}
 	p := h.process()
 	h.mu.Lock()
@@ -212,7 +214,7 @@ func (h *history) pick() *process {
 
 // moveClock moves the store's clock by up to five seconds.
 func (h *history) moveClock() {
-	step := h.nap(10) - 5*time.Second
+	step := h.randomDelay(10) - 5*time.Second
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	h.clock += step
@@ -226,7 +228,7 @@ func (h *history) request(i int) pawl.Request {
 	}
 	desk, err := pawl.New(h.Context(), h.store, &pawl.Config{Passive: true})
 	h.ok(err)
-	a := pawl.Approval{ID: id, By: "bob", For: ana, Intent: c250, Lifetime: time.Minute + h.nap(600)}
+	a := pawl.Approval{ID: id, By: "bob", For: ana, Intent: c250, Lifetime: time.Minute + h.randomDelay(600)}
 	if i%3 == 1 {
 		grant, err := desk.Issue(h.Context(), a)
 		h.ok(err)
@@ -239,7 +241,7 @@ func (h *history) request(i int) pawl.Request {
 
 // execute is one request of a client that can hang up. It checks the response.
 func (h *history) execute(p *process, r pawl.Request) {
-	ctx, cancel := context.WithTimeout(h.Context(), h.nap(20))
+	ctx, cancel := context.WithTimeout(h.Context(), h.randomDelay(20))
 	defer cancel()
 	if _, ok := r.Under.(pawl.Key); ok && h.wasRestored() {
 		return // the restore can have lost its operation, and the key would run again [A12]
@@ -257,12 +259,13 @@ func (h *history) execute(p *process, r pawl.Request) {
 	}
 }
 
-// heal lets recovery finish, and then a person. In the end, each operation agrees with the bank's records.
+// heal stops the faults, lets recovery finish, and resolves the rest as an operator would. Each operation must then
+// agree with the bank's records.
 func (h *history) heal() {
 	h.mu.Lock()
 	h.healed = true
 	h.mu.Unlock()
-	time.Sleep(20 * time.Minute) // after this, no call is on its way
+	time.Sleep(20 * time.Minute) // after this, no call is in flight
 	for id, o := range h.operations() {
 		if o.Status.Open() {
 			h.wrongf("operation %s is still %v after 20 minutes (%s)", id, o.Status, o.Reason)
@@ -281,7 +284,7 @@ func (h *history) heal() {
 	}
 }
 
-func TestHistories(t *testing.T) {
+func TestHistoriesWithRandomFaultsKeepGuarantees(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			scenario(t, func(w *world) { (&history{world: w}).play(seed) })

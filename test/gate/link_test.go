@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// link is a process's connection to the store. A test can disturb its calls.
+// link is a process's connection to the store, into which a test can inject faults.
 type link struct {
 	driver.Store
 	world *world
@@ -28,14 +28,14 @@ type fault struct {
 	reject        error         // the store writes nothing, and returns this error
 }
 
-// disturb makes f decide what happens to each call. Nil is nothing.
+// disturb makes f choose the fault for each call. Nil disables faults.
 func (l *link) disturb(f func(call string) fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = f
 }
 
-// on is the fault of one kind of call.
+// on injects f into each call of the named store method.
 func on(name string, f fault) func(string) fault {
 	return func(call string) fault {
 		if call == name {
@@ -54,8 +54,10 @@ func (l *link) next(call string) fault {
 	return l.fault(call)
 }
 
-// send makes one call. As at a server, its write goes on when the caller stops waiting.
-func send[T any](ctx context.Context, l *link, call string, write func(context.Context) (T, error)) (none T, err error) {
+// send makes one store call. As on a real server, the write continues if the caller stops waiting.
+func send[T any](
+	ctx context.Context, l *link, call string, write func(context.Context) (T, error),
+) (none T, err error) {
 	lost := driver.Errorf(driver.ErrUnavailable, "the store didn't respond")
 	if call == "Admit" {
 		lost = driver.Errorf(driver.ErrNotConfirmed, "the store didn't respond")
@@ -72,7 +74,7 @@ func send[T any](ctx context.Context, l *link, call string, write func(context.C
 		err   error
 	}
 	response := make(chan answer, 1)
-	l.world.travel.Go(func() {
+	l.world.inFlight.Go(func() {
 		time.Sleep(f.before)
 		if l.killed.Load() {
 			response <- answer{none, lost}
@@ -100,7 +102,7 @@ type admitted struct {
 
 func (l *link) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
 	if late := time.Duration(l.late.Load()); late > 0 {
-		l.world.travel.Go(func() {
+		l.world.inFlight.Go(func() {
 			time.Sleep(late)
 			_, _, _ = l.Store.Admit(context.WithoutCancel(ctx), n)
 		})
@@ -143,5 +145,7 @@ func (l *link) Report(ctx context.Context, r driver.Report) (bool, error) {
 }
 
 func (l *link) TakeOver(ctx context.Context, s driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
-	return send(ctx, l, "TakeOver", func(ctx context.Context) ([]driver.Operation, error) { return l.Store.TakeOver(ctx, s, decide) })
+	return send(ctx, l, "TakeOver", func(ctx context.Context) ([]driver.Operation, error) {
+		return l.Store.TakeOver(ctx, s, decide)
+	})
 }

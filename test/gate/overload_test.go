@@ -18,14 +18,14 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// narrow is a store that writes 200 times a second, in order. It drops what would wait for two seconds.
-type narrow struct {
+// throttledStore is a store that writes 200 times a second, in order. It drops what would wait for two seconds.
+type throttledStore struct {
 	driver.Store
 	mu   sync.Mutex
 	free time.Time
 }
 
-func (s *narrow) turn(lost driver.Class) error {
+func (s *throttledStore) turn(lost driver.Class) error {
 	s.mu.Lock()
 	wait := max(0, time.Until(s.free))
 	if wait <= 2*time.Second {
@@ -39,14 +39,14 @@ func (s *narrow) turn(lost driver.Class) error {
 	return nil
 }
 
-func (s *narrow) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+func (s *throttledStore) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
 	if err := s.turn(driver.ErrNotConfirmed); err != nil {
 		return driver.Operation{}, false, err
 	}
 	return s.Store.Admit(ctx, n)
 }
 
-func (s *narrow) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+func (s *throttledStore) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
 	if err := s.turn(driver.ErrUnavailable); err != nil {
 		return err
 	}
@@ -84,11 +84,11 @@ func (w *world) offer(p *process, callers *sync.WaitGroup, name string, perSecon
 	return l
 }
 
-func TestOverload(t *testing.T) { // [G2]
+func TestOverloadShedsNewWorkAndFinishesAdmittedWork(t *testing.T) { // [G2]
 	scenario(t, func(w *world) {
 		const capacity = 100
 		w.config.OnEvent = nil
-		w.wrap = func(*link) driver.Store { return &narrow{Store: w.store} }
+		w.wrap = func(*link) driver.Store { return &throttledStore{Store: w.store} }
 		p := w.startBlind()
 		var callers sync.WaitGroup
 		burst := w.offer(p, &callers, "burst ", 5*capacity, 30)
@@ -108,8 +108,10 @@ func TestOverload(t *testing.T) { // [G2]
 		}
 		facts, err := admin.Check(w.Context(), w.store)
 		w.ok(err)
-		if accepted := burst.accepted + calming.accepted + calm.accepted; w.bank.called() != accepted || facts.Unsettled != 0 {
-			w.Errorf("%d requests were accepted, and %d called; %d operations are unsettled", accepted, w.bank.called(), facts.Unsettled)
+		if accepted := burst.accepted + calming.accepted + calm.accepted; w.bank.called() != accepted ||
+			facts.Unsettled != 0 {
+			w.Errorf("%d requests were accepted, and %d called; %d operations are unsettled",
+				accepted, w.bank.called(), facts.Unsettled)
 		}
 		if lines := strings.Count(w.log(), "reason=overloaded"); lines == 0 || lines > 45 {
 			w.Errorf("the log has %d lines about the overload, want one a second", lines)
@@ -117,7 +119,7 @@ func TestOverload(t *testing.T) { // [G2]
 	})
 }
 
-// A burst that the store can take within the callers' patience loses no request.
+// No request is rejected in a burst that the store can process within the callers' timeout.
 func TestShortBurstGetsThrough(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.startBlind()
@@ -168,7 +170,8 @@ func TestAdmitsAgainAfterAnOutage(t *testing.T) { // [G2]
 		later := w.offer(p, &callers, "later ", 100, 1)
 		callers.Wait()
 		if outage.accepted > 256 || later.refused > 0 {
-			w.Errorf("%d admissions are unconfirmed, and %d requests are refused two seconds after the outage", outage.accepted, later.refused)
+			w.Errorf("%d admissions are unconfirmed, and %d requests are refused two seconds after the outage",
+				outage.accepted, later.refused)
 		}
 	})
 }
@@ -203,7 +206,7 @@ func (hangingPrecheck) Precheck(ctx context.Context, c pawl.Call[credit]) error 
 	return ctx.Err()
 }
 
-func TestApprovedActionBehindStuckOnes(t *testing.T) { // [Q9]
+func TestHangingPrechecksDontStarveApprovedActions(t *testing.T) { // [Q9]
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{})
 		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
@@ -222,7 +225,7 @@ func TestApprovedActionBehindStuckOnes(t *testing.T) { // [Q9]
 	})
 }
 
-// If only writes fail, as on a full disk, the searches for their rows don't pile up until they close the entrance.
+// If only writes fail, as on a full disk, the searches for their rows must not fill the concurrency limiter.
 func TestAdmitsAgainAfterFailedWrites(t *testing.T) { // [G2]
 	scenario(t, func(w *world) {
 		w.config.OnEvent = nil

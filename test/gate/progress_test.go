@@ -21,7 +21,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// These tests hold that an action gets done, and that no person is asked what Pawl can know.
+// These tests check that admitted actions run, and that Pawl doesn't escalate an outcome that it can determine.
 
 // slowCommits delays the response to each write.
 func slowCommits(d time.Duration) func(string) fault {
@@ -33,13 +33,14 @@ func slowCommits(d time.Duration) func(string) fault {
 	}
 }
 
-// startBlind starts a process whose handler can neither look up nor repeat a call, so that each doubt goes to a person.
+// startBlind starts a process whose handler supports neither lookups nor idempotent retries, so that every unknown
+// outcome is escalated.
 func (w *world) startBlind() *process {
 	return w.start(pawl.Handle[credit](blind{teller{bank: w.bank}}))
 }
 
-// doors are the ways in which a gate performs an action. Each returns when its caller would stop waiting.
-func doors() map[string]func(*world, *process) {
+// entryPoints returns the ways in which a gate performs an action. Each returns when its caller would stop waiting.
+func entryPoints() map[string]func(*world, *process) {
 	return map[string]func(*world, *process){
 		"Execute": func(w *world, p *process) { _, _ = p.Execute(w.Context(), under("order-17")) },
 		"ExecuteFunc": func(w *world, p *process) {
@@ -48,13 +49,14 @@ func doors() map[string]func(*world, *process) {
 	}
 }
 
-func TestSlowStore(t *testing.T) { // [G1]
+func TestSlowStore_FirstOwnerRunsTheAction(t *testing.T) { // [G1]
 	bound := rules.WriteBound(new(timings.Timings{}.Filled())) - time.Millisecond
-	for name, perform := range doors() {
+	for name, perform := range entryPoints() {
 		for _, commit := range []time.Duration{1100 * time.Millisecond, 3 * time.Second, bound} {
 			for _, reads := range []time.Duration{0, commit} {
 				for _, first := range []time.Duration{0, timings.None} {
-					t.Run(fmt.Sprint(name, " commits ", commit, " reads ", reads, " first ", first), func(t *testing.T) {
+					t.Run(fmt.Sprint(name, " commits ", commit, " reads ", reads,
+						" first ", first), func(t *testing.T) {
 						scenario(t, func(w *world) {
 							w.store = w.storeWith(timings.Timings{FirstCallWithin: first})
 							p := w.startBlind()
@@ -69,7 +71,8 @@ func TestSlowStore(t *testing.T) { // [G1]
 							p.link.disturb(nil)
 							op := w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
 							if row := w.row(op.ID); row.Takeovers != 0 || row.Standing != 1 {
-								w.Errorf("%d takeovers and %d permissions, want the first owner's one", row.Takeovers, row.Standing)
+								w.Errorf("%d takeovers and %d permissions, want the first owner's one",
+									row.Takeovers, row.Standing)
 							}
 						})
 					})
@@ -95,7 +98,8 @@ func TestSlowStore_Recovery(t *testing.T) { // [G1, O4]
 				}
 				end, _ := ctx.Deadline()
 				if time.Until(end) < 10*time.Second || w.row(c.OperationID).LeaseUntil.Sub(end) < 7*time.Second {
-					w.Errorf("the call has %v, and its lease ends %v later", time.Until(end), w.row(c.OperationID).LeaseUntil.Sub(end))
+					w.Errorf("the call has %v, and its lease ends %v later",
+						time.Until(end), w.row(c.OperationID).LeaseUntil.Sub(end))
 				}
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
 			}
@@ -124,20 +128,22 @@ func TestSlowStore_Middleware(t *testing.T) { // [G1]
 	})
 }
 
-// A late owner's confirmation is a real check: it sees what happened while the response was on its way.
+// A delayed owner's confirmation detects changes that were made while the store's response was in flight.
 func TestLateOwnerSeesAConflict(t *testing.T) { // [M8]
 	scenario(t, func(w *world) {
 		late, other := w.startBlind(), w.startBlind()
 		late.link.disturb(on("Admit", fault{after: 5 * time.Second}))
 		_, _ = late.Execute(w.Context(), under("order-17"))
 		op, _ := other.Status(w.Context(), under("order-17"))
-		w.ok(other.Observe(w.Context(), pawl.Observation{OperationID: op.ID, Intent: credit{"B", "1.00"}, Outcome: pawl.Succeeded(""), Source: "webhook"}))
+		w.ok(other.Observe(w.Context(), pawl.Observation{
+			OperationID: op.ID, Intent: credit{"B", "1.00"}, Outcome: pawl.Succeeded(""), Source: "webhook",
+		}))
 		w.ends(other, under("order-17"), pawl.StatusConflict, 0)
 	})
 }
 
-func TestLostConfirmation(t *testing.T) { // [G3, A6]
-	for name, perform := range doors() {
+func TestLostConfirmation_ActionStillRuns(t *testing.T) { // [G3, A6]
+	for name, perform := range entryPoints() {
 		for how, lose := range map[string]func(*world, *process){
 			"lost":                    func(_ *world, p *process) { p.link.disturb(on("Admit", fault{lose: true})) },
 			"written after the error": func(w *world, p *process) { p.link.late.Store(int64(9 * time.Second)) },
@@ -167,7 +173,7 @@ func TestLostConfirmation(t *testing.T) { // [G3, A6]
 	}
 }
 
-// fixedFences is a store that writes no random fence, and says so.
+// fixedFences is a store that doesn't support random fencing tokens.
 type fixedFences struct{ *link }
 
 func (s fixedFences) Identity() driver.Identity {
@@ -176,7 +182,7 @@ func (s fixedFences) Identity() driver.Identity {
 	return identity
 }
 
-// sameFences is a wrong store: all rivals get the same fence, so each takes the row for its own.
+// sameFences is a faulty store: each competing request reads its own fencing token, and so claims the row.
 type sameFences struct {
 	*link
 	fence *atomic.Uint64
@@ -195,12 +201,15 @@ func (s sameFences) Find(ctx context.Context, id driver.OperationID) (driver.Kno
 	return s.link.Find(ctx, id)
 }
 
-// rivals lets one process call the provider, while the identical request of another one loses its response.
-func rivals(w *world) {
-	slow := pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
-		time.Sleep(5 * time.Second)
-		return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
-	}}})
+// raceIdenticalRequests lets one process call the provider, while another's identical request loses its response.
+func raceIdenticalRequests(w *world) {
+	slow := pawl.Handle[credit](blind{teller{
+		bank: w.bank,
+		perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+			time.Sleep(5 * time.Second)
+			return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
+		},
+	}})
 	winner, loser := w.start(slow), w.start(slow)
 	loser.link.disturb(on("Admit", fault{before: time.Millisecond, lose: true}))
 	var both sync.WaitGroup
@@ -210,7 +219,7 @@ func rivals(w *world) {
 	time.Sleep(time.Minute)
 }
 
-func TestLostConfirmation_ARivalsRow(t *testing.T) { // [G3]
+func TestLostConfirmation_AnotherRequestsRowIsNotClaimed(t *testing.T) { // [G3]
 	for name, wrap := range map[string]func(*link) driver.Store{
 		"random fences": nil,
 		"fixed fences":  func(l *link) driver.Store { return fixedFences{l} },
@@ -218,15 +227,15 @@ func TestLostConfirmation_ARivalsRow(t *testing.T) { // [G3]
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(w *world) {
 				w.wrap = wrap
-				rivals(w)
+				raceIdenticalRequests(w)
 				w.ends(w.processes[0], under("order-17"), pawl.StatusSucceeded, 1)
 			})
 		})
 	}
 	t.Run("the test can fail", func(t *testing.T) {
-		wrong := watch(t, func(w *world) {
+		wrong := collectViolations(t, func(w *world) {
 			w.wrap = func(l *link) driver.Store { return sameFences{link: l, fence: new(atomic.Uint64)} }
-			rivals(w)
+			raceIdenticalRequests(w)
 		})
 		if len(wrong) == 0 {
 			t.Error("a process that takes a rival's row for its own isn't found")
@@ -234,19 +243,22 @@ func TestLostConfirmation_ARivalsRow(t *testing.T) { // [G3]
 	})
 }
 
-func TestNotSentIsRepeated(t *testing.T) { // [G3]
+func TestNotSentReportIsRetriedUntilSaved(t *testing.T) { // [G3]
 	for _, rival := range []bool{false, true} {
 		t.Run(fmt.Sprint("another process takes over: ", rival), func(t *testing.T) {
 			scenario(t, func(w *world) {
 				var p *process
 				var cut atomic.Bool
-				p = w.start(pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
-					if cut.Swap(true) {
-						return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
-					}
-					p.link.disturb(func(string) fault { return fault{fail: true} })
-					return pawl.NotSent("no connection"), nil
-				}}}))
+				p = w.start(pawl.Handle[credit](blind{teller{
+					bank: w.bank,
+					perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+						if cut.Swap(true) {
+							return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
+						}
+						p.link.disturb(func(string) fault { return fault{fail: true} })
+						return pawl.NotSent("no connection"), nil
+					},
+				}}))
 				if rival {
 					w.startBlind()
 				}
@@ -285,7 +297,7 @@ func (hangingMailer) Find(ctx context.Context, _ pawl.Call[mail]) (mail, pawl.Ou
 	return mail{}, pawl.Outcome{}, ctx.Err()
 }
 
-func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4, Q9]
+func TestHangingProviderDoesNotDelayOtherKinds(t *testing.T) { // [G4, Q9]
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{})
 		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
@@ -301,25 +313,28 @@ func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4, Q9]
 		var callers sync.WaitGroup
 		for i := range 500 {
 			callers.Go(func() {
-				_, _ = p.Execute(w.Context(), pawl.Request{Under: pawl.Key(fmt.Sprint("mail-", i)), Caller: ana, Intent: mail{"a"}})
+				_, _ = p.Execute(w.Context(), pawl.Request{
+					Under: pawl.Key(fmt.Sprint("mail-", i)), Caller: ana, Intent: mail{"a"},
+				})
 			})
 		}
 		callers.Wait()
-		desk, err := approvals.New(w.Context(), p.Gate, approvals.Rule{Kind: "credit.create"}, approvals.Rule{Kind: "mail.send"})
+		desk, err := approvals.New(w.Context(), p.Gate,
+			approvals.Rule{Kind: "credit.create"}, approvals.Rule{Kind: "mail.send"})
 		w.ok(err)
 		for i := range 50 {
 			w.approve(desk, fmt.Sprint("letter-", i), mail{"b"})
 		}
 		time.Sleep(time.Second)
 		w.approve(desk, "ticket-42", c250)
-		time.Sleep(7 * time.Second) // the asker's head start, the start, a pause, and recovery
+		time.Sleep(7 * time.Second) // the requester's head start, the first call, a backoff, and recovery
 		if w.bank.called() != 1 {
 			w.Errorf("%d credits beside a provider that hangs, want the approved one", w.bank.called())
 		}
 	})
 }
 
-func TestFailureAfterADoubtfulCall(t *testing.T) { // [G5]
+func TestFailureAfterUnknownOutcomeEscalates(t *testing.T) { // [G5]
 	scenario(t, func(w *world) {
 		calls := 0
 		t := teller{bank: w.bank, perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
@@ -329,21 +344,21 @@ func TestFailureAfterADoubtfulCall(t *testing.T) { // [G5]
 			}
 			return pawl.Failed("account closed"), nil
 		}}
-		p := w.start(pawl.Handle[credit](blindWithPromise{t}))
+		p := w.start(pawl.Handle[credit](idempotentWithoutLookup{t}))
 		_, _ = p.Execute(w.Context(), under("order-17"))
 		op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
-		told := w.heard(func(e pawl.Event) bool { return e.Type == pawl.EventWaiting })
+		told := w.hasEvent(func(e pawl.Event) bool { return e.Type == pawl.EventWaiting })
 		if calls != 2 || !told || !strings.Contains(op.Reason, "another call can have succeeded: account closed") {
 			w.Errorf("%d calls, event %v, and the reason %q", calls, told, op.Reason)
 		}
 	})
 }
 
-type blindWithPromise struct{ pawl.Performer[credit] }
+type idempotentWithoutLookup struct{ pawl.Performer[credit] }
 
-func (blindWithPromise) Timings() timings.Kind { return timings.Kind{Provider: promise} }
+func (idempotentWithoutLookup) Timings() timings.Kind { return timings.Kind{Provider: deduplication} }
 
-func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
+func TestLookupsContinueAfterTheCallWindow(t *testing.T) { // [G5]
 	for name, c := range map[string]struct {
 		lookup error
 		want   pawl.Status
@@ -384,7 +399,7 @@ func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
 	}
 }
 
-// approve approves an action whose asker doesn't return.
+// approve approves an action that its requester never starts.
 func (w *world) approve(desk *approvals.Desk, id string, intent pawl.Intent) {
 	w.Helper()
 	bob := pawl.Caller{Principal: "bob", Tenant: ana.Tenant}

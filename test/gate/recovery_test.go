@@ -34,7 +34,7 @@ func TestCase_CD1_CF14_AProcessSleepsAfterTheAdmission(t *testing.T) {
 			w.fails("the sleeper's request", err, pawl.ErrNotConfirmed)
 			time.Sleep(3 * time.Minute)
 			op := w.ends(sleeper, under("order-17"), pawl.StatusSucceeded, 1)
-			// The first permission was too old, so another owner got the one that was used [O5].
+			// The first permit had expired, so the call used a later owner's permit [O5].
 			if row := w.row(op.ID); row.Takeovers != 1 || w.bank.called() != 1 {
 				w.Errorf("alone=%v: %d takeovers and %d calls, want one", alone, row.Takeovers, w.bank.called())
 			}
@@ -74,8 +74,8 @@ func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 	}
 }
 
-// A FirstCallWithin that was set binds each permission, and each confirmation of one.
-func TestCase_CF14_ALatePermissionIsntUsed(t *testing.T) {
+// An explicit FirstCallWithin applies to every permit, and to every confirmation of a permit.
+func TestCase_CF14_ALatePermitIsntUsed(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{FirstCallWithin: time.Second})
 		p := w.start()
@@ -92,13 +92,13 @@ func TestCase_CF14_ALatePermissionIsntUsed(t *testing.T) {
 func TestCase_CD6_AProcessIsKilled(t *testing.T) {
 	for moment, c := range map[string]struct {
 		admitting bool          // killed before the response to the admission
-		way       time.Duration // how long the call is on its way
+		way       time.Duration // how long the call is in flight
 	}{
 		"after the admission":          {admitting: true},
 		"while the call is on its way": {way: 20 * time.Second},
 		"after the provider's success": {},
 	} {
-		for _, helpful := range []bool{true, false} { // with a lookup and the complete promise, or with neither
+		for _, helpful := range []bool{true, false} { // with lookups and idempotency support, or with neither
 			t.Run(fmt.Sprintf("%s, helpful=%v", moment, helpful), func(t *testing.T) {
 				scenario(t, func(w *world) { killed(w, c.admitting, c.way, helpful) })
 			})
@@ -116,13 +116,13 @@ func killed(w *world, admitting bool, way time.Duration, helpful bool) {
 	victim = w.start(w.teller(func(t *teller) {
 		t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 			victim.link.killed.Store(true)
-			w.travel.Go(func() { time.Sleep(way); w.bank.create(c.OperationID, c.Intent) })
+			w.inFlight.Go(func() { time.Sleep(way); w.bank.create(c.OperationID, c.Intent) })
 			return pawl.Outcome{}, errors.New("killed")
 		}
 	}))
 	if admitting {
 		victim.link.disturb(on("Admit", fault{after: time.Second}))
-		w.travel.Go(func() { time.Sleep(time.Second / 2); victim.link.killed.Store(true) })
+		w.inFlight.Go(func() { time.Sleep(time.Second / 2); victim.link.killed.Store(true) })
 	}
 	if _, err := victim.Execute(w.Context(), under("order-17")); err == nil {
 		w.Error("a killed process reported a success")
@@ -137,7 +137,9 @@ func killed(w *world, admitting bool, way time.Duration, helpful bool) {
 		credits = 0
 	}
 	op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, credits)
-	_, err := admin.Resolve(w.Context(), w.store, op.ID, admin.Resolution{Succeeded: credits > 0, By: "bob", Reason: "the bank's records", MayStillRun: true})
+	_, err := admin.Resolve(w.Context(), w.store, op.ID, admin.Resolution{
+		Succeeded: credits > 0, By: "bob", Reason: "the bank's records", MayStillRun: true,
+	})
 	w.ok(err)
 }
 
@@ -162,7 +164,7 @@ func TestCase_CD8_ALookupFindsNothingYet(t *testing.T) { // [E2]
 	scenario(t, func(w *world) {
 		p := w.start(w.teller(func(t *teller) {
 			t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
-				w.travel.Go(func() { time.Sleep(2 * time.Hour); w.bank.create(c.OperationID, c.Intent) })
+				w.inFlight.Go(func() { time.Sleep(2 * time.Hour); w.bank.create(c.OperationID, c.Intent) })
 				<-ctx.Done()
 				return pawl.Outcome{}, ctx.Err()
 			}
@@ -171,7 +173,9 @@ func TestCase_CD8_ALookupFindsNothingYet(t *testing.T) { // [E2]
 		w.fails("Execute", err, pawl.ErrPending)
 		op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
 		time.Sleep(2 * time.Hour)
-		w.ok(p.Observe(w.Context(), pawl.Observation{OperationID: op.ID, Intent: c250, Outcome: pawl.Succeeded("cr_1"), Source: "webhook"}))
+		w.ok(p.Observe(w.Context(), pawl.Observation{
+			OperationID: op.ID, Intent: c250, Outcome: pawl.Succeeded("cr_1"), Source: "webhook",
+		}))
 		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
 		if w.bank.called() != 1 {
 			w.Errorf("%d calls, want 1", w.bank.called())
@@ -179,7 +183,7 @@ func TestCase_CD8_ALookupFindsNothingYet(t *testing.T) { // [E2]
 	})
 }
 
-func TestTheProvidersRecordsLag(t *testing.T) {
+func TestLaggingProviderRecordsDontCauseEscalation(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start(w.teller(func(t *teller) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
@@ -196,7 +200,7 @@ func TestTheProvidersRecordsLag(t *testing.T) {
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
 		w.fails("Execute", err, pawl.ErrPending)
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1) // no person is needed
+		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1) // without escalation
 	})
 }
 
@@ -249,7 +253,7 @@ func TestCase_CD10_TheProviderAnswersTooLate(t *testing.T) {
 	})
 }
 
-func TestCase_CD12_Close(t *testing.T) { // [E7]
+func TestCase_CD12_CloseWaitsForCallsAndRejectsNewWork(t *testing.T) { // [E7]
 	scenario(t, func(w *world) {
 		p := w.start(w.teller(func(t *teller) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
@@ -298,19 +302,23 @@ func TestCase_CD14_CF5_AHandlerThatBreaks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(w *world) {
 				w.config.Passive = true
-				p := w.start(pawl.Handle[credit](teller{perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) { return perform() }}))
+				p := w.start(pawl.Handle[credit](teller{
+					perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) { return perform() },
+				}))
 				op, err := p.Execute(w.Context(), under("order-17"))
 				w.fails("Execute", err, pawl.ErrPending)
-				if op.Status != pawl.StatusUnknown || name == "Absent, which is for Find" && !strings.Contains(op.Reason, "Absent") {
+				if op.Status != pawl.StatusUnknown ||
+					name == "Absent, which is for Find" && !strings.Contains(op.Reason, "Absent") {
 					w.Errorf("the operation is %s (%s), want unknown", op.Status, op.Reason)
 				}
 				if strings.Contains(w.log(), "secret") {
 					w.Error("the log has the error's text [S2]")
 				}
-				heard := w.heard(func(e pawl.Event) bool { return e.Type == pawl.EventCall && e.Err != nil })
+				heard := w.hasEvent(func(e pawl.Event) bool { return e.Type == pawl.EventCall && e.Err != nil })
 				switch name {
 				case "a panic":
-					if !heard || !strings.Contains(w.log(), "runtime.plainError") || !strings.Contains(w.log(), "recovery_test.go") {
+					if !heard || !strings.Contains(w.log(), "runtime.plainError") ||
+						!strings.Contains(w.log(), "recovery_test.go") {
 						w.Errorf("the log lacks the panic's type or stack:\n%s", w.log())
 					}
 				case "an error":
@@ -328,7 +336,7 @@ type leaky struct{ text string }
 
 func (e *leaky) Error() string { return e.text }
 
-func TestCase_CD15_ARefusal(t *testing.T) {
+func TestCase_CD15_DeclinedCallFailsWithoutRetry(t *testing.T) {
 	scenario(t, func(w *world) {
 		calls := 0
 		p := w.start(w.teller(func(t *teller) {
@@ -349,7 +357,9 @@ func TestCase_CD15_ARefusal(t *testing.T) {
 }
 
 func TestCase_CD17_TimingsThatDontFit(t *testing.T) {
-	_, err := memstore.New(&memstore.Options{Timings: timings.Timings{ExecutionLease: 9 * time.Second, RecoveryLease: 8 * time.Second}})
+	_, err := memstore.New(&memstore.Options{
+		Timings: timings.Timings{ExecutionLease: 9 * time.Second, RecoveryLease: 8 * time.Second},
+	})
 	if driver.ClassOf(err) != pawl.ErrMisconfigured {
 		t.Errorf("got %v, want ErrMisconfigured", err)
 	}
@@ -360,7 +370,7 @@ func TestCase_CD17_TimingsThatDontFit(t *testing.T) {
 	}
 	scenario(t, func(w *world) {
 		short := w.teller(func(t *teller) {
-			t.timings = timings.Kind{CallTimeout: 11 * 365 * 24 * time.Hour, Provider: promise}
+			t.timings = timings.Kind{CallTimeout: 11 * 365 * 24 * time.Hour, Provider: deduplication}
 		})
 		_, err := pawl.New(w.Context(), w.store, nil, short)
 		w.fails("New", err, pawl.ErrMisconfigured)
@@ -374,12 +384,15 @@ func TestAFailureWithNullSettlesNothing(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.config.Passive = true
 		p := w.start()
-		op, _ := pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
-			return pawl.Outcome{}, nil
-		})
+		op, _ := pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"),
+			func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				return pawl.Outcome{}, nil
+			})
 		null, err := pawl.NewIntent(op.Kind, []byte(`{"account":"A-1187","amount":null}`))
 		w.ok(err)
-		w.ok(p.Observe(w.Context(), pawl.Observation{OperationID: op.ID, Intent: null, Outcome: pawl.Failed("declined"), Source: "webhook"}))
+		w.ok(p.Observe(w.Context(), pawl.Observation{
+			OperationID: op.ID, Intent: null, Outcome: pawl.Failed("declined"), Source: "webhook",
+		}))
 		w.ends(p, under("order-17"), pawl.StatusUnknown, 0)
 	})
 }

@@ -24,7 +24,9 @@ func TestCase_CB2_CB3_SignedGrants(t *testing.T) {
 			w.Error("a forged token was written down")
 		}
 		for _, issuer := range []string{"https://issuer.example", "https://other.example"} { // the same grant ID
-			_, err := p.Execute(w.Context(), pawl.Request{Under: w.sign(func(g *driver.SignedGrant) { g.Issuer = issuer }), Caller: ana})
+			_, err := p.Execute(w.Context(), pawl.Request{
+				Under: w.sign(func(g *driver.SignedGrant) { g.Issuer = issuer }), Caller: ana,
+			})
 			w.ok(err)
 		}
 		if w.bank.called() != 2 {
@@ -67,18 +69,27 @@ func TestCase_CB5_CB6_CB12_InvalidRequestsDontReachTheStore(t *testing.T) {
 		p := w.start()
 		var calls atomic.Int32
 		p.link.disturb(func(string) fault { calls.Add(1); return fault{} })
-		requests := map[string]pawl.Request{"no Under": {Caller: ana, Intent: c250}, "no intent": {Under: pawl.Key("k"), Caller: ana}}
+		requests := map[string]pawl.Request{
+			"no Under":  {Caller: ana, Intent: c250},
+			"no intent": {Under: pawl.Key("k"), Caller: ana},
+		}
 		for what, id := range map[string]string{
 			"empty": "", "NUL": "a\x00", "a control character": "a\n", "invalid UTF-8": "a\xff", "a surrogate": "\xed\xa0\x80",
 			"256 bytes": strings.Repeat("é", 128), "1 MB": strings.Repeat("a", 1<<20),
 		} {
 			requests["key: "+what] = under(id)
 			requests["grant: "+what] = pawl.Request{Under: pawl.Grant{ID: id}, Caller: ana}
-			requests["principal: "+what] = pawl.Request{Under: pawl.Key("k"), Caller: pawl.Caller{Principal: id}, Intent: c250}
-			requests["scope: "+what] = pawl.Request{Under: pawl.Key("k"), Caller: pawl.Caller{Principal: "ana", Scopes: []string{id}}, Intent: c250}
+			requests["principal: "+what] = pawl.Request{
+				Under: pawl.Key("k"), Caller: pawl.Caller{Principal: id}, Intent: c250,
+			}
+			requests["scope: "+what] = pawl.Request{
+				Under: pawl.Key("k"), Caller: pawl.Caller{Principal: "ana", Scopes: []string{id}}, Intent: c250,
+			}
 		}
 		for _, text := range []string{"a\x00", "a\xff", "a\xed\xa0\x80", strings.Repeat("a", 16<<10)} {
-			requests[fmt.Sprintf("details: %.9q", text)] = pawl.Request{Under: pawl.Key("k"), Caller: ana, Intent: credit{text, "1"}}
+			requests[fmt.Sprintf("details: %.9q", text)] = pawl.Request{
+				Under: pawl.Key("k"), Caller: ana, Intent: credit{text, "1"},
+			}
 		}
 		for what, r := range requests {
 			_, err := p.Execute(w.Context(), r)
@@ -93,16 +104,24 @@ func TestCase_CB5_CB6_CB12_InvalidRequestsDontReachTheStore(t *testing.T) {
 		if calls.Load() > 0 {
 			w.Errorf("%d calls reached the store", calls.Load())
 		}
-		_, err := p.Execute(w.Context(), pawl.Request{Under: pawl.Key(strings.Repeat("a", 255)), Caller: ana, Intent: credit{"9007199254740993", "1e400"}})
+		_, err := p.Execute(w.Context(), pawl.Request{
+			Under: pawl.Key(strings.Repeat("a", 255)), Caller: ana, Intent: credit{"9007199254740993", "1e400"},
+		})
 		w.ok(err)
 	})
 }
 
 func TestCase_CB8_TheDeadlineIsStrict(t *testing.T) { // [A4]
-	for age, want := range map[time.Duration]driver.Class{4 * time.Second: "", 5 * time.Second: pawl.ErrExpired, 6 * time.Second: pawl.ErrExpired} {
+	for age, want := range map[time.Duration]driver.Class{
+		4 * time.Second: "",
+		5 * time.Second: pawl.ErrExpired,
+		6 * time.Second: pawl.ErrExpired,
+	} {
 		scenario(t, func(w *world) {
 			p := w.start()
-			r := pawl.Request{Under: w.sign(func(g *driver.SignedGrant) { g.ExpiresAt = g.IssuedAt.Add(time.Minute) }), Caller: ana}
+			r := pawl.Request{
+				Under: w.sign(func(g *driver.SignedGrant) { g.ExpiresAt = g.IssuedAt.Add(time.Minute) }), Caller: ana,
+			}
 			time.Sleep(time.Minute + age)
 			if _, err := p.Execute(w.Context(), r); driver.ClassOf(err) != want {
 				w.Errorf("%v after the expiry: %v, want %q", age, err, want)
@@ -159,7 +178,8 @@ func TestCase_CB13_ChangesAfterTheCallBegan(t *testing.T) {
 		op, err := p.Execute(w.Context(), pawl.Request{Under: pawl.Key("order-17"), Caller: caller, Intent: intent})
 		w.ok(err)
 		row := w.row(op.ID)
-		if fmt.Sprint(row.Caller.Scopes) != "[a b]" || row.Intent.Details != `{"account":"A-1187","amount":"250.00"}` || op.Result != "cr_1" {
+		if fmt.Sprint(row.Caller.Scopes) != "[a b]" ||
+			row.Intent.Details != `{"account":"A-1187","amount":"250.00"}` || op.Result != "cr_1" {
 			w.Errorf("the row has %v, %s, %s", row.Caller.Scopes, row.Intent.Details, op.Result)
 		}
 	})
@@ -192,7 +212,10 @@ func TestCase_CF18_ATokenThatWasSignedAgain(t *testing.T) {
 		w.ends(p, later, pawl.StatusSucceeded, 1)
 		_, err = p.Execute(w.Context(), later)
 		w.ok(err)
-		other := pawl.Request{Under: w.sign(func(g *driver.SignedGrant) { g.Intent.Details = `{"account":"A-1","amount":"1"}` }), Caller: ana}
+		other := pawl.Request{
+			Under:  w.sign(func(g *driver.SignedGrant) { g.Intent.Details = `{"account":"A-1","amount":"1"}` }),
+			Caller: ana,
+		}
 		_, err = p.Status(w.Context(), other)
 		w.fails("Status for another intent", err, pawl.ErrKeyReused)
 		_, err = p.Execute(w.Context(), other)
@@ -200,15 +223,15 @@ func TestCase_CF18_ATokenThatWasSignedAgain(t *testing.T) {
 	})
 }
 
-// replaced is a store whose reads find out that it has become another one.
+// replaced is a store whose reads fail because its database was replaced.
 type replaced struct{ *link }
 
 func (replaced) Find(context.Context, driver.OperationID) (driver.Known, error) {
 	return driver.Known{}, driver.Errorf(driver.ErrMisconfigured, "the store was replaced")
 }
 
-// No request is told to repeat what will fail each time.
-func TestALastingErrorOfARead(t *testing.T) {
+// A permanent read error must not look retryable.
+func TestPermanentReadErrorIsNotRetryable(t *testing.T) {
 	scenario(t, func(w *world) {
 		granted := w.issue(w.start(), "ticket-42")
 		w.wrap = func(l *link) driver.Store { return replaced{l} }

@@ -34,8 +34,10 @@ var (
 	under = func(key string) pawl.Request { return pawl.Request{Under: pawl.Key(key), Caller: ana, Intent: c250} }
 )
 
-// promise is what a provider promises that keeps idempotency keys.
-var promise = timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: 5 * time.Minute, ClockDifference: 10 * time.Second}
+// deduplication describes a provider that deduplicates by idempotency key.
+var deduplication = timings.Provider{
+	AtomicKeys: true, SameParameters: true, KeepsKeysFor: 5 * time.Minute, ClockDifference: 10 * time.Second,
+}
 
 // world is one shared store, the processes on it, and a provider. After each write, it compares the store
 // with the provider's records.
@@ -54,19 +56,19 @@ type world struct {
 	events    []pawl.Event
 	logs      strings.Builder
 	processes []*process
-	travel    sync.WaitGroup // calls that are still on their way to the store or provider
+	inFlight  sync.WaitGroup // calls to the store or the provider that are still in flight
 }
 
-// scenario runs play in a bubble, where time passes only while everything waits. It reports what
-// contradicts the guarantees.
+// scenario runs play in a synctest bubble, where time passes only while all goroutines are blocked. It fails the test
+// for each violation of a guarantee.
 func scenario(t *testing.T, play func(*world)) {
 	t.Helper()
-	for _, wrong := range watch(t, play) {
+	for _, wrong := range collectViolations(t, play) {
 		t.Error(wrong)
 	}
 }
 
-func watch(t *testing.T, play func(*world)) (wrong []string) {
+func collectViolations(t *testing.T, play func(*world)) (wrong []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t}
@@ -83,7 +85,9 @@ func watch(t *testing.T, play func(*world)) (wrong []string) {
 }
 
 func (w *world) newStore(realm string) driver.Store {
-	s, err := memstore.New(&memstore.Options{Realm: realm, Timings: timings.Timings{RecoveryInterval: 10 * time.Second}, Now: w.now})
+	s, err := memstore.New(&memstore.Options{
+		Realm: realm, Timings: timings.Timings{RecoveryInterval: 10 * time.Second}, Now: w.now,
+	})
 	w.ok(err)
 	return s
 }
@@ -106,7 +110,7 @@ func (w *world) end() {
 	for _, p := range w.processes {
 		w.ok(p.Close())
 	}
-	w.travel.Wait()
+	w.inFlight.Wait()
 }
 
 // Write implements io.Writer for the log.
@@ -257,7 +261,8 @@ func (w *world) restore(backup map[driver.OperationID]driver.Operation) {
 	for _, g := range grants {
 		if g != nil {
 			_, err := w.store.Issue(w.Context(), driver.Issuance{
-				StoreID: w.store.Identity().StoreID, ID: g.ID, Use: g.Use, By: g.By, For: g.For, Intent: g.Intent, Lifetime: time.Hour,
+				StoreID: w.store.Identity().StoreID, ID: g.ID, Use: g.Use,
+				By: g.By, For: g.For, Intent: g.Intent, Lifetime: time.Hour,
 			})
 			w.ok(err)
 		}
@@ -331,10 +336,10 @@ func (w *world) teller(change func(*teller)) pawl.Handler {
 	return pawl.Handle[credit](t)
 }
 
-// keepKeys makes the bank keep keys, and the handler say so.
+// keepKeys makes the bank deduplicate by idempotency key, and the handler declare that.
 func (t *teller) keepKeys() {
-	t.bank.keepsFor = promise.KeepsKeysFor
-	t.timings.Provider = promise
+	t.bank.keepsFor = deduplication.KeepsKeysFor
+	t.timings.Provider = deduplication
 }
 
 func (t teller) Perform(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
@@ -394,7 +399,8 @@ func (n *notary) Read(token string) (driver.SignedGrant, error) {
 func (w *world) sign(change func(*driver.SignedGrant)) pawl.Token {
 	now := w.now().UTC()
 	g := driver.SignedGrant{
-		Issuer: "https://issuer.example", ID: "grant-1", Realm: "support", For: driver.Caller{Principal: "ana", Tenant: "acme"},
+		Issuer: "https://issuer.example", ID: "grant-1", Realm: "support",
+		For:      driver.Caller{Principal: "ana", Tenant: "acme"},
 		Intent:   driver.Intent{Kind: "credit.create", Details: `{"account":"A-1187","amount":"250.00"}`},
 		IssuedAt: now, ExpiresAt: now.Add(15 * time.Minute),
 	}
@@ -412,8 +418,8 @@ func (w *world) log() string {
 	return w.logs.String()
 }
 
-// heard reports whether an event matched.
-func (w *world) heard(match func(pawl.Event) bool) bool {
+// hasEvent reports whether an event matched.
+func (w *world) hasEvent(match func(pawl.Event) bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(w.events, match)

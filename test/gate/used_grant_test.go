@@ -13,8 +13,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// stands checks the status of a request's operation now, and the number of calls so far.
-func (w *world) stands(p *process, r pawl.Request, want pawl.Status, calls int) {
+// wantStatus checks the status of a request's operation now, and the number of calls so far.
+func (w *world) wantStatus(p *process, r pawl.Request, want pawl.Status, calls int) {
 	w.Helper()
 	if op, _ := p.Status(w.Context(), r); op.Status != want || w.bank.called() != calls {
 		w.Errorf("the operation is %q after %d calls, want %q after %d", op.Status, w.bank.called(), want, calls)
@@ -27,18 +27,19 @@ func TestAfterACrashOnlyRecoveryCalls(t *testing.T) { // [A2, E5]
 		victim, other := w.start(), w.start(w.teller((*teller).keepKeys))
 		r := w.issue(other, "ticket-42")
 		victim.link.disturb(on("Admit", fault{after: time.Second}))
-		w.travel.Go(func() { time.Sleep(time.Second / 2); victim.link.killed.Store(true) })
+		w.inFlight.Go(func() { time.Sleep(time.Second / 2); victim.link.killed.Store(true) })
 		_, err := victim.Execute(w.Context(), r)
 		w.fails("the process that died", err, pawl.ErrNotConfirmed)
 		for range 2 { // within its lease, and after it
 			_, err = other.Execute(w.Context(), r)
 			w.fails("the repeated request", err, pawl.ErrPending)
-			w.stands(other, r, pawl.StatusAdmitted, 0)
+			w.wantStatus(other, r, pawl.StatusAdmitted, 0)
 			time.Sleep(time.Minute)
 		}
-		w.fails("a revocation of the used grant", other.Revoke(w.Context(), r.Under, pawl.Revocation{By: "bob"}), pawl.ErrRefused)
+		w.fails("a revocation of the used grant",
+			other.Revoke(w.Context(), r.Under, pawl.Revocation{By: "bob"}), pawl.ErrRefused)
 		w.ok(other.Recover(w.Context()))
-		w.stands(other, r, pawl.StatusSucceeded, 1)
+		w.wantStatus(other, r, pawl.StatusSucceeded, 1)
 	})
 }
 
@@ -51,10 +52,10 @@ func TestAnUnreachableStoreRunsNothing(t *testing.T) { // [A6]
 		w.fails("the request", err, pawl.ErrNotConfirmed)
 		time.Sleep(5 * time.Minute)
 		p.link.disturb(nil)
-		w.stands(p, r, "", 0)
+		w.wantStatus(p, r, "", 0)
 		_, err = p.Execute(w.Context(), r)
 		w.ok(err)
-		w.stands(p, r, pawl.StatusSucceeded, 1)
+		w.wantStatus(p, r, pawl.StatusSucceeded, 1)
 	})
 }
 
@@ -67,9 +68,9 @@ func TestRecoveryFindsASuccessThatWasNotWritten(t *testing.T) {
 		_, err := p.Execute(w.Context(), r)
 		w.fails("the request", err, pawl.ErrPending)
 		time.Sleep(time.Minute)
-		w.stands(other, r, pawl.StatusAdmitted, 1)
+		w.wantStatus(other, r, pawl.StatusAdmitted, 1)
 		w.ok(other.Recover(w.Context()))
-		w.stands(other, r, pawl.StatusSucceeded, 1)
+		w.wantStatus(other, r, pawl.StatusSucceeded, 1)
 	})
 }
 
@@ -93,13 +94,15 @@ func TestAPausedOwnersTimeoutKeepsTheRecoveredSuccess(t *testing.T) { // [M2, O1
 		w.ok(err)
 		time.Sleep(5 * time.Minute)
 		request.Wait()
-		if op := w.ends(other, r, pawl.StatusSucceeded, 1); op.Result == "" || op.Result != recovered.Result || op.DuplicateSuspected {
+		if op := w.ends(other, r, pawl.StatusSucceeded, 1); op.Result == "" ||
+			op.Result != recovered.Result || op.DuplicateSuspected {
 			w.Errorf("after the late report, the operation is %+v, want %+v", op, recovered)
 		}
 	})
 }
 
-// TestNoPurgeFreesASignedGrant presents a used and a revoked grant after each purge, under the shortest retention [P1, R3].
+// TestNoPurgeFreesASignedGrant presents a used and a revoked grant after each purge, under the shortest retention
+// [P1, R3].
 func TestNoPurgeFreesASignedGrant(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.config.Passive = true
@@ -120,7 +123,8 @@ func TestNoPurgeFreesASignedGrant(t *testing.T) {
 			w.ok(err)
 		}
 		if w.bank.called() != 1 || len(w.operations()) != 0 {
-			w.Errorf("%d calls, and %d operations are left; want one call, and both operations purged", w.bank.called(), len(w.operations()))
+			w.Errorf("%d calls, and %d operations are left; want one call, and both operations purged",
+				w.bank.called(), len(w.operations()))
 		}
 	})
 }

@@ -18,10 +18,10 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// These tests follow an operation whose owner has said that it made no call.
+// These tests follow an operation whose owner has reported "not sent".
 
-// storyOf returns what a person reads, without times and fences.
-func storyOf(w *world, id string) string {
+// describeOperation returns the state and log that an operator sees, without times and fencing tokens.
+func describeOperation(w *world, id string) string {
 	o := w.row(id)
 	s := fmt.Sprintf("%v, standing %d, %q:", o.Status, o.Standing, o.Reason)
 	log, err := w.store.Entries(w.Context(), uuid.MustParse(id))
@@ -32,19 +32,25 @@ func storyOf(w *world, id string) string {
 	return s
 }
 
-// A "not sent" that was heard already must not suggest later that another owner's call never left.
-func TestRepeatedNotSentMisleadsNoPerson(t *testing.T) { // [G3]
+// A retry of a "not sent" report that was already saved must not suggest that another owner's call wasn't sent.
+func TestRetriedNotSentReportDoesNotMisleadOperator(t *testing.T) { // [G3]
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{})
 		w.config.Passive = true
-		a := w.start(pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
-			return pawl.NotSent("no connection"), nil
-		}}}))
+		a := w.start(pawl.Handle[credit](blind{teller{
+			bank: w.bank,
+			perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				return pawl.NotSent("no connection"), nil
+			},
+		}}))
 		w.config.Passive = false
-		b := w.start(pawl.Handle[credit](blind{teller{bank: w.bank, perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
-			w.bank.create(c.OperationID, c.Intent)
-			return pawl.Outcome{}, errors.New("no response")
-		}}}))
+		b := w.start(pawl.Handle[credit](blind{teller{
+			bank: w.bank,
+			perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+				w.bank.create(c.OperationID, c.Intent)
+				return pawl.Outcome{}, errors.New("no response")
+			},
+		}}))
 		var changes atomic.Int32
 		until := time.Now().Add(20 * time.Second)
 		a.link.disturb(func(call string) fault {
@@ -60,7 +66,7 @@ func TestRepeatedNotSentMisleadsNoPerson(t *testing.T) { // [G3]
 		log, _ := w.store.Entries(w.Context(), uuid.MustParse(op.ID))
 		for _, e := range log {
 			if e.Outcome == "not sent" {
-				w.Errorf("%d credits, and the person reads: %s", w.bank.count(op.ID), storyOf(w, op.ID))
+				w.Errorf("%d credits, and the person reads: %s", w.bank.count(op.ID), describeOperation(w, op.ID))
 			}
 		}
 	})
@@ -110,7 +116,7 @@ func TestRequestRetakesOnlyWhatWasNotCalled(t *testing.T) {
 		w.ok(b.Recover(w.Context()))
 		time.Sleep(10 * time.Second)
 		if op, _ := b.Status(w.Context(), under("order-17")); op.Status != pawl.StatusUnknown {
-			w.Errorf("Find would return the credit, but the operation is %s", storyOf(w, op.ID))
+			w.Errorf("Find would return the credit, but the operation is %s", describeOperation(w, op.ID))
 		}
 	})
 }

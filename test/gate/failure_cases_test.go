@@ -96,22 +96,24 @@ func TestCase_CD18_ADroppedConnection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		op, err := pawl.ExecuteFunc(t.Context(), gate, under("order-17"), func(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-			if r, err := server.Client().Get(server.URL); err == nil { // so that the next request uses a kept connection
-				_, _ = io.Copy(io.Discard, r.Body)
-				_ = r.Body.Close()
-			}
-			r, err := http.NewRequestWithContext(ctx, http.MethodPost, server.URL, strings.NewReader("{}"))
-			if err != nil {
-				return pawl.Outcome{}, err
-			}
-			r.Header.Set("Idempotency-Key", c.OperationID)
-			if !repeatable {
-				r.GetBody = nil
-			}
-			_, err = server.Client().Do(r)
-			return pawl.Succeeded(""), err
-		})
+		op, err := pawl.ExecuteFunc(t.Context(), gate, under("order-17"),
+			func(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+				// Open a connection for the next request to reuse.
+				if r, err := server.Client().Get(server.URL); err == nil {
+					_, _ = io.Copy(io.Discard, r.Body)
+					_ = r.Body.Close()
+				}
+				r, err := http.NewRequestWithContext(ctx, http.MethodPost, server.URL, strings.NewReader("{}"))
+				if err != nil {
+					return pawl.Outcome{}, err
+				}
+				r.Header.Set("Idempotency-Key", c.OperationID)
+				if !repeatable {
+					r.GetBody = nil
+				}
+				_, err = server.Client().Do(r)
+				return pawl.Succeeded(""), err
+			})
 		if !errors.Is(err, pawl.ErrPending) || op.Status != pawl.StatusUnknown {
 			t.Errorf("got %s, %v; want unknown", op.Status, err)
 		}
@@ -135,10 +137,12 @@ func TestCase_CF6_AKindThatNoProcessHandles(t *testing.T) { // [E6]
 		stalled := func(e pawl.Event) bool { return e.Type == pawl.EventStalled && e.Operation == op.ID }
 		facts, err := admin.Check(w.Context(), w.store)
 		w.ok(err)
-		if !w.heard(stalled) || !strings.Contains(w.log(), "stalled") || facts.Stalled != 1 {
-			w.Errorf("event %v, %d stalled in Check, and this log:\n%s", w.heard(stalled), facts.Stalled, w.log())
+		if !w.hasEvent(stalled) || !strings.Contains(w.log(), "stalled") || facts.Stalled != 1 {
+			w.Errorf("event %v, %d stalled in Check, and this log:\n%s", w.hasEvent(stalled), facts.Stalled, w.log())
 		}
-		_, err = admin.Resolve(w.Context(), w.store, op.ID, admin.Resolution{By: "bob", Reason: "the bank has no such credit", MayStillRun: true})
+		_, err = admin.Resolve(w.Context(), w.store, op.ID, admin.Resolution{
+			By: "bob", Reason: "the bank has no such credit", MayStillRun: true,
+		})
 		w.ok(err)
 		w.ends(p, under("order-17"), pawl.StatusFailed, 0)
 	})
@@ -199,23 +203,24 @@ func TestCase_CF10_AProviderThatForgetsRefusals(t *testing.T) {
 				if c.Attempt > 1 {
 					return pawl.Failed("declined"), nil
 				}
-				w.travel.Go(func() { time.Sleep(2 * time.Minute); w.bank.create(c.OperationID, c.Intent) })
+				w.inFlight.Go(func() { time.Sleep(2 * time.Minute); w.bank.create(c.OperationID, c.Intent) })
 				<-ctx.Done()
 				return pawl.Outcome{}, ctx.Err()
 			}
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
 		w.fails("Execute", err, pawl.ErrPending)
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1) // never failed: that would be an error when the credit arrives
+		// The operation must never be marked as failed, because the first call's credit still arrives.
+		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
 		if op, _ := p.Status(w.Context(), under("order-17")); op.DuplicateSuspected {
 			w.Error("the operation is marked")
 		}
 	})
 }
 
-// TestCloseDuringAnOutage: the last connections are broken when the gate closes, for example because the database was
-// restarted too. What only this process knows is still recorded [E7].
-func TestCloseDuringAnOutage(t *testing.T) {
+// The last connections are broken when the gate closes, for example because the database was restarted too. An outcome
+// that only this process knows is still saved [E7].
+func TestCloseSavesOutcomeDespiteBrokenConnections(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start(w.teller(func(t *teller) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
