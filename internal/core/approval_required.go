@@ -24,7 +24,7 @@ func (g *Gate) rejectIfApprovalRequired(ctx context.Context, kind string) error 
 	}
 	return rules.Refused(rules.ReasonUnapproved,
 		"the kind %s has a rule for approvals, and nothing ran; "+
-			"ask for the action with Ask, POST /v1/approvals, or pawl ask, and run it under the grant that you get",
+			"request approval with Ask, POST /v1/approvals, or pawl ask, and run the action with the resulting grant",
 		rules.Quoted(kind))
 }
 
@@ -34,7 +34,7 @@ func (g *Gate) explainNotIssued(ctx context.Context, i driver.Issuance, found dr
 	switch {
 	case found.Request != nil:
 		return rules.Refused(rules.ReasonUnapproved,
-			"%s is the ID of a request for approval, so only its answers can issue the grant",
+			"%s is the ID of an approval request, so only approving that request can issue the grant",
 			rules.Quoted(i.Use.Name))
 	case found.Grant == nil || found.Grant.Epoch != found.Epoch.Number: // missing, or invalidated and not renewed
 		return g.rejectIfApprovalRequired(ctx, i.Intent.Kind)

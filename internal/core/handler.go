@@ -92,7 +92,7 @@ func (h *Handler) Call(ctx context.Context, c Call, timeout time.Duration) (outc
 		outcome = rules.Outcome{Reason: "the handler returned an error"}
 	case outcome.Type == rules.OutcomeNotSent:
 		err = driver.Errorf(driver.ErrUnavailable,
-			"the handler didn't reach the provider, or was turned away; the call is tried again")
+			"the handler didn't reach the provider, or the provider didn't process the call; it will be retried")
 	case outcome.Type == rules.OutcomeAbsent:
 		outcome = rules.Outcome{Reason: "the handler returned Absent from Perform"}
 	}

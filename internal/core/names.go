@@ -39,13 +39,13 @@ func (g *Gate) checkName(ctx context.Context, use driver.Use, caller driver.Call
 	case err != nil:
 		return err
 	case known:
-		advice = fmt.Sprintf("it looks like %+q, which exists already; if this is the same action, use that name",
+		advice = fmt.Sprintf("it looks like %+q, which already exists; if this is the same action, use that name",
 			normalized.Name)
 	case g.strictNames: // [N3]
-		advice = fmt.Sprintf("only clean names are allowed, such as %+q", cmp.Or(normalized.Name, "ticket-42"))
+		advice = fmt.Sprintf("only normalized names are allowed, such as %+q", cmp.Or(normalized.Name, "ticket-42"))
 	default:
 		g.log.WarnContext(ctx,
-			"pawl: a new name isn't clean, so the action can run again under a name that looks the same; "+
+			"pawl: a new name isn't normalized, so the action can run again under a name that looks the same; "+
 				"turn on strict names",
 			"operation", rules.OperationID(g.identity.Secret, use, caller).String(), "has", flaw)
 		return nil
@@ -67,7 +67,7 @@ func (g *Gate) logOtherCaller(ctx context.Context, t rules.Target, err error) er
 	if !ok {
 		return err
 	}
-	message := "pawl: a request was refused, because its grant is for another caller"
+	message := "pawl: a request was rejected because its grant is for another caller"
 	if other.Alike {
 		message += ", whose name differs only by case, spaces, or invisible characters"
 	}

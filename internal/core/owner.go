@@ -127,7 +127,7 @@ func (o *owner) acquirePermit(ctx context.Context) error {
 			return err // the gate is closing
 		}
 	}
-	return driver.Errorf(driver.ErrUnavailable, "the store's permission came too late to be used")
+	return driver.Errorf(driver.ErrUnavailable, "the call permit arrived from the store too late to be used")
 }
 
 // callProvider calls the provider once, with CallTimeout as the timeout, and saves the outcome [E1]. The owner must

@@ -47,7 +47,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		return rules.Target{}, err
 	}
 	if target.Signed.Issuer != "" {
-		if target.Signed.Realm != g.identity.Realm { // or the grant could be used once in each store [A1]
+		if target.Signed.Realm != g.identity.Realm { // prevents using the grant again in another store [A1]
 			return rules.Target{}, rules.Refused(rules.ReasonRealm,
 				"the grant is for the realm %s; this store's realm is %s",
 				rules.Quoted(target.Signed.Realm), rules.Quoted(g.identity.Realm))
@@ -58,13 +58,13 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		}
 		if r.Intent.Kind != "" && r.Intent != target.Signed.Intent {
 			return rules.Target{}, rules.WithTypes(target.Signed.Intent, r.Intent, rules.Refused(rules.ReasonIntent,
-				"what was approved differs from what this request asks for; nothing ran; "+
-					"ask for a new approval of what is wanted now"))
+				"the request's intent differs from the approved intent; nothing ran; "+
+					"request a new approval for the changed intent"))
 		}
 		target.Intent = target.Signed.Intent
 	}
 	if r.Under.Type == UnderKey && target.Intent.Kind == "" {
-		return rules.Target{}, driver.Errorf(driver.ErrInvalid, "a request under a key must have an intent")
+		return rules.Target{}, driver.Errorf(driver.ErrInvalid, "a request with a key must have an intent")
 	}
 	return target, nil
 }
@@ -93,7 +93,7 @@ func (g *Gate) resolveTarget(r Request, decode func(token string) (driver.Signed
 			target.Terms = driver.TermsSigned
 		}
 	default:
-		err = driver.Errorf(driver.ErrInvalid, "the request must say in Under which grant, token, or key it uses")
+		err = driver.Errorf(driver.ErrInvalid, "the request must set Under to a grant, a token, or a key")
 	}
 	if err != nil {
 		return rules.Target{}, err

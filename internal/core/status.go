@@ -96,7 +96,7 @@ func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operat
 	}
 	if ob.Intent.Kind == "" {
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid,
-			"the observation must have the intent as the provider has it")
+			"the observation must include the intent that the provider recorded")
 	}
 	if ob.Outcome.Type > rules.OutcomeFailed {
 		return driver.Operation{}, driver.Errorf(driver.ErrInvalid,
