@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// wrongDesk is package desk with one mistake. In new, WRONG is true while that mistake is planted.
+// A wrongDesk is a source patch that injects one bug into package desk, and names the test that must catch it. The
+// patch replaces old with new, in which WRONG stands for a condition that is true while this bug is enabled.
 type wrongDesk struct {
 	name, file string
 	old, new   string
@@ -20,57 +21,82 @@ type wrongDesk struct {
 func wrongDesks() []wrongDesk {
 	return []wrongDesk{
 		{
-			name: "listed names are two people", file: "people.go", caughtBy: "TestListShowsLaterWhoIsOnePerson",
-			old: "others := p.behind(b)", new: "others := p.behind(b); if WRONG { others = nil }",
+			name: "aliases count as two users",
+			file: "people.go", caughtBy: "TestListShowsLaterWhoIsOnePerson",
+			old: "others := p.listEntriesOf(b)",
+			new: "others := p.listEntriesOf(b); if WRONG { others = nil }",
 		},
 		{
-			name: "a namesake of another tenant gets the roles", file: "people.go", caughtBy: "TestOnlyTheExactNameGetsARole",
-			old: "if person.Tenant == c.Tenant", new: "if (WRONG || person.Tenant == c.Tenant)",
+			name: "the same name in another tenant gets the roles",
+			file: "people.go", caughtBy: "TestOnlyTheExactNameGetsARole",
+			old: "if person.Tenant == c.Tenant",
+			new: "if (WRONG || person.Tenant == c.Tenant)",
 		},
 		{
-			name: "anyone confirms for the asker", file: "who.go", caughtBy: "TestOnlyAsker",
-			old: "r.OnlyAsker && !d.isAsker", new: "!WRONG && r.OnlyAsker && !d.isAsker",
+			name: "anyone confirms for the requester",
+			file: "approver.go", caughtBy: "TestOnlyAsker",
+			old: "r.OnlyAsker && !d.isRequester",
+			new: "!WRONG && r.OnlyAsker && !d.isRequester",
 		},
 		{
-			name: "the present rule always applies", file: "keep.go", caughtBy: "TestAnyTwoVersionsOfTheRules",
-			old: "list := []rule{present}", new: "list := []rule{present}; if WRONG { return list, nil }",
+			name: "the current rule always applies",
+			file: "rule_change.go", caughtBy: "TestAnyTwoVersionsOfTheRules",
+			old: "list := []rule{current}",
+			new: "list := []rule{current}; if WRONG { return list, nil }",
 		},
 		{
-			name: "a request that expired takes a free rule", file: "ask.go", caughtBy: "TestAskingAgainNeverWeakens/memory",
-			old: "case before != nil:", new: "case before != nil && !WRONG:",
+			name: "an expired request is auto-approved",
+			file: "submit.go", caughtBy: "TestAskingAgainNeverWeakens/memory",
+			old: "case existing != nil:",
+			new: "case existing != nil && !WRONG:",
 		},
 		{
-			name: "a void is only recorded", file: "void.go", caughtBy: "TestVoid/memory",
-			old: `s.Request.Log[i].Rule = ""`, new: `if !WRONG { s.Request.Log[i].Rule = "" }`,
+			name: "an invalidation is only logged",
+			file: "invalidate.go", caughtBy: "TestVoid/memory",
+			old: `step.Request.Log[i].Rule = ""`,
+			new: `if !WRONG { step.Request.Log[i].Rule = "" }`,
 		},
 		{
-			name: "an invented tenant has its own count", file: "count.go", caughtBy: "TestCountOfManyAtOnce/memory",
-			old: "if d.listedTenants", new: "if WRONG || d.listedTenants",
+			name: "an invented tenant has its own quota",
+			file: "quota.go", caughtBy: "TestCountOfManyAtOnce/memory",
+			old: "if d.hasTenantList",
+			new: "if WRONG || d.hasTenantList",
 		},
 		{
-			name: "a full count approves", file: "count.go", caughtBy: "TestCountPerDay",
-			old: "case taken:", new: "case taken || WRONG:",
+			name: "an exhausted quota approves",
+			file: "quota.go", caughtBy: "TestCountPerDay",
+			old: "case taken:",
+			new: "case taken || WRONG:",
 		},
 		{
-			name: "a yes needs no second reading", file: "answer.go", caughtBy: "TestWarningThatAppearsIsReadFirst/memory",
-			old: "!d.hasRead(by, whole, w)", new: "!WRONG && !d.hasRead(by, whole, w)",
+			name: "an approval ignores an unread warning",
+			file: "decision.go", caughtBy: "TestWarningThatAppearsIsReadFirst/memory",
+			old: "!d.hasReadWarning(user, seenWithMarks, duplicates)",
+			new: "!WRONG && !d.hasReadWarning(user, seenWithMarks, duplicates)",
 		},
 		{
-			name: "only the newest requests are searched", file: "match.go", caughtBy: "TestSearchMissesNoRequest",
-			old: "if end.IsZero() {", new: "if WRONG || end.IsZero() {",
+			name: "only the newest requests are searched",
+			file: "duplicate_search.go", caughtBy: "TestSearchMissesNoRequest",
+			old: "if end.IsZero() {",
+			new: "if WRONG || end.IsZero() {",
 		},
 		{
-			name: "a search forgets what it found", file: "match.go", caughtBy: "TestSearchMissesNoRequest",
-			old: "m.At.Before(first[a])", new: "!WRONG && m.At.Before(first[a])",
+			name: "the search cache skips earlier matches",
+			file: "duplicate_search.go", caughtBy: "TestSearchMissesNoRequest",
+			old: "m.At.Before(earliest[a])",
+			new: "!WRONG && m.At.Before(earliest[a])",
 		},
 		{
-			name: "a warning names what the person can't read", file: "warning.go", caughtBy: "TestWarningKeepsSecrets",
-			old: "if readable {", new: "if WRONG || readable {",
+			name: "a warning names what the user can't read",
+			file: "duplicate_warning.go", caughtBy: "TestWarningKeepsSecrets",
+			old: "if readable {",
+			new: "if WRONG || readable {",
 		},
 	}
 }
 
-// TestWrongDesksAreCaught builds these tests once with all mistakes, and plants one at a time [Q3, Q7, Q11, Q12, Q13].
+// TestWrongDesksAreCaught is a mutation test. It builds this package's tests once with all patches, and then enables
+// one bug at a time. Each bug's test must fail with the bug, and pass without it [Q3, Q7, Q11, Q12, Q13].
 func TestWrongDesksAreCaught(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil || testing.Short() {
 		t.Skip("builds these tests again, and needs the go command")
@@ -84,16 +110,17 @@ func TestWrongDesksAreCaught(t *testing.T) {
 	}
 	for _, w := range wrongDesks() {
 		for planted, want := range map[string]string{w.name: "--- FAIL", "": "--- PASS"} {
-			run := exec.CommandContext(t.Context(), program, "-test.v", "-test.run", "^"+strings.Replace(w.caughtBy, "/", "$/", 1)+"$")
+			run := exec.CommandContext(t.Context(), program,
+				"-test.v", "-test.run", "^"+strings.Replace(w.caughtBy, "/", "$/", 1)+"$")
 			run.Env = append(os.Environ(), "WRONG_DESK="+planted)
 			if out, _ := run.CombinedOutput(); !strings.Contains(string(out), want+": "+w.caughtBy) {
-				t.Errorf("with the mistake %q, want %s of %s:\n%s", planted, want, w.caughtBy, out)
+				t.Errorf("with the bug %q, want %s of %s:\n%s", planted, want, w.caughtBy, out)
 			}
 		}
 	}
 }
 
-// overlay returns the name of a file that makes the go command see the mistakes in package desk.
+// overlay writes the patched sources to dir, and returns the path of a file for the go command's -overlay flag.
 func overlay(t *testing.T, dir string) string {
 	check := func(err error) {
 		t.Helper()
@@ -113,8 +140,8 @@ func overlay(t *testing.T, dir string) string {
 		if n := strings.Count(texts[w.file], w.old); n != 1 {
 			t.Fatalf("%s has %q %d times, want once", w.file, w.old, n)
 		}
-		mistake := strings.ReplaceAll(w.new, "WRONG", fmt.Sprintf("(planted == %q)", w.name))
-		texts[w.file] = strings.Replace(texts[w.file], w.old, mistake, 1)
+		patched := strings.ReplaceAll(w.new, "WRONG", fmt.Sprintf("(planted == %q)", w.name))
+		texts[w.file] = strings.Replace(texts[w.file], w.old, patched, 1)
 	}
 	replace := map[string]string{}
 	for name, text := range texts {

@@ -1,5 +1,25 @@
-// Package desk holds the rules for requests and answers once, for package approvals and for all doors. Its decisions are pure
-// functions of what a store knows, which the store calls under its lock.
+// Package desk implements human-in-the-loop approvals: which rule applies to an action, who can approve it, and when it
+// gets its grant. Package approvals and all entry points share this implementation.
+//
+// The main type is [Desk]. Read desk.go first, then submit.go (requesting approval), decision.go (approving and
+// denying), and approver.go (who can decide).
+//
+// An approval request is one record, stored under the ID that its operation will have. Its log lists each submission
+// and decision. To change a request, a pure function receives everything stored under the ID (a driver.Known) and
+// returns the write to make (a driver.Step). The store runs that function and the write atomically, so the final
+// approval and the grant are saved together.
+//
+// Exported names use these terms:
+//
+//   - Ask: submit an approval request.
+//   - Answer: an approver's decision, which is an approval or a denial.
+//   - Review: a request as one user is allowed to see it.
+//   - Seen: a token that ties a decision to the exact request that the approver read.
+//   - Free: approved automatically by a rule.
+//   - People: the configured list of users, or the number of approvals that a rule requires.
+//   - Guard: make the store require approval for a kind of action.
+//   - Void: invalidate an approval.
+//   - Notice: a notification.
 package desk
 
 import (
@@ -14,45 +34,48 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Desk takes requests and answers.
+// A Desk manages the approval requests in one store under a fixed set of approval rules.
 type Desk struct {
-	gate     *core.Gate
-	store    driver.Approver
-	identity driver.Identity
-	rules    ruleSet
-	people   *atomic.Pointer[People] // shared with the desks that Within returns
-	searches *searches               // shared too
+	gate        *core.Gate
+	store       driver.Approver
+	identity    driver.Identity
+	rules       ruleSet
+	people      *atomic.Pointer[People] // shared with the copies that Within returns
+	searchCache *searchCache            // also shared
 
-	listedTenants bool // by the limits of the gate that New got; those of Within can come from a request
+	// hasTenantList is true if the gate passed to New is restricted to a list of tenants. Limits added by Within don't
+	// count, because a requester can influence them.
+	hasTenantList bool
 }
 
-// New returns a desk, and writes nothing. Call Guard before Ask.
+// New returns a Desk for the gate's store, or ErrMisconfigured if the rules are invalid or the store doesn't support
+// them. It writes nothing, so call Guard before Ask.
 func New(gate *core.Gate, list []Rule) (*Desk, error) {
 	d := &Desk{gate: gate, identity: gate.Store().Identity(), people: new(atomic.Pointer[People])}
-	d.searches = &searches{}
-	d.listedTenants = gate.Limits().Tenants != nil
+	d.searchCache = &searchCache{}
+	d.hasTenantList = gate.Limits().Tenants != nil
 	d.SetPeople(&People{})
 	var err error
 	if d.store, err = Approver(gate.Store()); err != nil {
 		return nil, err
 	}
-	if d.rules, err = parseAll(list, d.identity.Timings.MaxGrantLifetime); err != nil {
+	if d.rules, err = parseRules(list, d.identity.Timings.MaxGrantLifetime); err != nil {
 		return nil, err
 	}
-	if _, counts := d.store.(driver.Counter); !counts && d.rules.needCounter() {
+	if _, counts := d.store.(driver.Counter); !counts && d.rules.needsCounter() {
 		return nil, driver.Errorf(driver.ErrMisconfigured,
 			"a %T can't have rules with a count per day, or for only the asker; use a store that is a driver.Counter", d.store)
 	}
 	return d, nil
 }
 
-// People returns the list of people.
+// People returns the current list of users, with their aliases and roles.
 func (d *Desk) People() *People { return d.people.Load() }
 
-// SetPeople replaces the list of people, also for the desks that Within has returned.
+// SetPeople atomically replaces the list of users, in d and in all copies that Within has returned.
 func (d *Desk) SetPeople(p *People) { d.people.Store(p) }
 
-// Approver returns a store's calls for requests, or ErrMisconfigured.
+// Approver returns the store's interface for approval requests, or ErrMisconfigured if it doesn't implement one.
 func Approver(s driver.Store) (driver.Approver, error) {
 	a, ok := s.(driver.Approver)
 	if !ok {
@@ -62,10 +85,10 @@ func Approver(s driver.Store) (driver.Approver, error) {
 	return a, nil
 }
 
-// Guard makes the store refuse each action of the rules' kinds that wasn't approved, and locks out the versions of Pawl
-// that don't know the rules.
+// Guard enables the approval rules in the store. From then on, the store rejects unapproved actions of the rules'
+// kinds, and locks out the versions of Pawl that can't enforce the rules.
 func (d *Desk) Guard(ctx context.Context) error {
-	added, err := d.unguarded(ctx)
+	added, err := d.unguardedKinds(ctx)
 	if err != nil || len(d.rules) == 0 {
 		return err
 	}
@@ -79,9 +102,10 @@ func (d *Desk) Guard(ctx context.Context) error {
 	return d.requireCounting(ctx)
 }
 
-// GuardIfNeeded is Guard for a short-lived process, which mostly needs no write.
+// GuardIfNeeded is like Guard, but skips the store's Guard call if all kinds already require approval. That saves
+// short-lived processes a write at each start.
 func (d *Desk) GuardIfNeeded(ctx context.Context) error {
-	added, err := d.unguarded(ctx)
+	added, err := d.unguardedKinds(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -91,113 +115,132 @@ func (d *Desk) GuardIfNeeded(ctx context.Context) error {
 	return d.requireCounting(ctx)
 }
 
+// requireCounting locks out the versions of Pawl that lack daily quotas and requester-only confirmation, if a rule uses
+// either feature.
 func (d *Desk) requireCounting(ctx context.Context) error {
-	if !d.rules.needCounter() {
+	if !d.rules.needsCounter() {
 		return nil
 	}
 	return d.store.(driver.Counter).RequireCounting(ctx)
 }
 
-// unguarded returns the rules' kinds that the store still admits without an approval.
-func (d *Desk) unguarded(ctx context.Context) ([]string, error) {
+// unguardedKinds returns the kinds that have a rule, but that the store still runs without approval.
+func (d *Desk) unguardedKinds(ctx context.Context) ([]string, error) {
 	guarded, err := d.store.Guarded(ctx)
 	return slices.DeleteFunc(d.rules.kinds(), func(kind string) bool { return slices.Contains(guarded, kind) }), err
 }
 
-// Unruled returns the guarded kinds that have no rule here.
+// Unruled returns the kinds for which the store requires approval, but d has no rule.
 func (d *Desk) Unruled(ctx context.Context) ([]string, error) {
 	guarded, err := d.store.Guarded(ctx)
 	return slices.DeleteFunc(guarded, func(kind string) bool { return slices.Contains(d.rules.kinds(), kind) }), err
 }
 
-// Within returns the same desk with limits. What is outside them looks as if it didn't exist.
+// Within returns a copy of d that is further restricted to some tenants, kinds, and issuers. It treats requests outside
+// the limits as nonexistent.
 func (d *Desk) Within(l rules.Limits) *Desk {
 	limited := *d
 	limited.gate = d.gate.Within(l)
 	return &limited
 }
 
-func (d *Desk) within(q *driver.Request) bool {
-	return q != nil && d.gate.Limits().Allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer)
+func (d *Desk) isWithinLimits(req *driver.Request) bool {
+	return req != nil && d.gate.Limits().Allow(req.For.Tenant, req.Intent.Kind, req.Use.Issuer)
 }
 
+// find reads the request, grant, and operation stored under id. It checks no permissions or limits.
 func (d *Desk) find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
 	defer cancel()
 	return d.gate.Store().Find(ctx, id)
 }
 
-// change writes a decision.
-func (d *Desk) change(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+// applyStep atomically reads the records under id, calls decide, and writes the step that decide returns. It returns
+// the resulting state. The store may call decide more than once.
+func (d *Desk) applyStep(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
 	defer cancel()
 	return d.store.Consider(ctx, id, decide)
 }
 
-// consider writes a decision, and tells the gate's log and OnEvent what it changed.
-func (d *Desk) consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+// applyStepAndEmit is like applyStep, but if the step adds a log entry, it also emits the entry's event to the gate's
+// logger and OnEvent hook. If the request is no longer pending, it wakes this process's waiting callers.
+func (d *Desk) applyStepAndEmit(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
 	var step driver.Step
-	var logged int // before the step
-	k, err := d.change(ctx, id, func(k driver.Known) (_ driver.Step, err error) {
-		logged = len(cmp.Or(k.Request, &driver.Request{}).Log)
-		step, err = decide(k)
+	var oldLogLen int
+	known, err := d.applyStep(ctx, id, func(known driver.Known) (_ driver.Step, err error) {
+		oldLogLen = len(cmp.Or(known.Request, &driver.Request{}).Log)
+		step, err = decide(known)
 		return step, err
 	})
 	switch {
-	case err != nil || step.Request == nil || len(step.Request.Log) == logged:
-		return k, err
-	case k.Request == nil || len(k.Request.Log) != len(step.Request.Log): // [Q10]
-		return k, refused("too_many_requests", "%d requests of this caller are waiting under this rule, which is its limit; "+
+	case err != nil || step.Request == nil || len(step.Request.Log) == oldLogLen:
+		return known, err
+	case known.Request == nil || len(known.Request.Log) != len(step.Request.Log): // [Q10]
+		// The store skipped the write without an error, which is how it enforces step.MaxWaiting.
+		return known, errRefused("too_many_requests", "%d requests of this caller are waiting under this rule, which is its limit; "+
 			"nothing was asked; wait for answers, or withdraw a request", step.MaxWaiting)
 	}
-	if !k.Progress().Waiting {
-		d.gate.Announce(id, &k)
+	if !known.Progress().Waiting {
+		d.gate.Announce(id, &known)
 	}
-	event := core.Event{Operation: id, Kind: k.Request.Intent.Kind, Type: map[string]string{
+	event := core.Event{Operation: id, Kind: known.Request.Intent.Kind, Type: map[string]string{
 		rules.EntryAsked:     core.EventAsked,
 		rules.EntryYes:       core.EventApproved,
 		rules.EntryNo:        core.EventDenied,
 		rules.EntryWithdrawn: core.EventWithdrawn,
-	}[rules.LastEntry(k.Request).Type]}
+	}[rules.LastEntry(known.Request).Type]}
 	if event.Type != "" {
 		d.gate.Tell(ctx, event)
 	}
-	return k, nil
+	return known, nil
 }
 
-// record returns the step that adds entries to the log of k's request, and makes their notices due.
-func record(store driver.Identity, k driver.Known, entries ...driver.RequestEntry) driver.Step {
-	q := *k.Request
-	if q.Attempts == 0 { // otherwise, a sender has an earlier notice in hand, or pauses
-		q.NoticeAt = k.Now
+// appendEntries returns a step that appends entries to a copy of the request's log, and schedules their notifications.
+// The step also records an expiry that isn't in the stored log yet.
+func appendEntries(store driver.Identity, known driver.Known, entries ...driver.RequestEntry) driver.Step {
+	req := *known.Request
+	if req.Attempts == 0 { // otherwise, keep the lease or the retry delay of an earlier notification
+		req.NoticeAt = known.Now
 	}
-	q.Log = append(rules.RequestLog(k), entries...)
-	return driver.Step{StoreID: store.StoreID, Request: &q, Grant: k.Grant}
+	req.Log = append(rules.RequestLog(known), entries...)
+	return driver.Step{StoreID: store.StoreID, Request: &req, Grant: known.Grant}
 }
 
-// revoking adds the revoked row to a step, so that it competes with an admission [Q4].
-func (d *Desk) revoking(s driver.Step, k driver.Known, by string) driver.Step {
-	s.Revocation = new(rules.RequestRevocation(d.identity, k, by, rules.LastEntry(s.Request).Why))
+// addRevocation makes a step also insert a revoked operation under the request's ID. Starting the action inserts a row
+// with the same ID, so only one of the two can succeed [Q4].
+func (d *Desk) addRevocation(s driver.Step, known driver.Known, revokedBy string) driver.Step {
+	s.Revocation = new(rules.RequestRevocation(d.identity, known, revokedBy, rules.LastEntry(s.Request).Why))
 	return s
 }
 
-// granting adds the grant to a step [Q4].
-func granting(s driver.Step, k driver.Known, r rule, by string) driver.Step {
-	q, identity := s.Request, s.Request.For
+// addGrant makes a step also create the request's grant, so that the approval and the grant are one atomic write [Q4].
+func addGrant(s driver.Step, known driver.Known, r rule, approvedBy string) driver.Step {
+	req, identity := s.Request, s.Request.For
 	identity.Scopes, identity.Generation = nil, ""
-	s.Grant = new(driver.Issuance{ID: q.ID, Use: q.Use, By: by, For: identity, Intent: q.Intent, Lifetime: r.StartWithin}.At(k.Now, k.Epoch.Number))
-	q.ApprovedAt = k.Now
+	s.Grant = new(driver.Issuance{
+		ID: req.ID, Use: req.Use,
+		By: approvedBy, For: identity, Intent: req.Intent,
+		Lifetime: r.StartWithin,
+	}.At(known.Now, known.Epoch.Number))
+	req.ApprovedAt = known.Now
 	return s
 }
 
-func refused(reason, format string, args ...any) error {
+func errRefused(reason, format string, args ...any) error {
 	return &driver.Error{Class: driver.ErrRefused, Reason: reason, Text: fmt.Sprintf(format, args...)}
 }
 
-func invalid(format string, args ...any) error {
+func errInvalid(format string, args ...any) error {
 	return driver.Errorf(driver.ErrInvalid, format, args...)
 }
 
-func notFound() error {
+// errNotFound is the error for both a missing request and one that the user can't read, so that it doesn't reveal which
+// IDs exist.
+func errNotFound() error {
 	return driver.Errorf(driver.ErrNotFound, "there is no such request that you can see; check its ID and tenant, and that you have the role that its rule needs")
 }

@@ -10,17 +10,18 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// The formats in this file are frozen. Released instances on the same store compute them too, and compare the bytes.
+// The formats in this file are frozen. Other versions of Pawl that share the store compute the same values, and compare
+// them byte for byte.
 
-// The names under which a request's ID is revoked if no other person has decided.
+// The actors that a revocation records when the requester withdraws a request, or when Pawl closes an expired one.
 const (
-	byAsker = "the asker"
-	byPawl  = "Pawl"
+	revokedByRequester = "the asker"
+	revokedByPawl      = "Pawl"
 )
 
-// recorded returns the rule as a request's log stores it. A yes counts only while this string equals the stored one,
-// so two rules with the same string must need the same answers.
-func (r rule) recorded() string {
+// storedText returns the rule as it is stored in a request's log. An approval counts toward a rule only if their texts
+// are equal, so two rules with the same text must require the same approvals.
+func (r rule) storedText() string {
 	s := r.Kind
 	if r.UpTo != "" {
 		s += " up to " + r.UpTo
@@ -46,28 +47,30 @@ func (r rule) recorded() string {
 	return s
 }
 
-var recordedForm = regexp.MustCompile(
-	`(?s)^([^ :]+)(?: up to (.+?))?: (only the asker|1 person|\d+ people)( \(the asker counts\))?(?: with the role (.+))?$`)
+var storedRulePattern = regexp.MustCompile(
+	`(?s)^([^ :]+)(?: up to (.+?))?: (only the asker|1 person|\d+ people)` +
+		`( \(the asker counts\))?(?: with the role (.+))?$`)
 
-// readRecorded is the reverse of recorded, for a rule with people. A rule that it can't read gets a role that no one has.
-func readRecorded(text string, people int) rule {
+// parseStoredRule is the inverse of storedText, for rules that require approvers. It fails closed: text that it can't
+// parse becomes a rule with a role that nobody has.
+func parseStoredRule(text string, people int) rule {
 	var r rule
 	r.People = people
-	if parts := recordedForm.FindStringSubmatch(text); parts != nil {
+	if parts := storedRulePattern.FindStringSubmatch(text); parts != nil {
 		r.Kind = parts[1]
 		r.UpTo = parts[2]
 		r.OnlyAsker = parts[3] == "only the asker"
 		r.SelfApproval = parts[4] != ""
 		r.Role = parts[5]
 	}
-	if r.recorded() != text {
+	if r.storedText() != text {
 		return rule{Rule: Rule{Kind: text, People: people, Role: "(unknown)"}}
 	}
 	return r
 }
 
-// countOf names the count per day of a kind. tenant is nil for the count that all tenants share.
-func (d *Desk) countOf(kind string, tenant *string) (name [32]byte) {
+// quotaKey returns the store's key for a kind's daily quota. tenant is nil for the quota that all tenants share.
+func (d *Desk) quotaKey(kind string, tenant *string) (name [32]byte) {
 	mac := hmac.New(sha256.New, d.identity.Secret[:])
 	fmt.Fprintf(mac, "count %+q", kind)
 	if tenant != nil {
@@ -76,24 +79,31 @@ func (d *Desk) countOf(kind string, tenant *string) (name [32]byte) {
 	return [32]byte(mac.Sum(nil))
 }
 
-// seen names all that a request says, for one person. It is keyed, so that the asker can't compute it and make that
-// person's browser send it. One instance can show the request, and another one can get the answer.
-func (d *Desk) seen(q *driver.Request, r rule, p Person) string {
+// seenToken returns the value of Review.Seen: the request's ID, a dot, and an HMAC of the request's content, the rule,
+// and the reader's principal. A decision must include it, which ties the decision to what the approver read.
+//
+// Without the key, a requester can't compute the token and make an approver's browser send it (CSRF). All instances
+// share the key, so one can show the request and another can receive the decision.
+func (d *Desk) seenToken(req *driver.Request, r rule, p Person) string {
 	fields := []string{
-		p.Principal, r.recorded(), q.Intent.Kind, q.Intent.Details, q.For.IdentityProvider, q.For.Principal, q.Why,
+		p.Principal, r.storedText(), req.Intent.Kind, req.Intent.Details,
+		req.For.IdentityProvider, req.For.Principal, req.Why,
 	}
 	mac := hmac.New(sha256.New, d.identity.TokenKey[:])
-	// Unlike %q, %+q escapes all but ASCII, so Go's Unicode tables don't matter.
-	fmt.Fprintf(mac, "seen %s %d %d %+q", q.ID, q.AskedAt.UnixMicro(), q.Epoch, fields)
-	return fmt.Sprintf("%s.%x", q.ID, mac.Sum(nil)[:16])
+	// Unlike %q, %+q escapes all non-ASCII characters, so the result doesn't depend on Go's Unicode tables.
+	fmt.Fprintf(mac, "seen %s %d %d %+q", req.ID, req.AskedAt.UnixMicro(), req.Epoch, fields)
+	return fmt.Sprintf("%s.%x", req.ID, mac.Sum(nil)[:16])
 }
 
-// markSize is the length of a mark.
+// markSize is the length of a duplicateMark, in hex digits.
 const markSize = 8
 
-// mark names one row of a warning, with the weight that it had. If a request has a warning, its marks follow seen, after
-// a dot. A released instance refuses that, so the person reads again. A mark doesn't reveal the row's ID.
-func (d *Desk) mark(seen string, row driver.OperationID, w weight) string {
+// duplicateMark returns a short HMAC that proves that a warning showed one duplicate at a given severity. It doesn't
+// reveal the duplicate's ID.
+//
+// The marks are appended to the seen token, after a dot. A version without duplicate warnings rejects such a token, so
+// the approver has to reload the request.
+func (d *Desk) duplicateMark(seen string, row driver.OperationID, w severity) string {
 	mac := hmac.New(sha256.New, d.identity.TokenKey[:])
 	fmt.Fprintf(mac, "mark %s %s %d", seen, row, w)
 	return hex.EncodeToString(mac.Sum(nil))[:markSize]

@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+// Published versions of Pawl compute the values in this file. If a test fails, change the code, not the value.
 
 func TestFormatOfRule(t *testing.T) {
 	for _, c := range []struct {
@@ -32,16 +32,17 @@ func TestFormatOfRule(t *testing.T) {
 			want: "deploy: 1 person",
 		},
 	} {
-		r, err := parse(c.rule, time.Hour)
+		r, err := parseRule(c.rule, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := r.recorded()
+		got := r.storedText()
 		if got != c.want {
 			t.Errorf("got %+q, want %+q", got, c.want)
 		}
-		read := readRecorded(got, r.People)
-		if !r.Free && (read.recorded() != got || read.Role != r.Role || read.askerCounts() != r.askerCounts()) {
+		read := parseStoredRule(got, r.People)
+		if !r.Free &&
+			(read.storedText() != got || read.Role != r.Role || read.requesterCanApprove() != r.requesterCanApprove()) {
 			t.Errorf("%+q is read as %+v", got, read.Rule)
 		}
 	}
@@ -49,7 +50,7 @@ func TestFormatOfRule(t *testing.T) {
 
 func TestFormatOfSeen(t *testing.T) {
 	d := &Desk{identity: driver.Identity{TokenKey: [32]byte{1, 2, 3}}}
-	q := &driver.Request{
+	req := &driver.Request{
 		ID:      driver.OperationID{4, 5, 6},
 		AskedAt: time.UnixMicro(1_700_000_000_123_456),
 		Epoch:   7,
@@ -58,7 +59,7 @@ func TestFormatOfSeen(t *testing.T) {
 		Why:     "caf\u00e9 \U0001fae9\t\\ \x7f\xff",
 	}
 	r := rule{Rule: Rule{Kind: "credit.create", People: 2, Role: "lead"}}
-	got := d.seen(q, r, Person{Caller: driver.Caller{Principal: "bob"}})
+	got := d.seenToken(req, r, Person{Caller: driver.Caller{Principal: "bob"}})
 	want := "04050600-0000-0000-0000-000000000000.fc71a7e77162fc6eade969c302c0d5e0"
 	if got != want {
 		t.Errorf("got %+q, want %+q", got, want)
@@ -67,7 +68,8 @@ func TestFormatOfSeen(t *testing.T) {
 
 func TestFormatOfCount(t *testing.T) {
 	d := &Desk{identity: driver.Identity{Secret: [32]byte{1, 2, 3}}}
-	got := fmt.Sprintf("%.6x %.6x %.6x", d.countOf("deploy", nil), d.countOf("deploy", new("")), d.countOf("deploy", new("a")))
+	got := fmt.Sprintf("%.6x %.6x %.6x",
+		d.quotaKey("deploy", nil), d.quotaKey("deploy", new("")), d.quotaKey("deploy", new("a")))
 	if want := "5f6544c7759f 230389e17cb2 bc98006f7006"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -76,7 +78,12 @@ func TestFormatOfCount(t *testing.T) {
 func TestFormatOfMark(t *testing.T) {
 	d := &Desk{identity: driver.Identity{TokenKey: [32]byte{1, 2, 3}}}
 	row := driver.OperationID{4, 5, 6}
-	got := fmt.Sprint([]string{d.mark("seen", row, undecided), d.mark("seen", row, failed), d.mark("seen", row, decided), byAsker, byPawl})
+	got := fmt.Sprint([]string{
+		d.duplicateMark("seen", row, severityUndecided),
+		d.duplicateMark("seen", row, severityFailed),
+		d.duplicateMark("seen", row, severityDecided),
+		revokedByRequester, revokedByPawl,
+	})
 	if want := "[dfe95086 cf4b4f40 65454f46 the asker Pawl]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

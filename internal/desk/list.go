@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Filter is an approvals.Filter.
+// A Filter selects requests. It is convertible to approvals.Filter, which documents the fields.
 type Filter struct {
 	Waiting    bool
 	Kinds      []string
@@ -25,10 +25,10 @@ type Filter struct {
 	Order      string
 }
 
-// ByExpiry is approvals.ByExpiry.
+// ByExpiry is the Filter.Order that lists pending requests by their deadline, earliest first.
 const ByExpiry = "expiry"
 
-// Counts is an approvals.Counts.
+// Counts holds numbers of pending requests. It is convertible to approvals.Counts, which documents the fields.
 type Counts struct {
 	Waiting    int
 	Answerable int
@@ -38,211 +38,221 @@ type Counts struct {
 // Page is one page of requests.
 type Page struct {
 	Reviews []Review
-	Next    string
-	Counts  *Counts // nil unless the page had to read all requests that wait
+	Next    string  // the next page's cursor, or "" on the last page
+	Counts  *Counts // nil unless building the page required reading all pending requests
 }
 
 // The limits of one page.
 const (
-	usualPage   = 50
-	largestPage = 100
-	storePage   = 200 // if all requests are read; each can have 128 KiB of details
+	defaultPageSize = 50
+	maxPageSize     = 100
+	storePageSize   = 200 // requests per store call in a full scan; each can have 128 KiB of details
 
-	// mostRead ends a page early, if the person sees few of the requests that were read.
-	mostRead = 2000
+	// maxScannedRequests bounds the work for one page when few requests match or are visible to the user.
+	maxScannedRequests = 2000
 
-	// mostDetails ends a page of large tool calls early. Clients read 64 MiB, and JSON can need six bytes for one.
-	mostDetails = 2 << 20
+	// maxPageDetailsSize limits the total bytes of details on a page. Clients read at most 64 MiB, and JSON escaping
+	// can turn one byte into six.
+	maxPageDetailsSize = 2 << 20
 
-	// keptDetails is the size of the largest details that stay in memory while all waiting requests are sorted.
-	keptDetails = 4 << 10
+	// maxCachedDetailsSize bounds memory while all pending requests are sorted. A request with larger details is
+	// dropped, and read again if the page needs it.
+	maxCachedDetailsSize = 4 << 10
 
-	mostWords = 10 // of a search
+	maxSearchWords = 10
 )
 
-// The beginnings of cursors. One without them is among the waiting requests, the newest first.
+// A list has two phases: pending requests, and then all others. A cursor's prefix identifies its phase and order. A
+// cursor without a prefix points into the pending requests, newest first.
 const (
-	others   = "others." // after the last waiting request
-	expiring = "expiry." // among the waiting requests, by expiry
+	nonPendingPrefix = "others." // the second phase
+	expiryPrefix     = "expiry." // pending requests, by expiry
 )
 
-// selection is a person's filter, after it was checked.
-type selection struct {
+// A listQuery is a validated Filter with its defaults applied, and the user who reads the list.
+type listQuery struct {
 	Filter
-	by    Person
-	words []string // of the search, in lowercase
+	user  Person
+	words []string // the search terms, in lowercase
 }
 
-func selectionOf(by Person, f Filter) (selection, error) {
-	s := selection{Filter: f, words: strings.Fields(strings.ToLower(f.Search))}
-	s.Limit = cmp.Or(f.Limit, usualPage)
-	s.Waiting = f.Waiting || f.Answerable || f.Status == rules.RequestWaiting
+func newListQuery(user Person, f Filter) (listQuery, error) {
+	query := listQuery{Filter: f, words: strings.Fields(strings.ToLower(f.Search))}
+	query.Limit = cmp.Or(f.Limit, defaultPageSize)
+	query.Waiting = f.Waiting || f.Answerable || f.Status == rules.RequestWaiting
 	switch {
-	case s.Limit < 1 || s.Limit > largestPage:
-		return s, invalid("the limit is %d; it must be 1 to %d", s.Limit, largestPage)
+	case query.Limit < 1 || query.Limit > maxPageSize:
+		return query, errInvalid("the limit is %d; it must be 1 to %d", query.Limit, maxPageSize)
 	case f.Order != "" && f.Order != ByExpiry:
-		return s, invalid("the order is %.40q; it can only be %s", f.Order, ByExpiry)
+		return query, errInvalid("the order is %.40q; it can only be %s", f.Order, ByExpiry)
 	case f.Status != "" && !slices.Contains(rules.RequestStatuses(), f.Status):
-		return s, invalid("the status is %.40q; it must be one of %s", f.Status, strings.Join(rules.RequestStatuses(), ", "))
-	case s.Waiting && f.Status != "" && f.Status != rules.RequestWaiting:
-		return s, invalid("a request with the status %s doesn't wait for an answer; leave out one of the two filters", f.Status)
-	case len(s.words) > mostWords:
-		return s, invalid("the search has %d words; at most %d are possible", len(s.words), mostWords)
+		return query, errInvalid("the status is %.40q; it must be one of %s", f.Status, strings.Join(rules.RequestStatuses(), ", "))
+	case query.Waiting && f.Status != "" && f.Status != rules.RequestWaiting:
+		return query, errInvalid("a request with the status %s doesn't wait for an answer; leave out one of the two filters", f.Status)
+	case len(query.words) > maxSearchWords:
+		return query, errInvalid("the search has %d words; at most %d are possible", len(query.words), maxSearchWords)
 	}
 	if err := rules.CheckText("the search", f.Search); err != nil {
-		return s, err
+		return query, err
 	}
 	if err := rules.CheckOptionalID("the asker's principal", f.For); err != nil {
-		return s, err
+		return query, err
 	}
 	var err error
-	if s.by, err = reader(by); err != nil {
-		return s, err
+	if query.user, err = validateReader(user); err != nil {
+		return query, err
 	}
-	return s, rules.Limits{Kinds: f.Kinds}.Validate()
+	return query, rules.Limits{Kinds: f.Kinds}.Validate()
 }
 
-// selects reports whether the person sees a request, and whether it fits all of the filter except Answerable.
-// A search looks only at what the person can read [S1].
-func (d *Desk) selects(s selection, k driver.Known) bool {
-	q := k.Request
-	if !d.sees(s.by, k) || s.Status != "" && s.Status != rules.RequestStatus(k) {
+// matchesQuery reports whether the user can read a request, and it matches the query's status and search terms. Callers
+// apply the other filters. The search covers only fields that the user can read, so a match reveals nothing more [S1].
+func (d *Desk) matchesQuery(query listQuery, known driver.Known) bool {
+	req := known.Request
+	if !d.canRead(query.user, known) || query.Status != "" && query.Status != rules.RequestStatus(known) {
 		return false
 	}
-	if len(s.words) == 0 {
+	if len(query.words) == 0 {
 		return true
 	}
 	text := strings.ToLower(strings.Join([]string{
-		q.Use.Name, q.For.Principal, d.displayNames(q, nil)[q.For.Principal], reasonOf(q), q.Intent.Kind, q.Intent.Details,
+		req.Use.Name, req.For.Principal, d.displayNames(req, nil)[req.For.Principal],
+		reasonOf(req), req.Intent.Kind, req.Intent.Details,
 	}, "\n"))
-	for _, word := range s.words {
-		// Details are JSON. An operation's ID must be whole, because its digits would match many a ticket's number.
+	for _, word := range query.words {
+		// Details are JSON, so also try the escaped form of the word. An operation ID must match in full, because its
+		// digits would often contain a ticket number by chance.
 		inJSON := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(word)
-		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != q.ID.String() {
+		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != req.ID.String() {
 			return false
 		}
 	}
 	return true
 }
 
-// selecting returns what the store can select for a person. Only the desk knows the roles.
-func (d *Desk) selecting(s selection) (f driver.RequestFilter) {
-	limits := rules.Limits{Kinds: s.Kinds, Issuers: []string{d.identity.Realm}}
-	if !s.by.Audits {
-		limits.Tenants = d.People().Tenants(s.by.Caller)
+// storeFilter returns the part of a query that the store can evaluate, narrowed to the user's tenants and limits. The
+// store doesn't have the roles, so its results must still pass matchesQuery.
+func (d *Desk) storeFilter(query listQuery) (f driver.RequestFilter) {
+	limits := rules.Limits{Kinds: query.Kinds, Issuers: []string{d.identity.Realm}}
+	if !query.user.Audits {
+		limits.Tenants = d.People().Tenants(query.user.Caller)
 	}
-	if s.For != "" {
-		f.Principals = []string{s.For}
-	} else if !s.by.Audits && !s.by.Answers {
-		f.Principals = []string{s.by.Principal}
+	if query.For != "" {
+		f.Principals = []string{query.For}
+	} else if !query.user.Audits && !query.user.Answers {
+		f.Principals = []string{query.user.Principal}
 	}
 	if limits = d.gate.Limits().Within(limits); len(limits.Issuers) == 0 {
-		limits.Kinds = []string{}
+		limits.Kinds = []string{} // the limits exclude this store's own grants; an empty list matches nothing
 	}
 	f.Kinds = limits.Kinds
 	f.Tenants = limits.Tenants
 	return f
 }
 
-// page collects the requests of one page.
-type page struct {
-	size    int
-	list    []driver.Known
-	details int
-	next    string
+// A pageBuilder collects the requests of one page.
+type pageBuilder struct {
+	size        int // the maximum number of requests
+	list        []driver.Known
+	detailsSize int
+	next        string // the cursor at which the list continues
 }
 
-// add reports whether the page has room for a request. cursor is that of the requests after it.
-func (p *page) add(k driver.Known, cursor string) bool {
-	p.details += len(k.Request.Intent.Details)
-	if len(p.list) == p.size || p.details > mostDetails {
+// add appends a request and advances to cursor, the position after it. It returns false if the page is full.
+func (p *pageBuilder) add(known driver.Known, cursor string) bool {
+	p.detailsSize += len(known.Request.Intent.Details)
+	if len(p.list) == p.size || p.detailsSize > maxPageDetailsSize {
 		return false
 	}
-	p.list = append(p.list, k)
+	p.list = append(p.list, known)
 	p.next = cursor
 	return true
 }
 
-// List returns the requests that wait, and then the others. Unless the filter has an order, the newest come first.
-func (d *Desk) List(ctx context.Context, by Person, f Filter) (Page, error) {
-	s, err := selectionOf(by, f)
+// List returns one page of the requests that the user can read: pending requests first, and then the others. The
+// default order is newest first. A page can be short or empty and still have a next page.
+func (d *Desk) List(ctx context.Context, user Person, f Filter) (Page, error) {
+	query, err := newListQuery(user, f)
 	if err != nil {
 		return Page{}, err
 	}
-	p := &page{size: s.Limit, next: f.Cursor}
-	if p.next == "" && s.Status != "" && !s.Waiting {
-		p.next = others
+	page := &pageBuilder{size: query.Limit, next: f.Cursor}
+	if page.next == "" && query.Status != "" && !query.Waiting {
+		page.next = nonPendingPrefix
 	}
 	var result Page
-	if s.Order == ByExpiry && !strings.HasPrefix(p.next, others) {
-		result.Counts, err = d.fillByExpiry(ctx, s, p)
+	if query.Order == ByExpiry && !strings.HasPrefix(page.next, nonPendingPrefix) {
+		result.Counts, err = d.fillByExpiry(ctx, query, page)
 	}
-	if err == nil && (s.Order == "" || strings.HasPrefix(p.next, others)) {
-		err = d.fillNewestFirst(ctx, s, p)
+	if err == nil && (query.Order == "" || strings.HasPrefix(page.next, nonPendingPrefix)) {
+		err = d.fillNewestFirst(ctx, query, page)
 	}
 	if err != nil {
 		return Page{}, err
 	}
-	result.Next = p.next
-	result.Reviews, err = d.reviews(ctx, s.by, p.list...)
+	result.Next = page.next
+	result.Reviews, err = d.buildReviews(ctx, query.user, page.list...)
 	return result, err
 }
 
-// fillNewestFirst reads a limited number of requests, so it can leave a page short.
-func (d *Desk) fillNewestFirst(ctx context.Context, s selection, p *page) error {
-	wanted := d.selecting(s)
+// fillNewestFirst fills a page from its cursor, continuing from the pending requests into the others. It stops after
+// about maxScannedRequests, so it can leave the page short.
+func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageBuilder) error {
+	wanted := d.storeFilter(query)
 	if (rules.Limits{Tenants: wanted.Tenants, Kinds: wanted.Kinds}).AllowsNothing() {
-		_, err := driver.ParseCursor(strings.TrimPrefix(p.next, others))
-		p.next = ""
+		_, err := driver.ParseCursor(strings.TrimPrefix(page.next, nonPendingPrefix))
+		page.next = ""
 		return err
 	}
-	budget := rules.ScanBudget{Rows: mostRead}
-	from := p.next // the store's cursor can name another tenant's request, so it must not become the page's [S1]
+	budget := rules.ScanBudget{Rows: maxScannedRequests}
+	// The store's cursor can identify another tenant's request, so it must never be returned to the user [S1].
+	storeCursor := page.next
 	for {
-		filter, prefix := indexedPart(wanted), others
-		if !strings.HasPrefix(from, others) {
+		filter, prefix := indexedPart(wanted), nonPendingPrefix
+		if !strings.HasPrefix(storeCursor, nonPendingPrefix) {
 			filter, prefix = wanted, ""
 			filter.Stage = driver.StageWaiting
 		}
-		filter.Limit = largestPage + 1
-		filter.Cursor = strings.TrimPrefix(from, others)
+		filter.Limit = maxPageSize + 1
+		filter.Cursor = strings.TrimPrefix(storeCursor, nonPendingPrefix)
 		read, err := d.store.Requests(ctx, filter)
 		if err != nil {
 			return err
 		}
-		for _, k := range read.Items {
-			position := driver.Position{At: k.Request.AskedAt, ID: k.Request.ID}
-			fits := fitsFilter(wanted, k.Request)
+		for _, known := range read.Items {
+			position := driver.Position{At: known.Request.AskedAt, ID: known.Request.ID}
+			fits := matchesFilter(wanted, known.Request)
 			if cursor := budget.Spend(position, fits); cursor != "" {
-				p.next = prefix + cursor
+				page.next = prefix + cursor
 				return nil
 			}
-			stage, _ := k.Stage()
-			listed := prefix == others && stage == driver.StageWaiting // among the waiting ones
-			if listed || !fits || !d.selects(s, k) || s.Answerable && !d.wantsAnswer(s.by, k) {
+			stage, _ := known.Stage()
+			alreadyListed := prefix == nonPendingPrefix && stage == driver.StageWaiting // in the first phase
+			if alreadyListed || !fits || !d.matchesQuery(query, known) ||
+				query.Answerable && !d.needsDecisionFrom(query.user, known) {
 				continue
 			}
-			if !p.add(k, prefix+position.Cursor()) {
+			if !page.add(known, prefix+position.Cursor()) {
 				return nil
 			}
 		}
 		switch {
 		case read.Next != "":
-			from = prefix + read.Next
-		case prefix == others || s.Waiting:
-			p.next = ""
+			storeCursor = prefix + read.Next
+		case prefix == nonPendingPrefix || query.Waiting:
+			page.next = ""
 			return nil
 		default:
-			p.next, from = others, others
-			budget = rules.ScanBudget{Rows: max(1, budget.Rows)} // its last position is from another list
+			page.next, storeCursor = nonPendingPrefix, nonPendingPrefix
+			budget = rules.ScanBudget{Rows: max(1, budget.Rows)} // discard the position from the first phase
 		}
 	}
 }
 
-// indexedPart returns the most selective field of a filter. Each field has its own index. With a second one, the store could read
-// any number of requests that it doesn't return.
+// indexedPart reduces a filter to its most selective field. Each field has its own index. Given a second field, the
+// store could read an unbounded number of requests that it doesn't return.
 func indexedPart(f driver.RequestFilter) driver.RequestFilter {
-	onlyDefaultTenant := slices.Equal(f.Tenants, []string{""}) // which often has all requests
+	onlyDefaultTenant := slices.Equal(f.Tenants, []string{""}) // often matches every request
 	switch {
 	case f.Principals != nil:
 		return driver.RequestFilter{Principals: f.Principals}
@@ -252,60 +262,64 @@ func indexedPart(f driver.RequestFilter) driver.RequestFilter {
 	return driver.RequestFilter{Tenants: f.Tenants}
 }
 
-func fitsFilter(f driver.RequestFilter, q *driver.Request) bool {
-	return rules.Includes(f.Principals, q.For.Principal) && rules.Includes(f.Tenants, q.For.Tenant) &&
-		rules.Includes(f.Kinds, q.Intent.Kind)
+func matchesFilter(f driver.RequestFilter, req *driver.Request) bool {
+	return rules.Includes(f.Principals, req.For.Principal) && rules.Includes(f.Tenants, req.For.Tenant) &&
+		rules.Includes(f.Kinds, req.Intent.Kind)
 }
 
-// place is where a waiting request is in the order by expiry.
-type place struct {
+// An expiryKey is a pending request's sort key in the ByExpiry order.
+type expiryKey struct {
 	due     time.Time
 	askedAt time.Time
 	id      driver.OperationID
 }
 
-func (p place) compare(other place) int {
+func (p expiryKey) compare(other expiryKey) int {
 	return cmp.Or(p.due.Compare(other.due), p.askedAt.Compare(other.askedAt), bytes.Compare(p.id[:], other.id[:]))
 }
 
-func (p place) cursor() string {
-	return expiring + driver.Position{At: p.due, ID: p.id}.Cursor() + "." + driver.Position{At: p.askedAt}.Cursor()
+func (p expiryKey) cursor() string {
+	return expiryPrefix + driver.Position{At: p.due, ID: p.id}.Cursor() + "." + driver.Position{At: p.askedAt}.Cursor()
 }
 
-// parsePlace returns the place before the first request if the cursor is empty.
-func parsePlace(cursor string) (place, error) {
+// parseExpiryCursor is the inverse of expiryKey.cursor. An empty cursor gives a key that sorts before all requests.
+func parseExpiryCursor(cursor string) (expiryKey, error) {
 	if cursor == "" {
-		return place{}, nil
+		return expiryKey{}, nil
 	}
-	rest, marked := strings.CutPrefix(cursor, expiring)
+	rest, hasPrefix := strings.CutPrefix(cursor, expiryPrefix)
 	first, second, _ := strings.Cut(rest, ".")
-	due, wrongFirst := driver.ParseCursor(first)
-	asked, wrongSecond := driver.ParseCursor(second)
-	if !marked || first == "" || second == "" || wrongFirst != nil || wrongSecond != nil {
-		return place{}, invalid("%.100q isn't a cursor for this order; use the one that came with the previous page", cursor)
+	due, dueErr := driver.ParseCursor(first)
+	asked, askedErr := driver.ParseCursor(second)
+	if !hasPrefix || first == "" || second == "" || dueErr != nil || askedErr != nil {
+		return expiryKey{}, errInvalid("%.100q isn't a cursor for this order; use the one that came with the previous page", cursor)
 	}
-	return place{due: due.At, askedAt: asked.At, id: due.ID}, nil
+	return expiryKey{due: due.At, askedAt: asked.At, id: due.ID}, nil
 }
 
-// queued is a waiting request.
-type queued struct {
-	place
+// An expiryItem is a pending request that is being sorted by expiry.
+type expiryItem struct {
+	expiryKey
 	toolCall bool
-	known    driver.Known // zero if the details are large
+	known    driver.Known // zero if the details exceed maxCachedDetailsSize
 }
 
-// fillByExpiry reads all requests that wait, because no index has their deadlines.
-func (d *Desk) fillByExpiry(ctx context.Context, s selection, p *page) (*Counts, error) {
-	after, err := parsePlace(p.next)
+// fillByExpiry fills a page with pending requests, earliest deadline first, and returns their counts. No index covers
+// the deadlines, so it reads all pending requests and sorts them in memory.
+func (d *Desk) fillByExpiry(ctx context.Context, query listQuery, page *pageBuilder) (*Counts, error) {
+	after, err := parseExpiryCursor(page.next)
 	if err != nil {
 		return nil, err
 	}
-	var queue []queued
-	counts, err := d.count(ctx, s, func(k driver.Known) {
-		q := k.Request
-		item := queued{place: place{due: q.AnswerBy, askedAt: q.AskedAt, id: q.ID}, toolCall: rules.IsToolKind(q.Intent.Kind)}
-		if len(q.Intent.Details) <= keptDetails {
-			item.known = k
+	var queue []expiryItem
+	counts, err := d.countPending(ctx, query, func(known driver.Known) {
+		req := known.Request
+		item := expiryItem{
+			expiryKey: expiryKey{due: req.AnswerBy, askedAt: req.AskedAt, id: req.ID},
+			toolCall:  rules.IsToolKind(req.Intent.Kind),
+		}
+		if len(req.Intent.Details) <= maxCachedDetailsSize {
+			item.known = known
 		}
 		queue = append(queue, item)
 	})
@@ -317,27 +331,29 @@ func (d *Desk) fillByExpiry(ctx context.Context, s selection, p *page) (*Counts,
 		if item.compare(after) <= 0 {
 			continue
 		}
-		k := item.known
-		if k.Request == nil {
-			if k, err = d.find(ctx, item.id); err != nil {
+		known := item.known
+		if known.Request == nil {
+			if known, err = d.find(ctx, item.id); err != nil {
 				return nil, err
 			}
 		}
-		if stage, _ := k.Stage(); stage == driver.StageWaiting && !p.add(k, item.cursor()) {
+		if stage, _ := known.Stage(); stage == driver.StageWaiting && !page.add(known, item.cursor()) {
 			return &counts, nil
 		}
 	}
-	p.next = others
-	if s.Waiting {
-		p.next = ""
+	page.next = nonPendingPrefix
+	if query.Waiting {
+		page.next = ""
 	}
 	return &counts, nil
 }
 
-// sortByExpiry puts the request first that expires first. A tool call can need an earlier one, so the earlier one is due
-// no later, and tool calls keep the order of asking. The queue must have the newest request first.
-func sortByExpiry(queue []queued) {
-	var due time.Time // of the most urgent among the later tool calls
+// sortByExpiry sorts a newest-first queue by deadline, earliest first.
+//
+// A tool call can depend on an earlier one, so tool calls must stay in submission order. Each one therefore inherits
+// the deadline of any later tool call that expires sooner.
+func sortByExpiry(queue []expiryItem) {
+	var due time.Time // the earliest deadline among the tool calls visited so far
 	for i, item := range queue {
 		if !item.toolCall {
 			continue
@@ -347,35 +363,36 @@ func sortByExpiry(queue []queued) {
 		}
 		queue[i].due = due
 	}
-	slices.SortFunc(queue, func(a, b queued) int { return a.compare(b.place) })
+	slices.SortFunc(queue, func(a, b expiryItem) int { return a.compare(b.expiryKey) })
 }
 
-// Count counts all waiting requests that a person sees and that fit a filter.
-func (d *Desk) Count(ctx context.Context, by Person, f Filter) (Counts, error) {
-	s, err := selectionOf(by, f)
+// Count counts the pending requests that the user can read and that match a filter.
+func (d *Desk) Count(ctx context.Context, user Person, f Filter) (Counts, error) {
+	query, err := newListQuery(user, f)
 	if err != nil {
 		return Counts{}, err
 	}
-	return d.count(ctx, s, func(driver.Known) {})
+	return d.countPending(ctx, query, func(driver.Known) {})
 }
 
-// count also calls visit for each waiting request that fits the whole filter, the newest first.
-func (d *Desk) count(ctx context.Context, s selection, visit func(driver.Known)) (Counts, error) {
+// countPending implements Count. It also calls visit, newest first, for each pending request that matches the whole
+// query, including Answerable.
+func (d *Desk) countPending(ctx context.Context, query listQuery, visit func(driver.Known)) (Counts, error) {
 	counts := Counts{Kinds: map[string]int{}}
-	filter := d.selecting(s)
+	filter := d.storeFilter(query)
 	filter.Stage = driver.StageWaiting
-	err := d.each(ctx, filter, func(k driver.Known) error {
-		if !d.selects(s, k) {
+	err := d.forEachWithinLimits(ctx, filter, func(known driver.Known) error {
+		if !d.matchesQuery(query, known) {
 			return nil
 		}
 		counts.Waiting++
-		counts.Kinds[k.Request.Intent.Kind]++
-		answerable := d.wantsAnswer(s.by, k)
+		counts.Kinds[known.Request.Intent.Kind]++
+		answerable := d.needsDecisionFrom(query.user, known)
 		if answerable {
 			counts.Answerable++
 		}
-		if answerable || !s.Answerable {
-			visit(k)
+		if answerable || !query.Answerable {
+			visit(known)
 		}
 		return nil
 	})
@@ -385,28 +402,30 @@ func (d *Desk) count(ctx context.Context, s selection, visit func(driver.Known))
 	return counts, nil
 }
 
-// each is like eachInStore, but skips the requests that are outside the gate's limits.
-func (d *Desk) each(ctx context.Context, filter driver.RequestFilter, visit func(driver.Known) error) error {
-	return d.eachInStore(ctx, filter, func(k driver.Known) error {
-		if !d.within(k.Request) {
+// forEachWithinLimits is like forEachInStore, but skips the requests that are outside the gate's limits.
+func (d *Desk) forEachWithinLimits(
+	ctx context.Context, filter driver.RequestFilter, visit func(driver.Known) error,
+) error {
+	return d.forEachInStore(ctx, filter, func(known driver.Known) error {
+		if !d.isWithinLimits(known.Request) {
 			return nil
 		}
-		return visit(k)
+		return visit(known)
 	})
 }
 
-// eachInStore calls visit for all requests that match a filter, newest first. It works without a gate.
-func (d *Desk) eachInStore(ctx context.Context, filter driver.RequestFilter, visit func(driver.Known) error) error {
-	filter.Limit = storePage
+// forEachInStore calls visit for all requests that match a filter, newest first. It works even if d has no gate.
+func (d *Desk) forEachInStore(ctx context.Context, filter driver.RequestFilter, visit func(driver.Known) error) error {
+	filter.Limit = storePageSize
 	for {
-		reading, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
-		page, err := d.store.Requests(reading, filter)
+		readCtx, cancel := context.WithTimeout(ctx, d.identity.Timings.StoreCallTimeout)
+		page, err := d.store.Requests(readCtx, filter)
 		cancel()
 		if err != nil {
 			return err
 		}
-		for _, k := range page.Items {
-			if err := visit(k); err != nil {
+		for _, known := range page.Items {
+			if err := visit(known); err != nil {
 				return err
 			}
 		}

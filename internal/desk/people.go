@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// Listed is an approvals.Person.
+// Listed is one user's entry in the people list. It is convertible to approvals.Person, which documents the fields.
 type Listed struct {
 	Name              string
 	DisplayName       string
@@ -22,18 +22,20 @@ type Listed struct {
 	AnswersFor        []string
 }
 
-// mostTenants limits AnswersFor, because a request's own ID is looked up in each of them.
-const mostTenants = 100
+// maxAnswersFor limits the tenants in Listed.AnswersFor, because finding a request by name takes one read per tenant.
+const maxAnswersFor = 100
 
-// People is the list of people, and the roles of groups. It never changes. The zero value lists no one.
+// People is the configured list of users, with their aliases, roles, and tenants, and the roles of groups. It is
+// immutable. The zero value is an empty list.
 //
-// It has two ways to compare names. To give a role or a tenant, a name must match exactly. To refuse a second answer, a
-// name that looks alike is enough, in each tenant and at each identity provider. So both kinds of mistake refuse.
+// It compares names in two ways, so that both fail closed. To grant a role or a tenant, a name must match exactly
+// (Find). To block a self-approval or a second approval, a lookalike name in any tenant or identity provider is enough
+// (isSameUser). Lookalikes differ only in case, spaces, invisible characters, or Unicode normalization.
 type People struct {
-	byName map[string][]*Listed // by spelling.Fold of each name
-	byRole map[string][]*Listed // in the order of the list
-	shown  map[string]bool      // by spelling.Fold of each display name
-	roles  map[string][]string  // by group
+	byName       map[string][]*Listed // by spelling.Fold of each name
+	byRole       map[string][]*Listed // in the order of the list
+	displayNames map[string]bool      // by spelling.Fold of each display name
+	rolesByGroup map[string][]string
 
 	// aliases has the list entries that each name belongs to, by spelling.Fold of the name. Unlike byName, it grants
 	// nothing, so it can also hold the names of an earlier list.
@@ -43,14 +45,15 @@ type People struct {
 // listKey identifies an entry across versions of the list.
 type listKey struct{ tenant, name string }
 
-// NewPeople returns ErrMisconfigured unless each name belongs to one person. groups has the groups of each role.
+// NewPeople validates and indexes a people list. groups maps each role to the groups that have it. NewPeople returns
+// ErrMisconfigured if an entry is invalid, or if two users in a tenant share a name.
 func NewPeople(list []Listed, groups map[string][]string) (*People, error) {
 	p := &People{
-		byName:  map[string][]*Listed{},
-		byRole:  map[string][]*Listed{},
-		shown:   map[string]bool{},
-		roles:   map[string][]string{},
-		aliases: map[string][]listKey{},
+		byName:       map[string][]*Listed{},
+		byRole:       map[string][]*Listed{},
+		displayNames: map[string]bool{},
+		rolesByGroup: map[string][]string{},
+		aliases:      map[string][]listKey{},
 	}
 	for _, person := range list {
 		if err := p.add(person); err != nil {
@@ -62,7 +65,7 @@ func NewPeople(list []Listed, groups map[string][]string) (*People, error) {
 			return nil, driver.Errorf(driver.ErrMisconfigured, "the role %q can't be given to groups: %v", role, err)
 		}
 		for _, group := range groups[role] {
-			p.roles[group] = append(p.roles[group], role)
+			p.rolesByGroup[group] = append(p.rolesByGroup[group], role)
 		}
 	}
 	return p, nil
@@ -89,17 +92,17 @@ func (p *People) add(person Listed) error {
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(person.Roles))) {
 		p.byRole[role] = append(p.byRole[role], &person)
 	}
-	p.shown[spelling.Fold(person.DisplayName)] = true
+	p.displayNames[spelling.Fold(person.DisplayName)] = true
 	return nil
 }
 
-// WithAliasesOf returns a copy of p in which the names that last joins still count as one user [Q3]. The copy takes no
-// roles or tenants from last, and Find doesn't return its entries.
-func (p *People) WithAliasesOf(last *People) *People {
+// WithAliasesOf returns a copy of p in which names that are aliases in previous still count as one user [Q3]. The copy
+// takes no roles or tenants from previous, and Find doesn't return its entries.
+func (p *People) WithAliasesOf(previous *People) *People {
 	merged := *p
 	merged.aliases = map[string][]listKey{}
 	maps.Copy(merged.aliases, p.aliases)
-	for name, keys := range last.aliases {
+	for name, keys := range previous.aliases {
 		for _, key := range keys {
 			if !slices.Contains(merged.aliases[name], key) {
 				merged.aliases[name] = append(slices.Clone(merged.aliases[name]), key)
@@ -112,8 +115,8 @@ func (p *People) WithAliasesOf(last *People) *People {
 func (l *Listed) names() []string { return append([]string{l.Name}, l.OtherNames...) }
 
 func (l *Listed) check() error {
-	if len(l.AnswersFor) > mostTenants {
-		return fmt.Errorf("it answers for %d tenants; at most %d are possible", len(l.AnswersFor), mostTenants)
+	if len(l.AnswersFor) > maxAnswersFor {
+		return fmt.Errorf("it answers for %d tenants; at most %d are possible", len(l.AnswersFor), maxAnswersFor)
 	}
 	if err := checkNames(slices.Concat(l.names(), l.Roles)); err != nil {
 		return err
@@ -135,12 +138,13 @@ func checkNames(names []string) error {
 	return nil
 }
 
-// Find returns the person who has exactly this name, or nil.
+// Find returns the entry that has exactly the caller's tenant and name, or nil. If both the entry and the caller
+// specify identity providers, those must match too.
 func (p *People) Find(c driver.Caller) *Listed {
 	for _, person := range p.byName[spelling.Fold(c.Principal)] {
-		anywhere := len(person.IdentityProviders) == 0 || c.IdentityProvider == ""
+		anyProvider := len(person.IdentityProviders) == 0 || c.IdentityProvider == ""
 		if person.Tenant == c.Tenant && slices.Contains(person.names(), c.Principal) &&
-			(anywhere || slices.Contains(person.IdentityProviders, c.IdentityProvider)) {
+			(anyProvider || slices.Contains(person.IdentityProviders, c.IdentityProvider)) {
 			return person
 		}
 	}
@@ -157,15 +161,15 @@ func (p *People) Roles(c driver.Caller, groups []string) []string {
 		roles = append(roles, person.Roles...)
 	}
 	for _, group := range slices.Concat(c.Scopes, groups) {
-		roles = append(roles, p.roles[group]...)
+		roles = append(roles, p.rolesByGroup[group]...)
 	}
 	return roles
 }
 
 // GivesRole reports whether a group has a role.
-func (p *People) GivesRole(group string) bool { return p.roles[group] != nil }
+func (p *People) GivesRole(group string) bool { return p.rolesByGroup[group] != nil }
 
-// Tenants returns the tenants that a caller answers for. Its own is the first.
+// Tenants returns the tenants in which a caller can decide on requests, starting with the caller's own.
 func (p *People) Tenants(c driver.Caller) []string {
 	tenants := []string{c.Tenant}
 	if person := p.Find(c); person != nil {
@@ -178,52 +182,56 @@ func (p *People) Tenants(c driver.Caller) []string {
 	return tenants
 }
 
-// DisplayName returns what people call a caller, or "". The list decides. If it doesn't have the caller, the name from
-// the identity provider applies, unless it looks like that of a listed person: users can often change their own.
+// DisplayName returns the name to show for a caller, or "". The list takes precedence over fromProvider, the name from
+// the identity provider. Users can often change that name, so it is ignored if it is invalid or resembles a listed
+// user's.
 func (p *People) DisplayName(c driver.Caller, fromProvider string) string {
 	if person := p.Find(c); person != nil {
 		return cmp.Or(person.DisplayName, person.Name)
 	}
-	if key := spelling.Fold(fromProvider); p.shown[key] || p.byName[key] != nil || rules.CheckID("", fromProvider) != nil {
+	if key := spelling.Fold(fromProvider); p.displayNames[key] || p.byName[key] != nil ||
+		rules.CheckID("", fromProvider) != nil {
 		return ""
 	}
 	return fromProvider
 }
 
-// signature is how an entry of a log, or a credential, names a person.
-type signature struct {
-	name, provider, subject string
-	listed                  string // the name that the list had for it, which outlasts the person's entry
-	email, username         string // extra names, which only linked compares
+// userNames holds all identifiers that a log entry or a credential has for one user.
+type userNames struct {
+	name, provider, subject string // the principal, its identity provider, and its permanent ID there
+	listedName              string // the primary name in the people list at the time; outlives the list entry
+	email, username         string // extra names from the token, which only isLinkedUser compares
 }
 
-func signatureOf(e driver.RequestEntry) signature {
-	return signature{
-		name: e.By, provider: e.IdentityProvider, subject: e.Subject, listed: e.Person,
+func namesOf(e driver.RequestEntry) userNames {
+	return userNames{
+		name: e.By, provider: e.IdentityProvider, subject: e.Subject, listedName: e.Person,
 		email: e.Email, username: e.Username,
 	}
 }
 
-// same reports whether two signatures can be those of one person [Q3].
-func (p *People) same(a, b signature) bool {
+// isSameUser reports whether a and b may be the same user: they have lookalike names, the same subject at the same
+// identity provider, or a common entry in the list [Q3].
+func (p *People) isSameUser(a, b userNames) bool {
 	if a.name == "" || b.name == "" {
 		return false
 	}
-	if spelling.Alike(a.name, b.name) || spelling.Alike(cmp.Or(a.listed, a.name), cmp.Or(b.listed, b.name)) {
+	if spelling.Alike(a.name, b.name) || spelling.Alike(cmp.Or(a.listedName, a.name), cmp.Or(b.listedName, b.name)) {
 		return true
 	}
 	if a.subject != "" && a.subject == b.subject && a.provider == b.provider {
 		return true
 	}
-	others := p.behind(b)
-	return slices.ContainsFunc(p.behind(a), func(key listKey) bool { return slices.Contains(others, key) })
+	others := p.listEntriesOf(b)
+	return slices.ContainsFunc(p.listEntriesOf(a), func(key listKey) bool { return slices.Contains(others, key) })
 }
 
-// linked is like same, but also compares the extra names. They prove nothing, so use it only to block an approval.
-func (p *People) linked(a, b signature) bool {
-	for _, x := range []signature{a, {name: a.email}, {name: a.username}} {
-		for _, y := range []signature{b, {name: b.email}, {name: b.username}} {
-			if p.same(x, y) {
+// isLinkedUser is like isSameUser, but also compares email addresses and usernames. Those don't prove identity, so use
+// it only to block an approval.
+func (p *People) isLinkedUser(a, b userNames) bool {
+	for _, x := range []userNames{a, {name: a.email}, {name: a.username}} {
+		for _, y := range []userNames{b, {name: b.email}, {name: b.username}} {
+			if p.isSameUser(x, y) {
 				return true
 			}
 		}
@@ -231,17 +239,17 @@ func (p *People) linked(a, b signature) bool {
 	return false
 }
 
-// behind returns the listed people whom a signature can name.
-func (p *People) behind(s signature) []listKey {
+// listEntriesOf returns the list entries, in any tenant, that have the user's name or subject as an alias.
+func (p *People) listEntriesOf(s userNames) []listKey {
 	if s.subject == "" {
 		return p.aliases[spelling.Fold(s.name)]
 	}
 	return slices.Concat(p.aliases[spelling.Fold(s.name)], p.aliases[spelling.Fold(s.subject)])
 }
 
-// Sender returns who sent an entry of a request's log, without scopes.
-func Sender(q *driver.Request, e driver.RequestEntry) driver.Caller {
-	c := driver.Caller{IdentityProvider: e.IdentityProvider, Tenant: q.For.Tenant, Principal: e.By}
+// Sender returns the author of an entry in a request's log, without scopes.
+func Sender(req *driver.Request, e driver.RequestEntry) driver.Caller {
+	c := driver.Caller{IdentityProvider: e.IdentityProvider, Tenant: req.For.Tenant, Principal: e.By}
 	if e.Tenant != nil {
 		c.Tenant = *e.Tenant
 	}

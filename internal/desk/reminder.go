@@ -8,54 +8,56 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// A released instance drops each field that it doesn't know. So the NoticeAt of a waiting request without untold entries also
-// says whether the request has had its reminder [Q15]:
+// A pending request gets one reminder shortly before its deadline (AnswerBy). That state can't have its own field,
+// because older versions drop unknown fields when they rewrite a request. Instead, once all log entries have been sent,
+// the request's next notification time (NoticeAt) encodes it [Q15]:
 //
-//	before AnswerBy  the reminder is due then
-//	AnswerBy         the last sender knew no reminders, and PlanReminders must make it due
+//	before AnswerBy  the reminder is due at that time
+//	at AnswerBy      the last sender doesn't send reminders, so PlanReminders must schedule one
 //	after AnswerBy   the reminder was sent
 //
-// Only a new entry of the log replaces the last value, and the time of that entry then rules out a second reminder.
+// Only a new log entry overwrites the "sent" value. That entry's timestamp then prevents a second reminder.
 
-// needsReminder reports whether k's request waits, and nothing has happened to it since it began to be expiring.
-func needsReminder(k driver.Known) bool {
-	q := k.Request
-	return rules.RequestStatus(k) == rules.RequestWaiting && rules.LastEntry(q).At.Before(rules.ExpiringFrom(q))
+// needsReminder reports whether a request is pending, and has no log entry at or after its reminder time.
+func needsReminder(known driver.Known) bool {
+	req := known.Request
+	return rules.RequestStatus(known) == rules.RequestWaiting && rules.LastEntry(req).At.Before(rules.ExpiringFrom(req))
 }
 
-func reminderAt(k driver.Known) time.Time {
-	if from := rules.ExpiringFrom(k.Request); from.After(k.Now) {
+// reminderAt returns the request's reminder time, or the current time if that has passed.
+func reminderAt(known driver.Known) time.Time {
+	if from := rules.ExpiringFrom(known.Request); from.After(known.Now) {
 		return from
 	}
-	return k.Now
+	return known.Now
 }
 
-func afterReminder(q *driver.Request) time.Time { return q.AnswerBy.Add(time.Microsecond) }
+func reminderSentMarker(req *driver.Request) time.Time { return req.AnswerBy.Add(time.Microsecond) }
 
-func lacksReminder(k driver.Known) bool {
-	q := k.Request
-	return q != nil && q.Attempts == 0 && q.NoticeAt.Equal(q.AnswerBy) && needsReminder(k)
+func isReminderUnscheduled(known driver.Known) bool {
+	req := known.Request
+	return req != nil && req.Attempts == 0 && req.NoticeAt.Equal(req.AnswerBy) && needsReminder(known)
 }
 
-// PlanReminders makes the reminders due that a sender without reminders, such as a released one, has passed over.
-// It reads all waiting requests.
+// PlanReminders schedules the reminders that were skipped by a sender that doesn't send them, such as an older version.
+// It reads all pending requests.
 func (n Notices) PlanReminders(ctx context.Context) error {
 	if n.desk.store == nil {
 		return nil
 	}
-	return n.eachWaiting(ctx, func(k driver.Known) (err error) {
-		if lacksReminder(k) {
-			_, err = n.desk.store.Consider(ctx, k.Request.ID, n.planReminder)
+	return n.forEachPending(ctx, func(known driver.Known) (err error) {
+		if isReminderUnscheduled(known) {
+			_, err = n.desk.store.Consider(ctx, known.Request.ID, n.planReminder)
 		}
 		return err
 	})
 }
 
-func (n Notices) planReminder(k driver.Known) (none driver.Step, _ error) {
-	if !lacksReminder(k) {
+func (n Notices) planReminder(known driver.Known) (none driver.Step, _ error) {
+	if !isReminderUnscheduled(known) {
 		return none, nil
 	}
-	s := record(n.desk.identity, k)
-	s.Request.NoticeAt = reminderAt(k)
+	s := appendEntries(n.desk.identity, known)
+	s.Request.NoticeAt = reminderAt(known)
 	return s, nil
 }

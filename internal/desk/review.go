@@ -15,7 +15,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Review is an approvals.Review.
+// A Review is an approval request as one user is allowed to see it. It is convertible to approvals.Review, which
+// documents the fields.
 type Review struct {
 	ID, OperationID, Status, Kind      string
 	Details                            json.RawMessage
@@ -43,7 +44,7 @@ type Review struct {
 	Can        []string
 }
 
-// What a person can do with a request.
+// The values in Review.Can, which lists the actions available to the user.
 const (
 	CanApprove  = "approve"
 	CanDeny     = "deny"
@@ -51,233 +52,248 @@ const (
 	CanRevoke   = "revoke"
 )
 
-// reader checks a person who only reads. An auditor needs no name.
-func reader(by Person) (Person, error) {
-	if by.Audits && by.Principal == "" {
-		by.Answers = false
-		return by, nil
+// validateReader validates a user for a read-only call. An auditor may omit the principal, but then can't decide.
+func validateReader(user Person) (Person, error) {
+	if user.Audits && user.Principal == "" {
+		user.Answers = false
+		return user, nil
 	}
-	return by.checked("")
+	return user.validate("")
 }
 
-// sees reports whether a person may read k's request.
-func (d *Desk) sees(by Person, k driver.Known) bool {
-	q := k.Request
+// canRead reports whether a user may read a request. Within the gate's limits, it is visible to auditors, to its
+// requester, and to its tenant's approvers who have decided on it or are eligible under one of its rules.
+func (d *Desk) canRead(user Person, known driver.Known) bool {
+	req := known.Request
 	switch {
-	case !d.within(q):
+	case !d.isWithinLimits(req):
 		return false
-	case by.audits(q.For.Tenant):
+	case user.canAudit(req.For.Tenant):
 		return true
-	case q.For.SameIdentity(by.Caller):
+	case req.For.SameIdentity(user.Caller):
 		return true
-	case !by.Answers || !d.answersFor(by, q):
+	case !user.Answers || !d.coversTenant(user, req):
 		return false
 	}
-	demands, _ := d.rules.demands(q)
-	return by.answered(q) || slices.ContainsFunc(demands, func(r rule) bool { return d.qualifies(by, q, r) == nil })
+	required, _ := d.rules.requiredRules(req)
+	return user.hasDecided(req) ||
+		slices.ContainsFunc(required, func(r rule) bool { return d.checkEligible(user, req, r) == nil })
 }
 
-// answered reports whether exactly this person answered a request. An alike name can be another person's, and gives no access [S1].
-func (p Person) answered(q *driver.Request) bool {
-	return slices.ContainsFunc(q.Log, func(e driver.RequestEntry) bool {
-		return (e.Type == rules.EntryYes || e.Type == rules.EntryNo) && Sender(q, e).SameIdentity(p.Caller)
+// hasDecided reports whether exactly this user approved or denied a request. A lookalike name can belong to someone
+// else, so it must not grant access [S1].
+func (p Person) hasDecided(req *driver.Request) bool {
+	return slices.ContainsFunc(req.Log, func(e driver.RequestEntry) bool {
+		return (e.Type == rules.EntryYes || e.Type == rules.EntryNo) && Sender(req, e).SameIdentity(p.Caller)
 	})
 }
 
-// Get returns a request by the ID of its operation, or by its own ID in a tenant that the person answers for.
-func (d *Desk) Get(ctx context.Context, by Person, id string) (Review, error) {
-	by, err := reader(by)
+// Get returns a request by its operation ID, or by the ID that the requester chose, in one of the user's tenants. It
+// returns ErrNotFound if the request doesn't exist or the user can't read it.
+func (d *Desk) Get(ctx context.Context, user Person, id string) (Review, error) {
+	user, err := validateReader(user)
 	if err != nil {
 		return Review{}, err
 	}
-	k, err := d.named(ctx, by, id)
+	known, err := d.findByName(ctx, user, id)
 	if err != nil {
 		return Review{}, err
 	}
-	list, err := d.reviews(ctx, by, k)
+	list, err := d.buildReviews(ctx, user, known)
 	if err != nil {
 		return Review{}, err
 	}
 	return list[0], nil
 }
 
-func (d *Desk) named(ctx context.Context, by Person, name string) (driver.Known, error) {
+// findByName returns a request that the user can read. It tries name as an operation ID, then as a request ID in the
+// user's own tenant, and then in the user's other tenants.
+func (d *Desk) findByName(ctx context.Context, user Person, name string) (driver.Known, error) {
 	if err := rules.CheckID("the request's ID", name); err != nil {
 		return driver.Known{}, err
 	}
-	ids := []driver.OperationID{rules.GrantOperationID(d.identity, by.Tenant, name)}
-	if id, err := rules.ParseID(name); err == nil { // first, so that no request with this name takes over another one's link
+	ids := []driver.OperationID{rules.GrantOperationID(d.identity, user.Tenant, name)}
+	// The operation ID comes first. Otherwise, a requester could hijack a link to another request by using its
+	// operation ID as a name.
+	if id, err := rules.ParseID(name); err == nil {
 		ids = slices.Insert(ids, 0, id)
 	}
 	for _, id := range ids {
-		if k, err := d.find(ctx, id); err != nil || d.sees(by, k) {
-			return k, err
+		if known, err := d.find(ctx, id); err != nil || d.canRead(user, known) {
+			return known, err
 		}
 	}
-	return d.namedElsewhere(ctx, by, name)
+	return d.findInOtherTenants(ctx, user, name)
 }
 
-// namedElsewhere returns the only request with this ID in the other tenants that a person answers for.
-func (d *Desk) namedElsewhere(ctx context.Context, by Person, name string) (found driver.Known, _ error) {
-	for _, tenant := range d.People().Tenants(by.Caller)[1:] {
-		k, err := d.find(ctx, rules.GrantOperationID(d.identity, tenant, name))
+// findInOtherTenants looks for a request ID in the tenants that the people list adds for a user. It returns ErrInvalid
+// if more than one has a readable request with that ID.
+func (d *Desk) findInOtherTenants(ctx context.Context, user Person, name string) (found driver.Known, _ error) {
+	for _, tenant := range d.People().Tenants(user.Caller)[1:] {
+		known, err := d.find(ctx, rules.GrantOperationID(d.identity, tenant, name))
 		switch {
 		case err != nil:
 			return driver.Known{}, err
-		case !d.sees(by, k):
+		case !d.canRead(user, known):
 		case found.Request != nil:
 			return driver.Known{}, driver.Errorf(driver.ErrInvalid,
 				"several tenants have a request %q; name it by its operation's ID, such as %s for the tenant %q, or %s for %q",
-				name, found.Request.ID, found.Request.For.Tenant, k.Request.ID, tenant)
+				name, found.Request.ID, found.Request.For.Tenant, known.Request.ID, tenant)
 		default:
-			found = k
+			found = known
 		}
 	}
 	if found.Request == nil {
-		return found, notFound()
+		return found, errNotFound()
 	}
 	return found, nil
 }
 
-// reviews returns requests as a person sees them. Each that the person can answer has its warning [Q13].
-func (d *Desk) reviews(ctx context.Context, by Person, list ...driver.Known) (reviews []Review, _ error) {
+// buildReviews returns the user's view of each request. Those that need the user's decision include their duplicate
+// warnings [Q13].
+func (d *Desk) buildReviews(ctx context.Context, user Person, list ...driver.Known) (reviews []Review, _ error) {
 	var answerable []driver.Known
-	for _, k := range list {
-		v := d.review(by, k)
-		if v.Seen != "" {
-			answerable = append(answerable, k)
+	for _, known := range list {
+		review := d.buildReview(user, known)
+		if review.Seen != "" {
+			answerable = append(answerable, known)
 		}
-		reviews = append(reviews, v)
+		reviews = append(reviews, review)
 	}
-	warnings, err := d.warnings(ctx, answerable)
+	warnings, err := d.buildWarnings(ctx, answerable)
 	if err != nil {
 		return nil, err
 	}
-	for i, k := range list {
-		if w := warnings[k.Request.ID]; w != nil && reviews[i].Seen != "" {
-			d.warn(&reviews[i], by, w)
+	for i, known := range list {
+		if w := warnings[known.Request.ID]; w != nil && reviews[i].Seen != "" {
+			d.addWarning(&reviews[i], user, w)
 		}
 	}
 	return reviews, nil
 }
 
-// reasonOf returns why a request was last asked for. A tool call keeps its first reason: the proxy has written into it
-// where the call came from and which one it follows, and released proxies read that back.
-func reasonOf(q *driver.Request) string {
-	if since := rules.SinceAsked(q.Log); len(since) > 0 && since[0].Type == rules.EntryAsked && !rules.IsToolKind(q.Intent.Kind) {
+// reasonOf returns the reason given with the latest submission. A tool call keeps its first reason, in which the MCP
+// proxy records the call's origin and predecessor. Older versions of the proxy parse that text.
+func reasonOf(req *driver.Request) string {
+	if since := rules.SinceAsked(req.Log); len(since) > 0 && since[0].Type == rules.EntryAsked &&
+		!rules.IsToolKind(req.Intent.Kind) {
 		return since[0].Why
 	}
-	return q.Why
+	return req.Why
 }
 
-// review returns k's request as a person sees it, without its warning.
-func (d *Desk) review(by Person, k driver.Known) Review {
-	q := k.Request
-	v := Review{
-		ID:               q.Use.Name,
-		OperationID:      q.ID.String(),
-		Status:           rules.RequestStatus(k),
-		Kind:             q.Intent.Kind,
-		Details:          []byte(cmp.Or(q.Ordered, q.Intent.Details)),
-		For:              q.For.Principal,
-		Tenant:           q.For.Tenant,
-		IdentityProvider: q.For.IdentityProvider,
-		Why:              reasonOf(q),
-		AskedAt:          q.AskedAt,
-		AnswerBy:         q.AnswerBy,
-		YourAnswer:       d.answerOf(by, k),
-		After:            q.After,
-		CanceledAt:       q.CanceledAt,
+// buildReview returns the user's view of a request, without the duplicate warning. It doesn't check read access.
+func (d *Desk) buildReview(user Person, known driver.Known) Review {
+	req := known.Request
+	review := Review{
+		ID:               req.Use.Name,
+		OperationID:      req.ID.String(),
+		Status:           rules.RequestStatus(known),
+		Kind:             req.Intent.Kind,
+		Details:          []byte(cmp.Or(req.Ordered, req.Intent.Details)),
+		For:              req.For.Principal,
+		Tenant:           req.For.Tenant,
+		IdentityProvider: req.For.IdentityProvider,
+		Why:              reasonOf(req),
+		AskedAt:          req.AskedAt,
+		AnswerBy:         req.AnswerBy,
+		YourAnswer:       d.decisionOf(user, known),
+		After:            req.After,
+		CanceledAt:       req.CanceledAt,
 	}
-	v.Rule, v.People = d.applying(k)
-	for _, yes := range d.counting(q, v.Rule) {
-		v.Approved = append(v.Approved, yes.By)
+	review.Rule, review.People = d.effectiveRule(known)
+	for _, approval := range d.validApprovals(req, review.Rule) {
+		review.Approved = append(review.Approved, approval.By)
 	}
-	for _, e := range rules.RequestEvents(k, v.Rule) {
-		v.Events = append(v.Events, admin.Event(e))
+	for _, e := range rules.RequestEvents(known, review.Rule) {
+		review.Events = append(review.Events, admin.Event(e))
 	}
-	switch o := k.Operation; {
-	case v.Status == rules.RequestExpired:
-		v.Reason = v.Events[len(v.Events)-1].Reason
-	case o != nil && rules.SameAction(d.identity, k, q):
-		v.Result, v.Reason = strings.ToValidUTF8(string(o.Result), "\ufffd"), o.Reason
-		if o.Status != driver.Revoked {
-			v.SettledAt = o.SettledAt
+	switch op := known.Operation; {
+	case review.Status == rules.RequestExpired:
+		review.Reason = review.Events[len(review.Events)-1].Reason
+	case op != nil && rules.SameAction(d.identity, known, req):
+		review.Result, review.Reason = strings.ToValidUTF8(string(op.Result), "\ufffd"), op.Reason
+		if op.Status != driver.Revoked {
+			review.SettledAt = op.SettledAt
 		}
 	}
-	amount := d.rules.read(q.Intent)
-	v.Amount = amount.amount
-	v.Currency = amount.currency
+	amount := d.rules.parseAmount(req.Intent)
+	review.Amount = amount.amount
+	review.Currency = amount.currency
 	var candidates []*Listed
-	if v.Status == rules.RequestWaiting {
-		v.Unclear = amount.unclear
-		candidates = d.describeWait(&v, by, q)
-		d.offerAnswer(&v, by, k)
+	if review.Status == rules.RequestWaiting {
+		review.Unclear = amount.unclear
+		candidates = d.describeMissingApprovals(&review, user, req)
+		d.offerDecisions(&review, user, known)
 	}
-	if (v.Status == rules.RequestWaiting || v.Status == rules.RequestApproved) && q.For.SameIdentity(by.Caller) {
-		v.Can = append(v.Can, CanWithdraw)
+	if (review.Status == rules.RequestWaiting || review.Status == rules.RequestApproved) &&
+		req.For.SameIdentity(user.Caller) {
+		review.Can = append(review.Can, CanWithdraw)
 	}
-	v.DisplayNames = d.displayNames(q, candidates)
-	return v
+	review.DisplayNames = d.displayNames(req, candidates)
+	return review
 }
 
-// offerAnswer says how a person can answer a request that waits, or why not.
-func (d *Desk) offerAnswer(v *Review, by Person, k driver.Known) {
-	q := k.Request
-	switch r, err := d.mayAnswer(by, k); {
-	case v.YourAnswer != "":
-		v.Note = "already approved by you"
+// offerDecisions fills in the decisions available to the user on a pending request (Can and Seen), or the reason why
+// the user can't approve (Note).
+func (d *Desk) offerDecisions(review *Review, user Person, known driver.Known) {
+	req := known.Request
+	switch r, err := d.checkCanDecide(user, known); {
+	case review.YourAnswer != "":
+		review.Note = "already approved by you"
 		if err == nil {
-			v.Can = []string{CanDeny}
+			review.Can = []string{CanDeny}
 		}
-	case err != nil && r.People > 0 && !r.askerCounts() && q.For.SameIdentity(by.Caller): // no right or role would help
-		v.Note = ownRequest(by).Error()
+	case err != nil && r.People > 0 && !r.requesterCanApprove() && req.For.SameIdentity(user.Caller):
+		// err may be about a missing permission or role, but neither would let the requester approve.
+		review.Note = errOwnRequest(user).Error()
 	case err != nil:
-		v.Note = err.Error()
+		review.Note = err.Error()
 	default:
-		v.Seen = d.seen(q, r, by)
-		v.Can = []string{CanApprove, CanDeny}
-		if d.checkExtraNames(by, q, r) != nil {
-			v.Can = []string{CanDeny}
+		review.Seen = d.seenToken(req, r, user)
+		review.Can = []string{CanApprove, CanDeny}
+		if d.checkExtraNames(user, req, r) != nil {
+			review.Can = []string{CanDeny}
 		}
 	}
 }
 
-// mostCandidates is how many people a review names who can still answer.
-const mostCandidates = 10
+// maxCandidates limits the possible approvers that a review names.
+const maxCandidates = 10
 
-// describeWait says whose answers a request still needs. It names listed people only to those who answer or audit.
-func (d *Desk) describeWait(v *Review, by Person, q *driver.Request) (candidates []*Listed) {
-	r, err := d.next(q)
+// describeMissingApprovals fills in WaitsFor and Candidates, and returns the candidates' list entries. Only approvers
+// and auditors see candidates.
+func (d *Desk) describeMissingApprovals(review *Review, user Person, req *driver.Request) (candidates []*Listed) {
+	r, err := d.nextRule(req)
 	if err != nil || r.Free {
 		return nil
 	}
-	v.WaitsFor = r.missing(len(v.Approved))
-	if r.OnlyAsker || !by.Answers && !by.Audits {
+	review.WaitsFor = r.describeRemaining(len(review.Approved))
+	if r.OnlyAsker || !user.Answers && !user.Audits {
 		return nil
 	}
 	for _, listed := range d.People().byRole[r.Role] {
 		p := Person{Caller: driver.Caller{Principal: listed.Name, Tenant: listed.Tenant}}
-		if !d.answersFor(p, q) || d.saidYes(p, q, r.recorded()) || d.isAnotherPerson(p, q, r) != nil {
+		if !d.coversTenant(p, req) || d.hasApproved(p, req, r.storedText()) || d.checkIndependent(p, req, r) != nil {
 			continue
 		}
-		if d.checkExtraNames(p, q, r) != nil {
+		if d.checkExtraNames(p, req, r) != nil {
 			continue
 		}
-		v.Candidates = append(v.Candidates, listed.Name)
-		if candidates = append(candidates, listed); len(candidates) == mostCandidates {
+		review.Candidates = append(review.Candidates, listed.Name)
+		if candidates = append(candidates, listed); len(candidates) == maxCandidates {
 			break
 		}
 	}
 	return candidates
 }
 
-// missing says in words who must still answer under a rule, after some people have approved.
-func (r rule) missing(approved int) string {
+// describeRemaining describes the approvals that a rule still requires, such as "1 more person with the role lead".
+func (r rule) describeRemaining(approved int) string {
 	if r.OnlyAsker {
 		return "the asker"
 	}
-	left := max(1, r.People-approved) // a yes can have counted under an earlier list of people
+	left := max(1, r.People-approved) // at least 1, because a change to the people list can change the count
 	text := strconv.Itoa(left)
 	if approved > 0 {
 		text += " more"
@@ -293,23 +309,26 @@ func (r rule) missing(approved int) string {
 	return text
 }
 
-// displayNames returns what people call those in a request's log and some listed people, by principal, or nil.
-func (d *Desk) displayNames(q *driver.Request, listed []*Listed) map[string]string {
+// displayNames maps principals to display names, for the users in a request's log and those in listed. It returns nil
+// if there are none.
+func (d *Desk) displayNames(req *driver.Request, listed []*Listed) map[string]string {
 	type identity struct{ provider, tenant, principal string }
 	names := map[identity]string{}
 	add := func(c driver.Caller, fromProvider string) {
 		who := identity{provider: c.IdentityProvider, tenant: c.Tenant, principal: c.Principal}
 		names[who] = cmp.Or(d.People().DisplayName(c, fromProvider), names[who])
 	}
-	for _, e := range q.Log {
-		add(Sender(q, e), e.DisplayName)
+	for _, e := range req.Log {
+		add(Sender(req, e), e.DisplayName)
 	}
 	for _, person := range listed {
 		add(driver.Caller{Principal: person.Name, Tenant: person.Tenant}, "")
 	}
 	shown := map[string]string{}
 	for who, name := range names {
-		if before, seen := shown[who.principal]; seen && before != name { // namesakes must not get each other's display name
+		// Users of different tenants or identity providers can share a principal. Show no display name rather than the
+		// wrong user's.
+		if before, seen := shown[who.principal]; seen && before != name {
 			name = ""
 		}
 		shown[who.principal] = name

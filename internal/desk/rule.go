@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// Rule is an approvals.Rule.
+// A Rule specifies who must approve a kind of action. It is convertible to approvals.Rule, which documents the fields.
 type Rule struct {
 	Kind, UpTo, Amount, Currency string
 	Free                         bool
@@ -30,79 +30,82 @@ type Rule struct {
 	OnlyAsker                    bool
 }
 
-// rule is a Rule with its defaults and its limit.
+// A rule is a validated Rule, with its defaults applied and its limit (UpTo) parsed.
 type rule struct {
 	Rule
-	most     *big.Rat // nil for any amount
-	decimals int
-	unit     string // the limit's currency
+	maxAmount     *big.Rat // nil for any amount
+	decimals      int      // the number of decimal places in the limit
+	limitCurrency string   // empty if the limit has none
 }
 
-// String describes the rule in an error message. Never store or compare its result; use recorded for that.
+// String describes the rule in an error message. Never store or compare its result; use storedText for that.
 func (r rule) String() string {
-	return r.recorded()
+	return r.storedText()
 }
 
-// plain is the form of an amount that every program reads in the same way.
-var plain = regexp.MustCompile(`^(?:0|[1-9][0-9]{0,30})(?:\.([0-9]{1,9}))?$`)
+// plainAmount matches the amounts that all parsers interpret identically: no sign, exponent, digit grouping, or leading
+// zero. Its group captures the decimal places.
+var plainAmount = regexp.MustCompile(`^(?:0|[1-9][0-9]{0,30})(?:\.([0-9]{1,9}))?$`)
 
 const (
-	mostPeople = 10
-	mostPerDay = rules.MostPlaces
+	maxApprovers = 10
+	maxPerDay    = rules.MostPlaces
 )
 
-func (r rule) askerCounts() bool { return r.SelfApproval || r.OnlyAsker }
+func (r rule) requesterCanApprove() bool { return r.SelfApproval || r.OnlyAsker }
 
-func parse(given Rule, longest time.Duration) (rule, error) {
+// parseRule applies a rule's defaults and validates it. maxLifetime is the store's maximum grant lifetime.
+func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 	r := rule{Rule: given}
 	if !r.Free {
 		r.People = cmp.Or(r.People, 1)
 	}
-	r.Amount, r.Currency, r.MaxWaiting = cmp.Or(r.Amount, "amount"), cmp.Or(r.Currency, "currency"), cmp.Or(r.MaxWaiting, 100)
-	r.AnswerWithin = cmp.Or(r.AnswerWithin, min(24*time.Hour, longest)).Truncate(time.Microsecond)
-	r.StartWithin = cmp.Or(r.StartWithin, min(core.DefaultLifetime, longest)).Truncate(time.Microsecond)
+	r.Amount, r.Currency, r.MaxWaiting =
+		cmp.Or(r.Amount, "amount"), cmp.Or(r.Currency, "currency"), cmp.Or(r.MaxWaiting, 100)
+	r.AnswerWithin = cmp.Or(r.AnswerWithin, min(24*time.Hour, maxLifetime)).Truncate(time.Microsecond)
+	r.StartWithin = cmp.Or(r.StartWithin, min(core.DefaultLifetime, maxLifetime)).Truncate(time.Microsecond)
 	amount, unit, _ := strings.Cut(r.UpTo, " ")
-	if form := plain.FindStringSubmatch(amount); form != nil && spelling.Stray(unit) == "" {
-		r.most, _ = new(big.Rat).SetString(amount)
-		r.decimals, r.unit = len(form[1]), unit
+	if form := plainAmount.FindStringSubmatch(amount); form != nil && spelling.Stray(unit) == "" {
+		r.maxAmount, _ = new(big.Rat).SetString(amount)
+		r.decimals, r.limitCurrency = len(form[1]), unit
 	}
 	switch {
-	case r.UpTo != "" && r.most == nil:
+	case r.UpTo != "" && r.maxAmount == nil:
 		return r, fmt.Errorf(`its limit is %q; it must be an amount such as "500.00 USD" or "50000"`, r.UpTo)
-	case r.Free && (r.People != 0 || r.Role != "" || r.askerCounts()):
+	case r.Free && (r.People != 0 || r.Role != "" || r.requesterCanApprove()):
 		return r, errors.New("a free action has no people, no role, and no self-approval")
 	case r.PerDay != 0 && !r.Free:
 		return r, errors.New("only a free action has a count per day")
-	case r.PerDay < 0 || r.PerDay > mostPerDay:
-		return r, fmt.Errorf("its count per day is %d; 1 to %d are possible", r.PerDay, mostPerDay)
+	case r.PerDay < 0 || r.PerDay > maxPerDay:
+		return r, fmt.Errorf("its count per day is %d; 1 to %d are possible", r.PerDay, maxPerDay)
 	case r.OnlyAsker && r.People != 1:
 		return r, fmt.Errorf("it needs %d people, but only the asker can answer", r.People)
-	case r.People < 0 || r.People > mostPeople:
-		return r, fmt.Errorf("it needs %d people; 1 to %d are possible", r.People, mostPeople)
-	case min(r.AnswerWithin, r.StartWithin) <= 0 || max(r.AnswerWithin, r.StartWithin) > longest:
-		return r, fmt.Errorf("the times to answer and to start are %v and %v; they must be 1µs to %v", cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin), longest)
+	case r.People < 0 || r.People > maxApprovers:
+		return r, fmt.Errorf("it needs %d people; 1 to %d are possible", r.People, maxApprovers)
+	case min(r.AnswerWithin, r.StartWithin) <= 0 || max(r.AnswerWithin, r.StartWithin) > maxLifetime:
+		return r, fmt.Errorf("the times to answer and to start are %v and %v; they must be 1µs to %v", cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin), maxLifetime)
 	case r.MaxWaiting < 0:
 		return r, errors.New("the most requests that can wait must be positive")
 	case spelling.Flaw(r.Role) != "":
 		return r, fmt.Errorf("its role has %s", spelling.Flaw(r.Role))
 	}
-	return r, cmp.Or(rules.CheckKind(r.Kind), rules.CheckText("the rule", r.recorded()))
+	return r, cmp.Or(rules.CheckKind(r.Kind), rules.CheckText("the rule", r.storedText()))
 }
 
-// ruleSet is sorted: the smallest limits first, and then those for any amount.
+// A ruleSet is sorted by ascending limit, with the unlimited rules last, so the first match is the one that applies.
 type ruleSet []rule
 
-// CheckRules returns ErrMisconfigured unless the rules can be used on a store whose grants can last that long.
-func CheckRules(list []Rule, longest time.Duration) error {
-	_, err := parseAll(list, longest)
+// CheckRules returns ErrMisconfigured unless the rules are valid for a store with the given maximum grant lifetime.
+func CheckRules(list []Rule, maxLifetime time.Duration) error {
+	_, err := parseRules(list, maxLifetime)
 	return err
 }
 
-func parseAll(list []Rule, longest time.Duration) (all ruleSet, _ error) {
+func parseRules(list []Rule, maxLifetime time.Duration) (all ruleSet, _ error) {
 	for i, given := range list {
-		r, err := parse(given, longest)
+		r, err := parseRule(given, maxLifetime)
 		for _, other := range all {
-			err = cmp.Or(err, r.fits(other))
+			err = cmp.Or(err, r.checkCompatible(other))
 		}
 		if err != nil {
 			return nil, driver.Errorf(driver.ErrMisconfigured, "rule %d for approvals, of the kind %q, can't be used: %v", i+1, given.Kind, err)
@@ -114,15 +117,17 @@ func parseAll(list []Rule, longest time.Duration) (all ruleSet, _ error) {
 }
 
 func (r rule) compare(other rule) int {
-	if r.most == nil || other.most == nil {
-		return -strings.Compare(r.UpTo, other.UpTo) // no limit is the largest
+	if r.maxAmount == nil || other.maxAmount == nil {
+		return -strings.Compare(r.UpTo, other.UpTo) // a rule without a limit sorts last
 	}
-	return r.most.Cmp(other.most)
+	return r.maxAmount.Cmp(other.maxAmount)
 }
 
-// fits returns an error if it would be unclear which of two rules applies, or if an unreadable amount would get the weaker one.
-func (r rule) fits(other rule) error {
-	small, large, limited := r, other, r.most != nil && other.most != nil
+// checkCompatible returns an error if it is ambiguous which of two rules applies, or if the rule for larger amounts is
+// weaker. An ambiguous amount falls through to a later rule, so a requester could otherwise get the weaker rule by
+// obscuring the amount.
+func (r rule) checkCompatible(other rule) error {
+	small, large, limited := r, other, r.maxAmount != nil && other.maxAmount != nil
 	if r.compare(other) > 0 {
 		small, large = other, r
 	}
@@ -130,12 +135,12 @@ func (r rule) fits(other rule) error {
 	case r.Kind != other.Kind:
 	case limited && (r.Amount != other.Amount || r.Currency != other.Currency):
 		return fmt.Errorf("the rule %q reads other fields; all limits of a kind must name the same amount and currency", other)
-	case limited && r.unit != other.unit:
+	case limited && r.limitCurrency != other.limitCurrency:
 	case r.compare(other) == 0:
 		return fmt.Errorf("the rule %q is for the same actions; keep one", other)
 	case large.People < small.People,
-		large.People == small.People && large.askerCounts() && !small.askerCounts(),
-		large.People == small.People && large.askerCounts() && small.OnlyAsker && !large.OnlyAsker,
+		large.People == small.People && large.requesterCanApprove() && !small.requesterCanApprove(),
+		large.People == small.People && large.requesterCanApprove() && small.OnlyAsker && !large.OnlyAsker,
 		large.Free && small.PerDay > 0 && (large.PerDay == 0 || large.PerDay > small.PerDay):
 		return fmt.Errorf("%q is weaker than %q; a rule for larger amounts must be at least as strict", large, small)
 	case large.Role == "" && small.Role != "":
@@ -144,35 +149,37 @@ func (r rule) fits(other rule) error {
 	return nil
 }
 
-// of returns the rule for an action [Q7].
-func (all ruleSet) of(i driver.Intent) (rule, error) {
+// ruleFor returns the rule with the smallest limit that covers an action, or ErrRefused if none does [Q7].
+func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 	for _, r := range all {
-		if r.Kind == i.Kind && (r.most == nil || r.covers(i.Details)) {
+		if r.Kind == i.Kind && (r.maxAmount == nil || r.covers(i.Details)) {
 			return r, nil
 		}
 	}
 	if slices.Contains(all.kinds(), i.Kind) {
-		return rule{}, refused("no_rule", "this action isn't clearly within a limit of the kind %s, so it can't be approved; check its amount and currency, or add a rule without a limit%s", i.Kind, all.hint(i))
+		return rule{}, errRefused("no_rule", "this action isn't clearly within a limit of the kind %s, so it can't be approved; check its amount and currency, or add a rule without a limit%s", i.Kind, all.amountHint(i))
 	}
-	return rule{}, refused("no_rule", "there is no rule for the kind %s, so it can't be approved; "+
+	return rule{}, errRefused("no_rule", "there is no rule for the kind %s, so it can't be approved; "+
 		"check its spelling, or add a rule under approvals in the configuration, with --ask, or to approvals.New", i.Kind)
 }
 
-// pastCount is like of, but for an action past the count per day: it skips the free rules that have a count.
-func (all ruleSet) pastCount(i driver.Intent) (rule, error) {
-	return slices.DeleteFunc(slices.Clone(all), func(r rule) bool { return r.PerDay > 0 }).of(i)
+// ruleAfterQuota is like ruleFor, but skips the auto-approval rules that have a daily quota.
+func (all ruleSet) ruleAfterQuota(i driver.Intent) (rule, error) {
+	return slices.DeleteFunc(slices.Clone(all), func(r rule) bool { return r.PerDay > 0 }).ruleFor(i)
 }
 
-// needCounter reports whether a rule is unknown to released versions, which must then be locked out.
-func (all ruleSet) needCounter() bool {
+// needsCounter reports whether a rule has a daily quota or requester-only confirmation. Those need a driver.Counter,
+// which can lock out the older versions that don't enforce them.
+func (all ruleSet) needsCounter() bool {
 	return slices.ContainsFunc(all, func(r rule) bool { return r.PerDay > 0 || r.OnlyAsker })
 }
 
-// hint returns the end of an error's text if a kind has limits, and none of them can read the action's amount.
-func (all ruleSet) hint(i driver.Intent) (text string) {
+// amountHint returns a suffix for an error message if the kind has limits, but none can be compared with the action's
+// amount. Otherwise, it returns "".
+func (all ruleSet) amountHint(i driver.Intent) (text string) {
 	for _, r := range all {
 		switch {
-		case r.Kind != i.Kind || r.most == nil:
+		case r.Kind != i.Kind || r.maxAmount == nil:
 		case r.amountIn(i.Details) != nil:
 			return ""
 		default:
@@ -182,26 +189,29 @@ func (all ruleSet) hint(i driver.Intent) (text string) {
 	return text
 }
 
-// covers reports whether details are clearly within the limit.
+// covers reports whether details has an unambiguous amount that is within the rule's limit.
 func (r rule) covers(details string) bool {
 	amount := r.amountIn(details)
-	return amount != nil && amount.Cmp(r.most) <= 0
+	return amount != nil && amount.Cmp(r.maxAmount) <= 0
 }
 
-// amountIn returns the amount of details, or nil unless it clearly has the limit's form and currency.
+// amountIn returns the amount in details, or nil if it is ambiguous. The amount must have the limit's currency, and
+// either no decimal places or as many as the limit.
 func (r rule) amountIn(details string) *big.Rat {
-	currency, clear := member(details, r.Currency)
+	currency, unambiguous := jsonField(details, r.Currency)
 	var unit string
-	if !clear || currency != "" && (json.Unmarshal([]byte(currency), &unit) != nil || unit == "") || unit != r.unit {
+	if !unambiguous ||
+		currency != "" && (json.Unmarshal([]byte(currency), &unit) != nil || unit == "") ||
+		unit != r.limitCurrency {
 		return nil
 	}
-	amount, _ := member(details, r.Amount)
+	amount, _ := jsonField(details, r.Amount)
 	if strings.HasPrefix(amount, `"`) {
 		amount = amount[1 : len(amount)-1]
-	} else if r.decimals > 0 { // a number doesn't say whether it counts cents
+	} else if r.decimals > 0 { // a JSON number could mean either cents or whole units
 		return nil
 	}
-	form := plain.FindStringSubmatch(amount)
+	form := plainAmount.FindStringSubmatch(amount)
 	if form == nil || form[1] != "" && len(form[1]) != r.decimals {
 		return nil
 	}
@@ -209,20 +219,23 @@ func (r rule) amountIn(details string) *big.Rat {
 	return value
 }
 
-// member returns the JSON at a path such as refund.amount, or "". It isn't clear if a lenient program could read another member.
-func member(object, path string) (value string, clear bool) {
-	loose := strings.NewReplacer("_", "", "-", "").Replace
+// jsonField returns the raw JSON at a dotted path such as refund.amount, or "" if the field is missing.
+//
+// unambiguous is false if a parent isn't an object, or if a lenient parser could pick another field, such as "Amount"
+// or a literal "refund.amount". The provider could then act on a different amount than the rule checked.
+func jsonField(object, path string) (value string, unambiguous bool) {
+	stripSeparators := strings.NewReplacer("_", "", "-", "").Replace
 	for name := range strings.SplitSeq(path, ".") {
-		var members map[string]json.RawMessage
-		if json.Unmarshal([]byte(object), &members) != nil {
+		var fields map[string]json.RawMessage
+		if json.Unmarshal([]byte(object), &fields) != nil {
 			return "", false
 		}
-		for other := range members {
-			if other != name && (spelling.Alike(loose(other), loose(name)) || other == path) {
+		for other := range fields {
+			if other != name && (spelling.Alike(stripSeparators(other), stripSeparators(name)) || other == path) {
 				return "", false
 			}
 		}
-		object = string(members[name])
+		object = string(fields[name])
 	}
 	return object, true
 }

@@ -13,14 +13,14 @@ const longestGrant = 30 * 24 * time.Hour
 
 func mustParse(t *testing.T, list ...Rule) ruleSet {
 	t.Helper()
-	all, err := parseAll(list, longestGrant)
+	all, err := parseRules(list, longestGrant)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return all
 }
 
-func TestWhichRuleApplies(t *testing.T) { // [Q7]
+func TestSmallestCoveringLimitApplies(t *testing.T) { // [Q7]
 	all := mustParse(t, // the number of people tells the rules apart
 		Rule{Kind: "credit", People: 3},
 		Rule{Kind: "credit", UpTo: "500.00 USD"},
@@ -60,7 +60,7 @@ func TestWhichRuleApplies(t *testing.T) { // [Q7]
 		{"refund", `{"refund":{"cents":1},"refund.cents":9000}`, none},
 		{"deploy", `{}`, none},
 	} {
-		r, err := all.of(driver.Intent{Kind: c.kind, Details: c.details})
+		r, err := all.ruleFor(driver.Intent{Kind: c.kind, Details: c.details})
 		got := r.People
 		if driver.ReasonOf(err) == "no_rule" {
 			got = none
@@ -71,11 +71,11 @@ func TestWhichRuleApplies(t *testing.T) { // [Q7]
 	}
 }
 
-func TestRulesThatCantBeUsed(t *testing.T) {
+func TestInvalidRulesAreRejected(t *testing.T) {
 	for problem, list := range map[string][]Rule{
 		"its limit is":          {{Kind: "k", UpTo: "1,000 USD"}},
 		"a free action":         {{Kind: "k", Free: true, Role: "lead"}},
-		"it needs 11 people":    {{Kind: "k", People: mostPeople + 1}},
+		"it needs 11 people":    {{Kind: "k", People: maxApprovers + 1}},
 		"the times to answer":   {{Kind: "k", StartWithin: longestGrant + time.Microsecond}},
 		"that can wait":         {{Kind: "k", MaxWaiting: -1}},
 		"its role has":          {{Kind: "k", Role: "lead "}},
@@ -90,5 +90,5 @@ func TestRulesThatCantBeUsed(t *testing.T) {
 			t.Errorf("got %v, want an error with %q", err, problem)
 		}
 	}
-	mustParse(t, Rule{Kind: "k", People: mostPeople, StartWithin: longestGrant}, Rule{Kind: "other", Free: true})
+	mustParse(t, Rule{Kind: "k", People: maxApprovers, StartWithin: longestGrant}, Rule{Kind: "other", Free: true})
 }

@@ -2,7 +2,7 @@ package desk
 
 // A Limit is the maximum amount of an approval rule.
 type Limit struct {
-	Amount   string // as the rule has it, such as "50000"
+	Amount   string // as written in the rule, such as "50000"
 	Currency string // empty if the limit has none
 	Field    string // the field of the details that the rule compares with Amount
 
@@ -13,8 +13,13 @@ type Limit struct {
 // has no limit, or if it is no longer configured, because then its field isn't known.
 func (d *Desk) LimitOf(recordedRule string) (Limit, bool) {
 	for _, r := range d.rules {
-		if r.most != nil && r.recorded() == recordedRule {
-			return Limit{Amount: r.most.FloatString(r.decimals), Currency: r.unit, Field: r.Amount, rule: r}, true
+		if r.maxAmount != nil && r.storedText() == recordedRule {
+			return Limit{
+				Amount:   r.maxAmount.FloatString(r.decimals),
+				Currency: r.limitCurrency,
+				Field:    r.Amount,
+				rule:     r,
+			}, true
 		}
 	}
 	return Limit{}, false

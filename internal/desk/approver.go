@@ -1,0 +1,240 @@
+package desk
+
+import (
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file checks whether a user may decide on a request. The user must be eligible under its rule, and independent of
+// the requester and of earlier approvers (separation of duties).
+//
+// Comparing principals isn't enough for independence. One user can have several names, and a credential with the
+// on_behalf permission can claim any name. The checks therefore also compare aliases, credentials, and the credentials'
+// holders.
+
+// A Person is the user who submits, reads, or decides on a request, together with the credential that authenticated the
+// call. The zero value can do nothing.
+type Person struct {
+	driver.Caller
+	Answers bool // the user may approve and deny, subject to the rules
+	Audits  bool // the user may read all requests within the gate's limits
+
+	Credential string // the credential's name; empty if trusted in-process code names the user
+	Holder     string // the credential's own principal, which can differ from the user that it names
+	SignsIn    bool   // the credential's application authenticates users, so different names are different users
+
+	// These fields come from the identity provider. See service.Credential.
+	Subject     string // the user's permanent ID
+	Groups      []string
+	Unverified  bool // the principal is an unverified email address
+	DisplayName string
+	Email       string
+	Username    string
+
+	AuditsOwnTenant bool // Audits covers only the user's own tenant; other tenants in the limits are for deciding
+	ListedTenants   bool // the operator restricted the credential to a list of tenants, so it can't invent one
+}
+
+// validate checks the user and the reason text why. It returns the user with sorted scopes, and without an unusable
+// email address or username.
+func (p Person) validate(why string) (Person, error) {
+	caller, err := rules.NormalCaller(p.Caller)
+	if err != nil {
+		return p, err
+	}
+	p.Caller = caller
+	p.Email = p.usableExtraName(p.Email)
+	p.Username = p.usableExtraName(p.Username)
+	if err := rules.CheckText("the subject", p.Subject); err != nil {
+		return p, err
+	}
+	return p, rules.CheckText("why", why)
+}
+
+// usableExtraName returns an email address or username, or "" if it equals the principal or isn't a valid principal.
+func (p Person) usableExtraName(name string) string {
+	if name == p.Principal || rules.CheckID("", name) != nil {
+		return ""
+	}
+	return name
+}
+
+// canAudit reports whether the user may read all requests of a tenant. The people list never extends audit access.
+func (p Person) canAudit(tenant string) bool {
+	return p.Audits && (!p.AuditsOwnTenant || p.Tenant == tenant)
+}
+
+func (p Person) names() userNames {
+	return userNames{
+		name: p.Principal, provider: p.IdentityProvider, subject: p.Subject,
+		email: p.Email, username: p.Username,
+	}
+}
+
+// newEntry returns a log entry by this user, with the identifiers that later independence checks compare.
+func (p Person) newEntry(known driver.Known, entryType, why string) driver.RequestEntry {
+	e := driver.RequestEntry{
+		At:               known.Now,
+		Type:             entryType,
+		By:               p.Principal,
+		IdentityProvider: p.IdentityProvider,
+		Subject:          p.Subject,
+		Credential:       p.Credential,
+		Holder:           p.Holder,
+		Why:              why,
+	}
+	// Drop an invalid display name instead of rejecting the decision.
+	if p.DisplayName != p.Principal && rules.CheckID("", p.DisplayName) == nil {
+		e.DisplayName = p.DisplayName
+	}
+	if entryType == rules.EntryAsked || entryType == rules.EntryYes { // no check reads these from other entries
+		e.Email = p.Email
+		e.Username = p.Username
+	}
+	if known.Request != nil && known.Request.For.Tenant != p.Tenant {
+		e.Tenant = &p.Tenant
+	}
+	return e
+}
+
+// newEntry is like Person.newEntry, but also records the user's primary name in the people list, so that the link
+// survives the removal of the list entry.
+func (d *Desk) newEntry(p Person, known driver.Known, entryType, why string) driver.RequestEntry {
+	e := p.newEntry(known, entryType, why)
+	if person := d.People().Find(p.Caller); person != nil && person.Name != p.Principal {
+		e.Person = person.Name
+	}
+	return e
+}
+
+// coversTenant reports whether a request is in the user's own tenant, or in one that the people list adds for the user.
+func (d *Desk) coversTenant(p Person, req *driver.Request) bool {
+	return slices.Contains(d.People().Tenants(p.Caller), req.For.Tenant)
+}
+
+// checkEligible returns an error unless the rule accepts decisions from this user. The user needs the rule's role, and
+// must be the requester under a requester-only rule.
+func (d *Desk) checkEligible(user Person, req *driver.Request, r rule) error {
+	switch {
+	case r.Free:
+		return errRefused("no_rule", "this action needs no answer; it is approved when its asker asks")
+	case r.OnlyAsker && !d.isRequester(user, req):
+		return errRefused("role", "only %q can confirm this request", req.For.Principal)
+	case r.Role != "" && !slices.Contains(d.People().Roles(user.Caller, user.Groups), r.Role):
+		return errRefused("role", "%q needs the role %q among the caller's scopes to answer this request", user.Principal, r.Role)
+	}
+	return nil
+}
+
+// isRequester reports whether the user is certainly the requester: the same identity, or the same entry in the people
+// list. It grants access, so lookalike names don't match.
+func (d *Desk) isRequester(p Person, req *driver.Request) bool {
+	person := d.People().Find(p.Caller)
+	return req.For.SameIdentity(p.Caller) || person != nil && person == d.People().Find(req.For)
+}
+
+// checkIndependent returns an error if the user's name is unverified, if the decision may come from the requester when
+// the rule forbids that, or if it may come from an earlier approver under another name [Q3].
+func (d *Desk) checkIndependent(user Person, req *driver.Request, r rule) error {
+	switch {
+	case user.Unverified:
+		return errRefused("role", "the identity provider hasn't verified the address that names %q; verify it, and sign in again",
+			user.Principal)
+	case r.OnlyAsker:
+		return user.checkConfirmsInPerson(req)
+	case !r.SelfApproval:
+		if err := checkNotRequester(user, req, d.People().isSameUser); err != nil {
+			return err
+		}
+	}
+	for _, approval := range d.validApprovals(req, r.storedText()) {
+		if !d.People().isSameUser(namesOf(approval), user.names()) &&
+			mayHaveSent(user, approval, d.People().isSameUser) {
+			return errSameCredential(approval, "approved")
+		}
+	}
+	return nil
+}
+
+// checkExtraNames returns an error if an extra name (a token's email address or username) links the approver to the
+// requester or to an earlier approver [Q3].
+//
+// It applies only to approvals. Users can often choose their own username, so a requester could otherwise stop an
+// approver from denying the request.
+func (d *Desk) checkExtraNames(user Person, req *driver.Request, r rule) error {
+	const text = "%q shares an email address or username with %s, so another approver must approve this request"
+	linked := d.People().isLinkedUser
+	if !r.requesterCanApprove() && checkNotRequester(user, req, linked) != nil {
+		return errRefused("own", text, user.Principal, "the requester")
+	}
+	for _, approval := range d.validApprovals(req, r.storedText()) {
+		if mayHaveSent(user, approval, linked) {
+			return errRefused("own", text, user.Principal, "an earlier approver")
+		}
+	}
+	return nil
+}
+
+// checkConfirmsInPerson returns an error if an application, such as the requester's agent, could have sent the
+// requester's confirmation. A credential must either authenticate its users, or be the user's own and not have
+// submitted the request.
+func (p Person) checkConfirmsInPerson(req *driver.Request) error {
+	if p.Credential == "" || p.SignsIn {
+		return nil
+	}
+	usedToRequest := slices.ContainsFunc(req.Log, func(e driver.RequestEntry) bool {
+		return e.Type == rules.EntryAsked && e.Credential == p.Credential && e.Holder == p.Holder
+	})
+	if usedToRequest || p.Holder != p.Principal {
+		return errRefused("own", "%q must confirm this in person: after signing in to the console, "+
+			"or with a personal token that the asking program doesn't have", req.For.Principal)
+	}
+	return nil
+}
+
+// checkNotRequester returns an error if the user may be the requester, or may have sent any of the request's
+// submissions. same compares two users' names.
+func checkNotRequester(p Person, req *driver.Request, same func(a, b userNames) bool) error {
+	matchesUser := func(other userNames) bool { return same(p.names(), other) }
+	if matchesUser(userNames{name: req.For.Principal}) {
+		return errOwnRequest(p)
+	}
+	for _, e := range req.Log {
+		switch {
+		case e.Type != rules.EntryAsked:
+		case matchesUser(namesOf(e)):
+			return errOwnRequest(p)
+		case mayHaveSent(p, e, same):
+			return errSameCredential(e, "asked")
+		}
+	}
+	return nil
+}
+
+// mayHaveSent reports whether the user could have written a log entry, possibly under another name. That is the case if
+// the user is the entry's author or holds its credential. Unless the user's credential authenticates its users, it is
+// also the case if that credential's holder is one of those two, or if the entry came from the same credential.
+func mayHaveSent(p Person, e driver.RequestEntry, same func(a, b userNames) bool) bool {
+	matchesSender := func(s userNames) bool {
+		return same(s, namesOf(e)) || same(s, userNames{name: e.Holder})
+	}
+	if matchesSender(p.names()) {
+		return true
+	}
+	// Compare credential names only if neither has a holder, because many users can have personal tokens under one
+	// credential name.
+	noHolders := p.Holder == "" && e.Holder == ""
+	return !p.SignsIn &&
+		(matchesSender(userNames{name: p.Holder}) || noHolders && p.Credential != "" && p.Credential == e.Credential)
+}
+
+func errOwnRequest(p Person) error {
+	return errRefused("own", "%q asked for this, so another person must answer", p.Principal)
+}
+
+func errSameCredential(e driver.RequestEntry, did string) error {
+	return errRefused("own", "this credential, or its holder, already %s as %q; another person must answer with another credential; "+
+		"if the credential's program signs people in itself, set signs_people_in for it", did, e.By)
+}

@@ -1,0 +1,256 @@
+package desk
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Answer records a user's approval or denial, and returns the updated request. It is idempotent.
+//
+// seen is the token from the Review that the user read. It identifies the request, and proves what the user saw. If the
+// request has changed since, or an approver hasn't read its current duplicate warning, Answer returns ErrExpired.
+func (d *Desk) Answer(ctx context.Context, user Person, seen, why string, approve bool) (Review, error) {
+	user, err := user.validate(why)
+	if err != nil {
+		return Review{}, err
+	}
+	name, _, _ := strings.Cut(seen, ".")
+	id, err := rules.ParseID(name)
+	if err != nil {
+		return Review{}, driver.Errorf(driver.ErrInvalid, "an answer needs the value seen of the request that the person read; "+
+			"a request has it only if that person can answer, and otherwise has a note that says why")
+	}
+	entryType := rules.EntryNo
+	if approve {
+		entryType = rules.EntryYes
+	}
+	var duplicates *warning
+	if approve { // a denial can't cause a duplicate action, so it needs no search
+		if duplicates, err = d.warningFor(ctx, user, id); err != nil {
+			return Review{}, err
+		}
+	}
+	known, err := d.applyStepAndEmit(ctx, id, func(known driver.Known) (driver.Step, error) {
+		return d.planDecision(known, user, seen, d.newEntry(user, known, entryType, why), duplicates)
+	})
+	if err != nil {
+		return Review{}, err
+	}
+	review := d.buildReview(user, known)
+	if review.Seen != "" && duplicates != nil { // the request has advanced to another rule that needs this user
+		d.addWarning(&review, user, duplicates)
+	}
+	return review, nil
+}
+
+// warningFor searches for duplicates of a request. It returns nil if the request doesn't need this user's decision.
+//
+// The search needs no lock. Any duplicate that it misses was submitted later, so the search for that duplicate finds
+// this request [Q13].
+func (d *Desk) warningFor(ctx context.Context, user Person, id driver.OperationID) (*warning, error) {
+	known, err := d.find(ctx, id)
+	if err != nil || !d.isWithinLimits(known.Request) || !d.needsDecisionFrom(user, known) {
+		return nil, err
+	}
+	all, err := d.buildWarnings(ctx, []driver.Known{known})
+	return all[id], err
+}
+
+// needsDecisionFrom reports whether the user can decide on a request and hasn't yet. Only then does the user's Review
+// have a Seen token.
+func (d *Desk) needsDecisionFrom(user Person, known driver.Known) bool {
+	_, err := d.checkCanDecide(user, known)
+	return err == nil && d.decisionOf(user, known) == ""
+}
+
+// planDecision returns the write for an approval or denial, or an empty step for a retry of a recorded decision. A
+// denial revokes the request's ID, and the final approval creates its grant. A new approval is rejected if duplicates
+// is nil, because no search was done.
+func (d *Desk) planDecision(
+	known driver.Known, user Person, seenWithMarks string, entry driver.RequestEntry, duplicates *warning,
+) (none driver.Step, _ error) {
+	req := known.Request
+	seen, _ := splitSeen(seenWithMarks)
+	if !d.isWithinLimits(req) || !d.coversTenant(user, req) {
+		return none, errNotFound()
+	}
+	previous := d.decisionOf(user, known)
+	isRetry := previous == entry.Type || entry.Type == rules.EntryYes && d.hasApprovedAsSeen(user, req, seen)
+	if isRetry && rules.RequestStatus(known) != rules.RequestExpired && d.canRead(user, known) {
+		return none, nil
+	}
+	r, err := d.checkCanDecide(user, known)
+	if err != nil {
+		return none, err
+	}
+	if entry.Type == rules.EntryYes {
+		if err := d.checkExtraNames(user, req, r); err != nil {
+			return none, err
+		}
+	}
+	// Verify that the user read this version of the request. A user who denies after approving already proved that with
+	// the approval.
+	if previous == "" && !hmac.Equal([]byte(seen), []byte(d.seenToken(req, r, user))) { // [Q2]
+		return none, driver.Errorf(driver.ErrExpired,
+			"%q hasn't seen %q as it is now, so nothing was answered; read the request again", user.Principal, req.Use.Name)
+	}
+	if entry.Type == rules.EntryYes && !d.hasReadWarning(user, seenWithMarks, duplicates) { // [Q13]
+		return none, errUnreadWarning(user, req)
+	}
+	entry.Rule = r.storedText()
+	entry.People = r.People
+	entry.Own = r.OnlyAsker || checkNotRequester(user, req, d.People().isSameUser) != nil
+	if entry.Type == rules.EntryYes && checkNotRequester(user, req, d.People().isLinkedUser) != nil {
+		entry.Own = true // the checks above passed, so the rule allows self-approval [Q3]
+	}
+	step := appendEntries(d.identity, known, entry)
+	if entry.Type == rules.EntryNo {
+		return d.addRevocation(step, known, user.Principal), nil
+	}
+	approvers := d.grantApprovers(step.Request)
+	if approvers == nil {
+		return step, nil
+	}
+	return addGrant(step, known, r, strings.Join(approvers, ", ")), nil
+}
+
+// hasApprovedAsSeen reports whether the user has a valid approval under the rule that the seen token was issued for. It
+// detects a retry that decisionOf misses: the approval satisfied one of several rules, and the request has advanced to
+// the next.
+func (d *Desk) hasApprovedAsSeen(user Person, req *driver.Request, seen string) bool {
+	required, _ := d.rules.requiredRules(req)
+	return slices.ContainsFunc(required, func(r rule) bool {
+		return d.hasApproved(user, req, r.storedText()) && hmac.Equal([]byte(seen), []byte(d.seenToken(req, r, user)))
+	})
+}
+
+// grantApprovers returns the approvers' names to record in the grant, or nil if a required rule isn't satisfied.
+func (d *Desk) grantApprovers(req *driver.Request) (names []string) {
+	required, _ := d.rules.requiredRules(req)
+	for _, r := range required {
+		if !d.satisfiesRule(req, r) {
+			return nil
+		}
+		for _, approval := range d.validApprovals(req, r.storedText()) {
+			name := cmp.Or(approval.Person, approval.By)
+			if approval.Own {
+				name += " (own request)"
+			}
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// satisfiesRule reports whether a request has enough valid approvals under r. Approvals never satisfy an auto-approval
+// rule.
+func (d *Desk) satisfiesRule(req *driver.Request, r rule) bool {
+	return !r.Free && len(d.validApprovals(req, r.storedText())) >= r.People
+}
+
+// checkCanDecide returns the rule that the request must satisfy next, and an error if the user can't approve or deny it
+// now.
+func (d *Desk) checkCanDecide(user Person, known driver.Known) (rule, error) {
+	req, status := known.Request, rules.RequestStatus(known)
+	r, err := d.nextRule(req)
+	switch {
+	case !user.Answers || !d.coversTenant(user, req):
+		return r, errRefused("role", "an answer needs the right approve, and a person of the asker's tenant")
+	case err != nil:
+		return r, err
+	}
+	if err := d.checkEligible(user, req, r); err != nil {
+		return r, err
+	}
+	switch {
+	case !rules.SameAction(d.identity, known, req):
+		return r, errRefused(rules.ReasonUsed, "%v", errIDReused(req.Use.Name))
+	case status == rules.RequestExpired:
+		return r, errExpired(known)
+	case status == rules.RequestDenied || status == rules.RequestWithdrawn:
+		return r, errRevoked(req.Use.Name, known)
+	case status != rules.RequestWaiting:
+		return r, errRefused(rules.ReasonUsed,
+			"%q is already approved, so this answer changed nothing; until it starts, you can revoke its grant", req.Use.Name)
+	}
+	return r, d.checkIndependent(user, req, r)
+}
+
+// nextRule returns the first required rule that a request doesn't satisfy, or the last rule if it satisfies all.
+func (d *Desk) nextRule(req *driver.Request) (rule, error) {
+	required, err := d.rules.requiredRules(req)
+	if err != nil {
+		return rule{}, err
+	}
+	for _, r := range required {
+		if !d.satisfiesRule(req, r) {
+			return r, nil
+		}
+	}
+	return required[len(required)-1], nil
+}
+
+// validApprovals returns the approvals that count toward a rule, which is given as its stored text.
+//
+// It compares identities again on each call, because an updated people list can reveal that two approvals came from one
+// user, or that one came from the requester [Q3].
+func (d *Desk) validApprovals(req *driver.Request, rule string) (found []driver.RequestEntry) {
+	people := d.People()
+	for i, e := range req.Log {
+		if !rules.Counts(req.Log, i, rule) {
+			continue
+		}
+		isDuplicate := slices.ContainsFunc(found, func(other driver.RequestEntry) bool {
+			return people.isLinkedUser(namesOf(e), namesOf(other))
+		})
+		isSelfApproval := people.isLinkedUser(namesOf(e), userNames{name: req.For.Principal}) &&
+			!parseStoredRule(e.Rule, e.People).requesterCanApprove()
+		if req.ApprovedAt.IsZero() && (isDuplicate || isSelfApproval) { // an approved request keeps its approvals
+			continue
+		}
+		found = append(found, e)
+	}
+	return found
+}
+
+// effectiveRule returns the stored text of a request's rule, and the number of approvals that it requires. For a
+// pending request, that is the next rule to satisfy. Otherwise, it is the last rule in the log.
+func (d *Desk) effectiveRule(known driver.Known) (name string, people int) {
+	if rules.RequestStatus(known) == rules.RequestWaiting {
+		if r, err := d.nextRule(known.Request); err == nil {
+			return r.storedText(), r.People
+		}
+	}
+	last := rules.LastRuled(known.Request.Log)
+	return last.Rule, last.People
+}
+
+// decisionOf returns EntryNo if the user denied the request, EntryYes if the user has a valid approval under its
+// effective rule, and otherwise "".
+func (d *Desk) decisionOf(p Person, known driver.Known) string {
+	req := known.Request
+	if !d.coversTenant(p, req) {
+		return ""
+	}
+	if last := rules.LastEntry(req); last.Type == rules.EntryNo && d.People().isSameUser(namesOf(last), p.names()) {
+		return rules.EntryNo
+	}
+	if rule, _ := d.effectiveRule(known); d.hasApproved(p, req, rule) {
+		return rules.EntryYes
+	}
+	return ""
+}
+
+func (d *Desk) hasApproved(p Person, req *driver.Request, rule string) bool {
+	return slices.ContainsFunc(d.validApprovals(req, rule), func(e driver.RequestEntry) bool {
+		return d.People().isSameUser(namesOf(e), p.names())
+	})
+}

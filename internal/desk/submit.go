@@ -1,0 +1,273 @@
+package desk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// A Request is the input to Ask. It describes one action that needs approval.
+type Request struct {
+	ID     string // chosen by the requester; identifies retries within the tenant, and becomes the grant's ID
+	Intent driver.Intent
+	Why    string          // the requester's reason, shown to approvers
+	Wait   time.Duration   // how long to wait for a decision; zero doesn't wait
+	Stop   <-chan struct{} // ends the wait early; can be nil
+
+	// The remaining fields are only for MCP tool calls. See driver.Request.
+	Ordered   string // the details in their original field order
+	After     string // the ID of an earlier request for the same call; disables auto-approval
+	Canceled  bool   // if true, Ask only sets the stored request's CanceledAt
+	Delivered string // an operation status; if set, Ask only sets DeliveredAt or ErrorDeliveredAt
+}
+
+// maxLogEntries bounds the log of a request that keeps expiring and being resubmitted. At this length, a resubmission
+// revokes the request instead of reopening it.
+const maxLogEntries = 100
+
+// Ask submits an approval request, and returns the ID that its operation has or will have. A retry with the same ID
+// returns the request's current result, or reopens it if it expired without approval.
+//
+// The error is nil if the request has a grant or its action has started. It is ErrPending if the request still needs
+// approval after input.Wait, ErrKeyReused if the ID belongs to another intent or caller, and ErrRefused if the request
+// was rejected, denied, or withdrawn.
+func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.OperationID, error) {
+	user, err := user.validate(input.Why)
+	use := driver.Use{Issuer: d.identity.Realm, Namespace: user.Tenant, Name: input.ID}
+	req := &driver.Request{
+		ID:      rules.OperationID(d.identity.Secret, use, user.Caller),
+		Use:     use,
+		For:     user.Caller,
+		Intent:  input.Intent,
+		Why:     input.Why,
+		Ordered: input.Ordered,
+		After:   input.After,
+	}
+	if err != nil {
+		return req.ID, err
+	}
+	if err := cmp.Or(d.checkRequest(req), checkToolCall(input)); err != nil {
+		return req.ID, err
+	}
+	if input.Canceled {
+		return req.ID, d.annotate(ctx, req, d.markCanceled)
+	}
+	if input.Delivered != "" {
+		return req.ID, d.annotate(ctx, req, func(known driver.Known) driver.Step {
+			return d.markDelivered(known, input.Delivered)
+		})
+	}
+	known, err := d.submitRequest(ctx, req, user, quotaUnchecked)
+	if errors.Is(err, errNeedsQuotaSlot) {
+		known, err = d.takeSlotAndSubmit(ctx, req, user)
+	}
+	if err != nil {
+		return req.ID, err
+	}
+	return req.ID, d.awaitResult(ctx, req, input, known)
+}
+
+// submitRequest writes the step from planSubmission, and returns the resulting state.
+func (d *Desk) submitRequest(
+	ctx context.Context, req *driver.Request, user Person, quota quotaState,
+) (driver.Known, error) {
+	decide := func(known driver.Known) (driver.Step, error) { return d.planSubmission(req, user, known, quota) }
+	if r, _ := d.rules.ruleFor(req.Intent); r.PerDay > 0 && quota == quotaUnchecked {
+		// A new request needs its quota slot before it can be written, and a read is the cheapest way to detect that it
+		// is new.
+		known, err := d.find(ctx, req.ID)
+		if err != nil {
+			return known, err
+		}
+		if step, err := decide(known); step.Request == nil {
+			return known, err
+		}
+	}
+	return d.applyStepAndEmit(ctx, req.ID, decide)
+}
+
+func (d *Desk) checkRequest(req *driver.Request) error {
+	if err := rules.CheckID("the request's ID", req.Use.Name); err != nil {
+		return err
+	}
+	switch flaw := spelling.Flaw(req.Use.Name); {
+	case flaw != "": // [N3]
+		text := fmt.Sprintf("the request's ID %+q has %s, and nothing was asked; use a clean one, such as %+q",
+			req.Use.Name, flaw, cmp.Or(spelling.Clean(req.Use.Name), "ticket-42"))
+		return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: text}
+	case req.Intent.Kind == "":
+		return driver.Errorf(driver.ErrInvalid, "the request must have an intent")
+	case !d.isWithinLimits(req):
+		return errRefused(rules.ReasonKind, "this credential can't ask for the kind %s in this tenant", req.Intent.Kind)
+	}
+	return nil
+}
+
+// planSubmission returns the write that creates a request or reopens an expired one. Under an auto-approval rule, the
+// write includes the grant. If there is nothing to write, it returns an empty step, and resultOf determines the
+// response.
+func (d *Desk) planSubmission(
+	req *driver.Request, user Person, known driver.Known, quota quotaState,
+) (none driver.Step, _ error) {
+	status := ""
+	if known.Request != nil {
+		status = rules.RequestStatus(known)
+	}
+	r, err := d.rules.ruleFor(req.Intent)
+	if req.After != "" || known.Request != nil && known.Request.After != "" {
+		r, err = d.rules.manualRuleFor(req.Intent)
+	}
+	if err == nil {
+		err = d.gate.CanPerform(req.Intent) // don't request approval for an action that can't run
+	}
+	switch existing := known.Request; {
+	case known.Operation != nil || !rules.SameAction(d.identity, known, req) || status == rules.RequestApproved:
+		return none, nil
+	case status == rules.RequestExpired &&
+		(len(rules.RequestLog(known)) >= maxLogEntries ||
+			!existing.ApprovedAt.IsZero() && existing.Epoch == known.Epoch.Number):
+		// The log is full, or the grant expired unused. Revoke the ID instead of reopening the request, because an
+		// attempt to use the grant can still be in flight.
+		return d.addRevocation(appendEntries(d.identity, known), known, revokedByPawl), nil
+	case err != nil:
+		return none, err
+	case status == rules.RequestWaiting: // [Q7] it stays pending, even if the current rule would auto-approve it
+		return d.setCanceledAt(known, time.Time{}), nil
+	case existing != nil:
+		r = d.rules.ruleForReopening(existing, r)
+	}
+	if r, err = d.rules.applyQuota(req.Intent, r, quota); err != nil {
+		return none, err
+	}
+	entry := d.newEntry(user, known, rules.EntryAsked, req.Why)
+	entry.Rule, entry.People = r.storedText(), r.People
+	step := driver.Step{StoreID: d.identity.StoreID, Request: new(*req)}
+	step.Request.Log, step.Request.NoticeAt = []driver.RequestEntry{entry}, known.Now
+	if known.Request != nil {
+		step = appendEntries(d.identity, known, entry)
+	}
+	next := step.Request
+	next.For, next.AskedAt, next.Epoch, next.AnswerBy =
+		req.For, known.Now, known.Epoch.Number, known.Now.Add(r.AnswerWithin)
+	next.CanceledAt = time.Time{}
+	if !r.Free {
+		step.Grant, next.ApprovedAt, step.MaxWaiting = nil, time.Time{}, r.MaxWaiting
+		return step, nil
+	}
+	if known.Request == nil { // a new auto-approved request needs no notification
+		next.Told, next.NoticeAt = 1, time.Time{}
+	}
+	return addGrant(step, known, r, "the rule "+r.storedText()), nil
+}
+
+// awaitResult waits until the request is no longer pending or the wait ends, and returns its latest result.
+func (d *Desk) awaitResult(ctx context.Context, req *driver.Request, input Request, known driver.Known) error {
+	result := d.resultOf(req, known)
+	if driver.ClassOf(result) != driver.ErrPending || input.Wait <= 0 {
+		return result
+	}
+	ctx, cancel := context.WithTimeout(ctx, input.Wait)
+	defer cancel()
+	waiter := d.gate.NewWaiter(req.ID)
+	defer waiter.Close()
+	for driver.ClassOf(result) == driver.ErrPending && waiter.Sleep(ctx, input.Stop, driver.Progress{Waiting: true}) {
+		if written := waiter.Written(); written != nil {
+			result = d.resultOf(req, *written)
+		} else if latest, err := d.find(ctx, req.ID); err == nil { // keep waiting through a store outage
+			result = d.resultOf(req, latest)
+		}
+	}
+	return result
+}
+
+// resultOf converts the stored state into the error that Ask returns. It is nil if the request is approved or its
+// action has started.
+func (d *Desk) resultOf(req *driver.Request, known driver.Known) error {
+	name, op := req.Use.Name, known.Operation
+	switch {
+	case !rules.SameAction(d.identity, known, req):
+		return errIDReused(name)
+	case op != nil && op.Status != driver.Revoked:
+		return nil // the action has started, and Execute returns its operation
+	case op != nil:
+		return errRevoked(name, known)
+	case known.Request == nil:
+		return driver.Errorf(driver.ErrUnavailable, "the store has lost the request %q, as after a restore; ask again", name)
+	}
+	switch rules.RequestStatus(known) {
+	case rules.RequestApproved:
+		return nil
+	case rules.RequestExpired:
+		return errExpired(known)
+	}
+	hint := d.rules.amountHint(req.Intent)
+	if r, err := d.rules.ruleFor(req.Intent); err == nil && r.PerDay > 0 && known.Request.After == "" {
+		hint = fmt.Sprintf("; only %d such actions a day need no approval", r.PerDay)
+	}
+	return driver.Errorf(driver.ErrPending, "%q waits for approval until %s, and nothing has run; ask again with the same ID%s",
+		name, known.Request.AnswerBy.Format(time.RFC3339), hint)
+}
+
+func errIDReused(name string) error {
+	return driver.Errorf(driver.ErrKeyReused, "the ID %q is in use for another intent or caller, and its action may have run; "+
+		"if that request is wrong and hasn't run, withdraw it first, and then ask as %q", name, rules.NextID(name))
+}
+
+func errExpired(known driver.Known) error {
+	log := rules.RequestLog(known)
+	return rules.RequestExpiry(known.Request.Use.Name, log[len(log)-1].Why)
+}
+
+// errRevoked returns the error for a request whose ID is permanently revoked. It suggests a new ID, except after a
+// denial.
+func errRevoked(name string, known driver.Known) error {
+	how := "was withdrawn or revoked"
+	switch last := rules.LastEntry(cmp.Or(known.Request, &driver.Request{})); last.Type {
+	case rules.EntryNo:
+		return errRefused(rules.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will", name, last.By, cmp.Or(last.Why, "no reason given"))
+	case rules.EntryExpired:
+		how = "has expired, because " + last.Why
+	}
+	return errRefused(rules.ReasonRevoked, "%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q", name, how, rules.NextID(name))
+}
+
+// Withdraw cancels the user's own request and revokes its ID. It is idempotent. It returns ErrRefused if the user isn't
+// the requester, or if the action has started.
+func (d *Desk) Withdraw(ctx context.Context, user Person, id, why string) (Review, error) {
+	user, err := user.validate(why)
+	if err != nil {
+		return Review{}, err
+	}
+	known, err := d.findByName(ctx, user, id)
+	if err != nil {
+		return Review{}, err
+	}
+	known, err = d.applyStepAndEmit(ctx, known.Request.ID, func(known driver.Known) (none driver.Step, _ error) {
+		switch req, op := known.Request, known.Operation; {
+		case req == nil:
+			return none, errNotFound()
+		case !req.For.SameIdentity(user.Caller):
+			return none, errRefused(rules.ReasonCaller, "only its asker can withdraw %q; deny it, or revoke its grant", req.Use.Name)
+		case op == nil:
+			// Record a fixed actor instead of the user's name. Erasure keeps a revocation's actor, and must leave no
+			// trace of the requester.
+			return d.addRevocation(
+				appendEntries(d.identity, known, user.newEntry(known, rules.EntryWithdrawn, why)),
+				known, revokedByRequester,
+			), nil
+		case op.Status != driver.Revoked:
+			return none, errRefused(rules.ReasonUsed, "the grant of %q was used, so the request can't be withdrawn; its operation %s is %s", req.Use.Name, op.ID, op.Status)
+		}
+		return none, nil
+	})
+	if err != nil {
+		return Review{}, err
+	}
+	return d.buildReview(user, known), nil
+}
