@@ -1,5 +1,14 @@
-// Package access decides what a credential may see and do. The HTTP API and the commands translate their input to the calls of
-// a [Session], and never call a store.
+// Package access is Pawl's authorization layer. The HTTP API, the console, and the commands translate their input into
+// calls on a [Session], and never call a store themselves.
+//
+// A server creates [Gates] once. For each request, it authenticates a [Credential] and gets a Session from [Gates.As].
+// A command that opens the store itself gets a session with all permissions from [Direct]. Read access.go first.
+//
+// A session enforces two restrictions. Permissions (Rights) determine which methods it can call. Limits determine which
+// tenants, kinds, and grant issuers it can see.
+//
+// Many methods accept a named caller: the user on whose behalf the call is made. It defaults to the credential's own
+// caller, and acting as another one requires the OnBehalf permission.
 package access
 
 import (
@@ -19,19 +28,20 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// The rights. Package service explains them.
+// The permissions that a credential can have. See service.Right.
 const (
-	Issue    = "issue"
-	Revoke   = "revoke"
-	Execute  = "execute"
-	Evidence = "evidence"
-	Operate  = "operate"
-	Audit    = "audit"
-	Approve  = "approve"
-	OnBehalf = "on_behalf"
+	Issue    = "issue"     // issue grants
+	Revoke   = "revoke"    // revoke grants
+	Execute  = "execute"   // request approval, run operations and tasks, and read their status
+	Evidence = "evidence"  // record outcomes that a provider reports
+	Operate  = "operate"   // resolve operations and invalidate approvals; implies Audit
+	Audit    = "audit"     // read the records of all callers
+	Approve  = "approve"   // approve and deny requests
+	OnBehalf = "on_behalf" // act for a named caller
 )
 
-// Credential is what a bearer token stands for. The zero value may do nothing.
+// A Credential is the identity, permissions, and limits of an authenticated token. The zero value has no permissions.
+// service.Credential documents the fields.
 type Credential struct {
 	Name   string
 	Caller driver.Caller
@@ -48,18 +58,21 @@ type Credential struct {
 	Username      string
 }
 
-// Gates are what all sessions on a store share.
+// Gates holds the store, the gates, and the approvals API that all of a server's sessions share.
 type Gates struct {
 	store  driver.Store
 	gate   *core.Gate
-	tasks  *core.Gate // performs nothing itself
+	tasks  *core.Gate // for operations that external workers perform; it has no handlers
 	signer driver.Signer
-	desk   *desk.Desk   // can be nil
-	log    *slog.Logger // nil is the default
+	desk   *desk.Desk   // the approvals API; can be nil
+	log    *slog.Logger // nil means slog.Default
 }
 
-// New returns the gates of a server. Tasks get a gate of their own, with the configuration c and the timings of kinds.
-func New(ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Config, kinds map[string]timings.Kind) (Gates, error) {
+// New returns the shared state for a server that runs gate. It creates a second, passive gate for tasks, with the
+// configuration c and the timings in kinds.
+func New(
+	ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Config, kinds map[string]timings.Kind,
+) (Gates, error) {
 	c.Passive, c.StrictNames = true, core.Unseal(gate).StrictNames()
 	tasks, err := pawl.New(ctx, gate.Store(), &c)
 	if err != nil {
@@ -71,7 +84,7 @@ func New(ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Conf
 	return g, g.tasks.RegisterTasks(kinds)
 }
 
-// Session makes calls for one credential. What is outside its limits looks as if it didn't exist.
+// A Session makes calls for one credential. It treats records outside the credential's limits as nonexistent.
 type Session struct {
 	gates      Gates
 	credential Credential
@@ -83,31 +96,35 @@ type Session struct {
 	deskErr  error // why the session can't use approval requests
 }
 
-// As returns the session of a credential.
+// As returns a session for a credential that the caller has authenticated.
 func (g Gates) As(c Credential) *Session {
 	g.gate, g.tasks = g.gate.Within(c.Limits), g.tasks.Within(c.Limits)
 	return &Session{gates: g, credential: c}
 }
 
-// Need returns ErrRefused unless the credential has a right. Each call checks its own right. Use Need to refuse a request before
-// you read it.
-func (s *Session) Need(right string) error {
+// Need returns ErrRefused unless the credential has a permission. Each method checks its own permission, so call Need
+// only to reject a request early, before reading its body.
+//
+// A direct session has all permissions. If its gate failed to start, Need returns that error for all but Audit and
+// Operate.
+func (s *Session) Need(permission string) error {
 	switch rights := s.credential.Rights; {
-	case s.direct && right != Audit && right != Operate:
+	case s.direct && permission != Audit && permission != Operate:
 		return s.gateErr
-	case s.direct || slices.Contains(rights, right), right == Audit && slices.Contains(rights, Operate):
+	case s.direct || slices.Contains(rights, permission), permission == Audit && slices.Contains(rights, Operate):
 		return nil
 	}
-	return driver.Errorf(driver.ErrRefused, "this credential needs the right %s for that", right)
+	return driver.Errorf(driver.ErrRefused, "this credential needs the right %s for that", permission)
 }
 
-// caller checks a right, and returns who a request is from: the credential's own caller, or the named one.
-func (s *Session) caller(right string, named *api.Caller) (driver.Caller, error) {
+// authorize checks a permission, and returns the caller that the request acts as: named if it isn't nil, and otherwise
+// the credential's own caller. Naming a caller requires OnBehalf.
+func (s *Session) authorize(permission string, named *api.Caller) (driver.Caller, error) {
 	caller := s.credential.Caller
 	if named != nil {
 		caller = driver.Caller(*named)
 	}
-	switch err := s.Need(right); {
+	switch err := s.Need(permission); {
 	case err != nil:
 		return caller, err
 	case s.direct:
@@ -116,12 +133,13 @@ func (s *Session) caller(right string, named *api.Caller) (driver.Caller, error)
 		return caller, driver.Errorf(driver.ErrRefused, "this credential can't name a caller; leave it out, or use a credential with the right %s", OnBehalf)
 	}
 	if caller.Principal == "" {
-		return caller, invalid("name the user: in the field caller, in the header Pawl-Principal, or on a command line with --by or --for")
+		return caller, errInvalid("name the user: in the field caller, in the header Pawl-Principal, or on a command line with --by or --for")
 	}
 	return rules.NormalCaller(caller)
 }
 
-// Check confirms a write to a store, and reads its facts. They tell nothing about a caller, so they need no credential.
+// Check verifies that a store accepts writes, and returns its diagnostics and how far purging is behind. These reveal
+// nothing about any caller, so Check needs no credential.
 func Check(ctx context.Context, s driver.Store) (facts driver.Facts, purgeOverdue time.Duration, err error) {
 	if facts, err = s.Check(ctx); err != nil {
 		return facts, 0, err
@@ -133,7 +151,7 @@ func Check(ctx context.Context, s driver.Store) (facts driver.Facts, purgeOverdu
 // Realm returns the name of a store.
 func Realm(s driver.Store) string { return s.Identity().Realm }
 
-// Ready returns an error unless the store confirms a write and gives its guarantees.
+// Ready returns an error unless the store confirms a write and reports no problem that would break Pawl's guarantees.
 func (g Gates) Ready(ctx context.Context) error {
 	facts, err := g.store.Check(ctx)
 	if err == nil && len(facts.Problems) > 0 {
@@ -142,6 +160,6 @@ func (g Gates) Ready(ctx context.Context) error {
 	return err
 }
 
-func invalid(format string, args ...any) error {
+func errInvalid(format string, args ...any) error {
 	return driver.Errorf(driver.ErrInvalid, format, args...)
 }

@@ -9,15 +9,16 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// narrow checks the right to list, and returns the part of a filter that is within the credential's limits. The store must apply
-// it, or else a cursor could name a row that the credential can't see.
-func (s *Session) narrow(filter rules.Limits) (rules.Limits, error) {
+// authorizeList checks the Audit permission, and returns the intersection of a filter and the credential's limits. Pass
+// the result to the store instead of filtering afterward, or a cursor could identify a row that the credential can't
+// see.
+func (s *Session) authorizeList(filter rules.Limits) (rules.Limits, error) {
 	return s.credential.Limits.Within(filter), cmp.Or(s.Need(Audit), filter.Validate())
 }
 
-// Operations lists the operations of all callers.
+// Operations lists the operations of all callers within the credential's limits. It requires Audit.
 func (s *Session) Operations(ctx context.Context, f admin.Filter) (api.OperationList, error) {
-	l, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: f.Issuers})
+	l, err := s.authorizeList(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: f.Issuers})
 	if err != nil {
 		return api.OperationList{}, err
 	}
@@ -30,9 +31,9 @@ func (s *Session) Operations(ctx context.Context, f admin.Filter) (api.Operation
 	return list, err
 }
 
-// Find returns the operation under a grant of this store.
+// Find returns the operation that used a grant issued by this store. It requires Audit.
 func (s *Session) Find(ctx context.Context, tenant, grant string) (api.OperatorOperation, error) {
-	o, err := s.underGrant(ctx, tenant, grant)
+	o, err := s.findOperationByGrant(ctx, tenant, grant)
 	if err != nil {
 		return api.OperatorOperation{}, err
 	}
@@ -40,26 +41,28 @@ func (s *Session) Find(ctx context.Context, tenant, grant string) (api.OperatorO
 	return api.ViewForOperator(op), err
 }
 
-// History returns an operation and what happened to it.
+// History returns an operation and its events. It requires Audit.
 func (s *Session) History(ctx context.Context, operationID string) (api.History, error) {
-	if _, err := s.operation(ctx, Audit, operationID); err != nil {
+	if _, err := s.findOperation(ctx, Audit, operationID); err != nil {
 		return api.History{}, err
 	}
 	op, events, err := admin.History(ctx, s.gates.store, operationID)
 	return api.History{Operation: api.ViewForOperator(op), Events: events}, err
 }
 
-// Resolve records an operator's decision.
-func (s *Session) Resolve(ctx context.Context, operationID string, body api.Resolution) (v api.OperatorOperation, err error) {
-	by, err := s.caller(Operate, body.Caller)
-	out, wrong := body.Outcome.Read(api.Succeeded, api.Failed)
-	if err = cmp.Or(err, wrong); err != nil {
+// Resolve records an outcome that an operator determined manually. It requires Operate.
+func (s *Session) Resolve(
+	ctx context.Context, operationID string, body api.Resolution,
+) (v api.OperatorOperation, err error) {
+	by, err := s.authorize(Operate, body.Caller)
+	out, parseErr := body.Outcome.Read(api.Succeeded, api.Failed)
+	if err = cmp.Or(err, parseErr); err != nil {
 		return v, err
 	}
 	if out.Reason != "" {
-		return v, invalid("say how you found out in the reason beside the outcome, not in it")
+		return v, errInvalid("say how you found out in the reason beside the outcome, not in it")
 	}
-	if _, err := s.operation(ctx, Operate, operationID); err != nil {
+	if _, err := s.findOperation(ctx, Operate, operationID); err != nil {
 		return v, err
 	}
 	op, err := admin.Resolve(ctx, s.gates.store, operationID, admin.Resolution{
@@ -69,10 +72,12 @@ func (s *Session) Resolve(ctx context.Context, operationID string, body api.Reso
 	return api.ViewForOperator(op), err
 }
 
-// AdminLog lists what operators changed. An entry is within a limit only if it has the tenant or kind that the limit names.
-// None has an issuer.
+// AdminLog lists the audit log of administrative changes. It requires Audit.
+//
+// A credential with a list of tenants or kinds sees only the entries that name one of them. Entries have no issuer, so
+// a credential with a list of issuers sees none.
 func (s *Session) AdminLog(ctx context.Context, f admin.LogFilter) (api.AdminLog, error) {
-	l, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds})
+	l, err := s.authorizeList(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds})
 	if err != nil {
 		return api.AdminLog{}, err
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// WithDesk returns the same gates with a desk, which can be nil. Without one, sessions can only read and withdraw requests.
+// WithDesk returns a copy of g that uses the approvals API d, which can be nil. Without one, sessions can only read and
+// withdraw requests.
 func (g Gates) WithDesk(d *approvals.Desk) Gates {
 	if d != nil {
 		g.desk = core.Unseal(d)
@@ -21,42 +22,43 @@ func (g Gates) WithDesk(d *approvals.Desk) Gates {
 	return g
 }
 
-// atDesk checks a right, and returns the desk within the credential's limits, and who a request is from.
-func (s *Session) atDesk(right string, named *api.Caller) (d *desk.Desk, by desk.Person, err error) {
-	c := s.credential
+// authorizeApprovals checks a permission. It returns the approvals API, restricted to what the call may see, and the
+// user that the call acts as. Package desk then applies the per-request checks, such as roles and self-approval.
+func (s *Session) authorizeApprovals(permission string, named *api.Caller) (d *desk.Desk, by desk.Person, err error) {
+	cred := s.credential
 	by = desk.Person{
 		Answers:         s.Need(Approve) == nil,
 		Audits:          s.Need(Audit) == nil,
-		Credential:      cmp.Or(c.Name, "(unnamed)"),
-		Holder:          c.Caller.Principal,
-		SignsIn:         c.SignsPeopleIn,
-		Unverified:      c.Unverified,
-		AuditsOwnTenant: c.OwnTenant,
-		ListedTenants:   c.Limits.Tenants != nil && !c.OwnTenant,
+		Credential:      cmp.Or(cred.Name, "(unnamed)"),
+		Holder:          cred.Caller.Principal,
+		SignsIn:         cred.SignsPeopleIn,
+		Unverified:      cred.Unverified,
+		AuditsOwnTenant: cred.OwnTenant,
+		ListedTenants:   cred.Limits.Tenants != nil && !cred.OwnTenant,
 	}
-	if named == nil { // otherwise, these are another person's
-		by.Subject = c.Subject
-		by.Groups = c.Groups
-		by.DisplayName = c.DisplayName
+	if named == nil { // these describe the token's own user, not a named caller
+		by.Subject = cred.Subject
+		by.Groups = cred.Groups
+		by.DisplayName = cred.DisplayName
 	}
-	if named == nil || !c.SignsPeopleIn { // naming another caller must not hide the token's own user [Q3]
-		by.Email = c.Email
-		by.Username = c.Username
+	if named == nil || !cred.SignsPeopleIn { // naming another caller must not hide the token's own user [Q3]
+		by.Email = cred.Email
+		by.Username = cred.Username
 	}
 	switch {
-	case s.direct && right == Audit && c.Caller.Principal == "" && (named == nil || named.Principal == ""):
-		// In many containers, the OS user has no name. Reading needs none.
+	case s.direct && permission == Audit && cred.Caller.Principal == "" && (named == nil || named.Principal == ""):
+		// In many containers, the OS user has no name. Reading doesn't require one.
 		by.Credential = ""
 		by.Tenant, err = cmp.Or(named, &api.Caller{}).Tenant, s.Need(Execute)
-	case s.direct: // its user can write any row anyway
+	case s.direct: // skip the credential checks, because this user can write any row anyway
 		by.Credential, by.Holder = "", ""
-		by.Caller, err = s.caller(Execute, named)
-	case right == Audit && named != nil && named.Principal == "": // an auditor names only the tenant
+		by.Caller, err = s.authorize(Execute, named)
+	case permission == Audit && named != nil && named.Principal == "": // an auditor names only the tenant
 		by.Tenant, err = named.Tenant, s.Need(Audit)
-	case right == Audit && named == nil:
-		by.Caller, err = c.Caller, s.Need(Audit)
+	case permission == Audit && named == nil:
+		by.Caller, err = cred.Caller, s.Need(Audit)
 	default:
-		by.Caller, err = s.caller(right, named)
+		by.Caller, err = s.authorize(permission, named)
 	}
 	if err != nil {
 		return nil, by, err
@@ -65,14 +67,16 @@ func (s *Session) atDesk(right string, named *api.Caller) (d *desk.Desk, by desk
 		return nil, by, err
 	}
 	switch {
-	case right == Operate, named != nil && named.Tenant == "":
-		return d.Within(c.Limits), by, nil
+	case permission == Operate, named != nil && named.Tenant == "":
+		return d.Within(cred.Limits), by, nil
 	case named == nil:
-		return d.Within(s.answering()), by, nil
+		return d.Within(s.approvalLimits()), by, nil
 	}
-	by.AuditsOwnTenant = true // an auditor may pass the list on to the named tenant
-	theirs := rules.Limits{Tenants: d.People().Tenants(by.Caller)}
-	return d.Within(theirs).Within(c.Limits), by, theirs.Validate()
+	// The call names a tenant. Restrict it to that tenant and to those that the people list adds for the named user,
+	// and restrict audit access to the named tenant.
+	by.AuditsOwnTenant = true
+	callerLimits := rules.Limits{Tenants: d.People().Tenants(by.Caller)}
+	return d.Within(callerLimits).Within(cred.Limits), by, callerLimits.Validate()
 }
 
 // openDesk returns the session's approvals API. A server that has none gets one without rules.
@@ -83,9 +87,9 @@ func (s *Session) openDesk() (*desk.Desk, error) {
 	return desk.New(s.gates.gate, nil)
 }
 
-// answering returns the credential's limits for requests. If only the sign-in limits the tenants, the list of people can
-// add some. It never widens an operator's list.
-func (s *Session) answering() rules.Limits {
+// approvalLimits returns the credential's limits for approval requests. If an approver is limited only to the tenant
+// that they signed in to, the people list can add tenants. It never extends a tenant list that an operator configured.
+func (s *Session) approvalLimits() rules.Limits {
 	c := s.credential
 	if c.OwnTenant && s.Need(Approve) == nil && slices.Equal(c.Limits.Tenants, []string{c.Caller.Tenant}) {
 		c.Limits.Tenants = s.gates.people().Tenants(c.Caller)
@@ -100,16 +104,17 @@ func (g Gates) people() *desk.People {
 	return g.desk.People()
 }
 
-// GivesRole reports whether the list of people gives a group a role.
+// GivesRole reports whether the people list assigns a role to a group.
 func (g Gates) GivesRole(group string) bool { return g.people().GivesRole(group) }
 
-// DisplayName returns what people call the credential's own caller, or "".
+// DisplayName returns the display name of the credential's own caller, or "".
 func (s *Session) DisplayName() string {
 	return s.gates.people().DisplayName(s.credential.Caller, s.credential.DisplayName)
 }
 
-// guard turns the rules of a direct session on, because no server may have done that [Q5].
-func (s *Session) guard(ctx context.Context) error {
+// enableRules enables a direct session's approval rules in the store. If no server has done so yet, the store would
+// otherwise run their kinds without approval [Q5].
+func (s *Session) enableRules(ctx context.Context) error {
 	if !s.hasRules {
 		return nil
 	}
@@ -120,23 +125,25 @@ func (s *Session) guard(ctx context.Context) error {
 	return d.GuardIfNeeded(ctx)
 }
 
-// reading returns the credential's right that lets it read the most requests.
-func (s *Session) reading() string {
-	for _, right := range []string{Audit, Execute} {
-		if s.Need(right) == nil {
-			return right
+// readPermission returns the permission to check when reading approval requests: the first of Audit and Execute that
+// the credential has, or else Approve.
+func (s *Session) readPermission() string {
+	for _, permission := range []string{Audit, Execute} {
+		if s.Need(permission) == nil {
+			return permission
 		}
 	}
 	return Approve
 }
 
-// Ask asks people to approve an action. If the error is nil, the caller can use the grant with the request's ID.
+// Ask submits an approval request. It requires Execute. If the error is nil, the caller can use the grant that has the
+// request's ID. If it is ErrPending, the result describes the pending request.
 func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
-	d, by, err := s.atDesk(Execute, body.Caller)
-	intent, wrongIntent := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
-	wait, wrongWait := api.ParseDuration("wait", body.Wait)
-	if err = cmp.Or(err, wrongIntent, wrongWait); err == nil {
-		err = s.guard(ctx)
+	d, by, err := s.authorizeApprovals(Execute, body.Caller)
+	intent, intentErr := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
+	wait, waitErr := api.ParseDuration("wait", body.Wait)
+	if err = cmp.Or(err, intentErr, waitErr); err == nil {
+		err = s.enableRules(ctx)
 	}
 	if err != nil {
 		return api.Waiting{}, err
@@ -158,10 +165,11 @@ func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	return api.Waiting{ID: body.ID, OperationID: id.String(), Status: rules.RequestWaiting, Detail: err.Error()}, err
 }
 
-// Review returns a request by its own ID or its operation's. With the right Execute, callers see their own requests. With Approve,
-// they also see those for their role, and with Audit, all. If named has a tenant, they see only its requests.
+// Review returns an approval request by its own ID or its operation ID. With Execute, callers see their own requests.
+// With Approve, they also see those for their role, and with Audit, all requests. If named has a tenant, they see only
+// that user's tenants.
 func (s *Session) Review(ctx context.Context, id string, named *api.Caller) (approvals.Review, error) {
-	d, by, err := s.atDesk(s.reading(), named)
+	d, by, err := s.authorizeApprovals(s.readPermission(), named)
 	if err != nil {
 		return approvals.Review{}, err
 	}
@@ -169,12 +177,12 @@ func (s *Session) Review(ctx context.Context, id string, named *api.Caller) (app
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	return s.review(r, named), nil
+	return s.viewReview(r, named), nil
 }
 
-// Reviews lists the requests that Review returns: first those that wait, and then the others.
+// Reviews lists the requests that Review can return, with pending requests first.
 func (s *Session) Reviews(ctx context.Context, f approvals.Filter, named *api.Caller) (api.ReviewList, error) {
-	d, by, err := s.atDesk(s.reading(), named)
+	d, by, err := s.authorizeApprovals(s.readPermission(), named)
 	if err != nil {
 		return api.ReviewList{}, err
 	}
@@ -182,12 +190,12 @@ func (s *Session) Reviews(ctx context.Context, f approvals.Filter, named *api.Ca
 	if err != nil {
 		return api.ReviewList{}, err
 	}
-	return s.reviewList(page, named), nil
+	return s.viewReviews(page, named), nil
 }
 
-// CountReviews counts the waiting requests on all pages of Reviews.
+// CountReviews counts the pending requests on all pages of Reviews.
 func (s *Session) CountReviews(ctx context.Context, f approvals.Filter, named *api.Caller) (approvals.Counts, error) {
-	d, by, err := s.atDesk(s.reading(), named)
+	d, by, err := s.authorizeApprovals(s.readPermission(), named)
 	if err != nil {
 		return approvals.Counts{}, err
 	}
@@ -195,36 +203,39 @@ func (s *Session) CountReviews(ctx context.Context, f approvals.Filter, named *a
 	return approvals.Counts(counts), err
 }
 
-// Answer approves or denies a request. With the right Operate, the deciding yes to a tool call also resolves the call
-// that it follows.
+// Answer approves or denies a request. It requires Approve.
+//
+// If this is the final approval for running a tool call again, and the credential also has Operate, Answer resolves the
+// earlier call as failed, provided that the tool returned an error for it.
 func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review, error) {
-	d, by, err := s.atDesk(Approve, body.Caller)
+	d, by, err := s.authorizeApprovals(Approve, body.Caller)
 	if err != nil || body.Approve == nil {
-		return approvals.Review{}, cmp.Or(err, invalid("the field approve must be true or false"))
+		return approvals.Review{}, cmp.Or(err, errInvalid("the field approve must be true or false"))
 	}
 	answered, err := d.Answer(ctx, by, body.Seen, body.Why, *body.Approve)
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	r := s.review(answered, body.Caller)
+	r := s.viewReview(answered, body.Caller)
 	if r.After == "" || r.Status != rules.RequestApproved || s.Need(Operate) != nil {
 		return r, nil
 	}
-	if err := s.resolveEarlier(ctx, r, body.From); err != nil { // the yes counts all the same
-		s.gates.gate.Logger().WarnContext(ctx, "pawl: the earlier tool call stays open", "request", r.After, "error", err)
+	if err := s.resolveEarlierCall(ctx, r, body.From); err != nil { // the approval is already saved
+		s.gates.gate.Logger().WarnContext(ctx, "pawl: the earlier tool call stays open",
+			"request", r.After, "error", err)
 	}
 	return r, nil
 }
 
-// TryYes is Answer for a trial. It reports whether the yes counts, and doesn't use the store.
+// TryYes simulates an approval with this credential, and reports whether it counts. It doesn't use the store.
 func (s *Session) TryYes(t *desk.Trial, named *api.Caller) bool {
-	d, by, err := s.atDesk(Approve, named)
+	d, by, err := s.authorizeApprovals(Approve, named)
 	return err == nil && d.TryYes(t, by)
 }
 
-// Withdraw ends the caller's own request.
+// Withdraw cancels the caller's own request. It requires Execute.
 func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.Review, error) {
-	d, by, err := s.atDesk(Execute, body.Caller)
+	d, by, err := s.authorizeApprovals(Execute, body.Caller)
 	if err != nil {
 		return approvals.Review{}, err
 	}
@@ -232,11 +243,11 @@ func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	return s.review(r, body.Caller), nil
+	return s.viewReview(r, body.Caller), nil
 }
 
-// Stop revokes the ID of a request that the credential's own caller can read, so that nothing runs under it. It needs
-// the right Revoke, and a reason. If the action has started, the error is that of Revoke.
+// Stop revokes a request's ID, so that its action can never run. It requires Revoke, a reason, and read access to the
+// request. If the action has started, it returns the error from [Session.Revoke].
 func (s *Session) Stop(ctx context.Context, id, reason string) error {
 	if err := s.Need(Revoke); err != nil {
 		return err
@@ -254,56 +265,59 @@ func (s *Session) Stop(ctx context.Context, id, reason string) error {
 	return s.Revoke(ctx, *revocation)
 }
 
-// grantOf returns enough of a request's grant to name it.
+// grantOf returns a partial grant that has only the fields that identify the request's grant.
 func grantOf(r approvals.Review) driver.Grant {
 	return driver.Grant{Use: driver.Use{Name: r.ID}, For: driver.Caller{Tenant: r.Tenant}}
 }
 
-// mayRevoke reports whether Revoke accepts a request's ID from the named caller, or else whether Stop does.
-func (s *Session) mayRevoke(r approvals.Review, named *api.Caller) bool {
-	if !s.credential.Limits.Allow(r.Tenant, r.Kind, Realm(s.gates.store)) { // answers_for doesn't widen this right
+// canRevoke reports whether the session can revoke a request's ID: through Revoke for a named caller, or otherwise
+// through Stop.
+func (s *Session) canRevoke(r approvals.Review, named *api.Caller) bool {
+	// Use the credential's own limits. The tenants that the people list adds don't extend to revocation.
+	if !s.credential.Limits.Allow(r.Tenant, r.Kind, Realm(s.gates.store)) {
 		return false
 	}
 	if named == nil {
 		return s.revocationOf(grantOf(r)) != nil
 	}
-	by, err := s.caller(Revoke, named)
+	by, err := s.authorize(Revoke, named)
 	return err == nil && by.Tenant == r.Tenant
 }
 
-// Void makes a person's yes stop counting in the requests that still wait. It returns these, and those that the person
-// helped to approve and that haven't started.
+// Void invalidates a user's approvals on pending requests. It requires Operate. It returns those requests, and the
+// approved requests that have the user's approval and haven't started, which it doesn't change.
 func (s *Session) Void(ctx context.Context, body api.Void) (api.ReviewList, error) {
-	d, by, err := s.atDesk(Operate, body.Caller)
+	d, by, err := s.authorizeApprovals(Operate, body.Caller)
 	if err != nil {
 		return api.ReviewList{}, err
 	}
 	if body.Tenant != "" {
-		one := rules.Limits{Tenants: []string{body.Tenant}}
-		if err := one.Validate(); err != nil {
+		oneTenant := rules.Limits{Tenants: []string{body.Tenant}}
+		if err := oneTenant.Validate(); err != nil {
 			return api.ReviewList{}, err
 		}
-		d = d.Within(one)
+		d = d.Within(oneTenant)
 	}
 	reviews, err := d.Void(ctx, by, body.Person, body.Why)
-	return s.reviewList(desk.Page{Reviews: reviews}, body.Caller), err
+	return s.viewReviews(desk.Page{Reviews: reviews}, body.Caller), err
 }
 
-func (s *Session) reviewList(page desk.Page, named *api.Caller) api.ReviewList {
+func (s *Session) viewReviews(page desk.Page, named *api.Caller) api.ReviewList {
 	list := api.ReviewList{Approvals: []approvals.Review{}, Next: page.Next, Counts: (*approvals.Counts)(page.Counts)}
 	for _, r := range page.Reviews {
-		list.Approvals = append(list.Approvals, s.review(r, named))
+		list.Approvals = append(list.Approvals, s.viewReview(r, named))
 	}
 	return list
 }
 
-// review completes what a person can do with a request, because the desk doesn't know all rights.
-func (s *Session) review(from desk.Review, named *api.Caller) approvals.Review {
+// viewReview converts a review to its public type, and adjusts its available actions for the Execute and Revoke
+// permissions, which package desk doesn't check.
+func (s *Session) viewReview(from desk.Review, named *api.Caller) approvals.Review {
 	r := approvals.Review(from)
 	if s.Need(Execute) != nil {
 		r.Can = slices.DeleteFunc(r.Can, func(can string) bool { return can == desk.CanWithdraw })
 	}
-	if (r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved) && s.mayRevoke(r, named) {
+	if (r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved) && s.canRevoke(r, named) {
 		r.Can = append(r.Can, desk.CanRevoke)
 	}
 	return r

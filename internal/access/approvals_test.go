@@ -15,14 +15,14 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// office has a rule that needs two people, and lists one.
-type office struct {
+// A fixture has a rule that requires two approvals, and a people list with one user.
+type fixture struct {
 	*testing.T
 	gates access.Gates
 }
 
-func newOffice(t *testing.T) office {
-	o := office{T: t}
+func newFixture(t *testing.T) fixture {
+	o := fixture{T: t}
 	store, err := memstore.New(nil)
 	o.ok(err)
 	gate, err := pawl.New(t.Context(), store, &pawl.Config{Passive: true})
@@ -37,34 +37,37 @@ func newOffice(t *testing.T) office {
 	return o
 }
 
-func (o office) ok(err error) {
+func (o fixture) ok(err error) {
 	o.Helper()
 	if err != nil {
 		o.Fatal(err)
 	}
 }
 
-func (o office) as(principal, name string, rights ...string) *access.Session {
+func (o fixture) as(principal, name string, rights ...string) *access.Session {
 	return o.gates.As(access.Credential{Caller: driver.Caller{Principal: principal}, DisplayName: name, Rights: rights})
 }
 
-func (o office) ask(by *access.Session, id string) {
+func (o fixture) ask(by *access.Session, id string) {
 	o.Helper()
-	_, err := by.Ask(o.Context(), api.Ask{ID: id, Intent: api.Intent{Kind: "payout", Details: []byte(`{"ticket":"` + id + `"}`)}})
+	_, err := by.Ask(o.Context(), api.Ask{
+		ID:     id,
+		Intent: api.Intent{Kind: "payout", Details: []byte(`{"ticket":"` + id + `"}`)},
+	})
 	if !errors.Is(err, driver.ErrPending) {
 		o.Fatal(err)
 	}
 }
 
-func (o office) read(by *access.Session, id string) approvals.Review {
+func (o fixture) read(by *access.Session, id string) approvals.Review {
 	o.Helper()
 	r, err := by.Review(o.Context(), id, nil)
 	o.ok(err)
 	return r
 }
 
-func TestReviewOffersWhatTheRightsAllow(t *testing.T) {
-	o := newOffice(t)
+func TestReviewOffersOnlyPermittedActions(t *testing.T) {
+	o := newFixture(t)
 	o.ask(o.as("alice", "", access.Execute), "t-1")
 	id := o.read(o.as("alice", "", access.Execute), "t-1").OperationID
 	foreign := o.gates.As(access.Credential{
@@ -96,8 +99,8 @@ func TestReviewOffersWhatTheRightsAllow(t *testing.T) {
 	}
 }
 
-func TestNamesFromTheIdentityProvider(t *testing.T) {
-	o := newOffice(t)
+func TestInvalidOrMisleadingDisplayNamesAreIgnored(t *testing.T) {
+	o := newFixture(t)
 	for name, want := range map[string]string{
 		"Bob Stone":              "Bob Stone",
 		"nina\u200b chief":       "", // a listed person's
@@ -119,7 +122,7 @@ func TestNamesFromTheIdentityProvider(t *testing.T) {
 		}
 	}
 
-	// A program's own name isn't that of the person whom it names.
+	// An application's display name must not be shown for the user that it acts for.
 	app := o.as("app", "The Shop", access.Execute, access.OnBehalf)
 	_, _ = app.Ask(t.Context(), api.Ask{
 		ID:     "t-1",

@@ -7,15 +7,16 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Backlog counts the requests and notices of all tenants that need attention.
+// Backlog counts the approval requests and notifications that need attention, across all tenants.
 type Backlog struct {
-	Waiting int           // requests that wait for an answer
-	Oldest  time.Duration // how long the oldest of these has waited
+	Waiting int           // the number of pending requests
+	Oldest  time.Duration // the age of the oldest pending request
 
 	driver.Backlog // zero if the store can't count it
 }
 
-// CountBacklog returns a store's backlog, with the expiries of a period that ends now. Like Check, it needs no credential.
+// CountBacklog returns a store's backlog, including the requests that expired during the last period. Like Check, it
+// needs no credential.
 func CountBacklog(ctx context.Context, s driver.Store, period time.Duration) (b Backlog, err error) {
 	if approver, ok := s.(driver.Approver); ok {
 		b.Waiting, b.Oldest, err = approver.CountWaiting(ctx)

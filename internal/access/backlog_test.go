@@ -28,7 +28,9 @@ func TestHealthHasBacklogOnlyWithoutLimits(t *testing.T) { // [S1]
 	check(err)
 	intent, err := pawl.NewIntent("deploy", []byte(`{}`))
 	check(err)
-	_, err = desk.Ask(t.Context(), approvals.Request{ID: "t-1", For: pawl.Caller{Tenant: "acme", Principal: "alice"}, Intent: intent})
+	_, err = desk.Ask(t.Context(), approvals.Request{
+		ID: "t-1", For: pawl.Caller{Tenant: "acme", Principal: "alice"}, Intent: intent,
+	})
 	if !errors.Is(err, pawl.ErrPending) {
 		t.Fatal(err)
 	}

@@ -10,13 +10,18 @@ import (
 	"github.com/pawl-go/pawl/internal/desk"
 )
 
-// ReasonSameAction is the reason why Answer refuses a yes if the person hasn't read the present warning.
+// ReasonSameAction is the reason with which Answer rejects an approval if the approver hasn't read the current
+// duplicate warning.
 const ReasonSameAction = desk.ReasonSameAction
 
-// Now returns the store's time, for the deadlines of requests.
-func (s *Session) Now(ctx context.Context) (time.Time, error) { return s.now(ctx, s.reading()) }
+// Now returns the store's current time, which is the clock for request deadlines. It requires Audit, Execute, or
+// Approve.
+func (s *Session) Now(ctx context.Context) (time.Time, error) {
+	return s.storeTime(ctx, s.readPermission())
+}
 
-// NameOf returns what the list of people calls the caller of a row that the session has read, or else its principal.
+// NameOf returns a caller's display name from the people list, or else its principal. It checks no permission, so pass
+// only callers from records that the session has read.
 func (s *Session) NameOf(c driver.Caller) string {
 	return cmp.Or(s.gates.people().DisplayName(c, ""), c.Principal)
 }

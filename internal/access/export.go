@@ -10,13 +10,14 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// ReportExport logs an export that a command has put together from the pages of a list.
+// ReportExport logs a data export that a command assembled from the pages of a list. The server can't tell those reads
+// from ordinary ones, so the command reports the export. It requires the same permission as the list.
 func (s *Session) ReportExport(ctx context.Context, e api.Export) error {
-	right := Audit
+	permission := Audit
 	if e.Of == api.OfRequests {
-		right = s.reading()
+		permission = s.readPermission()
 	}
-	if err := s.Need(right); err != nil {
+	if err := s.Need(permission); err != nil {
 		return err
 	}
 	if err := e.Validate(); err != nil {
@@ -31,7 +32,8 @@ func (s *Session) ReportExport(ctx context.Context, e api.Export) error {
 	return nil
 }
 
-// Export calls write, which returns its number of rows, and then logs the export. via is "http" or "console".
+// Export calls write, which returns the number of exported rows, and then logs the export, unless it was rejected
+// before it began. via is "http" or "console". Export checks no permission, so write must read through the session.
 func (s *Session) Export(ctx context.Context, e api.Export, via string, write func() (int, error)) error {
 	rows, err := write()
 	if e, began := e.Ended(rows, err); began {
@@ -40,7 +42,7 @@ func (s *Session) Export(ctx context.Context, e api.Export, via string, write fu
 	return err
 }
 
-// logExport writes the one line of an export [L3].
+// logExport writes one log record with who exported what, as a warning if the export was interrupted [L3].
 func (s *Session) logExport(ctx context.Context, e api.Export, via string) {
 	who := s.credential.Caller
 	attrs := []slog.Attr{slog.String("of", e.Of), slog.String("via", via)}

@@ -10,58 +10,61 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// find returns what the store knows under an ID, if that is within the credential's limits.
+// find returns the operation, grant, and approval request stored under an ID. Records outside the credential's limits
+// appear not to exist. The caller must check the permission.
 func (s *Session) find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
-	k, err := s.gates.store.Find(ctx, id)
-	o, g, allow := k.Operation, k.Grant, s.credential.Limits.Allow
-	if o != nil && !allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) || g != nil && !allow(g.For.Tenant, g.Intent.Kind, g.Use.Issuer) {
+	known, err := s.gates.store.Find(ctx, id)
+	o, g, allow := known.Operation, known.Grant, s.credential.Limits.Allow
+	if o != nil && !allow(o.Caller.Tenant, o.Intent.Kind, o.Use.Issuer) ||
+		g != nil && !allow(g.For.Tenant, g.Intent.Kind, g.Use.Issuer) {
 		return driver.Known{}, err
 	}
-	if q := k.Request; q != nil && !allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer) {
-		k.Request = nil
+	if q := known.Request; q != nil && !allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer) {
+		known.Request = nil
 	}
-	return k, err
+	return known, err
 }
 
 func (s *Session) findGrant(ctx context.Context, tenant, grant string) (driver.Known, error) {
 	return s.find(ctx, rules.GrantOperationID(s.gates.store.Identity(), tenant, grant))
 }
 
-// operation checks a right, and returns an operation of any caller.
-func (s *Session) operation(ctx context.Context, right, operationID string) (driver.Operation, error) {
+// findOperation checks a permission, and returns any caller's operation within the credential's limits.
+func (s *Session) findOperation(ctx context.Context, permission, operationID string) (driver.Operation, error) {
 	id, err := parseID(operationID)
-	if err = cmp.Or(s.Need(right), err); err != nil {
+	if err = cmp.Or(s.Need(permission), err); err != nil {
 		return driver.Operation{}, err
 	}
-	k, err := s.find(ctx, id)
-	if err != nil || k.Operation == nil {
+	known, err := s.find(ctx, id)
+	if err != nil || known.Operation == nil {
 		return driver.Operation{}, cmp.Or(err, rules.NotFound())
 	}
-	return *k.Operation, nil
+	return *known.Operation, nil
 }
 
-// underGrant returns the operation of any caller under a grant of this store.
-func (s *Session) underGrant(ctx context.Context, tenant, grant string) (o driver.Operation, err error) {
+// findOperationByGrant checks the Audit permission, and returns the operation that used a grant issued by this store,
+// for any caller. If there is none, the error describes the state of the grant or its approval request.
+func (s *Session) findOperationByGrant(ctx context.Context, tenant, grant string) (o driver.Operation, err error) {
 	if err := s.Need(Audit); err != nil {
 		return o, err
 	}
-	switch k, err := s.findGrant(ctx, tenant, grant); {
+	switch known, err := s.findGrant(ctx, tenant, grant); {
 	case err != nil:
 		return o, err
-	case k.Operation != nil:
-		return *k.Operation, nil
-	case k.Grant != nil:
-		return o, s.viewGrant(k).Unused()
-	case k.Request != nil:
-		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", grant, rules.RequestStatus(k))
+	case known.Operation != nil:
+		return *known.Operation, nil
+	case known.Grant != nil:
+		return o, s.viewGrant(known).Unused()
+	case known.Request != nil:
+		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", grant, rules.RequestStatus(known))
 	}
 	return o, driver.Errorf(driver.ErrNotFound, "there is no operation and no grant %s in this store; check the ID, and add --tenant if the grant has one; for a key, use the operation's ID from pawl operations", rules.Named(grant))
 }
 
-// parseID reads an operation's ID. An invalid one is the ID of no operation.
+// parseID parses an operation ID. For a malformed ID, it returns the same ErrNotFound as for a missing operation.
 func parseID(text string) (driver.OperationID, error) {
 	id, err := uuid.Parse(text)
-	if err != nil || id.String() != text { // it can be written in other ways, too
+	if err != nil || id.String() != text { // uuid.Parse also accepts non-canonical forms
 		return id, rules.NotFound()
 	}
 	return id, nil

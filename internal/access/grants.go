@@ -9,44 +9,52 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Issue stores a grant. Two requests at the same time can both be told that the same grant is new.
+// Issue creates a grant, and returns it as a signed token if body.Signed is set. It requires the Issue permission.
+//
+// The result's New field comes from a separate read, so concurrent calls can both report the same grant as new.
 func (s *Session) Issue(ctx context.Context, body api.Approval) (issued api.Issued, err error) {
-	by, err := s.caller(Issue, body.Caller)
+	by, err := s.authorize(Issue, body.Caller)
 	if err != nil {
 		return issued, err
 	}
-	a := core.Approval{ID: body.ID, By: by.Principal, For: driver.Caller{
+	approval := core.Approval{ID: body.ID, By: by.Principal, For: driver.Caller{
 		Principal: body.For.Principal, Tenant: body.For.Tenant, IdentityProvider: body.For.IdentityProvider,
 	}}
-	if a.Intent, err = rules.NewIntent(body.Intent.Kind, body.Intent.Details); err != nil {
+	if approval.Intent, err = rules.NewIntent(body.Intent.Kind, body.Intent.Details); err != nil {
 		return issued, err
 	}
-	if a.Lifetime, err = api.ParseDuration("lifetime", body.Lifetime); err != nil {
+	if approval.Lifetime, err = api.ParseDuration("lifetime", body.Lifetime); err != nil {
 		return issued, err
 	}
 	if body.Signed && s.direct && s.gates.signer == nil {
-		return issued, invalid("a store has no keys; name yours with --keys")
+		return issued, errInvalid("a store has no keys; name yours with --keys")
 	}
-	if err := s.guard(ctx); err != nil {
+	if err := s.enableRules(ctx); err != nil {
 		return issued, err
 	}
-	before, err := s.gates.store.Find(ctx, rules.GrantOperationID(s.gates.store.Identity(), a.For.Tenant, a.ID))
+	before, err := s.gates.store.Find(ctx,
+		rules.GrantOperationID(s.gates.store.Identity(), approval.For.Tenant, approval.ID))
 	if err != nil {
 		return issued, err
 	}
 	grant, under := driver.Grant{}, api.Under{}
 	if body.Signed {
-		grant, under["token"], err = s.gates.gate.IssueToken(ctx, s.gates.signer, a)
+		grant, under["token"], err = s.gates.gate.IssueToken(ctx, s.gates.signer, approval)
 	} else {
-		under["grant"] = a.ID
-		grant, err = s.gates.gate.Issue(ctx, a)
+		under["grant"] = approval.ID
+		grant, err = s.gates.gate.Issue(ctx, approval)
 	}
-	return api.Issued{Under: under, New: before.Grant == nil && before.Operation == nil, ExpiresAt: grant.ExpiresAt}, err
+	return api.Issued{
+		Under:     under,
+		New:       before.Grant == nil && before.Operation == nil,
+		ExpiresAt: grant.ExpiresAt,
+	}, err
 }
 
-// Revoke makes a grant of the caller's tenant unusable.
+// Revoke makes a grant in the caller's tenant unusable. It requires the Revoke permission and, except in a direct
+// session, a reason.
 func (s *Session) Revoke(ctx context.Context, body api.Revocation) error {
-	by, err := s.caller(Revoke, body.Caller)
+	by, err := s.authorize(Revoke, body.Caller)
 	if err != nil {
 		return err
 	}
@@ -55,7 +63,7 @@ func (s *Session) Revoke(ctx context.Context, body api.Revocation) error {
 		return err
 	}
 	if body.Reason == "" && !s.direct {
-		return invalid("say in reason why the grant is revoked")
+		return errInvalid("say in reason why the grant is revoked")
 	}
 	return s.gates.gate.Revoke(ctx, under, by.Principal, body.Reason)
 }

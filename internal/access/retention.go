@@ -9,7 +9,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// DescribeRetentions adds to the facts the retention of the store, and that of each kind with its own.
+// DescribeRetentions adds the store's retention period and each per-kind retention period to the diagnostics in f. It
+// adds a warning for each kind whose period exceeds the store's, because the shorter one applies.
 func DescribeRetentions(ctx context.Context, s driver.Store, f *driver.Facts) error {
 	longest := s.Identity().Timings.RetainOperations
 	f.Settings = append(f.Settings, fmt.Sprintf("operations are kept for %v", longest))

@@ -12,89 +12,93 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// The limits of one search. The tables have no index for names, so a search reads the newest rows, and says where it stopped.
+// The limits of one search. Names aren't indexed, so a search scans the newest rows and reports where it stopped.
 const (
-	rowsShown   = 30
-	rowsRead    = 10_000
-	rowsFurther = 100_000 // if the user asks for more
-	namesTried  = 20      // IDs that are computed from the text, for grants and for keys each
+	searchPageSize  = 30
+	maxScannedRows  = 10_000
+	maxExtendedRows = 100_000 // replaces maxScannedRows if Query.Further is set
+	maxCandidateIDs = 20      // applies separately to grants and to keys; see candidateIDs
 )
 
-// The views of a search, besides "" for all operations, and the settled statuses.
+// Values of Query.View. A view can also be a settled status, or "" for all operations.
 const (
-	NeedsPerson = "person"
-	InProgress  = "progress"
-	Disputed    = "disputed" // operations with a mark
-	Unused      = "unused"   // grants
+	NeedsPerson = "person"   // unsettled operations that need an operator, including stalled ones
+	InProgress  = "progress" // open operations that aren't stalled
+	Disputed    = "disputed" // operations that are marked because of conflicting reports
+	Unused      = "unused"   // unused grants
 )
 
-// Query is a search. Fields that are zero select all.
+// A Query is the input to Search. Zero fields match everything.
 type Query struct {
 	View                    string
-	Text                    string // an operation's ID, or a part of a key, of an approval's ID, or of short details
+	Text                    string // an operation ID, or a substring of a key, an approval ID, or short details
 	Kind, Tenant, Principal string
 	Since, Until            time.Time
 	Cursor                  string
-	Further                 bool // read rowsFurther
+	Further                 bool // scan up to maxExtendedRows
 }
 
-// Found is one page of a search, the newest row first.
+// Found is one page of search results, newest first.
 type Found struct {
 	Rows  []Row
-	Exact []Row // older operations and unused grants whose whole name is the text
+	Exact []Row // operations and unused grants of any age whose name or ID equals the text, unless in Rows
 	Now   time.Time
-	Next  string    // the next page's cursor; it can name a row outside the limits, so don't let the user read it
-	Cut   time.Time // unless it is zero, the search stopped before its page was full, and covers the rows since then
+	Next  string    // the next page's cursor; hide it from the user, as it can identify a row outside the limits
+	Cut   time.Time // if not zero, the scan reached its row limit, and covers only the rows since this time
 }
 
-// Search finds operations or unused grants, with bounded work.
-func (s *Session) Search(ctx context.Context, q Query) (f Found, err error) {
-	if f.Now, err = s.now(ctx, Audit); err != nil {
-		return f, err
+// Search finds operations or unused grants by scanning a bounded number of rows. The first page also has exact matches
+// of any age. It requires Audit.
+func (s *Session) Search(ctx context.Context, q Query) (found Found, err error) {
+	if found.Now, err = s.storeTime(ctx, Audit); err != nil {
+		return found, err
 	}
 	var briefs []driver.Brief
-	names, text := s.candidates(q), strings.ToLower(q.Text)
+	candidates, text := s.newCandidateIDs(q), strings.ToLower(q.Text)
 	id, _ := parseID(text)
-	end, err := s.scan(ctx, q, func(b driver.Brief) bool {
-		names.add(b.Caller, b.Issuer)
-		if s.selects(q, b, f.Now) && (text == "" || b.ID == id ||
-			strings.Contains(strings.ToLower(b.Name), text) || strings.Contains(strings.ToLower(b.Intent.Details), text)) {
+	end, err := s.scanRows(ctx, q, func(b driver.Brief) bool {
+		candidates.add(b.Caller, b.Issuer)
+		if s.matchesQuery(q, b, found.Now) && (text == "" || b.ID == id ||
+			strings.Contains(strings.ToLower(b.Name), text) ||
+			strings.Contains(strings.ToLower(b.Intent.Details), text)) {
 			briefs = append(briefs, b)
 		}
-		return len(briefs) <= rowsShown
+		return len(briefs) <= searchPageSize
 	})
 	if err != nil {
-		return f, err
+		return found, err
 	}
-	if len(briefs) > rowsShown {
-		briefs, f.Next = briefs[:rowsShown], briefs[rowsShown-1].Cursor()
-	} else if f.Cut = cutAt(end); end != nil {
-		f.Next = end.Cursor()
+	if len(briefs) > searchPageSize {
+		briefs, found.Next = briefs[:searchPageSize], briefs[searchPageSize-1].Cursor()
+	} else if found.Cut = scannedSince(end); end != nil {
+		found.Next = end.Cursor()
 	}
-	if f.Rows, err = s.rows(ctx, briefs, f.Now); err != nil || q.Text == "" || q.Cursor != "" {
-		return f, err
+	if found.Rows, err = s.buildRows(ctx, briefs, found.Now); err != nil || q.Text == "" || q.Cursor != "" {
+		return found, err
 	}
-	f.Exact, err = s.exact(ctx, q, slices.DeleteFunc(append(names.ids, id), func(id driver.OperationID) bool {
-		return slices.ContainsFunc(briefs, func(b driver.Brief) bool { return b.ID == id })
-	}), f.Now)
-	return f, err
+	found.Exact, err = s.findExact(ctx, q,
+		slices.DeleteFunc(append(candidates.ids, id), func(id driver.OperationID) bool {
+			return slices.ContainsFunc(briefs, func(b driver.Brief) bool { return b.ID == id })
+		}), found.Now)
+	return found, err
 }
 
-// now checks a right, and returns the store's time.
-func (s *Session) now(ctx context.Context, right string) (time.Time, error) {
-	if err := s.Need(right); err != nil {
+// storeTime checks a permission, and returns the store's current time, which comes with every read.
+func (s *Session) storeTime(ctx context.Context, permission string) (time.Time, error) {
+	if err := s.Need(permission); err != nil {
 		return time.Time{}, err
 	}
-	k, err := s.gates.store.Find(ctx, driver.OperationID{})
-	return k.Now, err
+	known, err := s.gates.store.Find(ctx, driver.OperationID{})
+	return known.Now, err
 }
 
-// scan calls visit for the rows of a view and a period that are within the credential's limits, until visit returns false. If it
-// runs out of rows that it may read, it returns the position of the last one.
-func (s *Session) scan(ctx context.Context, q Query, visit func(driver.Brief) bool) (*driver.Position, error) {
-	limits, left := s.credential.Limits, rowsRead
+// scanRows scans the rows behind the query's view and period, newest first. It calls visit for those within the
+// credential's limits, until visit returns false. If it reaches the row limit, it returns the last row's position, and
+// otherwise nil.
+func (s *Session) scanRows(ctx context.Context, q Query, visit func(driver.Brief) bool) (*driver.Position, error) {
+	limits, left := s.credential.Limits, maxScannedRows
 	if q.Further {
-		left = rowsFurther
+		left = maxExtendedRows
 	}
 	scan := driver.Scan{Of: driver.AllOperations, Cursor: q.Cursor}
 	if q.Cursor == "" && !q.Until.IsZero() {
@@ -104,12 +108,14 @@ func (s *Session) scan(ctx context.Context, q Query, visit func(driver.Brief) bo
 	case Unused:
 		scan.Of = driver.AllGrants
 	case NeedsPerson, InProgress:
-		scan.Of, scan.Limit = driver.UnsettledOperations, rowsRead // each call sorts all of them
+		// Read them in one store call, because each call sorts all unsettled operations.
+		scan.Of, scan.Limit = driver.UnsettledOperations, maxScannedRows
 	case Disputed:
 		scan.Of = driver.MarkedOperations
 	}
 	if scan.Of == driver.UnsettledOperations || scan.Of == driver.MarkedOperations {
-		// These rows are few. Among the others, a store could read its whole table to find those of a small tenant.
+		// Let the store filter only these small sets. For the other sets, it could read a whole table to find a small
+		// tenant's rows.
 		scan.Tenants, scan.Kinds, scan.Issuers = limits.Tenants, limits.Kinds, limits.Issuers
 	}
 	var end *driver.Position
@@ -126,16 +132,17 @@ func (s *Session) scan(ctx context.Context, q Query, visit func(driver.Brief) bo
 	return end, err
 }
 
-// cutAt returns the time since which a scan read all rows. It is rounded, because the last row can be another tenant's.
-func cutAt(end *driver.Position) time.Time {
+// scannedSince returns the time since which a truncated scan read all rows, or zero if end is nil. It rounds up to a
+// second, to hide the exact time of a row that can belong to another tenant.
+func scannedSince(end *driver.Position) time.Time {
 	if end == nil {
 		return time.Time{}
 	}
 	return end.At.Truncate(time.Second).Add(time.Second)
 }
 
-// selects reports whether a row fits a query, except for its text.
-func (s *Session) selects(q Query, b driver.Brief, now time.Time) bool {
+// matchesQuery reports whether a row matches a query, ignoring its text. A row with a zero status is a grant.
+func (s *Session) matchesQuery(q Query, b driver.Brief, now time.Time) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
 	if !is(q.Kind, b.Intent.Kind) || !is(q.Tenant, b.Caller.Tenant) || !is(q.Principal, b.Caller.Principal) ||
 		b.At.Before(q.Since) || !q.Until.IsZero() && !b.At.Before(q.Until) {
@@ -162,17 +169,20 @@ func (s *Session) viewOf(b driver.Brief, now time.Time) string {
 	return NeedsPerson
 }
 
-// candidates are the IDs that a name would have for some callers. They find an operation of any age without an index.
-type candidates struct {
+// candidateIDs collects the operation IDs that the search text would have as a key or a grant ID.
+//
+// An operation's ID is derived from its name and its caller or tenant. Computing the ID for likely callers, namely the
+// session's own and those seen during the scan, finds an operation of any age by primary key.
+type candidateIDs struct {
 	store driver.Identity
 	query Query
 	ids   []driver.OperationID
-	tried map[[4]string]bool
-	count map[bool]int // of keys, and of grants
+	tried map[[4]string]bool // the namespaces that ids already covers
+	count map[bool]int       // the number of IDs for keys (true) and for grants (false)
 }
 
-func (s *Session) candidates(q Query) *candidates {
-	c := &candidates{store: s.gates.store.Identity(), query: q, tried: map[[4]string]bool{}, count: map[bool]int{}}
+func (s *Session) newCandidateIDs(q Query) *candidateIDs {
+	c := &candidateIDs{store: s.gates.store.Identity(), query: q, tried: map[[4]string]bool{}, count: map[bool]int{}}
 	c.add(s.credential.Caller, "")
 	for _, tenant := range append([]string{s.credential.Caller.Tenant, ""}, s.credential.Limits.Tenants...) {
 		c.add(driver.Caller{Tenant: tenant}, c.store.Realm)
@@ -183,7 +193,8 @@ func (s *Session) candidates(q Query) *candidates {
 	return c
 }
 
-func (c *candidates) add(caller driver.Caller, issuer string) {
+// add computes the ID for a grant from issuer, or for the caller's idempotency key if issuer is empty.
+func (c *candidateIDs) add(caller driver.Caller, issuer string) {
 	use := driver.Use{Issuer: issuer, Name: c.query.Text}
 	caller.Tenant, caller.Principal = cmp.Or(c.query.Tenant, caller.Tenant), cmp.Or(c.query.Principal, caller.Principal)
 	if issuer == c.store.Realm {
@@ -193,24 +204,24 @@ func (c *candidates) add(caller driver.Caller, issuer string) {
 	if use.IsKey() {
 		key = [4]string{"", caller.Tenant, caller.Principal, caller.IdentityProvider}
 	}
-	if use.Name != "" && c.count[use.IsKey()] < namesTried && !c.tried[key] {
+	if use.Name != "" && c.count[use.IsKey()] < maxCandidateIDs && !c.tried[key] {
 		c.tried[key] = true
 		c.count[use.IsKey()]++
 		c.ids = append(c.ids, rules.OperationID(c.store.Secret, use, caller))
 	}
 }
 
-// exact returns the rows with these IDs that fit a query.
-func (s *Session) exact(ctx context.Context, q Query, ids []driver.OperationID, now time.Time) ([]Row, error) {
+// findExact reads the rows with these IDs, and returns those that match the query.
+func (s *Session) findExact(ctx context.Context, q Query, ids []driver.OperationID, now time.Time) ([]Row, error) {
 	var briefs []driver.Brief
 	for _, id := range ids {
-		k, err := s.find(ctx, id)
+		known, err := s.find(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		if b, ok := briefOf(k); ok && s.selects(q, b, now) {
+		if b, ok := briefOf(known); ok && s.matchesQuery(q, b, now) {
 			briefs = append(briefs, b)
 		}
 	}
-	return s.rows(ctx, briefs, now)
+	return s.buildRows(ctx, briefs, now)
 }

@@ -13,73 +13,82 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// randomString is long enough for 128 random bits.
-var randomString = regexp.MustCompile(`^[\w-]{22,64}$`)
+// A task is an operation whose provider call is made by an external worker. The worker gets a task token from AdmitTask
+// or RecoverTasks, and saves the outcome with ReportTask. Before it calls the provider, it needs a call permit: a
+// durable record that a call may have been sent. All methods in this file require the Execute permission.
 
-// AdmitTask starts an operation that the caller performs. If an earlier request started it, even one of the same client, its call
-// can be on the way. Then the error is ErrRefused, and the task has only the operation.
+// attemptIDPattern matches the random string that identifies one AdmitTask attempt. The minimum length fits 128 bits.
+var attemptIDPattern = regexp.MustCompile(`^[\w-]{22,64}$`)
+
+// AdmitTask creates an operation for the caller to perform, with a call permit unless body.Start is false.
+//
+// If an earlier request created the operation, even one from the same client, its provider call may be in flight.
+// AdmitTask then returns ErrRefused, and a task that has only the operation.
 func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
-	r, err := s.taskRequest(ctx, body)
+	r, err := s.parseTaskRequest(ctx, body)
 	if err == nil {
-		err = s.guard(ctx)
+		err = s.enableRules(ctx)
 	}
 	if err != nil {
 		return api.Task{}, err
 	}
 	watch := wait.Start()
-	task, fresh, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start, body.Attempt)
+	task, created, err := s.gates.tasks.AdmitTask(ctx, r, body.Start == nil || *body.Start, body.Attempt)
 	if err != nil {
 		return api.Task{}, err
 	}
-	return viewAdmitted(task, fresh, watch)
+	return viewAdmitted(task, created, watch)
 }
 
-// ReclaimTask is AdmitTask for an attempt whose response was lost. It admits nothing, and its task has no permission. If
-// there is no operation yet, the error is ErrNotFound.
+// ReclaimTask recovers the task of an AdmitTask attempt whose response was lost. It never creates an operation, and the
+// returned task doesn't yet allow a provider call. If the operation doesn't exist, it returns ErrNotFound.
 func (s *Session) ReclaimTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
-	r, err := s.taskRequest(ctx, body)
+	r, err := s.parseTaskRequest(ctx, body)
 	if err != nil {
 		return api.Task{}, err
 	}
 	if body.Attempt == "" {
-		return api.Task{}, invalid("send the header %s with the string of the request whose response was lost", api.AttemptHeader)
+		return api.Task{}, errInvalid("send the header %s with the string of the request whose response was lost", api.AttemptHeader)
 	}
 	watch := wait.Start()
-	task, fresh, err := s.gates.tasks.ReclaimTask(ctx, r, body.Attempt)
+	task, created, err := s.gates.tasks.ReclaimTask(ctx, r, body.Attempt)
 	if err != nil {
 		return api.Task{}, err
 	}
-	return viewAdmitted(task, fresh, watch)
+	return viewAdmitted(task, created, watch)
 }
 
-func (s *Session) taskRequest(ctx context.Context, body api.TaskRequest) (r core.Request, err error) {
+func (s *Session) parseTaskRequest(ctx context.Context, body api.TaskRequest) (r core.Request, err error) {
 	if s.direct {
 		body.Caller, err = s.directCaller(ctx, body.Request)
 	}
-	r, wrong := s.request(body.Request)
-	if err = cmp.Or(err, wrong); err != nil {
+	r, parseErr := s.parseRequest(body.Request)
+	if err = cmp.Or(err, parseErr); err != nil {
 		return r, err
 	}
-	if body.Attempt != "" && !randomString.MatchString(body.Attempt) {
-		return r, invalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores", api.AttemptHeader)
+	if body.Attempt != "" && !attemptIDPattern.MatchString(body.Attempt) {
+		return r, errInvalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores", api.AttemptHeader)
 	}
 	return r, nil
 }
 
-// viewAdmitted returns a task, or only its operation and a refusal if an earlier request has created that.
-func viewAdmitted(task core.Task, fresh bool, watch wait.Stopwatch) (v api.Task, err error) {
-	if fresh {
+// viewAdmitted returns the response for a new task. If an earlier request created the operation, it returns only the
+// operation, with ErrRefused.
+func viewAdmitted(task core.Task, created bool, watch wait.Stopwatch) (v api.Task, err error) {
+	if created {
 		return viewTask(task, watch), nil
 	}
 	const used = "an earlier request created this operation; don't call the provider"
-	v.Operation, err = view(task.Operation, &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
+	v.Operation, err = viewOperation(task.Operation,
+		&driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonUsed, Text: used})
 	return v, err
 }
 
-// StartTask gives permission for one call to the provider.
+// StartTask records a permit for one provider call. If too little time is left for the call, it releases the permit and
+// returns ErrNotOwner.
 func (s *Session) StartTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
 	token := rules.Token(body.Token)
-	if err := cmp.Or(s.Need(Execute), s.checkOwner(operationID, token)); err != nil {
+	if err := cmp.Or(s.Need(Execute), s.checkTaskToken(operationID, token)); err != nil {
 		return api.Task{}, err
 	}
 	watch := wait.Start()
@@ -87,24 +96,26 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 	if err != nil || task.CallWithin >= time.Millisecond {
 		return viewTask(task, watch), err
 	}
-	// Take the permission back, as a gate does when it is too late for a call.
+	// Release the permit by reporting "not sent", as a gate does when it is too late for a call.
 	const late = "too little time was left for a call"
 	_, err = s.gates.tasks.ReportTask(ctx, token, rules.Outcome{Type: rules.OutcomeNotSent, Reason: late})
-	if err != nil { // its reason could say that nothing was written, and the permission stands
+	if err != nil {
+		// Don't wrap err. Its reason could imply that nothing was written, but the permit is outstanding.
 		return api.Task{}, driver.Errorf(driver.ErrUnavailable, "%s, and the permission wasn't taken back: %v", late, err)
 	}
 	return api.Task{}, driver.Errorf(driver.ErrNotOwner,
 		"%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late)
 }
 
-// ConfirmTask is StartTask for an owner that has made no call. It can be repeated, and adds no second permission. It never
-// takes a permission back, because it can be a late copy of a request whose owner is calling by now.
+// ConfirmTask is an idempotent StartTask for an owner that hasn't called the provider: a retry adds no second permit.
+// It never releases a permit, because the request could be a delayed duplicate from an owner whose call is now in
+// flight.
 func (s *Session) ConfirmTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
 	token := rules.Token(body.Token)
 	if err := s.Need(Execute); err != nil {
 		return api.Task{}, err
 	}
-	if err := s.checkOwner(operationID, token); err != nil {
+	if err := s.checkTaskToken(operationID, token); err != nil {
 		return api.Task{}, err
 	}
 	watch := wait.Start()
@@ -125,31 +136,32 @@ func (s *Session) TaskStatus(ctx context.Context, operationID string, body api.T
 	if err := s.Need(Execute); err != nil {
 		return api.TaskStatus{}, err
 	}
-	if err := s.checkOwner(operationID, token); err != nil {
+	if err := s.checkTaskToken(operationID, token); err != nil {
 		return api.TaskStatus{}, err
 	}
 	hasPermit, err := s.gates.tasks.TaskHasPermit(ctx, token)
 	return api.TaskStatus{HasPermit: hasPermit}, err
 }
 
-// WaitingTasks lists the operations of all callers that wait for a person, so that a worker can go on asking the
-// provider. That is of use only with the right to record what the provider says.
+// WaitingTasks lists all callers' operations that require manual reconciliation, so that a worker can keep querying the
+// provider for their outcomes. It also requires OnBehalf, and Evidence, without which the worker couldn't record an
+// outcome.
 func (s *Session) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.WaitingList, error) {
 	list := api.WaitingList{Waiting: []api.WaitingTask{}}
-	for _, right := range []string{Execute, OnBehalf, Evidence} {
-		if err := s.Need(right); err != nil {
+	for _, permission := range []string{Execute, OnBehalf, Evidence} {
+		if err := s.Need(permission); err != nil {
 			return list, err
 		}
 	}
 	if len(body.Kinds) == 0 {
-		return list, invalid("name the kinds that you perform in kinds")
+		return list, errInvalid("name the kinds that you perform in kinds")
 	}
 	page, err := s.gates.tasks.WaitingTasks(ctx, body.Kinds, body.Cursor)
 	if err != nil {
 		return list, err
 	}
 	for _, o := range page.Items {
-		op, _ := view(o, nil)
+		op, _ := viewOperation(o, nil)
 		list.Waiting = append(list.Waiting, api.WaitingTask{
 			Operation:    op,
 			Intent:       api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)},
@@ -162,21 +174,23 @@ func (s *Session) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api
 	return list, nil
 }
 
-// ReportTask records the outcome of a task. The error is nil for a failure too, because it was recorded.
+// ReportTask saves a task's outcome, or escalates it to an operator for the status needs_reconciliation. A nil error
+// means that the report was saved, even if the outcome is a failure.
 func (s *Session) ReportTask(ctx context.Context, operationID string, body api.TaskReport) (api.Operation, error) {
 	token := rules.Token(body.Token)
 	out, err := body.Outcome.Read(api.Succeeded, api.Failed, api.NotSent, api.Unknown, api.NeedsReconciliation)
-	if err = cmp.Or(s.Need(Execute), err, s.checkOwner(operationID, token)); err != nil {
+	if err = cmp.Or(s.Need(Execute), err, s.checkTaskToken(operationID, token)); err != nil {
 		return api.Operation{}, err
 	}
 	if body.Outcome.Status == api.NeedsReconciliation {
-		return view(s.gates.tasks.HandOverTask(ctx, token, out.Reason))
+		return viewOperation(s.gates.tasks.HandOverTask(ctx, token, out.Reason))
 	}
-	return view(s.gates.tasks.ReportTask(ctx, token, out))
+	return viewOperation(s.gates.tasks.ReportTask(ctx, token, out))
 }
 
-// checkOwner returns an error unless the token belongs to the operation. The store decides whether its owner is the present one.
-func (s *Session) checkOwner(operationID string, token rules.Token) error {
+// checkTaskToken returns ErrNotFound unless the token is authentic and belongs to the operation. Whether its holder is
+// still the owner is checked later, against the store.
+func (s *Session) checkTaskToken(operationID string, token rules.Token) error {
 	owner, err := rules.ParseToken(s.gates.store.Identity().TokenKey, token)
 	if err != nil || owner.ID.String() != operationID {
 		return rules.NotFound()
@@ -184,19 +198,20 @@ func (s *Session) checkOwner(operationID string, token rules.Token) error {
 	return nil
 }
 
-// RecoverTasks takes over stalled operations of all callers, so it needs the right to act for others. The tasks that it returns
-// are the caller's, also along with an error.
+// RecoverTasks takes over stalled operations of all callers, so it also requires OnBehalf. The caller owns the returned
+// tasks, even if there is also an error.
 func (s *Session) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
 	worker := *s
-	worker.credential.Caller.Principal = cmp.Or(s.credential.Caller.Principal, s.credential.Name) // recovery is for no user
-	by, err := worker.caller(Execute, body.Caller)
+	// Recovery doesn't act for a user, so the credential's name can stand in for a missing principal.
+	worker.credential.Caller.Principal = cmp.Or(s.credential.Caller.Principal, s.credential.Name)
+	by, err := worker.authorize(Execute, body.Caller)
 	switch err = cmp.Or(err, s.Need(OnBehalf)); { // [S1]
 	case err != nil:
 		return nil, err
-	case len(body.Kinds) == 0: // all kinds would include those that the client can't perform
-		return nil, invalid("name the kinds that you perform in kinds")
+	case len(body.Kinds) == 0: // a default of all kinds would include those that the worker can't perform
+		return nil, errInvalid("name the kinds that you perform in kinds")
 	case body.Limit < 1 || body.Limit > 100:
-		return nil, invalid("the limit is %d; it must be 1 to 100", body.Limit)
+		return nil, errInvalid("the limit is %d; it must be 1 to 100", body.Limit)
 	}
 	watch := wait.Start()
 	taken, err := s.gates.tasks.RecoverTasks(ctx, body.Kinds, by.Principal, body.Limit)
@@ -207,11 +222,12 @@ func (s *Session) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Ta
 	return tasks, err
 }
 
-// viewTask returns the body of a task. The stopwatch was started before the store was asked.
+// viewTask converts a task into its response body. Start watch before the store call, so that the store's latency
+// counts against the task's deadlines.
 func viewTask(t core.Task, watch wait.Stopwatch) (v api.Task) {
 	o := t.Operation
 	v.Elapsed = watch.Elapsed
-	v.Operation, _ = view(o, nil)
+	v.Operation, _ = viewOperation(o, nil)
 	v.Task.Token, v.Task.Attempt, v.Task.MayHaveBeenCalled = string(t.Token), o.Takeovers+1, t.MayHaveBeenCalled
 	v.Task.Intent = api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)}
 	v.Task.Caller, v.Task.Overdue = api.Caller(o.Caller), t.Overdue

@@ -13,58 +13,60 @@ import (
 
 // The limits of one page of unused grants.
 const (
-	grantsAtOnce = 100 // each can have 128 KiB of details, and so can its operation
-	grantReads   = 10
-	grantsShown  = 30
+	grantsPerRead = 100 // each can have 128 KiB of details, and so can its operation
+	maxGrantReads = 10
+	grantPageSize = 30
 )
 
-// UnusedGrants lists the grants that weren't used or revoked, the newest first. It reads a limited number of grants, so a
-// page can be short or empty although there is a next one.
+// UnusedGrants lists the grants that weren't used or revoked, newest first. It requires Audit. It scans a bounded
+// number of grants, so a page can be short or empty and still have a next page.
 func (s *Session) UnusedGrants(ctx context.Context, f api.GrantFilter) (api.GrantList, error) {
-	limits, err := s.narrow(rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: []string{Realm(s.gates.store)}})
+	limits, err := s.authorizeList(rules.Limits{
+		Tenants: f.Tenants, Kinds: f.Kinds, Issuers: []string{Realm(s.gates.store)},
+	})
 	for _, status := range f.Statuses {
 		if all := []string{rules.GrantOpen, rules.GrantExpired, rules.GrantInvalidated}; !slices.Contains(all, status) {
-			err = cmp.Or(err, invalid("the status is %q; it must be one of %v", status, all))
+			err = cmp.Or(err, errInvalid("the status is %q; it must be one of %v", status, all))
 		}
 	}
-	unwanted := func(k driver.Known) bool {
-		return k.Grant == nil || k.Operation != nil || !rules.Includes(f.Statuses, s.viewGrant(k).Status)
+	unwanted := func(known driver.Known) bool {
+		return known.Grant == nil || known.Operation != nil || !rules.Includes(f.Statuses, s.viewGrant(known).Status)
 	}
 	var page driver.Page[driver.Known]
 	switch {
 	case err != nil || len(limits.Issuers) == 0:
 	case f.ID == "":
-		page, err = s.grantsExcept(ctx, limits, f.Cursor, unwanted)
+		page, err = s.collectGrants(ctx, limits, f.Cursor, unwanted)
 	case len(f.Tenants) > 1 || f.Kinds != nil || f.Cursor != "":
-		err = invalid("with grant, the only other parameters are status and one tenant")
+		err = errInvalid("with grant, the only other parameters are status and one tenant")
 	default:
 		page.Items = make([]driver.Known, 1)
 		page.Items[0], err = s.findGrant(ctx, cmp.Or(f.Tenants...), f.ID)
 	}
 	unused := slices.DeleteFunc(page.Items, unwanted)
-	shown := driver.PageOf(unused, grantsShown, func(k driver.Known) driver.Position {
-		return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID}
+	shown := driver.PageOf(unused, grantPageSize, func(known driver.Known) driver.Position {
+		return driver.Position{At: known.Grant.IssuedAt, ID: known.Grant.ID}
 	})
 	list := api.GrantList{Grants: []api.Grant{}, Next: cmp.Or(shown.Next, page.Next)}
-	for _, k := range shown.Items {
-		list.Grants = append(list.Grants, s.viewGrant(k))
+	for _, known := range shown.Items {
+		list.Grants = append(list.Grants, s.viewGrant(known))
 	}
 	return list, err
 }
 
-// grantsExcept reads grants until it has more than a page that are wanted, or has read enough.
-func (s *Session) grantsExcept(
+// collectGrants reads grants and drops the unwanted ones, until it has more than a page or reaches a read limit.
+func (s *Session) collectGrants(
 	ctx context.Context, limits rules.Limits, cursor string, unwanted func(driver.Known) bool,
 ) (found driver.Page[driver.Known], _ error) {
-	budget := &rules.ScanBudget{Rows: rowsRead}
-	for range grantReads {
+	budget := &rules.ScanBudget{Rows: maxScannedRows}
+	for range maxGrantReads {
 		page, err := s.nextGrants(ctx, limits, cursor, budget)
 		if err != nil {
 			return driver.Page[driver.Known]{}, err
 		}
 		found.Items = append(found.Items, slices.DeleteFunc(page.Items, unwanted)...)
 		found.Next = page.Next
-		if page.Next == "" || len(found.Items) > grantsShown || budget.Rows <= 0 {
+		if page.Next == "" || len(found.Items) > grantPageSize || budget.Rows <= 0 {
 			break
 		}
 		cursor = page.Next
@@ -72,7 +74,8 @@ func (s *Session) grantsExcept(
 	return found, nil
 }
 
-// nextGrants returns up to grantsAtOnce grants within some limits. If the store can scan, it leaves out the used ones.
+// nextGrants returns up to grantsPerRead grants within the limits. If the store is a driver.Scanner, it skips used
+// grants without reading their full records.
 func (s *Session) nextGrants(
 	ctx context.Context, limits rules.Limits, cursor string, budget *rules.ScanBudget,
 ) (page driver.Page[driver.Known], _ error) {
@@ -81,12 +84,12 @@ func (s *Session) nextGrants(
 	case limits.AllowsNothing():
 		return page, nil
 	case !ok:
-		f := driver.GrantFilter{Tenants: limits.Tenants, Kinds: limits.Kinds, Cursor: cursor, Limit: grantsAtOnce}
+		f := driver.GrantFilter{Tenants: limits.Tenants, Kinds: limits.Kinds, Cursor: cursor, Limit: grantsPerRead}
 		return s.gates.store.Grants(ctx, f)
 	}
 	var unused []driver.Position
 	err := core.Scan(ctx, scanner, driver.Scan{Of: driver.AllGrants, Cursor: cursor}, func(b driver.Brief) bool {
-		if len(unused) == grantsAtOnce {
+		if len(unused) == grantsPerRead {
 			page.Next = unused[len(unused)-1].Cursor()
 			return false
 		}
@@ -104,10 +107,11 @@ func (s *Session) nextGrants(
 	return page, err
 }
 
-func (s *Session) viewGrant(k driver.Known) api.Grant {
-	g := k.Grant
+func (s *Session) viewGrant(known driver.Known) api.Grant {
+	g := known.Grant
 	return api.Grant{
-		ID: g.Use.Name, Status: rules.GrantStatus(s.gates.store.Identity(), k), Kind: g.Intent.Kind, Details: []byte(g.Intent.Details),
+		ID: g.Use.Name, Status: rules.GrantStatus(s.gates.store.Identity(), known),
+		Kind: g.Intent.Kind, Details: []byte(g.Intent.Details),
 		Principal: g.For.Principal, Tenant: g.For.Tenant, IdentityProvider: g.For.IdentityProvider,
 		ApprovedBy: g.By, ApprovedAt: g.IssuedAt, ExpiresAt: g.ExpiresAt,
 	}

@@ -10,19 +10,21 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Entrance is what the HTTP API shares with the console. C is service.Credential.
+// Entrance gives the console access to the HTTP API's authentication, quotas, and sessions. C is service.Credential,
+// which this package can't import.
 type Entrance[C any] struct {
 	Gates        Gates
 	Log          *slog.Logger
 	Authenticate func(ctx context.Context, token string) (C, error)
 	Convert      func(C) Credential
 
-	// Enter counts a request for a right, and returns its session. If the credential is over its quota, the session is nil.
-	// In both cases, call leave after the request.
-	Enter func(w http.ResponseWriter, c C, token, right string) (s *Session, leave func())
+	// Enter counts a request that needs a permission toward the credential's quota, and returns its session. If the
+	// quota is exceeded, the session is nil. In both cases, call leave when the request ends.
+	Enter func(w http.ResponseWriter, c C, token, permission string) (s *Session, leave func())
 }
 
-// ForConsole returns the store's name, and a key for cookies that all instances share.
+// ForConsole returns the store's name and the console's cookie key. The key is derived from the store's token key, so
+// all instances share it. ForConsole returns ErrMisconfigured if the store lacks an interface that the console needs.
 func (g Gates) ForConsole() (realm string, key []byte, err error) {
 	_, scans := g.store.(driver.Scanner)
 	if _, approves := g.store.(driver.Approver); !scans || !approves {

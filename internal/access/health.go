@@ -1,0 +1,83 @@
+package access
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+)
+
+// Unsettled counts the operations without a final outcome that are within a credential's limits.
+type Unsettled struct {
+	NeedPerson, InProgress int           // the sizes of the NeedsPerson (needs an operator) and InProgress views
+	Oldest                 time.Duration // the age of the oldest operation that needs an operator
+	Cut                    bool          // the scan reached its row limit, so the counts are lower bounds
+	Rejections             []Rejection   // their operations count as in progress, because Pawl keeps retrying
+}
+
+// Unsettled counts the operations that need an operator or are in progress. It requires Audit.
+func (s *Session) Unsettled(ctx context.Context) (counts Unsettled, err error) {
+	now, err := s.storeTime(ctx, Audit)
+	if err != nil {
+		return counts, err
+	}
+	open := openByKind{}
+	// This view scans all unsettled operations, newest first, so the last assignment to Oldest is the right one.
+	end, err := s.scanRows(ctx, Query{View: NeedsPerson}, func(b driver.Brief) bool {
+		open.add(b)
+		if s.viewOf(b, now) == NeedsPerson {
+			counts.NeedPerson, counts.Oldest = counts.NeedPerson+1, now.Sub(b.At)
+		} else {
+			counts.InProgress++
+		}
+		return true
+	})
+	if err != nil {
+		return counts, err
+	}
+	counts.Cut = end != nil
+	counts.Rejections, err = open.findRejections(ctx, s.gates.store)
+	return counts, err
+}
+
+// Health summarizes the state of the store and the operations of the last 24 hours.
+type Health struct {
+	Problems, Warnings int
+	Facts              *driver.Facts // diagnostics that cover all tenants, so nil for a credential with limits
+	Backlog            *Backlog      // nil if Facts is nil
+
+	Started    map[string][]time.Time // the operations' start times, by search view
+	Since, Now time.Time
+	Cut        bool // the scan reached its row limit, so Since is less than 24 hours ago
+}
+
+// Health checks the store, and scans the operations of the last 24 hours. It requires Audit.
+func (s *Session) Health(ctx context.Context) (health Health, err error) {
+	if health.Now, err = s.storeTime(ctx, Audit); err != nil {
+		return health, err
+	}
+	facts, err := admin.Check(ctx, s.gates.store)
+	if err != nil {
+		return health, err
+	}
+	health.Problems, health.Warnings = len(facts.Problems), len(facts.Warnings)
+	if l := s.credential.Limits; l.Tenants == nil && l.Kinds == nil && l.Issuers == nil {
+		backlog, err := CountBacklog(ctx, s.gates.store, 24*time.Hour)
+		if err != nil {
+			return health, err
+		}
+		health.Facts = &facts
+		health.Backlog = &backlog
+	}
+	health.Since, health.Started = health.Now.Add(-24*time.Hour), map[string][]time.Time{}
+	end, err := s.scanRows(ctx, Query{Since: health.Since}, func(b driver.Brief) bool {
+		view := s.viewOf(b, health.Now)
+		health.Started[view] = append(health.Started[view], b.At)
+		return true
+	})
+	if health.Cut = end != nil; health.Cut {
+		health.Since = scannedSince(end)
+	}
+	return health, err
+}

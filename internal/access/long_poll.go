@@ -1,0 +1,79 @@
+package access
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Patience specifies how long a long-polling call waits. The zero value doesn't wait.
+type Patience struct {
+	Limit time.Duration
+	Stop  <-chan struct{} // ends the wait early; can be nil
+}
+
+// WaitForReview is like Review, but first waits until the request is no longer pending, or the wait ends.
+func (s *Session) WaitForReview(
+	ctx context.Context, id string, named *api.Caller, p Patience,
+) (approvals.Review, error) {
+	read := func(ctx context.Context) (approvals.Review, error) { return s.Review(ctx, id, named) }
+	return awaitResult(ctx, s, p, read, func(r approvals.Review) (string, driver.Progress, bool) {
+		return r.OperationID, driver.Progress{Waiting: true}, r.Status == rules.RequestWaiting
+	})
+}
+
+// WaitForOperation is like Get, but first waits until the operation has a final outcome, or the wait ends.
+func (s *Session) WaitForOperation(
+	ctx context.Context, id string, named *api.Caller, p Patience,
+) (api.Operation, error) {
+	read := func(ctx context.Context) (api.Operation, error) { return s.Get(ctx, id, named) }
+	return awaitResult(ctx, s, p, read, func(o api.Operation) (string, driver.Progress, bool) {
+		status, _ := rules.ParseStatus(string(o.Status)) // Get returns only valid statuses
+		return o.ID, driver.Progress{Status: status}, !status.Settled()
+	})
+}
+
+// awaitResult calls read until the result is no longer pending, a read fails, or the wait ends. At the end of the wait,
+// it returns the latest result without an error.
+//
+// state extracts the operation to watch and the progress seen so far. Between reads, awaitResult sleeps on the gate's
+// waiter for that operation.
+func awaitResult[T any](
+	ctx context.Context, s *Session, opts Patience,
+	read func(context.Context) (T, error),
+	state func(T) (operationID string, seen driver.Progress, pending bool),
+) (T, error) {
+	waitCtx, cancel := context.WithTimeout(ctx, opts.Limit)
+	defer cancel()
+	result, err := read(ctx)
+	if err != nil {
+		return result, err
+	}
+	operationID, seen, pending := state(result)
+	if !pending || waitCtx.Err() != nil {
+		return result, nil
+	}
+	id, err := parseID(operationID)
+	if err != nil {
+		return result, err
+	}
+	waiter := s.gates.gate.NewWaiter(id)
+	defer waiter.Close()
+	waiter.RefreshBefore(opts.Limit)
+	for pending && waiter.Sleep(waitCtx, opts.Stop, seen) {
+		latest, err := read(waitCtx)
+		switch {
+		case err != nil && waitCtx.Err() != nil: // the end of the wait interrupted the read
+			return result, nil
+		case err != nil:
+			return latest, err
+		}
+		result = latest
+		_, seen, pending = state(result)
+	}
+	return result, nil
+}

@@ -1,0 +1,178 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Values of Row.State. A state can also be InProgress, a status that isn't open, or a result of rules.GrantStatus.
+const (
+	Stalled      = "stalled"      // open, and no process has taken it over
+	Rejected     = "rejected"     // the provider's credentials don't work; only a Story has this state
+	Twice        = "twice"        // two successes with different results
+	Mismatched   = "mismatched"   // settled, and a success was reported for another intent or caller
+	Reversed     = "reversed"     // the provider reported a failure after its success
+	Contradicted = "contradicted" // any other conflict between a success and a failure
+)
+
+// A Row is an operation or an unused grant in the console's lists. Unlike a driver.Brief, it always has the complete
+// details.
+type Row struct {
+	driver.Brief
+	State       string
+	ReportedAt  time.Time     // for an operation with conflicting reports, the time of its last log entry
+	Resolved    bool          // that entry is an operator's resolution
+	Reported    driver.Intent // how a mismatched report's intent differs; see rules.Difference
+	OtherCaller string        // how its caller differs; see rules.CallerDifference
+	Grant       *driver.Grant // in a list, only an unused grant has it
+}
+
+// briefOf summarizes the operation, or else the grant, with its complete details. It returns false if neither exists.
+func briefOf(known driver.Known) (b driver.Brief, ok bool) {
+	switch {
+	case known.Operation != nil:
+		b = known.Operation.Brief()
+		b.Intent = known.Operation.Intent
+	case known.Grant != nil:
+		b = known.Grant.Brief()
+		b.Intent = known.Grant.Intent
+	}
+	return b, known.Operation != nil || known.Grant != nil
+}
+
+// buildRows converts scan results into rows. It reads the full record only where the summary isn't enough: for grants,
+// for operations with conflicting reports, and for omitted details.
+func (s *Session) buildRows(ctx context.Context, briefs []driver.Brief, now time.Time) (rows []Row, err error) {
+	for _, b := range briefs {
+		row := Row{Brief: b, State: s.stateOf(b, now)}
+		if b.Status == 0 || b.Marks != 0 || b.Intent.Details == "" {
+			if row, _, err = s.readRow(ctx, b.ID); driver.ClassOf(err) == driver.ErrNotFound {
+				continue // purged or erased after the scan
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+func (s *Session) readRow(ctx context.Context, id driver.OperationID) (Row, driver.Known, error) {
+	known, err := s.find(ctx, id)
+	b, ok := briefOf(known)
+	if err != nil || !ok {
+		return Row{}, known, cmp.Or(err, rules.NotFound())
+	}
+	row := Row{Brief: b, State: s.stateOf(b, known.Now), Grant: known.Grant}
+	if known.Operation == nil {
+		row.State = rules.GrantStatus(s.gates.store.Identity(), known)
+	}
+	if b.Marks == 0 {
+		return row, known, nil
+	}
+	log, err := s.gates.store.Entries(ctx, id)
+	if len(log) > 0 {
+		last := log[len(log)-1]
+		row.ReportedAt, row.Resolved, row.Reported = last.At, last.Type == "resolution", rules.Difference(log)
+		row.OtherCaller = rules.CallerDifference(log)
+	}
+	if rules.Reversed(*known.Operation, log) {
+		row.State = Reversed
+	}
+	return row, known, err
+}
+
+func (s *Session) stateOf(b driver.Brief, now time.Time) string {
+	switch {
+	case b.Status.Open() && s.viewOf(b, now) == NeedsPerson:
+		return Stalled
+	case b.Status.Open():
+		return InProgress
+	case b.Marks == 0 || !b.Status.Settled():
+		return b.Status.String()
+	case b.Marks&driver.Diverged != 0:
+		return Twice
+	case b.Marks&driver.Mismatched != 0:
+		return Mismatched
+	}
+	return Contradicted
+}
+
+// A Story is the detail view of an operation or an unused grant: its state, its history, and the actions available to
+// the session.
+type Story struct {
+	Row
+	Operation admin.Operation // zero if the grant wasn't used
+	Events    []admin.Event
+	Now       time.Time
+
+	CanSucceed, CanFail bool            // whether the session can resolve the operation with this outcome now
+	Revocation          *api.Revocation // the input to Revoke, without a reason; nil if the session can't revoke
+}
+
+// Story returns the detail view for an operation ID. It requires Audit.
+func (s *Session) Story(ctx context.Context, operationID string) (Story, error) {
+	id, err := parseID(operationID)
+	if err = cmp.Or(s.Need(Audit), err); err != nil {
+		return Story{}, err
+	}
+	row, known, err := s.readRow(ctx, id)
+	if err != nil {
+		return Story{}, err
+	}
+	story := Story{Row: row, Now: known.Now}
+	// Show a tool call's arguments in the order in which the tool receives them.
+	if q := known.Request; q != nil && q.Ordered != "" && q.Intent == row.Intent {
+		story.Intent.Details = q.Ordered
+	}
+	if known.Operation == nil {
+		story.Events, story.Revocation = grantHistory(known), s.revocationOf(*known.Grant)
+		return story, nil
+	}
+	if story.State == InProgress && rules.WaitsForCredentials(*known.Operation) {
+		story.State = Rejected
+	}
+	canResolve := func(outcome rules.OutcomeType) bool {
+		_, authErr := s.authorize(Operate, nil)
+		_, err := rules.Resolve(*known.Operation,
+			rules.Resolution{Outcome: rules.Outcome{Type: outcome}, MayStillRun: true}, known.Now)
+		return authErr == nil && err == nil
+	}
+	story.CanSucceed, story.CanFail = canResolve(rules.OutcomeSucceeded), canResolve(rules.OutcomeFailed)
+	story.Operation, story.Events, err = admin.History(ctx, s.gates.store, operationID)
+	// Sort by time, because reports can arrive after the outcome.
+	slices.SortStableFunc(story.Events, func(a, b admin.Event) int { return a.At.Compare(b.At) })
+	return story, err
+}
+
+// grantHistory returns the history of an unused grant.
+func grantHistory(known driver.Known) (events []admin.Event) {
+	if known.Request == nil {
+		return []admin.Event{{At: known.Grant.IssuedAt, What: "approved", Source: known.Grant.By}}
+	}
+	for _, e := range rules.RequestEvents(known, rules.LastRuled(known.Request.Log).Rule) {
+		events = append(events, admin.Event(e))
+	}
+	return events
+}
+
+// revocationOf returns the request body that revokes g, or nil if the session isn't allowed to send it.
+func (s *Session) revocationOf(g driver.Grant) *api.Revocation {
+	r := &api.Revocation{Under: api.Under{"grant": g.Use.Name}}
+	// Grant IDs are scoped to the caller's tenant, so act in the grant's tenant, which requires OnBehalf. Otherwise,
+	// the ID would identify a different grant.
+	if by := api.Caller(s.credential.Caller); by.Tenant != g.For.Tenant {
+		by.Tenant, r.Caller = g.For.Tenant, &by
+	}
+	if _, err := s.authorize(Revoke, r.Caller); err != nil {
+		return nil
+	}
+	return r
+}
