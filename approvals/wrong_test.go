@@ -104,7 +104,8 @@ func TestWrongDesksAreCaught(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	program := filepath.Join(dir, "wrong.test")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", program, "-overlay", overlay(t, dir))
+	build := exec.CommandContext(t.Context(),
+		"go", "test", "-c", "-vet=off", "-o", program, "-overlay", overlay(t, dir))
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

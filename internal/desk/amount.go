@@ -69,5 +69,6 @@ func (all ruleSet) parseAmount(intent driver.Intent) parsedAmount {
 	if len(found.amount) <= 40 && strings.Trim(found.amount, "0123456789.,-+ ") == "" {
 		subject = "the amount " + amount
 	}
-	return parsedAmount{unclear: unclear("%s isn't clear, because it isn't written like the limit %q", subject, limits[sameCurrency].UpTo)}
+	return parsedAmount{unclear: unclear("%s isn't clear, because it isn't written like the limit %q",
+		subject, limits[sameCurrency].UpTo)}
 }

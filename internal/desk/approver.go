@@ -119,11 +119,12 @@ func (d *Desk) coversTenant(p Person, req *driver.Request) bool {
 func (d *Desk) checkEligible(user Person, req *driver.Request, r rule) error {
 	switch {
 	case r.Free:
-		return errRefused("no_rule", "this action needs no answer; it is approved when its asker asks")
+		return errRefused("no_rule", "this action needs no decision; it is auto-approved on submission")
 	case r.OnlyAsker && !d.isRequester(user, req):
 		return errRefused("role", "only %q can confirm this request", req.For.Principal)
 	case r.Role != "" && !slices.Contains(d.People().Roles(user.Caller, user.Groups), r.Role):
-		return errRefused("role", "%q needs the role %q among the caller's scopes to answer this request", user.Principal, r.Role)
+		return errRefused("role", "%q needs the role %q among the caller's scopes to approve or deny this request",
+			user.Principal, r.Role)
 	}
 	return nil
 }
@@ -140,7 +141,8 @@ func (d *Desk) isRequester(p Person, req *driver.Request) bool {
 func (d *Desk) checkIndependent(user Person, req *driver.Request, r rule) error {
 	switch {
 	case user.Unverified:
-		return errRefused("role", "the identity provider hasn't verified the address that names %q; verify it, and sign in again",
+		return errRefused("role",
+			"the identity provider hasn't verified the address that names %q; verify it, and sign in again",
 			user.Principal)
 	case r.OnlyAsker:
 		return user.checkConfirmsInPerson(req)
@@ -188,8 +190,10 @@ func (p Person) checkConfirmsInPerson(req *driver.Request) error {
 		return e.Type == rules.EntryAsked && e.Credential == p.Credential && e.Holder == p.Holder
 	})
 	if usedToRequest || p.Holder != p.Principal {
-		return errRefused("own", "%q must confirm this in person: after signing in to the console, "+
-			"or with a personal token that the asking program doesn't have", req.For.Principal)
+		return errRefused("own",
+			"%q must confirm this in person: after signing in to the console, "+
+				"or with a personal token that the requesting application doesn't have",
+			req.For.Principal)
 	}
 	return nil
 }
@@ -207,7 +211,7 @@ func checkNotRequester(p Person, req *driver.Request, same func(a, b userNames) 
 		case matchesUser(namesOf(e)):
 			return errOwnRequest(p)
 		case mayHaveSent(p, e, same):
-			return errSameCredential(e, "asked")
+			return errSameCredential(e, "requested this")
 		}
 	}
 	return nil
@@ -231,10 +235,12 @@ func mayHaveSent(p Person, e driver.RequestEntry, same func(a, b userNames) bool
 }
 
 func errOwnRequest(p Person) error {
-	return errRefused("own", "%q asked for this, so another person must answer", p.Principal)
+	return errRefused("own", "%q requested this, so another approver must decide", p.Principal)
 }
 
 func errSameCredential(e driver.RequestEntry, did string) error {
-	return errRefused("own", "this credential, or its holder, already %s as %q; another person must answer with another credential; "+
-		"if the credential's program signs people in itself, set signs_people_in for it", did, e.By)
+	return errRefused("own",
+		"this credential, or its holder, already %s as %q; another approver must decide with another credential; "+
+			"if the credential's application authenticates its users, set signs_people_in for it",
+		did, e.By)
 }

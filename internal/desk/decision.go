@@ -23,8 +23,9 @@ func (d *Desk) Answer(ctx context.Context, user Person, seen, why string, approv
 	name, _, _ := strings.Cut(seen, ".")
 	id, err := rules.ParseID(name)
 	if err != nil {
-		return Review{}, driver.Errorf(driver.ErrInvalid, "an answer needs the value seen of the request that the person read; "+
-			"a request has it only if that person can answer, and otherwise has a note that says why")
+		return Review{}, driver.Errorf(driver.ErrInvalid,
+			"a decision needs the seen value from the request that the approver read; "+
+				"a request includes it only if that user can decide, and otherwise has a note that explains why")
 	}
 	entryType := rules.EntryNo
 	if approve {
@@ -98,7 +99,8 @@ func (d *Desk) planDecision(
 	// the approval.
 	if previous == "" && !hmac.Equal([]byte(seen), []byte(d.seenToken(req, r, user))) { // [Q2]
 		return none, driver.Errorf(driver.ErrExpired,
-			"%q hasn't seen %q as it is now, so nothing was answered; read the request again", user.Principal, req.Use.Name)
+			"%q hasn't seen %q as it is now, so no decision was recorded; read the request again",
+			user.Principal, req.Use.Name)
 	}
 	if entry.Type == rules.EntryYes && !d.hasReadWarning(user, seenWithMarks, duplicates) { // [Q13]
 		return none, errUnreadWarning(user, req)
@@ -163,7 +165,7 @@ func (d *Desk) checkCanDecide(user Person, known driver.Known) (rule, error) {
 	r, err := d.nextRule(req)
 	switch {
 	case !user.Answers || !d.coversTenant(user, req):
-		return r, errRefused("role", "an answer needs the right approve, and a person of the asker's tenant")
+		return r, errRefused("role", "a decision needs the approve permission, and a user in the requester's tenant")
 	case err != nil:
 		return r, err
 	}
@@ -179,7 +181,8 @@ func (d *Desk) checkCanDecide(user Person, known driver.Known) (rule, error) {
 		return r, errRevoked(req.Use.Name, known)
 	case status != rules.RequestWaiting:
 		return r, errRefused(rules.ReasonUsed,
-			"%q is already approved, so this answer changed nothing; until it starts, you can revoke its grant", req.Use.Name)
+			"%q is already approved, so this decision changed nothing; until it starts, you can revoke its grant",
+			req.Use.Name)
 	}
 	return r, d.checkIndependent(user, req, r)
 }

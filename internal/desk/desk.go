@@ -64,7 +64,9 @@ func New(gate *core.Gate, list []Rule) (*Desk, error) {
 	}
 	if _, counts := d.store.(driver.Counter); !counts && d.rules.needsCounter() {
 		return nil, driver.Errorf(driver.ErrMisconfigured,
-			"a %T can't have rules with a count per day, or for only the asker; use a store that is a driver.Counter", d.store)
+			"a %T doesn't support rules with a daily quota or requester-only confirmation; "+
+				"use a store that is a driver.Counter",
+			d.store)
 	}
 	return d, nil
 }
@@ -79,7 +81,7 @@ func (d *Desk) SetPeople(p *People) { d.people.Store(p) }
 func Approver(s driver.Store) (driver.Approver, error) {
 	a, ok := s.(driver.Approver)
 	if !ok {
-		text := fmt.Sprintf("a %T can't keep requests for approval; use a store that is a driver.Approver", s)
+		text := fmt.Sprintf("a %T doesn't support approval requests; use a store that is a driver.Approver", s)
 		return nil, &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonUnsupported, Text: text}
 	}
 	return a, nil
@@ -182,8 +184,10 @@ func (d *Desk) applyStepAndEmit(
 		return known, err
 	case known.Request == nil || len(known.Request.Log) != len(step.Request.Log): // [Q10]
 		// The store skipped the write without an error, which is how it enforces step.MaxWaiting.
-		return known, errRefused("too_many_requests", "%d requests of this caller are waiting under this rule, which is its limit; "+
-			"nothing was asked; wait for answers, or withdraw a request", step.MaxWaiting)
+		return known, errRefused("too_many_requests",
+			"%d requests of this caller are pending under this rule, which is its limit; nothing was submitted; "+
+				"wait for decisions, or withdraw a request",
+			step.MaxWaiting)
 	}
 	if !known.Progress().Waiting {
 		d.gate.Announce(id, &known)
@@ -242,5 +246,7 @@ func errInvalid(format string, args ...any) error {
 // errNotFound is the error for both a missing request and one that the user can't read, so that it doesn't reveal which
 // IDs exist.
 func errNotFound() error {
-	return driver.Errorf(driver.ErrNotFound, "there is no such request that you can see; check its ID and tenant, and that you have the role that its rule needs")
+	return driver.Errorf(driver.ErrNotFound,
+		"there is no such request that you can see; "+
+			"check its ID and tenant, and that you have the role that its rule needs")
 }

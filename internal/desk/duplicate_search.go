@@ -12,8 +12,7 @@ import (
 )
 
 // This file finds duplicates: requests and operations that have the same action as a request, under another ID [Q13].
-// A store with an index on intents reads only the matching rows. Other stores scan
-// a time range.
+// A store with an index on intents reads only the matching rows. Other stores scan a time range.
 
 const (
 	// maxRequestsPerMatch limits the requests that one store call scans, so that each call is short.

@@ -176,7 +176,7 @@ func (d *Desk) hasReadWarning(user Person, seen string, w *warning) bool {
 				return false
 			}
 		case shownAs(severityUndecided):
-			// A duplicate that this user decided on is no news to them.
+			// The user already knows about their own decision on a duplicate.
 			if current > severityUndecided && (known.Request == nil || !user.hasDecided(known.Request)) {
 				return false
 			}
@@ -197,8 +197,9 @@ func (d *Desk) hasReadWarning(user Person, seen string, w *warning) bool {
 
 func errUnreadWarning(user Person, req *driver.Request) error {
 	return &driver.Error{Class: driver.ErrExpired, Reason: ReasonSameAction, Text: fmt.Sprintf(
-		"the same action as that of %q was asked for or decided under another ID, and %q hasn't seen that, "+
-			"so nothing was answered; read the request again", req.Use.Name, user.Principal)}
+		"the same action as %q was requested or decided under another ID, and %q hasn't seen that, "+
+			"so no decision was recorded; read the request again",
+		req.Use.Name, user.Principal)}
 }
 
 // addWarning adds the duplicates to a review that has a Seen token, and appends their marks to the token.

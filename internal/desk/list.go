@@ -86,16 +86,17 @@ func newListQuery(user Person, f Filter) (listQuery, error) {
 	case f.Order != "" && f.Order != ByExpiry:
 		return query, errInvalid("the order is %.40q; it can only be %s", f.Order, ByExpiry)
 	case f.Status != "" && !slices.Contains(rules.RequestStatuses(), f.Status):
-		return query, errInvalid("the status is %.40q; it must be one of %s", f.Status, strings.Join(rules.RequestStatuses(), ", "))
+		return query, errInvalid("the status is %.40q; it must be one of %s",
+			f.Status, strings.Join(rules.RequestStatuses(), ", "))
 	case query.Waiting && f.Status != "" && f.Status != rules.RequestWaiting:
-		return query, errInvalid("a request with the status %s doesn't wait for an answer; leave out one of the two filters", f.Status)
+		return query, errInvalid("a request with the status %s isn't pending; remove one of the two filters", f.Status)
 	case len(query.words) > maxSearchWords:
 		return query, errInvalid("the search has %d words; at most %d are possible", len(query.words), maxSearchWords)
 	}
 	if err := rules.CheckText("the search", f.Search); err != nil {
 		return query, err
 	}
-	if err := rules.CheckOptionalID("the asker's principal", f.For); err != nil {
+	if err := rules.CheckOptionalID("the requester's principal", f.For); err != nil {
 		return query, err
 	}
 	var err error
@@ -292,7 +293,8 @@ func parseExpiryCursor(cursor string) (expiryKey, error) {
 	due, dueErr := driver.ParseCursor(first)
 	asked, askedErr := driver.ParseCursor(second)
 	if !hasPrefix || first == "" || second == "" || dueErr != nil || askedErr != nil {
-		return expiryKey{}, errInvalid("%.100q isn't a cursor for this order; use the one that came with the previous page", cursor)
+		return expiryKey{}, errInvalid(
+			"%.100q isn't a cursor for this order; use the one that came with the previous page", cursor)
 	}
 	return expiryKey{due: due.At, askedAt: asked.At, id: due.ID}, nil
 }

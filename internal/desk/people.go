@@ -83,7 +83,8 @@ func (p *People) add(person Listed) error {
 		key := spelling.Fold(name)
 		for _, other := range p.byName[key] {
 			if other != &person && other.Tenant == person.Tenant {
-				return fmt.Errorf("the name %q also belongs to %q; each name must belong to one person", name, other.Name)
+				return fmt.Errorf("the name %q also belongs to %q; each name must belong to one person",
+					name, other.Name)
 			}
 		}
 		p.byName[key] = append(p.byName[key], &person)
@@ -116,7 +117,7 @@ func (l *Listed) names() []string { return append([]string{l.Name}, l.OtherNames
 
 func (l *Listed) check() error {
 	if len(l.AnswersFor) > maxAnswersFor {
-		return fmt.Errorf("it answers for %d tenants; at most %d are possible", len(l.AnswersFor), maxAnswersFor)
+		return fmt.Errorf("it approves for %d tenants; at most %d are possible", len(l.AnswersFor), maxAnswersFor)
 	}
 	if err := checkNames(slices.Concat(l.names(), l.Roles)); err != nil {
 		return err

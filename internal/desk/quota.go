@@ -22,7 +22,7 @@ const (
 )
 
 // errNeedsQuotaSlot signals Ask to call takeSlotAndSubmit. Callers of Ask never see it.
-var errNeedsQuotaSlot = errors.New("the request needs a place in its rule's count")
+var errNeedsQuotaSlot = errors.New("the request needs a slot in its rule's daily quota")
 
 // takeSlotAndSubmit tries to take a quota slot, and then submits the request. These are separate writes. In this order,
 // a crash between them can waste a slot, but can't exceed the quota.
@@ -66,8 +66,10 @@ func (all ruleSet) applyQuota(i driver.Intent, r rule, quota quotaState) (rule, 
 	}
 	next, err := all.ruleAfterQuota(i)
 	if err != nil {
-		return r, errRefused("per_day", "%d actions of the kind %s were approved in the last 24 hours, which is the limit, "+
-			"and no rule lets people approve more; nothing was asked; ask again later", r.PerDay, r.Kind)
+		return r, errRefused("per_day",
+			"%d actions of the kind %s were approved in the last 24 hours, which is the limit, "+
+				"and no rule allows manual approval; nothing was submitted; retry later",
+			r.PerDay, r.Kind)
 	}
 	return next, nil
 }

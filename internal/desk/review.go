@@ -137,7 +137,8 @@ func (d *Desk) findInOtherTenants(ctx context.Context, user Person, name string)
 		case !d.canRead(user, known):
 		case found.Request != nil:
 			return driver.Known{}, driver.Errorf(driver.ErrInvalid,
-				"several tenants have a request %q; name it by its operation's ID, such as %s for the tenant %q, or %s for %q",
+				"several tenants have a request %q; "+
+					"name it by its operation's ID, such as %s for the tenant %q, or %s for %q",
 				name, found.Request.ID, found.Request.For.Tenant, known.Request.ID, tenant)
 		default:
 			found = known

@@ -73,19 +73,20 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 	case r.UpTo != "" && r.maxAmount == nil:
 		return r, fmt.Errorf(`its limit is %q; it must be an amount such as "500.00 USD" or "50000"`, r.UpTo)
 	case r.Free && (r.People != 0 || r.Role != "" || r.requesterCanApprove()):
-		return r, errors.New("a free action has no people, no role, and no self-approval")
+		return r, errors.New("an auto-approval rule can't have approvers, a role, or self-approval")
 	case r.PerDay != 0 && !r.Free:
-		return r, errors.New("only a free action has a count per day")
+		return r, errors.New("only an auto-approval rule can have a daily quota")
 	case r.PerDay < 0 || r.PerDay > maxPerDay:
-		return r, fmt.Errorf("its count per day is %d; 1 to %d are possible", r.PerDay, maxPerDay)
+		return r, fmt.Errorf("its daily quota is %d; it must be 1 to %d", r.PerDay, maxPerDay)
 	case r.OnlyAsker && r.People != 1:
-		return r, fmt.Errorf("it needs %d people, but only the asker can answer", r.People)
+		return r, fmt.Errorf("it requires %d approvers, but only the requester can confirm", r.People)
 	case r.People < 0 || r.People > maxApprovers:
-		return r, fmt.Errorf("it needs %d people; 1 to %d are possible", r.People, maxApprovers)
+		return r, fmt.Errorf("it requires %d approvers; the number must be 1 to %d", r.People, maxApprovers)
 	case min(r.AnswerWithin, r.StartWithin) <= 0 || max(r.AnswerWithin, r.StartWithin) > maxLifetime:
-		return r, fmt.Errorf("the times to answer and to start are %v and %v; they must be 1µs to %v", cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin), maxLifetime)
+		return r, fmt.Errorf("its timeouts for deciding and for starting are %v and %v; they must be 1µs to %v",
+			cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin), maxLifetime)
 	case r.MaxWaiting < 0:
-		return r, errors.New("the most requests that can wait must be positive")
+		return r, errors.New("its limit on pending requests must be positive")
 	case spelling.Flaw(r.Role) != "":
 		return r, fmt.Errorf("its role has %s", spelling.Flaw(r.Role))
 	}
@@ -108,7 +109,8 @@ func parseRules(list []Rule, maxLifetime time.Duration) (all ruleSet, _ error) {
 			err = cmp.Or(err, r.checkCompatible(other))
 		}
 		if err != nil {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "rule %d for approvals, of the kind %q, can't be used: %v", i+1, given.Kind, err)
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"rule %d for approvals, of the kind %q, can't be used: %v", i+1, given.Kind, err)
 		}
 		all = append(all, r)
 	}
@@ -134,7 +136,8 @@ func (r rule) checkCompatible(other rule) error {
 	switch {
 	case r.Kind != other.Kind:
 	case limited && (r.Amount != other.Amount || r.Currency != other.Currency):
-		return fmt.Errorf("the rule %q reads other fields; all limits of a kind must name the same amount and currency", other)
+		return fmt.Errorf("the rule %q reads other fields; all limits of a kind must name the same amount and currency",
+			other)
 	case limited && r.limitCurrency != other.limitCurrency:
 	case r.compare(other) == 0:
 		return fmt.Errorf("the rule %q is for the same actions; keep one", other)
@@ -144,7 +147,7 @@ func (r rule) checkCompatible(other rule) error {
 		large.Free && small.PerDay > 0 && (large.PerDay == 0 || large.PerDay > small.PerDay):
 		return fmt.Errorf("%q is weaker than %q; a rule for larger amounts must be at least as strict", large, small)
 	case large.Role == "" && small.Role != "":
-		return fmt.Errorf("%q is weaker than %q, because each person can answer; give it a role too", large, small)
+		return fmt.Errorf("%q is weaker than %q, because any approver can decide; give it a role too", large, small)
 	}
 	return nil
 }
@@ -157,10 +160,15 @@ func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 		}
 	}
 	if slices.Contains(all.kinds(), i.Kind) {
-		return rule{}, errRefused("no_rule", "this action isn't clearly within a limit of the kind %s, so it can't be approved; check its amount and currency, or add a rule without a limit%s", i.Kind, all.amountHint(i))
+		return rule{}, errRefused("no_rule",
+			"this action isn't clearly within a limit of the kind %s, so it can't be approved; "+
+				"check its amount and currency, or add a rule without a limit%s",
+			i.Kind, all.amountHint(i))
 	}
-	return rule{}, errRefused("no_rule", "there is no rule for the kind %s, so it can't be approved; "+
-		"check its spelling, or add a rule under approvals in the configuration, with --ask, or to approvals.New", i.Kind)
+	return rule{}, errRefused("no_rule",
+		"there is no rule for the kind %s, so it can't be approved; "+
+			"check its spelling, or add a rule under approvals in the configuration, with --ask, or to approvals.New",
+		i.Kind)
 }
 
 // ruleAfterQuota is like ruleFor, but skips the auto-approval rules that have a daily quota.
@@ -183,7 +191,10 @@ func (all ruleSet) amountHint(i driver.Intent) (text string) {
 		case r.amountIn(i.Details) != nil:
 			return ""
 		default:
-			text = fmt.Sprintf("; no limit applies, because the fields %q and %q of the details don't have the form and the currency of a limit such as %q", r.Amount, r.Currency, r.UpTo)
+			text = fmt.Sprintf(
+				"; no limit applies, because the fields %q and %q of the details don't have the form and the "+
+					"currency of a limit such as %q",
+				r.Amount, r.Currency, r.UpTo)
 		}
 	}
 	return text

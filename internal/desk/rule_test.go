@@ -73,17 +73,17 @@ func TestSmallestCoveringLimitApplies(t *testing.T) { // [Q7]
 
 func TestInvalidRulesAreRejected(t *testing.T) {
 	for problem, list := range map[string][]Rule{
-		"its limit is":          {{Kind: "k", UpTo: "1,000 USD"}},
-		"a free action":         {{Kind: "k", Free: true, Role: "lead"}},
-		"it needs 11 people":    {{Kind: "k", People: maxApprovers + 1}},
-		"the times to answer":   {{Kind: "k", StartWithin: longestGrant + time.Microsecond}},
-		"that can wait":         {{Kind: "k", MaxWaiting: -1}},
-		"its role has":          {{Kind: "k", Role: "lead "}},
-		"for the same actions":  {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "5.00"}},
-		"reads other fields":    {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "9", Amount: "cents"}},
-		"at least as strict":    {{Kind: "k", UpTo: "5", People: 2}, {Kind: "k"}},
-		"(the asker counts)\" ": {{Kind: "k", SelfApproval: true}, {Kind: "k", UpTo: "5"}},
-		"give it a role too":    {{Kind: "k", UpTo: "5", Role: "lead"}, {Kind: "k", People: 2}},
+		"its limit is":                {{Kind: "k", UpTo: "1,000 USD"}},
+		"an auto-approval rule can't": {{Kind: "k", Free: true, Role: "lead"}},
+		"it requires 11 approvers":    {{Kind: "k", People: maxApprovers + 1}},
+		"its timeouts for":            {{Kind: "k", StartWithin: longestGrant + time.Microsecond}},
+		"on pending requests":         {{Kind: "k", MaxWaiting: -1}},
+		"its role has":                {{Kind: "k", Role: "lead "}},
+		"for the same actions":        {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "5.00"}},
+		"reads other fields":          {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "9", Amount: "cents"}},
+		"at least as strict":          {{Kind: "k", UpTo: "5", People: 2}, {Kind: "k"}},
+		"(the asker counts)\" ":       {{Kind: "k", SelfApproval: true}, {Kind: "k", UpTo: "5"}},
+		"give it a role too":          {{Kind: "k", UpTo: "5", Role: "lead"}, {Kind: "k", People: 2}},
 	} {
 		err := CheckRules(list, longestGrant)
 		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), problem) {

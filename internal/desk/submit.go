@@ -98,13 +98,14 @@ func (d *Desk) checkRequest(req *driver.Request) error {
 	}
 	switch flaw := spelling.Flaw(req.Use.Name); {
 	case flaw != "": // [N3]
-		text := fmt.Sprintf("the request's ID %+q has %s, and nothing was asked; use a clean one, such as %+q",
+		text := fmt.Sprintf("the request's ID %+q has %s, and nothing was submitted; use a normalized ID, such as %+q",
 			req.Use.Name, flaw, cmp.Or(spelling.Clean(req.Use.Name), "ticket-42"))
 		return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: text}
 	case req.Intent.Kind == "":
 		return driver.Errorf(driver.ErrInvalid, "the request must have an intent")
 	case !d.isWithinLimits(req):
-		return errRefused(rules.ReasonKind, "this credential can't ask for the kind %s in this tenant", req.Intent.Kind)
+		return errRefused(rules.ReasonKind, "this credential can't request approval for the kind %s in this tenant",
+			req.Intent.Kind)
 	}
 	return nil
 }
@@ -198,7 +199,8 @@ func (d *Desk) resultOf(req *driver.Request, known driver.Known) error {
 	case op != nil:
 		return errRevoked(name, known)
 	case known.Request == nil:
-		return driver.Errorf(driver.ErrUnavailable, "the store has lost the request %q, as after a restore; ask again", name)
+		return driver.Errorf(driver.ErrUnavailable,
+			"the store has lost the request %q, possibly because of a restore; submit it again", name)
 	}
 	switch rules.RequestStatus(known) {
 	case rules.RequestApproved:
@@ -210,13 +212,16 @@ func (d *Desk) resultOf(req *driver.Request, known driver.Known) error {
 	if r, err := d.rules.ruleFor(req.Intent); err == nil && r.PerDay > 0 && known.Request.After == "" {
 		hint = fmt.Sprintf("; only %d such actions a day need no approval", r.PerDay)
 	}
-	return driver.Errorf(driver.ErrPending, "%q waits for approval until %s, and nothing has run; ask again with the same ID%s",
+	return driver.Errorf(driver.ErrPending,
+		"%q waits for approval until %s, and nothing has run; ask again with the same ID%s",
 		name, known.Request.AnswerBy.Format(time.RFC3339), hint)
 }
 
 func errIDReused(name string) error {
-	return driver.Errorf(driver.ErrKeyReused, "the ID %q is in use for another intent or caller, and its action may have run; "+
-		"if that request is wrong and hasn't run, withdraw it first, and then ask as %q", name, rules.NextID(name))
+	return driver.Errorf(driver.ErrKeyReused,
+		"the ID %q is in use for another intent or caller, and its action may have run; "+
+			"if that request is wrong and hasn't run, withdraw it first, and then ask as %q",
+		name, rules.NextID(name))
 }
 
 func errExpired(known driver.Known) error {
@@ -230,11 +235,14 @@ func errRevoked(name string, known driver.Known) error {
 	how := "was withdrawn or revoked"
 	switch last := rules.LastEntry(cmp.Or(known.Request, &driver.Request{})); last.Type {
 	case rules.EntryNo:
-		return errRefused(rules.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will", name, last.By, cmp.Or(last.Why, "no reason given"))
+		return errRefused(rules.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will",
+			name, last.By, cmp.Or(last.Why, "no reason given"))
 	case rules.EntryExpired:
 		how = "has expired, because " + last.Why
 	}
-	return errRefused(rules.ReasonRevoked, "%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q", name, how, rules.NextID(name))
+	return errRefused(rules.ReasonRevoked,
+		"%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q",
+		name, how, rules.NextID(name))
 }
 
 // Withdraw cancels the user's own request and revokes its ID. It is idempotent. It returns ErrRefused if the user isn't
@@ -253,7 +261,8 @@ func (d *Desk) Withdraw(ctx context.Context, user Person, id, why string) (Revie
 		case req == nil:
 			return none, errNotFound()
 		case !req.For.SameIdentity(user.Caller):
-			return none, errRefused(rules.ReasonCaller, "only its asker can withdraw %q; deny it, or revoke its grant", req.Use.Name)
+			return none, errRefused(rules.ReasonCaller,
+				"only the requester can withdraw %q; deny it, or revoke its grant", req.Use.Name)
 		case op == nil:
 			// Record a fixed actor instead of the user's name. Erasure keeps a revocation's actor, and must leave no
 			// trace of the requester.
@@ -262,7 +271,9 @@ func (d *Desk) Withdraw(ctx context.Context, user Person, id, why string) (Revie
 				known, revokedByRequester,
 			), nil
 		case op.Status != driver.Revoked:
-			return none, errRefused(rules.ReasonUsed, "the grant of %q was used, so the request can't be withdrawn; its operation %s is %s", req.Use.Name, op.ID, op.Status)
+			return none, errRefused(rules.ReasonUsed,
+				"the grant of %q was used, so the request can't be withdrawn; its operation %s is %s",
+				req.Use.Name, op.ID, op.Status)
 		}
 		return none, nil
 	})

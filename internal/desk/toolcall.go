@@ -16,7 +16,8 @@ import (
 func checkToolCall(r Request) error {
 	if (r.After != "" || r.Canceled || r.Delivered != "") && !rules.IsToolKind(r.Intent.Kind) {
 		return driver.Errorf(driver.ErrInvalid,
-			"after, canceled, and delivered are only for tool calls, whose kinds begin with %q; leave them out", rules.ToolKinds)
+			"after, canceled, and delivered are only for tool calls, whose kinds begin with %q; leave them out",
+			rules.ToolKinds)
 	}
 	if r.Delivered != "" &&
 		r.Delivered != driver.Succeeded.String() && r.Delivered != driver.NeedsReconciliation.String() {
@@ -30,8 +31,10 @@ func checkToolCall(r Request) error {
 func (all ruleSet) manualRuleFor(i driver.Intent) (rule, error) {
 	r, err := slices.DeleteFunc(slices.Clone(all), func(r rule) bool { return r.Free }).ruleFor(i)
 	if err != nil {
-		return r, errRefused("no_rule", "only a person can approve this call once more, and no rule of the kind %s lets "+
-			"a person approve it; nothing was asked; add a rule that isn't free", i.Kind)
+		return r, errRefused("no_rule",
+			"running this call again requires manual approval, and no rule of the kind %s allows that; "+
+				"nothing was submitted; add a rule that requires an approver",
+			i.Kind)
 	}
 	return r, nil
 }
