@@ -114,7 +114,7 @@ func (s *Session) Need(permission string) error {
 	case s.direct || slices.Contains(rights, permission), permission == Audit && slices.Contains(rights, Operate):
 		return nil
 	}
-	return driver.Errorf(driver.ErrRefused, "this credential needs the right %s for that", permission)
+	return driver.Errorf(driver.ErrRefused, "this credential needs the %s permission for that", permission)
 }
 
 // authorize checks a permission, and returns the caller that the request acts as: named if it isn't nil, and otherwise
@@ -130,10 +130,13 @@ func (s *Session) authorize(permission string, named *api.Caller) (driver.Caller
 	case s.direct:
 		caller.Principal = cmp.Or(caller.Principal, s.credential.Caller.Principal)
 	case named != nil && s.Need(OnBehalf) != nil:
-		return caller, driver.Errorf(driver.ErrRefused, "this credential can't name a caller; leave it out, or use a credential with the right %s", OnBehalf)
+		return caller, driver.Errorf(driver.ErrRefused,
+			"this credential can't name a caller; leave it out, or use a credential with the %s permission", OnBehalf)
 	}
 	if caller.Principal == "" {
-		return caller, errInvalid("name the user: in the field caller, in the header Pawl-Principal, or on a command line with --by or --for")
+		return caller, errInvalid(
+			"name the user: in the field caller, in the header Pawl-Principal, " +
+				"or on a command line with --by or --for")
 	}
 	return rules.NormalCaller(caller)
 }
@@ -155,7 +158,8 @@ func Realm(s driver.Store) string { return s.Identity().Realm }
 func (g Gates) Ready(ctx context.Context) error {
 	facts, err := g.store.Check(ctx)
 	if err == nil && len(facts.Problems) > 0 {
-		err = driver.Errorf(driver.ErrMisconfigured, "the store doesn't give its guarantees: %s", strings.Join(facts.Problems, "; "))
+		err = driver.Errorf(driver.ErrMisconfigured, "the store can't provide its guarantees: %s",
+			strings.Join(facts.Problems, "; "))
 	}
 	return err
 }

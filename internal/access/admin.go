@@ -60,7 +60,8 @@ func (s *Session) Resolve(
 		return v, err
 	}
 	if out.Reason != "" {
-		return v, errInvalid("say how you found out in the reason beside the outcome, not in it")
+		return v, errInvalid(
+			"explain how you determined the outcome in the top-level reason field, not in outcome.reason")
 	}
 	if _, err := s.findOperation(ctx, Operate, operationID); err != nil {
 		return v, err

@@ -258,8 +258,10 @@ func (s *Session) Stop(ctx context.Context, id, reason string) error {
 	}
 	revocation := s.revocationOf(grantOf(r))
 	if revocation == nil {
-		return driver.Errorf(driver.ErrRefused, "this credential can't revoke for the tenant of %q; that needs a principal, "+
-			"and in another tenant, the right %s", r.ID, OnBehalf)
+		return driver.Errorf(driver.ErrRefused,
+			"this credential can't revoke for the tenant of %q; "+
+				"that needs a principal, and in another tenant, the %s permission",
+			r.ID, OnBehalf)
 	}
 	revocation.Reason = reason
 	return s.Revoke(ctx, *revocation)

@@ -28,7 +28,8 @@ type Entrance[C any] struct {
 func (g Gates) ForConsole() (realm string, key []byte, err error) {
 	_, scans := g.store.(driver.Scanner)
 	if _, approves := g.store.(driver.Approver); !scans || !approves {
-		return "", nil, driver.Errorf(driver.ErrMisconfigured, "the console can't read a store of the type %T; implement driver.Scanner and driver.Approver", g.store)
+		return "", nil, driver.Errorf(driver.ErrMisconfigured,
+			"the console can't read a store of the type %T; implement driver.Scanner and driver.Approver", g.store)
 	}
 	identity := g.store.Identity()
 	key, err = hkdf.Key(sha256.New, identity.TokenKey[:], nil, "pawl console", 32)

@@ -61,7 +61,8 @@ func CanAdmit(ctx context.Context, s driver.Store) (driver.Facts, error) {
 		return facts, fmt.Errorf("the store can't admit operations: %w", err)
 	}
 	if len(facts.Problems) > 0 {
-		return facts, driver.Errorf(driver.ErrMisconfigured, "the store can't admit operations: %s", strings.Join(facts.Problems, "; "))
+		return facts, driver.Errorf(driver.ErrMisconfigured, "the store can't admit operations: %s",
+			strings.Join(facts.Problems, "; "))
 	}
 	// Starting a gate detects rows that were written with another secret [A2].
 	gate, err := core.New(ctx, s, core.Config{Passive: true}, nil)
@@ -81,7 +82,7 @@ func Notices(ctx context.Context, s driver.Store, limit int) ([]driver.Notice, e
 	return notices[:min(limit, len(notices))], cmp.Or(err, requestsErr)
 }
 
-// RetryNotices makes a store's undelivered notifications due immediately, and returns their number.
+// RetryNotices makes a store's failed notifications due immediately, and returns their number.
 func RetryNotices(ctx context.Context, s driver.Store) (int, error) {
 	n, err := s.(driver.Notifier).RetryNotices(ctx)
 	ofRequests, requestsErr := desk.NoticesOf(s).Retry(ctx)
@@ -92,7 +93,8 @@ func RetryNotices(ctx context.Context, s driver.Store) (int, error) {
 // to the store; no credential allows it.
 func Release(ctx context.Context, s driver.Store, kind string) error {
 	if guarded, err := s.(driver.Approver).Guarded(ctx); err != nil || !slices.Contains(guarded, kind) {
-		return cmp.Or(err, driver.Errorf(driver.ErrNotFound, "the kind %q needs no approval; these kinds need one: %q", kind, guarded))
+		return cmp.Or(err, driver.Errorf(driver.ErrNotFound, "the kind %q needs no approval; these kinds need one: %q",
+			kind, guarded))
 	}
 	return s.(driver.Approver).Release(ctx, kind)
 }
@@ -103,7 +105,8 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 	named := cmp.Or(r.Caller, &api.Caller{})
 	grant, granted := r.Under["grant"]
 	if !granted && named.Principal == "" {
-		return nil, errInvalid("say with --for who the action is for: the same key of another principal is another action")
+		return nil, errInvalid(
+			"set --for to the user that the action is for, because idempotency keys are scoped to a principal")
 	}
 	if named.Principal != "" {
 		return named, nil
@@ -120,7 +123,8 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 	case known.Grant != nil:
 		return new(api.Caller(known.Grant.For)), nil
 	}
-	return nil, rules.Refused(rules.ReasonGrant, "there is no grant %s in this store; check the ID, and add --tenant if the grant has one", rules.Named(grant))
+	return nil, rules.Refused(rules.ReasonGrant,
+		"there is no grant %s in this store; check the ID, and add --tenant if the grant has one", rules.Named(grant))
 }
 
 // NameCounts counts idempotency keys and approval IDs.

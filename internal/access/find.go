@@ -56,9 +56,13 @@ func (s *Session) findOperationByGrant(ctx context.Context, tenant, grant string
 	case known.Grant != nil:
 		return o, s.viewGrant(known).Unused()
 	case known.Request != nil:
-		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", grant, rules.RequestStatus(known))
+		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation",
+			grant, rules.RequestStatus(known))
 	}
-	return o, driver.Errorf(driver.ErrNotFound, "there is no operation and no grant %s in this store; check the ID, and add --tenant if the grant has one; for a key, use the operation's ID from pawl operations", rules.Named(grant))
+	return o, driver.Errorf(driver.ErrNotFound,
+		"there is no operation and no grant %s in this store; check the ID, and add --tenant if the grant has one; "+
+			"for a key, use the operation's ID from pawl operations",
+		rules.Named(grant))
 }
 
 // parseID parses an operation ID. For a malformed ID, it returns the same ErrNotFound as for a missing operation.

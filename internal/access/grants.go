@@ -27,7 +27,7 @@ func (s *Session) Issue(ctx context.Context, body api.Approval) (issued api.Issu
 		return issued, err
 	}
 	if body.Signed && s.direct && s.gates.signer == nil {
-		return issued, errInvalid("a store has no keys; name yours with --keys")
+		return issued, errInvalid("a store has no signing keys; specify yours with --keys")
 	}
 	if err := s.enableRules(ctx); err != nil {
 		return issued, err
@@ -63,7 +63,7 @@ func (s *Session) Revoke(ctx context.Context, body api.Revocation) error {
 		return err
 	}
 	if body.Reason == "" && !s.direct {
-		return errInvalid("say in reason why the grant is revoked")
+		return errInvalid("reason is required: explain why the grant is revoked")
 	}
 	return s.gates.gate.Revoke(ctx, under, by.Principal, body.Reason)
 }

@@ -20,10 +20,13 @@ func DescribeRetentions(ctx context.Context, s driver.Store, f *driver.Facts) er
 	}
 	byKind, err := retainer.KeyRetentions(ctx)
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
-		f.Settings = append(f.Settings, fmt.Sprintf("keys of the kind %s are kept for %v", kind, min(byKind[kind], longest)))
+		f.Settings = append(f.Settings, fmt.Sprintf("keys of the kind %s are kept for %v",
+			kind, min(byKind[kind], longest)))
 		if byKind[kind] > longest {
-			f.Warnings = append(f.Warnings, fmt.Sprintf("the kind %s should keep its keys for %v, but RetainOperations is shorter; "+
-				"raise that, or run pawl retain-keys %[1]s 0", kind, byKind[kind]))
+			f.Warnings = append(f.Warnings, fmt.Sprintf(
+				"the kind %s should keep its keys for %v, but RetainOperations is shorter; "+
+					"raise that, or run pawl retain-keys %[1]s 0",
+				kind, byKind[kind]))
 		}
 	}
 	return err

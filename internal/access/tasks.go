@@ -48,7 +48,8 @@ func (s *Session) ReclaimTask(ctx context.Context, body api.TaskRequest) (api.Ta
 		return api.Task{}, err
 	}
 	if body.Attempt == "" {
-		return api.Task{}, errInvalid("send the header %s with the string of the request whose response was lost", api.AttemptHeader)
+		return api.Task{}, errInvalid("send the header %s with the string of the request whose response was lost",
+			api.AttemptHeader)
 	}
 	watch := wait.Start()
 	task, created, err := s.gates.tasks.ReclaimTask(ctx, r, body.Attempt)
@@ -67,7 +68,8 @@ func (s *Session) parseTaskRequest(ctx context.Context, body api.TaskRequest) (r
 		return r, err
 	}
 	if body.Attempt != "" && !attemptIDPattern.MatchString(body.Attempt) {
-		return r, errInvalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores", api.AttemptHeader)
+		return r, errInvalid("the header %s must be 22 to 64 random letters, digits, hyphens, or underscores",
+			api.AttemptHeader)
 	}
 	return r, nil
 }
@@ -101,7 +103,8 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 	_, err = s.gates.tasks.ReportTask(ctx, token, rules.Outcome{Type: rules.OutcomeNotSent, Reason: late})
 	if err != nil {
 		// Don't wrap err. Its reason could imply that nothing was written, but the permit is outstanding.
-		return api.Task{}, driver.Errorf(driver.ErrUnavailable, "%s, and the permission wasn't taken back: %v", late, err)
+		return api.Task{}, driver.Errorf(driver.ErrUnavailable, "%s, and the call permit wasn't released: %v",
+			late, err)
 	}
 	return api.Task{}, driver.Errorf(driver.ErrNotOwner,
 		"%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late)
