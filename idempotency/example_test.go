@@ -34,7 +34,8 @@ func createOrder(w http.ResponseWriter, r *http.Request) {
 func insertOrder(w http.ResponseWriter, r *http.Request) {
 	tx := idempotency.Tx[*sqlitestore.Tx](r.Context())
 	var id int
-	err := tx.QueryRowContext(r.Context(), "INSERT INTO orders (item) VALUES (?) RETURNING id", r.FormValue("item")).Scan(&id)
+	err := tx.QueryRowContext(r.Context(),
+		"INSERT INTO orders (item) VALUES (?) RETURNING id", r.FormValue("item")).Scan(&id)
 	if err != nil {
 		http.Error(w, "the order can't be saved", http.StatusInternalServerError) // rolls back
 		return
@@ -116,11 +117,13 @@ func Example() {
 // order sends a request as Alice, and prints the response.
 func order(h http.Handler, path, key string) {
 	alice := context.WithValue(context.Background(), userKey{}, "alice")
-	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(alice, http.MethodPost, path, strings.NewReader("item=book"))
+	w, r := httptest.NewRecorder(),
+		httptest.NewRequestWithContext(alice, http.MethodPost, path, strings.NewReader("item=book"))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Idempotency-Key", key)
 	h.ServeHTTP(w, r)
-	fmt.Printf("%d %s, replayed: %v\n", w.Code, strings.TrimSpace(w.Body.String()), w.Header().Values("Idempotent-Replayed"))
+	fmt.Printf("%d %s, replayed: %v\n",
+		w.Code, strings.TrimSpace(w.Body.String()), w.Header().Values("Idempotent-Replayed"))
 }
 
 func check(err error) {

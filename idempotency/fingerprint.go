@@ -17,43 +17,46 @@ import (
 	"github.com/pawl-go/pawl/internal/canonical"
 )
 
-// The results of the functions in this file are part of stored intents, so they are frozen like format.go.
+// A fingerprint distinguishes a retry from a different request that reuses the key. Stored intents depend on the
+// results of the functions in this file, so those results must never change. See format.go.
 
-// Canonical is an [Hooks.Fingerprint] for clients that encode the body again for each retry, as browsers do with uploads.
+// Canonical is a [Hooks.Fingerprint] for clients that re-encode the body for each retry, as browsers do with uploads.
+// The Content-Type selects how it compares bodies:
+//   - Multipart bodies match if their parts have the same headers and bytes, in the same order. The boundary is
+//     ignored.
+//   - JSON bodies of up to 1 MiB match if they differ only in white space, field order, or the encoding of strings and
+//     numbers.
+//   - All other bodies, including malformed ones, are compared byte by byte.
 //
-// Two multipart bodies are the same if their parts have the same headers and bytes, in the same order. The boundary doesn't count.
-// Two JSON bodies of up to 1 MiB are the same if they differ only in white space, the order of fields, or the spelling of strings and
-// numbers. The Content-Type says which rule applies. All other bodies, including malformed ones, are compared byte by byte.
-//
-// Canonical reads r.Body, and fails only if that fails.
+// Canonical reads r.Body, and returns an error only if reading fails.
 func Canonical(r *http.Request) ([]byte, error) {
 	if r.Body == nil || r.Body == http.NoBody {
-		return exact(r)
+		return exactFingerprint(r)
 	}
-	all := sha256.New()
-	body := &checkedReader{from: io.TeeReader(r.Body, all)}
+	rawHash := sha256.New()
+	body := &errorTrackingReader{from: io.TeeReader(r.Body, rawHash)}
 	var sum []byte
-	mediaType, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // after an error, the bytes count
+	mediaType, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // if invalid, hash the raw bytes
 	switch {
 	case strings.HasPrefix(mediaType, "multipart/"):
-		sum = sumOfParts(mediaType, multipart.NewReader(body, parameters["boundary"]))
+		sum = hashMultipart(mediaType, multipart.NewReader(body, parameters["boundary"]))
 	case mediaType == "application/json" || strings.HasSuffix(mediaType, "+json"):
-		sum = sumOfJSON(body)
+		sum = hashJSON(body)
 	}
 	if sum == nil {
-		_, _ = io.Copy(io.Discard, body) // body keeps the error
-		sum = all.Sum(nil)
+		_, _ = io.Copy(io.Discard, body) // a read error is saved in body.err
+		sum = rawHash.Sum(nil)
 	}
 	return sum, body.err
 }
 
-// checkedReader keeps the error of a reader, to tell it from that of a parser.
-type checkedReader struct {
+// An errorTrackingReader saves a read error, so that Canonical can distinguish it from a parse error.
+type errorTrackingReader struct {
 	from io.Reader
 	err  error
 }
 
-func (c *checkedReader) Read(b []byte) (int, error) {
+func (c *errorTrackingReader) Read(b []byte) (int, error) {
 	n, err := c.from.Read(b)
 	if err != nil && err != io.EOF {
 		c.err = err
@@ -61,31 +64,33 @@ func (c *checkedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// exact is the default fingerprint: the SHA-256 of the body. If outer middleware has left only a parsed form, the form counts.
-func exact(r *http.Request) ([]byte, error) {
+// exactFingerprint is the default fingerprint: the SHA-256 of the body. If outer middleware has consumed the body and
+// left a parsed form, it hashes the form instead.
+func exactFingerprint(r *http.Request) ([]byte, error) {
 	if r.Body != nil && r.Body != http.NoBody {
-		return sumOfBytes(r.Body)
+		return hashBytes(r.Body)
 	}
 	if hasForm(r) {
-		return sumOfForm(r)
+		return hashForm(r)
 	}
 	empty := sha256.Sum256(nil)
 	return empty[:], nil
 }
 
-func sumOfBytes(r io.Reader) ([]byte, error) {
+func hashBytes(r io.Reader) ([]byte, error) {
 	h := sha256.New()
 	_, err := io.Copy(h, r)
 	return h.Sum(nil), err
 }
 
-// maxJSON is the size of the largest JSON that is compared canonically. That takes several times its size in memory.
-const maxJSON = 1 << 20
+// maxJSONSize limits the JSON bodies that are canonicalized, which takes several times the body's size in memory.
+const maxJSONSize = 1 << 20
 
-// sumOfJSON returns nil if the body isn't one JSON value with one meaning, or is too large.
-func sumOfJSON(body io.Reader) []byte {
-	text, err := io.ReadAll(io.LimitReader(body, maxJSON+1))
-	if err != nil || len(text) > maxJSON {
+// hashJSON hashes the canonical form of a JSON body. It returns nil if the body is too large, isn't one valid JSON
+// value, or is ambiguous, as with duplicate field names.
+func hashJSON(body io.Reader) []byte {
+	text, err := io.ReadAll(io.LimitReader(body, maxJSONSize+1))
+	if err != nil || len(text) > maxJSONSize {
 		return nil
 	}
 	value := jsontext.Value(text)
@@ -93,23 +98,24 @@ func sumOfJSON(body io.Reader) []byte {
 	if err != nil {
 		return nil
 	}
-	// Numbers keep their spelling unless each of them is exact as a float64. Otherwise, two large IDs could become the same.
+	// Normalize numbers only if all of them are exact as a float64. Otherwise, two large IDs could round to the same
+	// value. The wrapper is needed because canonical.Object accepts only objects.
 	object := slices.Concat([]byte(`{"":`), value, []byte(`}`))
-	if respelled, err := canonical.Object(object, 8*maxJSON); err == nil {
-		object = respelled
+	if normalized, err := canonical.Object(object, 8*maxJSONSize); err == nil {
+		object = normalized
 	}
 	sum := sha256.Sum256(object)
 	return append([]byte("json "), sum[:]...)
 }
 
-// sumOfParts returns nil if the body is malformed.
-func sumOfParts(mediaType string, parts *multipart.Reader) []byte {
+// hashMultipart hashes each part's headers and content. It returns nil if the body is malformed.
+func hashMultipart(mediaType string, parts *multipart.Reader) []byte {
 	d := digest{sha256.New()}
 	d.addString(mediaType)
 	content, buffer := sha256.New(), make([]byte, 4<<10)
 	for {
 		part, err := parts.NextRawPart()
-		if err == io.EOF { // an early end has another error, which wraps this one
+		if err == io.EOF { // not errors.Is: the error for a truncated body wraps io.EOF
 			return d.Sum([]byte("parts "))
 		}
 		if err != nil {
@@ -130,15 +136,15 @@ func hasForm(r *http.Request) bool {
 	return len(r.PostForm) > 0 || form != nil && len(form.Value)+len(form.File) > 0
 }
 
-// sumOfForm covers everything that a handler can still read of a body that was parsed.
-func sumOfForm(r *http.Request) ([]byte, error) {
+// hashForm hashes the values and files of a parsed form, which is all that a handler can still read of the body.
+func hashForm(r *http.Request) ([]byte, error) {
 	d := digest{sha256.New()}
 	d.addFields(r.PostForm)
 	if form := r.MultipartForm; form != nil {
 		d.addFields(form.Value)
 		for _, name := range slices.Sorted(maps.Keys(form.File)) {
 			for _, header := range form.File[name] {
-				sum, err := sumOfFile(header)
+				sum, err := hashFile(header)
 				if err != nil {
 					return nil, err
 				}
@@ -152,16 +158,16 @@ func sumOfForm(r *http.Request) ([]byte, error) {
 	return d.Sum([]byte("form ")), nil
 }
 
-func sumOfFile(header *multipart.FileHeader) ([]byte, error) {
+func hashFile(header *multipart.FileHeader) ([]byte, error) {
 	file, err := header.Open()
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	return sumOfBytes(file)
+	return hashBytes(file)
 }
 
-// digest hashes each string and list along with its length, so that no two sequences of them give the same bytes.
+// A digest prefixes each string and list with its length, so that different inputs never hash the same bytes.
 type digest struct{ hash.Hash }
 
 func (d digest) addLength(n int) {

@@ -49,10 +49,10 @@ const (
 	other = "422 key reused"
 )
 
-func TestCanonical(t *testing.T) {
+func TestCanonicalIgnoresOnlyEncodingDifferences(t *testing.T) {
 	asJSON := func(text string) edit { return typed("application/json", text) }
 	a, b := field("a", "1"), field("b", "2")
-	large := strings.Repeat("x", maxJSON)
+	large := strings.Repeat("x", maxJSONSize)
 	cut := func(boundary string) edit {
 		return typed("multipart/form-data; boundary="+boundary, strings.TrimSuffix(parts(boundary, a), "--\r\n"))
 	}
@@ -87,7 +87,9 @@ func TestCanonical(t *testing.T) {
 		"the order of form's pairs": {typed("application/x-www-form-urlencoded", "a=1&b=2"), typed("application/x-www-form-urlencoded", "b=2&a=1"), other},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: Canonical}, MaxBody: 2 << 20}), accepted)
+			o := newRoute(New(gateOn(t, memory(t)), user, &Options{
+				Hooks: &Hooks{Fingerprint: Canonical}, MaxBody: 2 << 20,
+			}), accepted)
 			o.want(t, ran, 1, c.first)
 			o.want(t, c.want, 1, c.second)
 			o.want(t, same, 1, c.first)
@@ -154,11 +156,11 @@ func TestExtendedFingerprintHasNoFallback(t *testing.T) {
 			return append([]byte(r.Header.Get("Account")), sum...), err
 		},
 		"hashed with the body": func(r *http.Request) ([]byte, error) {
-			return sumOfBytes(io.MultiReader(r.Body, strings.NewReader(r.Header.Get("Account"))))
+			return hashBytes(io.MultiReader(r.Body, strings.NewReader(r.Header.Get("Account"))))
 		},
 		"with another header that is required": func(r *http.Request) ([]byte, error) {
 			_ = r.Header["Idempotency-Key"][0] // panics without it
-			return sumOfBytes(io.MultiReader(r.Body, strings.NewReader(r.Header.Get("Account"))))
+			return hashBytes(io.MultiReader(r.Body, strings.NewReader(r.Header.Get("Account"))))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +175,7 @@ func TestExtendedFingerprintHasNoFallback(t *testing.T) {
 	}
 }
 
-func TestOwnFingerprint(t *testing.T) {
+func TestCustomFingerprintDecidesWhatMatches(t *testing.T) {
 	withoutTime := func(r *http.Request) ([]byte, error) {
 		text, err := io.ReadAll(r.Body)
 		order, _, ok := bytes.Cut(text, []byte(" at "))

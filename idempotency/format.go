@@ -11,20 +11,21 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// The formats in this file are frozen. Released instances on the same store compare the intent, and replay the result.
+// The formats in this file are frozen. Older versions that share the store compare the intent, and replay the result.
 
-// intent says which request used a key. If its JSON changes, requests from before an upgrade get 422 after it.
+// intent identifies the request that used a key. If its JSON changes, retries across an upgrade get 422.
 type intent struct {
 	Fingerprint string `json:"fingerprint"`
-	Request     string `json:"request"` // for operators; without the query, which can have secrets
+	Request     string `json:"request"` // for operators; omits the query, which can contain secrets
 }
 
 func (intent) Kind() string { return "http.request" }
 
-// maxShown is how many bytes of the method and path an intent shows.
+// maxShown limits intent.Request, the readable method and path, in bytes.
 const maxShown = 1000
 
-// intentOfSum returns the intent of a request. fingerprint is the store's keyed hash. By default, bodySum is the body's SHA-256.
+// intentOfSum returns the intent of a request. fingerprint is the store's keyed hash. bodySum is the result of the
+// Fingerprint hook, by default the body's SHA-256.
 func intentOfSum(fingerprint func(...string) [32]byte, method, target string, bodySum []byte) (driver.Intent, error) {
 	sum := fingerprint(method, target, string(bodySum))
 	shown, _, _ := strings.Cut(method+" "+target, "?")
@@ -34,23 +35,25 @@ func intentOfSum(fingerprint func(...string) [32]byte, method, target string, bo
 	})
 }
 
-// The verbs of changes.
+// The values of headerChange.verb.
 const (
 	set    = "set"
 	add    = "add"
 	remove = "remove"
 )
 
-// statusLine is the whole result if a response isn't kept.
+// statusLine returns the first line of a result. It is stored alone if the response is too large or incomplete.
 func (r *response) statusLine() []byte { return fmt.Appendf(nil, "HTTP %d\n", r.status) }
 
-// encode returns the result of the operation: the status line, the head and the tail with an empty line after each, and the body.
-// Unlike JSON or HTTP's own form, it keeps each byte of the header. Later versions must be able to read it.
+// encode serializes r as an operation's result: the status line, the header changes, an empty line, the trailer
+// changes, an empty line, and the body. Unlike JSON or HTTP's wire format, this preserves every byte of the headers.
+// Later versions must be able to read it.
 //
-// Go's Unicode tables decide which characters %q escapes. decode reads both spellings, so never hash or compare the result.
+// Go's Unicode tables determine which characters %q escapes. decode accepts both forms, but the bytes can differ
+// between builds, so never hash or compare them.
 func (r *response) encode() []byte {
 	b := r.statusLine()
-	for _, part := range [][]change{r.head, r.tail} {
+	for _, part := range [][]headerChange{r.head, r.tail} {
 		for _, c := range part {
 			b = fmt.Appendf(b, "%s\t%q", c.verb, c.name)
 			for _, value := range c.values {
@@ -63,20 +66,21 @@ func (r *response) encode() []byte {
 	return append(b, r.body...)
 }
 
-// decode reads a result, and reports whether it is a whole response. A result can also be erased, or be an operator's text.
-func decode(result []byte) (r response, whole bool) {
+// decode parses an operation's result, and reports whether it is a complete response. It isn't if only the status was
+// stored, the result was erased, or an operator entered other text.
+func decode(result []byte) (r response, complete bool) {
 	line, rest, _ := bytes.Cut(result, []byte("\n"))
 	number, ok := strings.CutPrefix(string(line), "HTTP ")
 	if r.status, _ = strconv.Atoi(number); !ok || r.status < 200 || r.status > 999 {
 		return response{}, false
 	}
-	if r.head, rest, whole = decodeChanges(rest); whole {
-		r.tail, r.body, whole = decodeChanges(rest)
+	if r.head, rest, complete = decodeChanges(rest); complete {
+		r.tail, r.body, complete = decodeChanges(rest)
 	}
-	return r, whole
+	return r, complete
 }
 
-func decodeChanges(b []byte) (all []change, rest []byte, ok bool) {
+func decodeChanges(b []byte) (all []headerChange, rest []byte, ok bool) {
 	for {
 		var line []byte
 		if line, b, ok = bytes.Cut(b, []byte("\n")); !ok || len(line) == 0 {
@@ -90,6 +94,6 @@ func decodeChanges(b []byte) (all []change, rest []byte, ok bool) {
 				return nil, nil, false
 			}
 		}
-		all = append(all, change{verb, words[0], words[1:]})
+		all = append(all, headerChange{verb, words[0], words[1:]})
 	}
 }

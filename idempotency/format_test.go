@@ -14,11 +14,11 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
-// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+// The values in this file are the ones that older versions store. If a test fails, change the code, not the value.
 
 // intentOf returns the intent of a request under the default fingerprint.
 func intentOf(fingerprint func(...string) [32]byte, method, target string, body []byte) (driver.Intent, error) {
-	sum, err := exact(httptest.NewRequest(method, "/", bytes.NewReader(body)))
+	sum, err := exactFingerprint(httptest.NewRequest(method, "/", bytes.NewReader(body)))
 	if err != nil {
 		return driver.Intent{}, err
 	}
@@ -32,7 +32,8 @@ func TestFormatOfIntent(t *testing.T) {
 	got, err := intentOf(fingerprint, "POST", "/orders/\xff?secret=1", []byte("book"))
 	must(t, err)
 	formattest.Frozen(t, got.Kind, "http.request")
-	formattest.Frozen(t, got.Details, `{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
+	formattest.Frozen(t, got.Details,
+		`{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
 
 	got, err = intentOf(fingerprint, "PUT", "/"+strings.Repeat("x", 2000), nil)
 	must(t, err)
@@ -43,12 +44,12 @@ func TestFormatOfIntent(t *testing.T) {
 func TestFormatOfResponse(t *testing.T) {
 	r := response{
 		status: 201,
-		head: []change{
+		head: []headerChange{
 			{verb: set, name: "Location", values: []string{"/caf\u00e9\t\"\xff"}},
 			{verb: add, name: "Set-Cookie", values: []string{"a=1", "b=2"}},
 			{verb: remove, name: "Server", values: []string{}},
 		},
-		tail: []change{{verb: set, name: "Checksum", values: []string{"1"}}},
+		tail: []headerChange{{verb: set, name: "Checksum", values: []string{"1"}}},
 		body: []byte("made\n\n\x00"),
 	}
 	const kept = "HTTP 201\nset\t\"Location\"\t\"/caf\u00e9\\t\\\"\\xff\"\n" +

@@ -126,7 +126,7 @@ func panicOf(do func()) (p any) {
 	return nil
 }
 
-func TestSecondRequest(t *testing.T) {
+func TestSecondRequestIsReplayedOnlyIfItMatches(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit edit
 		want string
@@ -169,15 +169,16 @@ func TestSecondRequest(t *testing.T) {
 	}
 }
 
-func TestNoStatusFreesTheKey(t *testing.T) {
+func TestErrorStatusDoesNotReleaseTheKey(t *testing.T) {
 	for _, status := range []int{302, 400, 401, 408, 409, 422, 429, 500, 503} {
-		o := newRoute(New(gateOn(t, memory(t)), user, nil), func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		o := newRoute(New(gateOn(t, memory(t)), user, nil),
+			func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 		o.post()
 		o.want(t, fmt.Sprint(status, " , Idempotent-Replayed"), 1)
 	}
 }
 
-func TestWhileItRuns(t *testing.T) {
+func TestRetryIsRejectedWhileHandlerRuns(t *testing.T) {
 	gate := pawltest.NewGate(t, nil)
 	client, hangUp := context.WithCancel(t.Context())
 	var o *route
@@ -197,7 +198,7 @@ func TestWhileItRuns(t *testing.T) {
 	o.want(t, replayed, 1)
 }
 
-func TestPanic(t *testing.T) {
+func TestHandlerNeverRunsAgainAfterPanic(t *testing.T) {
 	for succeeded, want := range map[bool]string{true: "410 response not kept", false: "424 failed"} {
 		gate := pawltest.NewGate(t, nil)
 		o := newRoute(New(gate.Gate, user, nil), func(w http.ResponseWriter, r *http.Request) {
@@ -215,10 +216,12 @@ func TestPanic(t *testing.T) {
 		o.want(t, "500 outcome unknown", 1)
 		gate.Advance(365 * 24 * time.Hour)
 		p := o.want(t, "500 outcome unknown", 1)
-		if stalled, err := gate.Store().Operations(t.Context(), driver.Filter{StalledFor: time.Minute}); len(stalled.Items) != 1 {
+		if stalled, err := gate.Store().Operations(t.Context(),
+			driver.Filter{StalledFor: time.Minute}); len(stalled.Items) != 1 {
 			t.Errorf("an operator sees %d stalled operations: %v", len(stalled.Items), err)
 		}
-		_, err := admin.Resolve(t.Context(), gate.Store(), p.OperationID, admin.Resolution{Succeeded: succeeded, Result: "order 1", By: "bob", Reason: "looked", MayStillRun: true})
+		_, err := admin.Resolve(t.Context(), gate.Store(), p.OperationID,
+			admin.Resolution{Succeeded: succeeded, Result: "order 1", By: "bob", Reason: "looked", MayStillRun: true})
 		must(t, err)
 		o.want(t, want, 1)
 	}
@@ -238,7 +241,7 @@ func TestHandlerWritesNothing(t *testing.T) {
 	})
 }
 
-func TestErased(t *testing.T) {
+func TestErasedResponseReturns410(t *testing.T) {
 	store := memory(t)
 	o := newRoute(New(gateOn(t, store), user, nil), created)
 	o.post()
@@ -247,8 +250,8 @@ func TestErased(t *testing.T) {
 	o.want(t, "422 key reused", 1, method("PUT"))
 }
 
-// TestKeysForADay: with a retention for its kind, a key and its response are gone after a day [P6].
-func TestKeysForADay(t *testing.T) {
+// With a retention period for its kind, a key and its response are deleted after a day [P6].
+func TestKeysExpireAfterTheirRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory(t)
 		must(t, admin.RetainKeys(t.Context(), store, "http.request", 24*time.Hour))
@@ -294,7 +297,7 @@ func (s hooked) Change(ctx context.Context, id driver.OperationID, decide driver
 }
 
 // Instances of different versions share these rows.
-func TestStoredForm(t *testing.T) {
+func TestStoredFormatIsUnchanged(t *testing.T) {
 	gate := gateOn(t, hooked{memory(t), fine, fine})
 	o := newRoute(New(gate, user, nil), func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", "/orders/1")
@@ -303,15 +306,19 @@ func TestStoredForm(t *testing.T) {
 	o.post()
 	op, err := gate.Get(t.Context(), o.id, pawl.Caller{Principal: "alice"})
 	must(t, err)
-	const want = `http.request {"fingerprint":"b58ea977866fd4d8eb0deb4b0ec3cc781dd4140bb5f5124e21e9d91bdebcece9","request":"POST /orders"}` +
+	const want = `http.request {"fingerprint":"b58ea977866fd4d8eb0deb4b0ec3cc781dd4140bb5f5124e21e9d91bdebcece9",` +
+		`"request":"POST /orders"}` +
 		" HTTP 201\nset\t\"Location\"\t\"/orders/1\"\n\n\nbook"
 	if got := fmt.Sprintf("%s %s %s", op.Kind, op.Details, op.Result); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestStoreIsDown(t *testing.T) {
-	for class, want := range map[driver.Class]string{driver.ErrNotConfirmed: "503 unavailable, Retry-After", driver.ErrMisconfigured: "500 internal error"} {
+func TestStoreErrorRunsNothingAndIsRedacted(t *testing.T) {
+	for class, want := range map[driver.Class]string{
+		driver.ErrNotConfirmed:  "503 unavailable, Retry-After",
+		driver.ErrMisconfigured: "500 internal error",
+	} {
 		err := driver.Errorf(class, "db.internal is down")
 		o := newRoute(New(gateOn(t, hooked{memory(t), func() error { return err }, fine}), user, nil), created)
 		if p := o.want(t, want, 0); strings.Contains(p.Detail, "db.internal") {
@@ -345,7 +352,7 @@ func TestStoreFailsAfterTheHandler(t *testing.T) {
 	})
 }
 
-func TestMisuse(t *testing.T) {
+func TestMisusePanicsWithErrMisconfigured(t *testing.T) {
 	gate := gateOn(t, memory(t))
 	for want, do := range map[string]func(){
 		"a gate":          func() { New(nil, user, nil) },
@@ -356,7 +363,8 @@ func TestMisuse(t *testing.T) {
 		"no transactions": func() { InTx[string](gate, user, nil) },
 		"behind InTx":     func() { Tx[string](t.Context()) },
 	} {
-		if err, _ := panicOf(do).(error); !errors.Is(err, pawl.ErrMisconfigured) || !strings.Contains(err.Error(), want) {
+		if err, _ := panicOf(do).(error); !errors.Is(err, pawl.ErrMisconfigured) ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -31,7 +31,7 @@ func notNowHandler(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusTooManyRequests)
 }
 
-// runsAgain returns how a middleware breaks the guarantee [B4], if it does.
+// runsAgain checks a middleware against [B4], and returns the violation, if any.
 func runsAgain(once func(http.Handler) http.Handler) (broken []string) {
 	failing := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }
 	claimsBoth := func(w http.ResponseWriter, r *http.Request) {
@@ -61,7 +61,7 @@ func runsAgain(once func(http.Handler) http.Handler) (broken []string) {
 	return broken
 }
 
-func TestNotSent(t *testing.T) {
+func TestNotSentLetsARetryRun(t *testing.T) {
 	if broken := runsAgain(New(gateOn(t, memory(t)), user, nil)); broken != nil {
 		t.Errorf("these steps went wrong: %q", broken)
 	}
@@ -77,7 +77,7 @@ func TestWrongMiddlewaresAreCaught(t *testing.T) {
 			}))
 		}
 	}
-	keepsAll := inside(func(r *http.Request) { runningIn(r.Context()).notSent.Store(false) })
+	keepsAll := inside(func(r *http.Request) { handlerStateFrom(r.Context()).notSent.Store(false) })
 	freesAfterErrors := inside(func(r *http.Request) { NotSent(r.Context()) })
 	forgetsTheKey := func(next http.Handler) http.Handler { return New(gateOn(t, memory(t)), user, nil)(next) }
 	for step, wrong := range map[string]func(http.Handler) http.Handler{
@@ -109,7 +109,8 @@ func TestNotSentInOtherWays(t *testing.T) {
 		}, "", "500 outcome unknown", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if p := panicOf(func() { newRoute(once, c.handle).want(t, c.first, 1, key(name)) }); p != nil && c.first != "" {
+			if p := panicOf(func() { newRoute(once, c.handle).want(t, c.first, 1, key(name)) }); p != nil &&
+				c.first != "" {
 				t.Error(p)
 			}
 			newRoute(once, created).want(t, c.again, c.runs, key(name))
@@ -131,14 +132,16 @@ func TestCrashAfterNotSent(t *testing.T) {
 	}).want(t, first, 1)
 }
 
-// shifted is a store whose decisions see a later time.
-type shifted struct {
+// shiftedClockStore is a store whose decisions see a later time.
+type shiftedClockStore struct {
 	driver.Store
 	by time.Duration
 }
 
 // TakeOver first makes the store's waiting operations due, which would otherwise take a second.
-func (s shifted) TakeOver(ctx context.Context, due driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
+func (s shiftedClockStore) TakeOver(
+	ctx context.Context, due driver.Stalled, decide driver.Decision,
+) ([]driver.Operation, error) {
 	page, err := s.Operations(ctx, driver.Filter{Statuses: []driver.Status{driver.Admitted}})
 	if err != nil {
 		return nil, err
@@ -161,7 +164,7 @@ func (s shifted) TakeOver(ctx context.Context, due driver.Stalled, decide driver
 func notSentOn(t *testing.T, a, b driver.Store) {
 	onA, onB := New(gateOn(t, a), user, nil), New(gateOn(t, b), user, nil)
 	recoverAfter := func(d time.Duration) {
-		gate := gateOn(t, shifted{Store: b, by: d})
+		gate := gateOn(t, shiftedClockStore{Store: b, by: d})
 		New(gate, user, nil)
 		must(t, gate.Recover(t.Context()))
 	}
@@ -209,12 +212,12 @@ func TestNotSentOnMongoDB(t *testing.T) {
 	notSentOn(t, store, store)
 }
 
-// A released instance runs the request again only while its operation is due.
+// An older version runs the request again only while its operation is due.
 func TestDueAfterRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory(t)
 		newRoute(New(activeGate(t, store, &atomic.Int32{}), user, nil), notNowHandler).want(t, notNowResponse, 1)
-		time.Sleep(33*time.Second + time.Millisecond) // the pause varies by a tenth
+		time.Sleep(33*time.Second + time.Millisecond) // the delay has 10% jitter
 		due, err := store.Operations(t.Context(), driver.Filter{StalledFor: time.Microsecond})
 		if err != nil || len(due.Items) != 1 {
 			t.Errorf("%d operations are due: %v", len(due.Items), err)
@@ -222,7 +225,7 @@ func TestDueAfterRetryAfter(t *testing.T) {
 	})
 }
 
-func TestCallWindow(t *testing.T) {
+func TestTimeoutDoesNotShortenCallWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := memstore.New(&memstore.Options{Timings: timings.Timings{CallWindow: 30 * time.Minute}})
 		must(t, err)
@@ -237,7 +240,7 @@ func TestCallWindow(t *testing.T) {
 	})
 }
 
-// activeGate returns a gate that recovers, and counts the events that call for a person.
+// activeGate returns a gate that runs recovery, and counts the events that would alert an operator.
 func activeGate(t *testing.T, store driver.Store, alarms *atomic.Int32) *pawl.Gate {
 	gate, err := pawl.New(t.Context(), store, &pawl.Config{
 		Logger: slog.New(slog.DiscardHandler),
@@ -252,8 +255,8 @@ func activeGate(t *testing.T, store driver.Store, alarms *atomic.Int32) *pawl.Ga
 	return gate
 }
 
-// If the client never returns, no person is asked [B4].
-func TestClientNeverReturns(t *testing.T) {
+// If the client never retries, the operation isn't escalated to an operator [B4].
+func TestMissingRetryIsNotEscalated(t *testing.T) {
 	for name, passive := range map[string]bool{"its own gate": false, "a gate without middleware": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -282,16 +285,17 @@ func TestClientNeverReturns(t *testing.T) {
 	}
 }
 
-// Recovery must not end an operation whose handler may have run, nor one of a program's own kind with the same name.
-func TestOtherOperationsStay(t *testing.T) {
+// Recovery must not end an operation whose handler may have run, or one of an application's kind with the same name.
+func TestRecoveryLeavesOtherOperationsOpen(t *testing.T) {
 	gate := pawltest.NewGate(t, nil)
 	panicOf(func() {
 		newRoute(New(gate.Gate, user, nil), func(http.ResponseWriter, *http.Request) { panic("boom") }).post()
 	})
 	own := pawl.Request{Under: pawl.Key("own"), Caller: pawl.Caller{Principal: "alice"}, Intent: ownKind{URL: "/"}}
-	_, err := pawl.ExecuteFunc(t.Context(), gate.Gate, own, func(context.Context, pawl.Call[ownKind]) (pawl.Outcome, error) {
-		return pawl.NotSent("later"), nil
-	})
+	_, err := pawl.ExecuteFunc(t.Context(), gate.Gate, own,
+		func(context.Context, pawl.Call[ownKind]) (pawl.Outcome, error) {
+			return pawl.NotSent("later"), nil
+		})
 	if !errors.Is(err, pawl.ErrPending) {
 		t.Fatal(err)
 	}

@@ -17,12 +17,12 @@ func TestKeyOptional(t *testing.T) {
 	if page, err := store.Operations(t.Context(), driver.Filter{}); err != nil || len(page.Items) > 0 {
 		t.Errorf("requests without a key left %d operations: %v", len(page.Items), err)
 	}
-	o.want(t, "400 invalid", 2, key("")) // its client believes that it can repeat the request
+	o.want(t, "400 invalid", 2, key("")) // this client assumes that a retry is safe
 	o.want(t, first, 3)
 	o.want(t, replayed, 3)
 }
 
-func TestHeader(t *testing.T) {
+func TestHeaderOptionSelectsTheKeyHeader(t *testing.T) {
 	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Header: "x-request-KEY"}), created)
 	if p := o.want(t, "400 invalid", 0); !strings.Contains(p.Detail, "one X-Request-Key header") {
 		t.Errorf("the client reads %q", p.Detail)

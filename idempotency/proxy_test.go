@@ -79,7 +79,7 @@ func newFront(t *testing.T, handle http.HandlerFunc) *front {
 func (f *front) post(key, body string) *http.Response {
 	r, err := http.NewRequest(http.MethodPost, f.url, strings.NewReader(body))
 	check(err)
-	r.Close = true // so that this client doesn't repeat anything
+	r.Close = true // so that this client doesn't retry
 	r.Header.Set("Idempotency-Key", key)
 	r.Header.Set("Expect", "100-continue")
 	response, err := http.DefaultClient.Do(r)
@@ -96,7 +96,8 @@ func (f *front) want(key, body string, status int, text string, runs int32) {
 	got, err := io.ReadAll(response.Body)
 	<-f.ended
 	if err != nil || response.StatusCode != status || !strings.Contains(string(got), text) || f.runs.Load() != runs {
-		f.Errorf("got %d %.200q after %d runs, want %d %q after %d: %v", response.StatusCode, got, f.runs.Load(), status, text, runs, err)
+		f.Errorf("got %d %.200q after %d runs, want %d %q after %d: %v",
+			response.StatusCode, got, f.runs.Load(), status, text, runs, err)
 	}
 	if response.Header.Get("Access-Control-Allow-Origin") != "*" {
 		f.Errorf("the header of outer middleware is gone: %v", response.Header)

@@ -74,7 +74,8 @@ func TestQueueConsumer(t *testing.T) {
 
 	deliver("response is lost", "5", pawl.Outcome{}, io.ErrUnexpectedEOF, "retry", 5)
 	deliver("response is lost", "5", sent, nil, "retry", 5)
-	_, err := admin.Resolve(t.Context(), gate.Store(), lastID, admin.Resolution{Succeeded: true, By: "bob", Reason: "it was sent"})
+	_, err := admin.Resolve(t.Context(), gate.Store(), lastID,
+		admin.Resolution{Succeeded: true, By: "bob", Reason: "it was sent"})
 	check(err)
 	deliver("response is lost", "5", sent, nil, "ack", 5)
 }

@@ -12,32 +12,42 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// maxHeld is the size of the largest body that waits for a commit.
-const maxHeld = 16 << 20
+// maxBufferedBody limits the response body that is buffered until a transaction commits.
+const maxBufferedBody = 16 << 20
 
-// recorder holds back a handler's response until the store has it. Without a transaction, it streams a response that is flushed or
-// too large to keep.
+// A recorder is the http.ResponseWriter that the handler writes to. It buffers the response, so that the middleware can
+// store it for replay before it calls send.
+//
+// If the handler flushes, or the body grows too large to store, the recorder switches to streaming: it sends what it
+// has, and passes later writes through. In a transaction (bufferOnly), it never streams, because the client must not
+// see a success that could still be rolled back.
 type recorder struct {
 	response
-	ctx      context.Context // the handler's
-	client   http.ResponseWriter
-	header   http.Header
-	atStatus http.Header // the header when the handler wrote the status
-	implied  int         // the status if the handler writes none
-	holds    bool        // nothing reaches the client before send
-	streams  bool        // writes go straight to the client
-	partial  bool        // the body isn't the whole one, so it isn't kept
-	informed bool        // the handler has written a 1xx status, and hasn't asked for the header since
-	err      error       // why the transaction must not commit
+	ctx            context.Context // the handler's
+	client         http.ResponseWriter
+	header         http.Header
+	headerAtStatus http.Header // the header when the handler wrote the status
+	defaultStatus  int         // the status if the handler writes none
+	bufferOnly     bool        // nothing reaches the client before send
+	streaming      bool        // writes go straight to the client
+	truncated      bool        // body is incomplete, so it must not be stored
+	after1xx       bool        // the handler wrote a 1xx status, and hasn't called Header since
+	err            error       // why the transaction must not commit
 }
 
-func newRecorder(ctx context.Context, client http.ResponseWriter, holds bool) *recorder {
-	return &recorder{ctx: ctx, client: client, header: client.Header().Clone(), implied: http.StatusOK, holds: holds}
+func newRecorder(ctx context.Context, client http.ResponseWriter, bufferOnly bool) *recorder {
+	return &recorder{
+		ctx:           ctx,
+		client:        client,
+		header:        client.Header().Clone(),
+		defaultStatus: http.StatusOK,
+		bufferOnly:    bufferOnly,
+	}
 }
 
 func (r *recorder) Header() http.Header {
-	if r.informed {
-		r.informed = false
+	if r.after1xx {
+		r.after1xx = false
 		if len(r.header) == 0 { // httputil.ReverseProxy clears it after a 1xx, including the fields of outer middleware
 			maps.Copy(r.header, r.client.Header().Clone())
 		}
@@ -47,43 +57,44 @@ func (r *recorder) Header() http.Header {
 
 func (r *recorder) WriteHeader(status int) {
 	if status < 100 || status > 999 { // net/http would panic too, but after the commit
-		panic(misuse("the handler wrote the status %d; it must have three digits", status))
+		panic(misuseError("the handler wrote the status %d; it must have three digits", status))
 	}
 	if r.status != 0 {
 		return
 	}
 	if status < http.StatusOK {
-		r.informed = true
+		r.after1xx = true
 		return
 	}
-	r.status, r.atStatus = status, r.Header().Clone()
-	r.head = changes(r.client.Header(), r.atStatus)
-	if r.streams { // see respondsLater
+	r.status, r.headerAtStatus = status, r.Header().Clone()
+	r.head = diffHeaders(r.client.Header(), r.headerAtStatus)
+	if r.streaming { // echo is writing after the middleware returned; see isEchoWriter
 		r.writeTo(r.client)
 	}
 }
 
 func (r *recorder) Write(b []byte) (int, error) {
-	r.WriteHeader(r.implied)
-	room := rules.MaxResult
-	if r.holds {
-		room = maxHeld
+	r.WriteHeader(r.defaultStatus)
+	limit := rules.MaxResult
+	if r.bufferOnly {
+		limit = maxBufferedBody
 	}
 	switch {
-	case !r.partial && len(b) <= room-len(r.body):
+	case !r.truncated && len(b) <= limit-len(r.body):
 		r.body = append(r.body, b...)
-	case r.holds:
-		r.err = misuse("the response has more than %d bytes, so its transaction was rolled back; send less", maxHeld)
+	case r.bufferOnly:
+		r.err = misuseError("the response has more than %d bytes, so its transaction was rolled back; send less",
+			maxBufferedBody)
 		return 0, r.err
 	default:
-		r.stream()
-		r.partial = true
+		r.startStreaming()
+		r.truncated = true
 	}
-	if !r.streams {
+	if !r.streaming {
 		return len(b), nil
 	}
-	// A client that hangs up will repeat its request. After an error, the handler would cut the response short, and a
-	// reverse proxy would panic. So the handler gets the error only when its time is over.
+	// Hide write errors until the handler's context is done. A client that disconnected will retry, and needs the
+	// complete response. If it saw the error, the handler would stop writing, and a reverse proxy would panic.
 	n, err := r.client.Write(b)
 	if err != nil && r.ctx.Err() != nil {
 		return n, err
@@ -92,22 +103,22 @@ func (r *recorder) Write(b []byte) (int, error) {
 }
 
 func (r *recorder) Flush() {
-	r.WriteHeader(r.implied)
-	if r.holds {
+	r.WriteHeader(r.defaultStatus)
+	if r.bufferOnly {
 		return
 	}
-	_, typed := r.atStatus["Content-Type"]
-	untyped := !typed && !r.streams && len(r.body) == 0
-	r.stream()
-	if untyped { // net/http has no bytes to guess a type from, so it must not guess one for a replay
-		r.head = append(r.head, change{verb: set, name: "Content-Type"})
+	_, typed := r.headerAtStatus["Content-Type"]
+	untyped := !typed && !r.streaming && len(r.body) == 0
+	r.startStreaming()
+	if untyped { // net/http had no bytes to sniff a Content-Type from, so it must not sniff one for a replay
+		r.head = append(r.head, headerChange{verb: set, name: "Content-Type"})
 	}
 	_ = http.NewResponseController(r.client).Flush() // the client may be gone
 }
 
-func (r *recorder) stream() {
-	if !r.streams {
-		r.streams = true
+func (r *recorder) startStreaming() {
+	if !r.streaming {
+		r.streaming = true
 		r.writeTo(r.client)
 	}
 }
@@ -115,7 +126,7 @@ func (r *recorder) stream() {
 // Unwrap lets http.ResponseController set deadlines.
 func (r *recorder) Unwrap() http.ResponseWriter { return r.client }
 
-// Hijack keeps http.ResponseController from responding past the recorder.
+// Hijack always fails. Otherwise, http.ResponseController would use Unwrap, and bypass the recorder.
 func (*recorder) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, http.ErrNotSupported }
 
 // CloseNotify is deprecated, but gin's Stream panics without it. It follows the handler's context, not the client.
@@ -125,39 +136,41 @@ func (r *recorder) CloseNotify() <-chan bool {
 	return ended
 }
 
-// end ends the recording.
-func (r *recorder) end() {
-	r.WriteHeader(r.implied)
-	r.tail = changes(r.atStatus, r.header)
+// finishRecording writes the default status if there is none, and records the trailers.
+func (r *recorder) finishRecording() {
+	r.WriteHeader(r.defaultStatus)
+	r.tail = diffHeaders(r.headerAtStatus, r.header)
 }
 
-// outcome ends the recording. Each response is a success of the operation, because the handler ran.
+// outcome finishes the recording, and returns the outcome to store. The operation succeeds whatever the HTTP status,
+// because the handler ran. If the response is too large or may be incomplete, only its status is stored.
 func (r *recorder) outcome() rules.Outcome {
 	out := rules.Outcome{Type: rules.OutcomeSucceeded}
-	if r.status == 0 && respondsLater(r.client) {
-		r.streams = true
+	if r.status == 0 && isEchoWriter(r.client) {
+		r.streaming = true
 		return out
 	}
-	r.end()
+	r.finishRecording()
 	out.Result = r.encode()
-	cutShort := r.streams && r.ctx.Err() != nil
-	if r.partial || cutShort || len(out.Result) > rules.MaxResult {
+	cutShort := r.streaming && r.ctx.Err() != nil
+	if r.truncated || cutShort || len(out.Result) > rules.MaxResult {
 		out.Result = r.statusLine()
 	}
 	return out
 }
 
-// respondsLater reports whether a writer is echo's. With echo.WrapMiddleware, echo writes a handler's error after the middleware
-// returned. If no response meant 200 there too, as in net/http, each error would become a success.
-func respondsLater(w http.ResponseWriter) bool {
+// isEchoWriter reports whether w belongs to the echo framework. With echo.WrapMiddleware, echo writes a handler's error
+// after the middleware has returned. Treating a missing response as 200, as net/http does, would turn each of those
+// errors into a success.
+func isEchoWriter(w http.ResponseWriter) bool {
 	t := reflect.TypeOf(w)
 	return t.Kind() == reflect.Pointer && strings.HasPrefix(t.Elem().PkgPath(), "github.com/labstack/echo")
 }
 
-// send writes what the client doesn't have yet.
+// send writes the buffered response to the client, or only the trailers if the rest was streamed.
 func (r *recorder) send() {
-	if r.streams {
-		apply(r.client.Header(), r.tail)
+	if r.streaming {
+		applyChanges(r.client.Header(), r.tail)
 	} else {
 		r.writeTo(r.client)
 	}

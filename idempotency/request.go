@@ -22,77 +22,88 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// request is an HTTP request along with the operation that it asks for.
+// A request is the state of one HTTP request in the middleware. The embedded core.Request is what the gate executes:
+// the caller, the idempotency key, and an intent that contains the request's fingerprint.
 type request struct {
 	core.Request
 	http *http.Request
 	body spool
 	next http.Handler
 
-	// These are nil unless the handler ran for this request.
+	// These fields are set only if the handler ran for this request.
 	inner    *http.Request // the handler's copy
-	running  *running
+	state    *handlerState
 	response *recorder
 	returned bool // the handler didn't panic
 }
 
-// read completes a request, or returns why it is refused.
-func (m *middleware) read(w http.ResponseWriter, r *request) *Problem {
+// parseRequest fills in r's caller, key, body, and intent. It returns a Problem if the request must be rejected.
+func (m *middleware) parseRequest(w http.ResponseWriter, r *request) *Problem {
 	r.Caller = driver.Caller(m.caller(r.http))
 	if r.Caller.Principal == "" {
 		return newProblem(http.StatusForbidden, "refused", "the request has no known caller; sign in first")
 	}
-	key, err := m.keyOf(r.http)
+	key, err := m.parseKey(r.http)
 	if err != nil {
 		return problemOf(err)
 	}
-	if outer := runningIn(r.http.Context()); outer != nil && outer.key == key {
-		return problemOf(misuse("the request passes the middleware twice; use only one for each route"))
+	if outer := handlerStateFrom(r.http.Context()); outer != nil && outer.key == key {
+		return problemOf(misuseError("the request passes the middleware twice; use only one for each route"))
 	}
 	r.Under = core.Under{Type: core.UnderKey, Name: key}
 	if p := m.readBody(w, r); p != nil {
 		return p
 	}
-	r.Intent, err = m.intent(r, m.fingerprint)
+	r.Intent, err = m.buildIntent(r, m.fingerprint)
 	if err != nil {
 		return problemOf(err)
 	}
 	return nil
 }
 
+// readBody buffers the body, so that both the fingerprint and the handler can read it. It rejects a body that is too
+// large or incomplete, or that outer middleware consumed without leaving a parsed form.
 func (m *middleware) readBody(w http.ResponseWriter, r *request) *Problem {
-	h := r.http
-	if h.ContentLength > m.maxBody && h.Header.Get("Expect") != "" && !hasForm(h) { // reading would ask the client for the body
-		return tooLarge(m.maxBody)
+	req := r.http
+	// Check the declared length first: a read would send "100 Continue", and the client would upload the body.
+	if req.ContentLength > m.maxBody && req.Header.Get("Expect") != "" && !hasForm(req) {
+		return tooLargeProblem(m.maxBody)
 	}
-	err := r.body.readFrom(http.MaxBytesReader(w, cmp.Or[io.ReadCloser](h.Body, http.NoBody), m.maxBody), h.ContentLength)
-	if r.body.fileErr != nil && !m.toldOfDisk.Swap(true) {
-		m.gate.Logger().WarnContext(h.Context(), "pawl: cannot write a large request body to a temporary file, so such bodies stay "+
-			"in memory; set TMPDIR, or TMP on Windows, to a writable folder with enough space", "error", r.body.fileErr.Error())
+	err := r.body.readFrom(http.MaxBytesReader(w, cmp.Or[io.ReadCloser](req.Body, http.NoBody), m.maxBody),
+		req.ContentLength)
+	if r.body.fileErr != nil && !m.loggedDiskError.Swap(true) {
+		m.gate.Logger().WarnContext(req.Context(),
+			"pawl: cannot write a large request body to a temporary file, so such bodies stay "+
+				"in memory; set TMPDIR, or TMP on Windows, to a writable folder with enough space",
+			"error", r.body.fileErr.Error())
 	}
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return tooLarge(large.Limit)
+		return tooLargeProblem(large.Limit)
 	}
 	if err != nil && !errors.Is(err, http.ErrBodyReadAfterClose) {
-		return newProblem(http.StatusBadRequest, "invalid", "the request's body is incomplete, and nothing ran; send the request again")
+		return newProblem(http.StatusBadRequest, "invalid",
+			"the request's body is incomplete, and nothing ran; send the request again")
 	}
-	if h.MultipartForm != nil && !r.hasPart() { // the parser can leave a few bytes, which are the same in all uploads
+	// Outer middleware that parsed an upload can leave a few trailing bytes, which are the same in all uploads. Discard
+	// them, so that the fingerprint covers the parsed form instead.
+	if req.MultipartForm != nil && !r.hasMultipartBody() {
 		r.body.close()
 		r.body = spool{}
 	}
-	wasRead := err != nil || h.ContentLength > 0 || h.MultipartForm != nil
-	if r.body.size() == 0 && wasRead && !hasForm(h) { // all bodies would look the same
-		return problemOf(misuse("the body was read before the middleware; restore Request.Body after reading it"))
+	wasRead := err != nil || req.ContentLength > 0 || req.MultipartForm != nil
+	if r.body.size() == 0 && wasRead && !hasForm(req) { // all bodies would have the same fingerprint
+		return problemOf(misuseError("the body was read before the middleware; restore Request.Body after reading it"))
 	}
 	return nil
 }
 
-func tooLarge(limit int64) *Problem {
-	return newProblem(http.StatusRequestEntityTooLarge, "too large", fmt.Sprintf("the request's body must have at most %d bytes", limit))
+func tooLargeProblem(limit int64) *Problem {
+	return newProblem(http.StatusRequestEntityTooLarge, "too large",
+		fmt.Sprintf("the request's body must have at most %d bytes", limit))
 }
 
-// hasPart reports whether a multipart body is still there, because outer middleware has restored it after parsing.
-func (r *request) hasPart() bool {
+// hasMultipartBody reports whether a parsed multipart body is still readable, because outer middleware restored it.
+func (r *request) hasMultipartBody() bool {
 	if r.body.size() > 0 && r.body.size() == r.http.ContentLength {
 		return true
 	}
@@ -101,7 +112,7 @@ func (r *request) hasPart() bool {
 	return err == nil
 }
 
-// withBody returns a copy of the request whose body can be read from its start. Pass the copy to removeUploads.
+// withBody returns a copy of the request whose body reads from the start. Call removeUploads when done with the copy.
 func (r *request) withBody(ctx context.Context) *http.Request {
 	c := r.http.WithContext(ctx)
 	c.Body = http.NoBody
@@ -118,7 +129,8 @@ func (r *request) removeUploads(c *http.Request) {
 	}
 }
 
-// finish frees the request's files, and shows outer middleware what a router or the handler wrote into the copy.
+// finish deletes the request's temporary files. It also copies the route and the parsed forms from the handler's copy
+// to the original request, where outer middleware, such as a logger, expects them.
 func (r *request) finish() {
 	r.body.close()
 	r.removeUploads(r.inner)
@@ -140,8 +152,8 @@ func (r *request) finish() {
 	}
 }
 
-// sum returns one fingerprint of a request.
-func (r *request) sum(fingerprint func(*http.Request) ([]byte, error)) ([]byte, error) {
+// applyFingerprint calls fingerprint on a copy of the request, so that it can't consume the handler's body.
+func (r *request) applyFingerprint(fingerprint func(*http.Request) ([]byte, error)) ([]byte, error) {
 	c := r.withBody(r.http.Context())
 	defer r.removeUploads(c)
 	c.Form = maps.Clone(c.Form) // parsing adds to both
@@ -149,11 +161,12 @@ func (r *request) sum(fingerprint func(*http.Request) ([]byte, error)) ([]byte, 
 	return fingerprint(c)
 }
 
-// intent returns the intent of a request under one fingerprint of its body.
-func (m *middleware) intent(r *request, fingerprint func(*http.Request) ([]byte, error)) (driver.Intent, error) {
-	bodySum, err := r.sum(fingerprint)
-	if err != nil { // its text can have parts of the body, or of the server
-		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the server can't read the request's body, and nothing ran; correct the request")
+// buildIntent returns the intent that identifies r by its method, its URL, and the given fingerprint of its body.
+func (m *middleware) buildIntent(r *request, fingerprint func(*http.Request) ([]byte, error)) (driver.Intent, error) {
+	bodySum, err := r.applyFingerprint(fingerprint)
+	if err != nil { // omit its text, which could reveal parts of the body or server internals
+		return driver.Intent{}, driver.Errorf(driver.ErrInvalid,
+			"the server can't read the request's body, and nothing ran; correct the request")
 	}
 	target := r.http.RequestURI // http.StripPrefix can make the URLs of two routes equal
 	if !strings.HasPrefix(target, "/") {
@@ -162,44 +175,47 @@ func (m *middleware) intent(r *request, fingerprint func(*http.Request) ([]byte,
 	return intentOfSum(m.gate.Fingerprint, r.http.Method, target, bodySum)
 }
 
-// execute calls run, which executes the request. If the key has another intent, an instance with other options can have written
-// it for the same request. So execute then tries the built-in fingerprints, except those that the configured one extends.
-func (m *middleware) execute(r *request, run func() (driver.Operation, error)) (driver.Operation, error) {
+// executeWithFallback calls run, which executes r. If the key is already bound to a different intent, an instance with
+// another Fingerprint option may have stored that intent for this same request. executeWithFallback therefore sets
+// r.Intent from each built-in fingerprint in turn, and calls run again if that resolves the mismatch. It skips those
+// that the configured fingerprint may extend.
+func (m *middleware) executeWithFallback(r *request, run func() (driver.Operation, error)) (driver.Operation, error) {
 	op, err := run()
-	refused := r.Intent
-	for _, fingerprint := range [...]func(*http.Request) ([]byte, error){exact, Canonical} {
+	rejected := r.Intent
+	for _, fingerprint := range [...]func(*http.Request) ([]byte, error){exactFingerprint, Canonical} {
 		if driver.ClassOf(err) != driver.ErrKeyReused {
 			break
 		}
-		other, unreadable := m.intent(r, fingerprint)
-		if unreadable != nil || other == refused || other == r.Intent || m.extends(r, fingerprint) {
+		other, intentErr := m.buildIntent(r, fingerprint)
+		if intentErr != nil || other == rejected || other == r.Intent || m.mayExtend(r, fingerprint) {
 			continue
 		}
 		r.Intent = other
-		_, found := m.gate.Status(context.WithoutCancel(r.http.Context()), r.Request) // a read logs no second refusal
-		if driver.ClassOf(found) != driver.ErrKeyReused {
+		// Probe with a read, so that the gate doesn't log a second rejection.
+		_, statusErr := m.gate.Status(context.WithoutCancel(r.http.Context()), r.Request)
+		if driver.ClassOf(statusErr) != driver.ErrKeyReused {
 			op, err = run()
 		}
 	}
 	return op, err
 }
 
-// extends reports whether the configured fingerprint adds something to a built-in one, such as an account from a header. If a
-// request lacks that header, the two fingerprints are equal. A stored intent with the built-in fingerprint can therefore
-// belong to another account, and a fallback would replay that account's response [B1].
-func (m *middleware) extends(r *request, builtIn func(*http.Request) ([]byte, error)) bool {
-	base, err := r.sum(builtIn)
+// mayExtend reports whether the configured fingerprint may add something to a built-in one, such as an account from a
+// header. If a request lacks that header, the two fingerprints are equal. A stored intent with the built-in fingerprint
+// can therefore belong to another account, and a fallback would replay that account's response [B1].
+func (m *middleware) mayExtend(r *request, builtIn func(*http.Request) ([]byte, error)) bool {
+	base, err := r.applyFingerprint(builtIn)
 	if err != nil {
 		return true
 	}
-	configured, err := r.sum(m.fingerprint)
+	configured, err := r.applyFingerprint(m.fingerprint)
 	if err != nil || bytes.Contains(configured, base) {
 		return true
 	}
 
-	// A fingerprint can also hash the addition together with the body, as in sha256(body + header). One that fails without
-	// the headers depends on them, and may have another one that is optional.
-	bare, err := r.sum(m.fingerprintWithoutHeaders)
+	// A fingerprint can also hash the addition together with the body, as in sha256(body + header). If it fails without
+	// the headers, it depends on them, and may read an optional header too.
+	bare, err := r.applyFingerprint(m.fingerprintWithoutHeaders)
 	return err != nil || bytes.Equal(bare, base)
 }
 
@@ -223,13 +239,15 @@ func (m *middleware) lacksOptionalKey(r *http.Request) bool {
 
 var quotedKey = regexp.MustCompile(`^"([ !#-\[\]-~]|\\["\\])*"$`) // a String of RFC 9651
 
-// needsQuotes reports whether a character can't be in a bare key. That includes commas, because a proxy can join two headers with one.
+// needsQuotes reports whether c is invalid in an unquoted key. That includes commas, because a proxy can join two
+// headers with a comma.
 func needsQuotes(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == ',' }
 
-// keyOf returns the key of a request. The draft puts it in quotes, and most clients don't.
-func (m *middleware) keyOf(r *http.Request) (key string, err error) {
+// parseKey returns the request's validated idempotency key. It accepts a quoted string, as the IETF Idempotency-Key
+// draft specifies, and the unquoted form that most clients send.
+func (m *middleware) parseKey(r *http.Request) (key string, err error) {
 	switch values := r.Header[m.header]; {
-	case m.lacksOptionalKey(r): // its handler still needs a transaction
+	case m.lacksOptionalKey(r): // only with InTx, whose handler still needs a transaction
 		return rand.Text(), nil
 	case len(values) != 1:
 		return "", driver.Errorf(driver.ErrInvalid, "the request must have one %s header; "+
@@ -242,7 +260,7 @@ func (m *middleware) keyOf(r *http.Request) (key string, err error) {
 		return "", driver.Errorf(driver.ErrInvalid, "the %s must be printable ASCII, such as a UUID; "+
 			"if it has a comma or a quote, it must be a quoted string", m.header)
 	}
-	if flaw := spelling.Flaw(key); flaw != "" { // [N3] also on a gate without strict names
+	if flaw := spelling.Flaw(key); flaw != "" { // [N3] even if the gate doesn't enforce strict names
 		return "", driver.Errorf(driver.ErrInvalid, "the %s has %s; remove it", m.header, flaw)
 	}
 	return key, rules.CheckID("the "+m.header, key)

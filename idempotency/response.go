@@ -6,40 +6,40 @@ import (
 	"strings"
 )
 
-// response is what a handler wrote. It has only the handler's changes to the header, because outer middleware sets its own fields
-// for each request, such as a request ID or a session's cookie.
+// A response is a handler's recorded output. It holds only the handler's changes to the headers, because outer
+// middleware sets per-request headers that must not be replayed, such as a request ID or a session cookie.
 type response struct {
 	status     int
-	head, tail []change // before and after the status; the latter are trailers
+	head, tail []headerChange // made before and after WriteHeader; the latter are trailers
 	body       []byte
 }
 
-// change is a change to one field of the header.
-type change struct {
+// A headerChange sets, appends to, or removes one header.
+type headerChange struct {
 	verb, name string
 	values     []string
 }
 
-func changes(before, after http.Header) (all []change) {
+func diffHeaders(before, after http.Header) (all []headerChange) {
 	for name := range before {
 		if _, ok := after[name]; !ok {
-			all = append(all, change{remove, name, nil})
+			all = append(all, headerChange{remove, name, nil})
 		}
 	}
 	for name, values := range after {
 		switch old, ok := before[name]; {
-		case !ok && name == "Set-Cookie": // outer middleware can set a cookie only in a later response
-			all = append(all, change{add, name, values})
+		case !ok && name == "Set-Cookie": // add, so that a replay keeps any cookie that outer middleware sets then
+			all = append(all, headerChange{add, name, values})
 		case !ok || len(values) < len(old) || !slices.Equal(old, values[:len(old)]):
-			all = append(all, change{set, name, values})
+			all = append(all, headerChange{set, name, values})
 		case len(values) > len(old):
-			all = append(all, change{add, name, values[len(old):]})
+			all = append(all, headerChange{add, name, values[len(old):]})
 		}
 	}
 	return all
 }
 
-func apply(h http.Header, all []change) {
+func applyChanges(h http.Header, all []headerChange) {
 	for _, c := range all {
 		switch c.verb {
 		case set:
@@ -53,20 +53,23 @@ func apply(h http.Header, all []change) {
 }
 
 func (r *response) writeTo(w http.ResponseWriter) {
-	apply(w.Header(), r.head)
+	applyChanges(w.Header(), r.head)
 	w.WriteHeader(r.status)
 	if len(r.body) > 0 {
 		_, _ = w.Write(r.body) // the client may be gone
 	}
-	apply(w.Header(), r.tail)
+	applyChanges(w.Header(), r.tail)
 }
 
-// replay writes a response that the store has kept.
+// replay writes a stored response, and marks it as replayed.
 func (r *response) replay(w http.ResponseWriter) {
-	r.head = append(r.head, change{verb: set, name: "Idempotent-Replayed", values: []string{"true"}})
+	r.head = append(r.head, headerChange{verb: set, name: "Idempotent-Replayed", values: []string{"true"}})
 	r.writeTo(w)
-	// net/http gives a short response a length, and then drops its trailers, unless the header has announced one.
-	unannounced := slices.ContainsFunc(r.tail, func(c change) bool { return strings.HasPrefix(c.name, http.TrailerPrefix) })
+	// Unless a Trailer header announces them, net/http drops the trailers of a short response, because it sends it with
+	// a Content-Length. Flushing forces chunked encoding.
+	unannounced := slices.ContainsFunc(r.tail, func(c headerChange) bool {
+		return strings.HasPrefix(c.name, http.TrailerPrefix)
+	})
 	if unannounced && w.Header().Get("Trailer") == "" {
 		_ = http.NewResponseController(w).Flush() // the client may be gone
 	}

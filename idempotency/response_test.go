@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
-// wire returns the bytes that a real server sends, without the date. Outer middleware sets a few fields for the request.
+// wire returns the bytes that a real server sends, without the date. Outer middleware sets a few per-request headers.
 func wire(t *testing.T, h http.Handler, request string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range []string{"Request-Id", "Vary", "Cache-Control", "Server"} {
@@ -31,7 +31,8 @@ func wire(t *testing.T, h http.Handler, request string) string {
 	conn, err := net.Dial("tcp", server.Listener.Addr().String())
 	must(t, err)
 	defer conn.Close()
-	fmt.Fprint(conn, "POST /orders?secret=1 HTTP/1.1\r\nHost: shop\r\nConnection: close\r\nUser: alice\r\nIdempotency-Key: k\r\nContent-Length: 4\r\n\r\nbook")
+	fmt.Fprint(conn, "POST /orders?secret=1 HTTP/1.1\r\nHost: shop\r\nConnection: close\r\n"+
+		"User: alice\r\nIdempotency-Key: k\r\nContent-Length: 4\r\n\r\nbook")
 	all, err := io.ReadAll(conn)
 	must(t, err)
 	return regexp.MustCompile(`Date: .*\n`).ReplaceAllString(string(all), "")
@@ -60,7 +61,7 @@ func streamed(w http.ResponseWriter, _ *http.Request) {
 const largestKept = 64<<10 - len("HTTP 200\n\n\n")
 
 // Both responses must be those of the handler without the middleware.
-func TestByteForByte(t *testing.T) {
+func TestResponseIsPreservedByteForByte(t *testing.T) {
 	for name, h := range map[string]http.HandlerFunc{
 		"nothing":    func(http.ResponseWriter, *http.Request) {},
 		"no content": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
@@ -69,7 +70,8 @@ func TestByteForByte(t *testing.T) {
 		"trailers":   withTrailers(created),
 		"odd header": func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
-			h["lower-case"], h["Content-Type"], h["Set-Cookie"] = []string{"\xff\t\"\n", ""}, nil, append(h["Set-Cookie"], "a=1", "b=2")
+			h["lower-case"], h["Content-Type"], h["Set-Cookie"] = []string{"\xff\t\"\n", ""}, nil,
+				append(h["Set-Cookie"], "a=1", "b=2")
 			h.Add("Vary", "Accept")
 			h.Set("Cache-Control", "no-store")
 			h.Del("Server")
@@ -80,7 +82,8 @@ func TestByteForByte(t *testing.T) {
 			o := newRoute(New(gateOn(t, memory(t)), user, nil), h)
 			for _, request := range []string{"first", "second"} {
 				before, after, marked := strings.Cut(wire(t, o, request), "Idempotent-Replayed: true\r\n")
-				if diff := cmp.Diff(wire(t, h, request), before+after); diff != "" || marked != (request == "second") || o.runs.Load() != 1 {
+				if diff := cmp.Diff(wire(t, h, request), before+after); diff != "" ||
+					marked != (request == "second") || o.runs.Load() != 1 {
 					t.Errorf("the %s response, marked %v, after %d runs:\n%s", request, marked, o.runs.Load(), diff)
 				}
 			}
@@ -88,7 +91,7 @@ func TestByteForByte(t *testing.T) {
 	}
 }
 
-func TestNotKept(t *testing.T) {
+func TestOversizedResponseIsSentButNotReplayed(t *testing.T) {
 	for name, h := range map[string]http.HandlerFunc{
 		"one byte more": sized(largestKept + 1),
 		"large":         withTrailers(sized(1 << 20)),
@@ -133,9 +136,12 @@ func FuzzResponse(f *testing.F) {
 		if r, whole := decode(body); whole {
 			r.writeTo(httptest.NewRecorder()) // an operator can write any result
 		}
-		want := response{200, []change{{set, name, []string{value, value}}}, []change{{remove, name, nil}}, body}
+		want := response{
+			200, []headerChange{{set, name, []string{value, value}}}, []headerChange{{remove, name, nil}}, body,
+		}
 		got, whole := decode(want.encode())
-		if diff := cmp.Diff(want, got, cmp.AllowUnexported(response{}, change{}), cmpopts.EquateEmpty()); diff != "" || !whole {
+		if diff := cmp.Diff(want, got,
+			cmp.AllowUnexported(response{}, headerChange{}), cmpopts.EquateEmpty()); diff != "" || !whole {
 			t.Error(whole, diff)
 		}
 	})

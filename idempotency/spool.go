@@ -8,24 +8,24 @@ import (
 )
 
 const (
-	// maxInMemory is the size of the largest body that never goes to a file.
+	// maxInMemory is the body size above which a spool uses a temporary file.
 	maxInMemory = 1 << 20
-	// maxReserved is how much memory a client gets for its Content-Length alone, before it has sent anything.
-	maxReserved = 32 << 10
+	// maxPreallocated limits the memory that a client can claim with Content-Length alone, before it sends any data.
+	maxPreallocated = 32 << 10
 )
 
-// spool holds a request's body, which the middleware reads before the handler does. The first bytes of a large body are in a file,
-// and the rest is in memory.
+// A spool buffers a request body, so that the middleware can fingerprint it before the handler reads it. The start of a
+// large body is in a temporary file, and the rest is in memory.
 type spool struct {
 	file    *os.File
-	inFile  int64
+	inFile  int64 // number of valid bytes in file
 	rest    []byte
-	fileErr error // why more than maxInMemory is in memory
+	fileErr error // if set, the file couldn't be written, and rest grows beyond maxInMemory
 }
 
 // readFrom reads a body to its end. expected is its Content-Length, or -1.
 func (s *spool) readFrom(body io.Reader, expected int64) error {
-	s.rest = make([]byte, 0, min(max(expected, 0), maxReserved)+1) // one more, to find the end without growing
+	s.rest = make([]byte, 0, min(max(expected, 0), maxPreallocated)+1) // one extra byte, to detect EOF without growing
 	for {
 		n, err := body.Read(s.rest[len(s.rest):cap(s.rest)])
 		s.rest = s.rest[:len(s.rest)+n]
@@ -41,7 +41,8 @@ func (s *spool) readFrom(body io.Reader, expected int64) error {
 	}
 }
 
-// makeRoom moves a full buffer to the file, or lets it grow. On a read-only or full disk, the request goes on in memory.
+// makeRoom moves the full buffer to the file, or grows the buffer. If the disk is read-only or full, the rest of the
+// body stays in memory.
 func (s *spool) makeRoom() {
 	if len(s.rest) > maxInMemory && s.fileErr == nil {
 		s.fileErr = s.moveToFile()
@@ -58,7 +59,7 @@ func (s *spool) makeRoom() {
 
 func (s *spool) moveToFile() error {
 	if s.file == nil {
-		file, err := createUnnamed()
+		file, err := createUnnamedFile()
 		if err != nil {
 			return err
 		}
@@ -83,7 +84,7 @@ func (s *spool) reader() io.Reader {
 	return io.MultiReader(io.NewSectionReader(s.file, 0, s.inFile), bytes.NewReader(s.rest))
 }
 
-// close frees the space on the disk.
+// close releases the temporary file's disk space.
 func (s *spool) close() {
 	if s.file != nil {
 		_ = s.file.Close() // its content isn't needed any more

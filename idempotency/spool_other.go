@@ -4,9 +4,9 @@ package idempotency
 
 import "os"
 
-// createUnnamed returns a temporary file without a name. No other program can open it, and the system frees it when it is closed,
-// even after a crash.
-func createUnnamed() (*os.File, error) {
+// createUnnamedFile creates a temporary file and unlinks it. No other process can then open it by name, and the
+// operating system frees it when it is closed, even after a crash.
+func createUnnamedFile() (*os.File, error) {
 	file, err := os.CreateTemp("", "pawl-body-")
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func useTempDir(t *testing.T, folder string) {
 	t.Setenv("TMP", folder)
 }
 
-// filesIn counts the files in a folder. On Linux, it also counts the open ones that have no name.
+// filesIn counts the files in a directory. On Linux, it also counts open files that were unlinked.
 func filesIn(t *testing.T, folder string) (named, open int) {
 	entries, err := os.ReadDir(folder)
 	must(t, err)
@@ -42,8 +42,8 @@ func noise(size int) []byte {
 	return b
 }
 
-func TestSpool(t *testing.T) {
-	for _, size := range []int{0, 1, maxReserved + 1, maxInMemory, maxInMemory + 1, 3*maxInMemory + 17} {
+func TestSpoolPreservesBodyWithBoundedMemory(t *testing.T) {
+	for _, size := range []int{0, 1, maxPreallocated + 1, maxInMemory, maxInMemory + 1, 3*maxInMemory + 17} {
 		want := noise(size)
 		for _, expected := range []int64{-1, 1, int64(size), 1 << 50} {
 			var s spool
@@ -74,7 +74,8 @@ func TestDiskFailsMidway(t *testing.T) {
 		s.file = readOnly
 		return 0, io.EOF
 	})
-	must(t, s.readFrom(io.MultiReader(bytes.NewReader(want[:len(want)/2]), fail, bytes.NewReader(want[len(want)/2:])), -1))
+	must(t, s.readFrom(
+		io.MultiReader(bytes.NewReader(want[:len(want)/2]), fail, bytes.NewReader(want[len(want)/2:])), -1))
 	got, err := io.ReadAll(s.reader())
 	if err != nil || !bytes.Equal(got, want) || s.inFile == 0 || s.fileErr == nil {
 		t.Errorf("%d bytes came back, %d from the file: %v, %v", len(got), s.inFile, err, s.fileErr)
@@ -85,7 +86,7 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-func TestWithoutADisk(t *testing.T) {
+func TestUnwritableTempDirFallsBackToMemory(t *testing.T) {
 	useTempDir(t, filepath.Join(t.TempDir(), "missing"))
 	var log bytes.Buffer
 	gate := pawltest.NewGate(t, &pawl.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})

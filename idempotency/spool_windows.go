@@ -13,9 +13,9 @@ const (
 	fileFlagDeleteOnClose  = 0x04000000
 )
 
-// createUnnamed returns a temporary file that is as good as one without a name. It isn't shared, so no other program can open it.
-// Windows deletes it when it is closed, even after a crash.
-func createUnnamed() (*os.File, error) {
+// createUnnamedFile creates the Windows equivalent of an unlinked temporary file. Sharing is disabled, so no other
+// process can open it, and Windows deletes it when it is closed, even after a crash.
+func createUnnamedFile() (*os.File, error) {
 	path := filepath.Join(os.TempDir(), "pawl-body-"+rand.Text())
 	name, err := syscall.UTF16PtrFromString(path)
 	if err != nil {

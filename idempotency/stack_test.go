@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// This file has what net/http, routers, and other middleware do to a request.
+// This file tests the middleware together with net/http, routers, and other middleware.
 
 type wrapper = func(http.Handler) http.Handler
 
@@ -104,7 +104,7 @@ func TestFormWasParsed(t *testing.T) {
 				o.want(t, other, 1, c.changed)
 			}
 
-			// If the body is still there, its bytes count, as in the released version.
+			// If the body is still readable, the fingerprint covers its bytes, as in older versions.
 			once := New(gateOn(t, memory(t)), user, nil)
 			newRoute(once, title).want(t, "200 May", 1, c.first)
 			newRoute(before(restore, once), title).want(t, "200 May, Idempotent-Replayed", 0, c.first)
@@ -112,7 +112,7 @@ func TestFormWasParsed(t *testing.T) {
 	}
 }
 
-func TestBodyWasTaken(t *testing.T) {
+func TestConsumedBodyIsReportedAsMisconfigured(t *testing.T) {
 	for name, take := range map[string]edit{
 		"closed": body(iotest.ErrReader(http.ErrBodyReadAfterClose)),
 		"read by parts": func(r *http.Request) {
@@ -132,7 +132,8 @@ func TestBodyWasTaken(t *testing.T) {
 func TestInsideMaxBytesHandler(t *testing.T) {
 	once := New(gateOn(t, memory(t)), user, nil)
 	o := newRoute(func(h http.Handler) http.Handler { return http.MaxBytesHandler(once(h), 4) }, created)
-	if p := o.want(t, "413 too large", 0, typed("text/plain", "books")); !strings.Contains(p.Detail, "at most 4 bytes") {
+	if p := o.want(t, "413 too large", 0, typed("text/plain", "books")); !strings.Contains(p.Detail,
+		"at most 4 bytes") {
 		t.Errorf("the client reads %q", p.Detail)
 	}
 	o.want(t, first, 1)
@@ -268,12 +269,15 @@ func TestExpectContinue(t *testing.T) {
 }
 
 func TestRequestsOnOneConnection(t *testing.T) {
-	conn, responses := dial(t, newRoute(New(gateOn(t, memory(t)), user, nil), func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, r.Trailer.Get("Checksum"), " ", r.Body == http.NoBody)
-	}))
-	fmt.Fprint(conn, requestHead, "Transfer-Encoding: chunked\r\nTrailer: Checksum\r\n\r\n4\r\nbook\r\n0\r\nChecksum: 7\r\n\r\n")
+	conn, responses := dial(t,
+		newRoute(New(gateOn(t, memory(t)), user, nil), func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, r.Trailer.Get("Checksum"), " ", r.Body == http.NoBody)
+		}))
+	fmt.Fprint(conn, requestHead,
+		"Transfer-Encoding: chunked\r\nTrailer: Checksum\r\n\r\n4\r\nbook\r\n0\r\nChecksum: 7\r\n\r\n")
 	wantResponse(t, responses, http.StatusOK, "7 false")
-	fmt.Fprint(conn, "POST /orders HTTP/1.1\r\nHost: shop\r\nContent-Length: 4\r\n\r\nbook") // refused with its body unread
+	// This request is rejected with its body unread.
+	fmt.Fprint(conn, "POST /orders HTTP/1.1\r\nHost: shop\r\nContent-Length: 4\r\n\r\nbook")
 	wantResponse(t, responses, http.StatusForbidden, "refused")
 	fmt.Fprint(conn, strings.Replace(requestHead, ": k\r", ": empty\r", 1), "\r\n")
 	wantResponse(t, responses, http.StatusOK, " true")

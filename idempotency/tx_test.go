@@ -35,12 +35,15 @@ func open(t *testing.T, address string) database {
 		store, err := sqlitestore.Open(t.Context(), address, nil)
 		must(t, err)
 		t.Cleanup(func() { must(t, store.Close()) })
-		return database{store, InTx[*sqlitestore.Tx](gateOn(t, store), user, nil), func(r *http.Request, sql string) error {
-			_, err := Tx[*sqlitestore.Tx](r.Context()).ExecContext(r.Context(), sql)
-			return err
-		}, func(r *http.Request, sql string, n *int) error {
-			return Tx[*sqlitestore.Tx](r.Context()).QueryRowContext(r.Context(), sql).Scan(n)
-		}}
+		return database{
+			store, InTx[*sqlitestore.Tx](gateOn(t, store), user, nil),
+			func(r *http.Request, sql string) error {
+				_, err := Tx[*sqlitestore.Tx](r.Context()).ExecContext(r.Context(), sql)
+				return err
+			}, func(r *http.Request, sql string, n *int) error {
+				return Tx[*sqlitestore.Tx](r.Context()).QueryRowContext(r.Context(), sql).Scan(n)
+			},
+		}
 	}
 	store, err := pgstore.Open(t.Context(), address, &pgstore.Options{Logger: slog.New(slog.DiscardHandler)})
 	must(t, err)
@@ -53,7 +56,7 @@ func open(t *testing.T, address string) database {
 	}}
 }
 
-// insert returns a route that inserts an order for the test, and then goes on with h.
+// insert returns a route that inserts an order for the test, and then calls h.
 func (db database) insert(t *testing.T, h http.HandlerFunc) *route {
 	return newRoute(db.inTx, func(w http.ResponseWriter, r *http.Request) {
 		if err := db.exec(r, "INSERT INTO orders VALUES ('"+r.Header.Get("Idempotency-Key")+"')"); err != nil {
@@ -72,9 +75,11 @@ func (db database) wantOneOrder(t *testing.T, name string) {
 	}).want(t, "200 orders: 1", 1, key("count "+name))
 }
 
-func TestSQLite(t *testing.T) { onDatabase(t, filepath.Join(t.TempDir(), "pawl.db")) }
+func TestMiddlewareWorksOnSQLite(t *testing.T) { onDatabase(t, filepath.Join(t.TempDir(), "pawl.db")) }
 
-func TestPostgres(t *testing.T) { onDatabase(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t)) }
+func TestMiddlewareWorksOnPostgres(t *testing.T) {
+	onDatabase(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t))
+}
 
 func onDatabase(t *testing.T, address string) {
 	db := open(t, address)
@@ -99,7 +104,7 @@ func rollback(t *testing.T, db database) {
 		"silent":              {"500 misconfigured", func(http.ResponseWriter, *http.Request) {}},
 		"not sent":            {"429 , Retry-After", notNowHandler},
 		"not sent and silent": {"503 unavailable, Retry-After", func(_ http.ResponseWriter, r *http.Request) { NotSent(r.Context()) }},
-		"too large":           {"500 misconfigured", sized(maxHeld + 1)},
+		"too large":           {"500 misconfigured", sized(maxBufferedBody + 1)},
 		"panic":               {"", func(w http.ResponseWriter, r *http.Request) { created(w, r); panic("boom") }},
 		"odd status":          {"", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(42) }},
 		"failed statement": {"500 no\n", func(w http.ResponseWriter, r *http.Request) {
@@ -180,10 +185,10 @@ func twoInstances(t *testing.T, a, b database) {
 	a.wantOneOrder(t, "InTx")
 }
 
-// later is a store after each lease has ended.
-type later struct{ driver.Store }
+// expiredLeaseStore is a store in which every lease has expired.
+type expiredLeaseStore struct{ driver.Store }
 
-func (s later) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+func (s expiredLeaseStore) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
 	k, err := s.Store.Find(ctx, id)
 	k.Now = k.Now.Add(2 * time.Hour)
 	return k, err
@@ -196,12 +201,13 @@ func crash(t *testing.T, db database, address string) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	newRoute(New(gateOn(t, db.store), user, nil), created).want(t, "409 in progress, Retry-After", 0, key("died"))
-	newRoute(New(gateOn(t, later{db.store}), user, nil), created).want(t, "500 outcome unknown", 0, key("died"))
+	newRoute(New(gateOn(t, expiredLeaseStore{db.store}), user, nil), created).
+		want(t, "500 outcome unknown", 0, key("died"))
 	db.insert(t, created).want(t, first, 1, key("died in a transaction"))
 	db.wantOneOrder(t, "died in a transaction")
 }
 
-// TestDyingProcess is the other process of crash. It dies while a handler of each form runs.
+// TestDyingProcess is the child process of crash. It dies while handlers are running under both New and InTx.
 func TestDyingProcess(t *testing.T) {
 	address := os.Getenv("DIE_ON")
 	if address == "" {
@@ -213,8 +219,9 @@ func TestDyingProcess(t *testing.T) {
 	}).post(key("died"))
 }
 
-func TestSlowTransaction(t *testing.T) {
-	store, err := sqlitestore.Open(t.Context(), filepath.Join(t.TempDir(), "pawl.db"), &sqlitestore.Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second}})
+func TestSlowTransactionRollsBackWith503(t *testing.T) {
+	store, err := sqlitestore.Open(t.Context(), filepath.Join(t.TempDir(), "pawl.db"),
+		&sqlitestore.Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second}})
 	must(t, err)
 	t.Cleanup(func() { must(t, store.Close()) })
 	inTx := InTx[*sqlitestore.Tx](gateOn(t, store), user, nil)
