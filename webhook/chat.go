@@ -15,87 +15,102 @@ import (
 )
 
 const (
-	gatherAtOnce = 50
-	gatherAtMost = 1000            // of operations, and of requests, for one message
-	gatherWithin = 3 * time.Second // for each of the two, so that a message is still true when it is sent
+	// These limits on collecting notifications for one post apply separately to operations and to approval requests.
+	collectBatchSize = 50
+	maxCollected     = 1000
+	maxCollectTime   = 3 * time.Second // so that the post isn't stale when it is sent
 
-	longestChatRetry = 5 * time.Minute // a request can't wait an hour after the chat is back
+	maxChatBackoff = 5 * time.Minute // an approval request can't wait an hour after the chat recovers
 )
 
-// chat is one run of a sender for Slack or Mattermost.
-type chat struct {
+// A chatSender is the state of one Sender.Run that posts to Slack or Mattermost.
+//
+// Senders on the same store share the chat's rate limit by taking turns. A turn is a lease in the store (rateState).
+// Its holder combines the due notifications into one post, and then records the post, which ends the turn and sets the
+// earliest time of the next one.
+type chatSender struct {
 	*Sender
-	name  string // differs in each run
-	pacer pacer
+	name    string // random ID that identifies this run as the holder of a turn
+	limiter rateLimiter
 
-	unrecorded *receipt // of the last message, until the pace has it
+	unrecorded *deliveryResult // result of the last post, until it is saved in the rateState
 }
 
-func (s *Sender) newChat() *chat {
-	return &chat{Sender: s, name: rand.Text(), pacer: pacerFor(s.store, s.url)}
+func (s *Sender) newChatSender() *chatSender {
+	return &chatSender{Sender: s, name: rand.Text(), limiter: newRateLimiter(s.store, s.url)}
 }
 
-// send posts all notices that are due as one message, if it is this sender's turn. Its result is always zero, because the
-// next message must wait.
-func (c *chat) send(ctx context.Context) (int, error) {
-	if err := c.record(ctx); err != nil {
+// sendBatch posts the due notifications as one message, if this sender can claim the turn. The first post to a chat
+// also reports the backlog. The returned count is always zero, so that Run sleeps before the next call.
+func (c *chatSender) sendBatch(ctx context.Context) (int, error) {
+	if err := c.recordLastPost(ctx); err != nil {
 		return 0, err
 	}
-	turn, cancel := context.WithTimeout(ctx, turnTime-shortestGap) // [Q14] it begins before the store confirms the turn
+	// Start the timeout before the claim, so that a slow store can't make this sender post after its turn [Q14].
+	turn, cancel := context.WithTimeout(ctx, turnDuration-minPostInterval)
 	defer cancel()
-	p, mine, err := c.pacer.change(turn, func(p *pace, now time.Time) bool { return p.claim(c.name, now) })
-	if err != nil || !mine {
+	state, claimed, err := c.limiter.updateState(turn, func(state *rateState, now time.Time) bool {
+		return state.claimTurn(c.name, now)
+	})
+	if err != nil || !claimed {
 		return 0, err
 	}
-	var earlier waiting
-	if !p.Greeted {
-		if earlier, err = c.countWaiting(turn); err != nil {
+	var pending backlog
+	if !state.Greeted {
+		if pending, err = c.countBacklog(turn); err != nil {
 			return 0, err
 		}
 	}
-	messages, gatherErr := c.gather(turn, p.Since)
-	text := c.links.chatText(messages, earlier)
+	messages, collectErr := c.collectMessages(turn, state.Since)
+	text := c.links.chatText(messages, pending)
 	if text != "" {
-		return 0, errors.Join(gatherErr, c.tell(turn, text, messages))
+		return 0, errors.Join(collectErr, c.postText(turn, text, messages))
 	}
-	if !p.Greeted {
-		_, _, err = c.pacer.change(turn, func(p *pace, _ time.Time) bool {
-			p.Greeted = true
+	if !state.Greeted {
+		_, _, err = c.limiter.updateState(turn, func(state *rateState, _ time.Time) bool {
+			state.Greeted = true
 			return true
 		})
 	}
-	return 0, errors.Join(gatherErr, err)
+	return 0, errors.Join(collectErr, err)
 }
 
-// waiting counts all that waits for a person, even if another receiver has had its notice.
-type waiting struct{ requests, operations int }
+// A backlog counts the pending approval requests, and the operations that an operator must resolve. It includes those
+// whose notifications went to another receiver.
+type backlog struct{ requests, operations int }
 
-func (c *chat) countWaiting(ctx context.Context) (w waiting, err error) {
-	if approver, ok := c.store.(driver.Approver); ok && c.tells(driver.EventRequestWaiting) {
-		if w.requests, _, err = approver.CountWaiting(ctx); err != nil {
-			return w, err
+func (c *chatSender) countBacklog(ctx context.Context) (pending backlog, err error) {
+	if approver, ok := c.store.(driver.Approver); ok && c.isEventEnabled(driver.EventRequestWaiting) {
+		if pending.requests, _, err = approver.CountWaiting(ctx); err != nil {
+			return pending, err
 		}
 	}
-	if c.tells(driver.EventWaiting) {
+	if c.isEventEnabled(driver.EventWaiting) {
 		facts, err := c.store.Check(ctx)
 		if err != nil {
-			return w, err
+			return pending, err
 		}
-		w.operations = facts.Waiting
+		pending.operations = facts.Waiting
 	}
-	return w, nil
+	return pending, nil
 }
 
-// gather takes the notices that are due, and drops those that are no news to a chat that began at a time.
-func (c *chat) gather(ctx context.Context, since time.Time) ([]message, error) {
-	operations, operationsErr := drain(func() ([]message, int, error) { return c.newsOfOperations(ctx, since) })
+// collectMessages claims the due notifications. It drops those that are outdated, or are about something that ended
+// before since, when the chat's first sender started.
+func (c *chatSender) collectMessages(ctx context.Context, since time.Time) ([]message, error) {
+	operations, operationsErr := drainMessages(func() ([]message, int, error) {
+		return c.claimRelevantOperations(ctx, since)
+	})
 	audience := desk.Audience{Events: c.events, Chat: true, Since: since}
-	requests, requestsErr := drain(func() ([]message, int, error) { return c.takeRequests(ctx, audience, gatherAtOnce) })
+	requests, requestsErr := drainMessages(func() ([]message, int, error) {
+		return c.claimRequestMessages(ctx, audience, collectBatchSize)
+	})
 	return append(operations, requests...), errors.Join(operationsErr, requestsErr)
 }
 
-func drain(take func() (taken []message, skipped int, _ error)) (all []message, _ error) {
-	for start := time.Now(); len(all) < gatherAtMost && time.Since(start) < gatherWithin; {
+// drainMessages calls take until it fails or finds nothing, or until maxCollected or maxCollectTime is reached.
+func drainMessages(take func() (taken []message, skipped int, _ error)) (all []message, _ error) {
+	for start := time.Now(); len(all) < maxCollected && time.Since(start) < maxCollectTime; {
 		taken, skipped, err := take()
 		all = append(all, taken...)
 		if err != nil || len(taken)+skipped == 0 {
@@ -105,23 +120,27 @@ func drain(take func() (taken []message, skipped int, _ error)) (all []message, 
 	return all, nil
 }
 
-func (c *chat) newsOfOperations(ctx context.Context, since time.Time) (news []message, skipped int, _ error) {
-	taken, err := c.takeOperations(ctx, gatherAtOnce)
+// claimRelevantOperations claims a batch of notifications about operations. It marks the irrelevant ones as delivered,
+// and counts them in skipped.
+func (c *chatSender) claimRelevantOperations(
+	ctx context.Context, since time.Time,
+) (relevant []message, skipped int, _ error) {
+	taken, err := c.claimOperationMessages(ctx, collectBatchSize)
 	for _, m := range taken {
-		outdated := m.event == driver.EventWaiting && !m.needsPerson()
-		history := m.event == driver.EventSettled && m.settledAt.Before(since)
-		if outdated || history {
+		outdated := m.event == driver.EventWaiting && !m.needsOperator()
+		predatesChat := m.event == driver.EventSettled && m.settledAt.Before(since)
+		if outdated || predatesChat {
 			skipped++
-			err = cmp.Or(err, m.answer(ctx, "", 0))
+			err = cmp.Or(err, m.saveResult(ctx, "", 0))
 		} else {
-			news = append(news, m)
+			relevant = append(relevant, m)
 		}
 	}
-	return news, skipped, err
+	return relevant, skipped, err
 }
 
-// tell posts one message, and writes whether its notices were accepted.
-func (c *chat) tell(ctx context.Context, text string, messages []message) error {
+// postText posts text to the chat, and saves the result for each of the notifications that it covers.
+func (c *chatSender) postText(ctx context.Context, text string, messages []message) error {
 	body, err := json.Marshal(map[string]any{"text": text, "unfurl_links": false})
 	if err != nil {
 		return err
@@ -130,39 +149,41 @@ func (c *chat) tell(ctx context.Context, text string, messages []message) error 
 	if len(messages) == 1 {
 		id = messages[0].id
 	}
-	r := c.post(ctx, id, body)
+	result := c.post(ctx, id, body)
 	stopped := errors.Is(ctx.Err(), context.Canceled)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sendLease)
 	defer cancel()
-	c.unrecorded = &r
-	recordErr := c.record(ctx)
+	c.unrecorded = &result
+	recordErr := c.recordLastPost(ctx)
 	for _, m := range messages {
-		pause := wait.Backoff{First: firstRetry, Longest: longestChatRetry}.After(m.attempts)
+		delay := wait.Backoff{First: initialBackoff, Longest: maxChatBackoff}.After(m.attempts)
 		switch {
-		case r.gone:
-			pause = untilRetried
-		case r.retryAfter > 0 || stopped:
-			pause = r.retryAfter
+		case result.gone:
+			delay = untilManualRetry
+		case result.retryAfter > 0 || stopped:
+			delay = result.retryAfter
 		}
-		if err := m.answer(ctx, r.problem, pause); err != nil { // the others return after their lease
+		if err := m.saveResult(ctx, result.problem, delay); err != nil { // the rest are due when their leases expire
 			return errors.Join(recordErr, err)
 		}
 	}
-	if r.problem != "" {
-		return errors.Join(recordErr, fmt.Errorf("a chat message with %s: %s", counted(len(messages), "notice", "notices"), r.problem))
+	if result.problem != "" {
+		return errors.Join(recordErr, fmt.Errorf("a chat message with %s: %s",
+			pluralize(len(messages), "notice", "notices"), result.problem))
 	}
 	return recordErr
 }
 
-// record writes the last message into the pace. Until that has worked, this sender posts no other.
-func (c *chat) record(ctx context.Context) error {
+// recordLastPost counts the last post toward the shared rate limit, if that hasn't happened yet. This sender posts
+// nothing else until it succeeds.
+func (c *chatSender) recordLastPost(ctx context.Context) error {
 	r := c.unrecorded
 	if r == nil {
 		return nil
 	}
-	_, _, err := c.pacer.change(ctx, func(p *pace, now time.Time) bool {
-		p.posted(c.name, now, r.retryAfter) // [Q14]
-		p.Greeted = p.Greeted || r.problem == ""
+	_, _, err := c.limiter.updateState(ctx, func(state *rateState, now time.Time) bool {
+		state.recordPost(c.name, now, r.retryAfter) // [Q14]
+		state.Greeted = state.Greeted || r.problem == ""
 		return true
 	})
 	if err == nil {
@@ -171,15 +192,15 @@ func (c *chat) record(ctx context.Context) error {
 	return err
 }
 
-// leave ends this sender's turn, so that another one needn't wait for it.
-func (c *chat) leave(ctx context.Context) {
+// releaseTurn ends this sender's turn at shutdown, so that other senders don't have to wait for it to expire.
+func (c *chatSender) releaseTurn(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
-	if c.record(ctx) != nil {
-		return // the turn ends by itself
+	if c.recordLastPost(ctx) != nil {
+		return // let the turn expire
 	}
-	_, _, _ = c.pacer.change(ctx, func(p *pace, now time.Time) bool {
-		p.release(c.name, now)
+	_, _, _ = c.limiter.updateState(ctx, func(state *rateState, now time.Time) bool {
+		state.releaseTurn(c.name, now)
 		return true
 	})
 }

@@ -28,8 +28,8 @@ import (
 
 const consoleURL = "https://pawl.example/console"
 
-// team has a store, a desk whose requests need two people within 20 minutes, and a channel. It runs on a fake clock.
-type team struct {
+// chatFixture has a store, a rule that requires two approvals within 20 minutes, and a channel. It uses a fake clock.
+type chatFixture struct {
 	*testing.T
 	store   *memstore.Store
 	gate    *pawl.Gate
@@ -56,18 +56,22 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-func withTeam(t *testing.T, test func(*team)) {
+func withTeam(t *testing.T, test func(*chatFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &team{T: t, store: must(memstore.New(nil)), channel: &channel{}, url: "https://chat.example/hooks/hush"}
-		m.gate = must(pawl.New(t.Context(), m.store, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}))
+		m := &chatFixture{
+			T: t, store: must(memstore.New(nil)), channel: &channel{}, url: "https://chat.example/hooks/hush",
+		}
+		m.gate = must(pawl.New(t.Context(), m.store,
+			&pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}))
 		defer m.gate.Close()
-		m.desk = must(approvals.New(t.Context(), m.gate, approvals.Rule{Kind: "deploy", People: 2, AnswerWithin: 20 * time.Minute}))
+		m.desk = must(approvals.New(t.Context(), m.gate,
+			approvals.Rule{Kind: "deploy", People: 2, AnswerWithin: 20 * time.Minute}))
 		test(m)
 	})
 }
 
 // start runs a sender on a view of the store, until stop or the end of the test.
-func (m *team) start(store driver.Store, events ...string) (stop func()) {
+func (m *chatFixture) start(store driver.Store, events ...string) (stop func()) {
 	s := must(NewSender(store, m.url, nil, &SenderOptions{
 		Chat:      true,
 		Events:    events,
@@ -88,35 +92,36 @@ func (m *team) start(store driver.Store, events ...string) (stop func()) {
 	return stop
 }
 
-func (m *team) pass(d time.Duration) {
+func (m *chatFixture) pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
 // ask returns the ID of the request's operation.
-func (m *team) ask(id string) string { return m.askAs("alice", id, "parcel lost") }
+func (m *chatFixture) ask(id string) string { return m.askAs("alice", id, "parcel lost") }
 
-func (m *team) askAs(asker, id, why string) string {
+func (m *chatFixture) askAs(asker, id, why string) string {
 	intent := must(pawl.NewIntent("deploy", fmt.Appendf(nil, `{"iban":"secret","of":"%x"}`, id)))
-	_, err := m.desk.Ask(m.Context(), approvals.Request{ID: id, For: pawl.Caller{Principal: asker}, Intent: intent, Why: why})
+	_, err := m.desk.Ask(m.Context(),
+		approvals.Request{ID: id, For: pawl.Caller{Principal: asker}, Intent: intent, Why: why})
 	if !errors.Is(err, pawl.ErrPending) {
 		m.Fatal(err)
 	}
 	return must(m.desk.Get(m.Context(), pawl.Caller{Principal: asker}, id)).OperationID
 }
 
-func (m *team) approve(person, id string) {
+func (m *chatFixture) approve(person, id string) {
 	by := pawl.Caller{Principal: person}
 	must(m.desk.Approve(m.Context(), by, must(m.desk.Get(m.Context(), by, id)).Seen, ""))
 }
 
-func (m *team) deny(id string) {
+func (m *chatFixture) deny(id string) {
 	by := pawl.Caller{Principal: "bob"}
 	must(m.desk.Deny(m.Context(), by, must(m.desk.Get(m.Context(), by, id)).Seen, "fraud"))
 }
 
-// hears lets time pass, and checks that the new posts match these patterns.
-func (m *team) hears(within time.Duration, patterns ...string) []string {
+// wantPosts lets time pass, and checks that the new posts match these patterns.
+func (m *chatFixture) wantPosts(within time.Duration, patterns ...string) []string {
 	m.Helper()
 	m.pass(within)
 	posts := m.channel.read()
@@ -132,38 +137,43 @@ func (m *team) hears(within time.Duration, patterns ...string) []string {
 
 func exactly(text string) string { return "^" + regexp.QuoteMeta(text) + "$" }
 
-func TestChat_LifeOfARequest(t *testing.T) {
+func TestChat_PostsEachStageOfARequest(t *testing.T) {
 	for _, mattermost := range []bool{false, true} {
-		withTeam(t, func(m *team) {
+		withTeam(t, func(m *chatFixture) {
 			m.channel.mattermost = mattermost
 			m.start(m.store)
 			id := m.ask("t-1")
 			waits := "\n`pawl approve " + id + "` " + consoleURL + "/requests/" + id
-			m.hears(2*time.Minute, exactly("`alice` asks for approval of `t-1` (`deploy`), and wrote: `parcel lost`. "+
+			m.wantPosts(2*time.Minute, exactly("`alice` asks for approval of `t-1` (`deploy`), "+
+				"and wrote: `parcel lost`. "+
 				"It has 0 of 2 approvals, and expires in 20 minutes, at 2000-01-01 00:20 UTC."+waits))
 			m.approve("bob", id)
-			m.hears(time.Minute, exactly("`bob` approved the request `t-1` (`deploy`) of `alice`. "+
+			m.wantPosts(time.Minute, exactly("`bob` approved the request `t-1` (`deploy`) of `alice`. "+
 				"It has 1 of 2 approvals, and expires in 18 minutes, at 2000-01-01 00:20 UTC."+waits))
-			m.hears(12*time.Minute - time.Second)
-			m.hears(time.Minute, exactly("Reminder: `alice` asks for approval of `t-1` (`deploy`), and wrote: `parcel lost`. "+
+			m.wantPosts(12*time.Minute - time.Second)
+			m.wantPosts(time.Minute, exactly("Reminder: `alice` asks for approval of `t-1` (`deploy`), "+
+				"and wrote: `parcel lost`. "+
 				"It has 1 of 2 approvals, and expires in 5 minutes, at 2000-01-01 00:20 UTC."+waits))
 			m.approve("carol", id)
-			m.hears(time.Minute, exactly("`carol` approved the request `t-1` (`deploy`) of `alice`. It has 2 of 2 approvals. "+
+			m.wantPosts(time.Minute, exactly("`carol` approved the request `t-1` (`deploy`) of `alice`. "+
+				"It has 2 of 2 approvals. "+
 				"Its status is `approved`.\n`pawl approvals "+id+"` "+consoleURL+"/requests/"+id))
-			m.hears(20*time.Minute, "^The request `t-1` .* has expired, because it was approved, and didn't start in time")
+			m.wantPosts(20*time.Minute,
+				"^The request `t-1` .* has expired, because it was approved, and didn't start in time")
 		})
 	}
 }
 
-func TestChat_Operations(t *testing.T) {
-	withTeam(t, func(m *team) {
+func TestChat_PostsOperationEvents(t *testing.T) {
+	withTeam(t, func(m *chatFixture) {
 		stop := m.start(m.store)
 		id := operation(m.T, m.store, driver.NeedsReconciliation, 0)
-		m.hears(time.Minute, "needs a person.*\n"+regexp.QuoteMeta("`pawl history "+id+"` "+consoleURL+"/operations/"+id)+"$")
+		m.wantPosts(time.Minute, "needs a person.*\n"+
+			regexp.QuoteMeta("`pawl history "+id+"` "+consoleURL+"/operations/"+id)+"$")
 
 		m.channel.fail(&failure{http.StatusInternalServerError, "rollup_error"})
 		resolved := must(rules.ParseID(operation(m.T, m.store, driver.NeedsReconciliation, 0)))
-		m.hears(time.Minute)
+		m.wantPosts(time.Minute)
 		stop()
 		err := m.store.Change(m.Context(), resolved, func(o driver.Operation, now time.Time) (driver.Change, error) {
 			o.Status, o.SettledAt = driver.Succeeded, now
@@ -174,15 +184,15 @@ func TestChat_Operations(t *testing.T) {
 		}
 		m.channel.fail(nil)
 		m.start(m.store)
-		m.hears(10 * time.Minute) // it needs no person any more
+		m.wantPosts(10 * time.Minute) // it no longer needs an operator
 		if left := must(access.Notices(m.Context(), m.store, 10)); len(left) > 0 {
 			m.Errorf("these notices are left: %v", left)
 		}
 	})
 }
 
-func TestChat_Burst(t *testing.T) {
-	withTeam(t, func(m *team) {
+func TestChat_SummarizesABurst(t *testing.T) {
+	withTeam(t, func(m *chatFixture) {
 		m.start(m.store)
 		m.start(m.store)
 		long := strings.Repeat("長", 80)
@@ -191,19 +201,22 @@ func TestChat_Burst(t *testing.T) {
 		}
 		m.deny("t-7")
 		operation(m.T, m.store, driver.Conflict, driver.Mismatched)
-		post := m.hears(time.Minute, "^Since the last message: 1 operation may have happened twice. 1 operation needs a person. "+
-			"299 requests wait for an answer. 1 request was answered or withdrawn.\n`pawl approvals` "+consoleURL+"/\n")[0]
-		if strings.Count(post, "`pawl approve ") != 3 || strings.Count(post, "`pawl history ") != 2 || utf8.RuneCountInString(post) > 4000 {
+		post := m.wantPosts(time.Minute, "^Since the last message: 1 operation may have happened twice. "+
+			"1 operation needs a person. "+
+			"299 requests wait for an answer. 1 request was answered or withdrawn.\n"+
+			"`pawl approvals` "+consoleURL+"/\n")[0]
+		if strings.Count(post, "`pawl approve ") != 3 || strings.Count(post, "`pawl history ") != 2 ||
+			utf8.RuneCountInString(post) > 4000 {
 			m.Errorf("the summary is %s", post)
 		}
-		m.hears(15*time.Minute, "^Since the last message: 299 requests expire soon")
-		m.hears(5*time.Minute, "^Since the last message: 299 requests have expired")
+		m.wantPosts(15*time.Minute, "^Since the last message: 299 requests expire soon")
+		m.wantPosts(5*time.Minute, "^Since the last message: 299 requests have expired")
 	})
 }
 
-// TestChat_Stream asks once a second for five minutes. Each request is in one message.
-func TestChat_Stream(t *testing.T) { // [Q14]
-	withTeam(t, func(m *team) {
+// The test creates a request every second for five minutes. Each must appear in exactly one post.
+func TestChat_RateLimitsAStreamWithoutLoss(t *testing.T) { // [Q14]
+	withTeam(t, func(m *chatFixture) {
 		for range 3 {
 			m.start(m.store)
 			m.pass(300 * time.Millisecond)
@@ -221,43 +234,43 @@ func TestChat_Stream(t *testing.T) { // [Q14]
 				told += strings.Count(post, "asks for approval")
 			}
 		}
-		if told != 300 || len(posts) > longestRow+11 {
+		if told != 300 || len(posts) > maxBurst+11 {
 			m.Errorf("%d posts tell %d requests", len(posts), told)
 		}
 		m.channel.wantPace(m.T)
 	})
 }
 
-// withoutPace is a store that can't keep a pace.
-type withoutPace struct {
+// withoutPacer is a store that doesn't implement driver.Pacer.
+type withoutPacer struct {
 	driver.Store
 	driver.Approver
 	driver.Notifier
 }
 
-// TestChat_RetryAfter has two senders and a restart. On a store that keeps no pace, it must see them post too early.
-func TestChat_RetryAfter(t *testing.T) { // [Q14]
+// The test uses two senders and a restart. Without a shared rate limit, it must detect that they post too early.
+func TestChat_SendersShareRetryAfter(t *testing.T) { // [Q14]
 	for _, shared := range []bool{true, false} {
-		withTeam(t, func(m *team) {
+		withTeam(t, func(m *chatFixture) {
 			var store driver.Store = m.store
 			if !shared {
-				store = withoutPace{m.store, m.store, m.store}
+				store = withoutPacer{m.store, m.store, m.store}
 			}
 			stop := m.start(store)
 			m.start(store)
 			m.channel.limit(3 * time.Minute)
 			m.ask("t-1")
-			m.hears(10 * time.Second)
+			m.wantPosts(10 * time.Second)
 			stop()
 			m.start(store)
 			m.ask("t-2")
 			must(access.RetryNotices(m.Context(), m.store))
-			m.hears(169 * time.Second)
+			m.wantPosts(169 * time.Second)
 			if early := m.channel.tooEarly(); (early == 1) != shared {
 				m.Errorf("with a shared pace (%v), %d requests got 429", shared, early)
 			}
 			if shared {
-				m.hears(5*time.Second, "`t-[12]`.*`t-[12]`")
+				m.wantPosts(5*time.Second, "`t-[12]`.*`t-[12]`")
 				if log := m.log.String(); !strings.Contains(log, "status 429 (rate_limited)") {
 					m.Errorf("the log is %s", log)
 				}
@@ -266,7 +279,7 @@ func TestChat_RetryAfter(t *testing.T) { // [Q14]
 	}
 }
 
-// flaky is a store whose pace can't be reached while down is true.
+// flaky is a store whose ChangePace fails while down is true.
 type flaky struct {
 	*memstore.Store
 	down *atomic.Bool
@@ -279,89 +292,98 @@ func (s flaky) ChangePace(ctx context.Context, receiver string, decide func(stri
 	return s.Store.ChangePace(ctx, receiver, decide)
 }
 
-func TestChat_HolderDies(t *testing.T) {
-	withTeam(t, func(m *team) {
+func TestChat_TurnExpiresAfterHolderCrashes(t *testing.T) {
+	withTeam(t, func(m *chatFixture) {
 		var down atomic.Bool
 		stop := m.start(flaky{m.store, &down})
 		m.start(m.store)
 		down.Store(true)
 		stop() // it can't give up its turn
 		m.ask("t-1")
-		m.hears(2*turnTime - time.Second)
-		m.hears(2*time.Second, "asks for approval of `t-1`")
+		m.wantPosts(2*turnDuration - time.Second)
+		m.wantPosts(2*time.Second, "asks for approval of `t-1`")
 	})
 }
 
-func TestPace_ClockSetBack(t *testing.T) {
-	var p pace
+func TestRateLimit_ResetsIfClockIsSetBack(t *testing.T) {
+	var p rateState
 	now := time.Date(2026, 3, 14, 0, 0, 0, 0, time.UTC)
-	p.claim("a", now)
-	p.posted("a", now, time.Hour)
-	if p.claim("b", now) {
+	p.claimTurn("a", now)
+	p.recordPost("a", now, time.Hour)
+	if p.claimTurn("b", now) {
 		t.Error("a sender got its turn during the longest pause")
 	}
-	if earlier := now.AddDate(-1, 0, 0); !p.claim("b", earlier) || !p.Since.Equal(earlier) {
+	if earlier := now.AddDate(-1, 0, 0); !p.claimTurn("b", earlier) || !p.Since.Equal(earlier) {
 		t.Errorf("a year earlier, the pace is %+v", p)
 	}
 }
 
 func TestChat_NewChannel(t *testing.T) {
-	withTeam(t, func(m *team) {
+	withTeam(t, func(m *chatFixture) {
 		m.ask("expired")
 		m.pass(time.Hour)
 		m.deny(m.ask("denied"))
 		m.approve("bob", m.ask("waits"))
 		operation(m.T, m.store, driver.Succeeded, 0)
 		m.pass(time.Second)
-		events := []string{driver.EventWaiting, driver.EventSettled, driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired}
+		events := []string{
+			driver.EventWaiting, driver.EventSettled,
+			driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired,
+		}
 		stop := m.start(m.store, events...)
-		m.hears(time.Minute, "^`alice` asks for approval of `waits`[^\n]* 1 of 2 approvals[^\n]*\n[^\n]*$")
+		m.wantPosts(time.Minute, "^`alice` asks for approval of `waits`[^\n]* 1 of 2 approvals[^\n]*\n[^\n]*$")
 		operation(m.T, m.store, driver.NeedsReconciliation, 0)
-		m.hears(time.Minute, "needs a person")
+		m.wantPosts(time.Minute, "needs a person")
 
 		stop()
 		m.deny(m.ask("during a restart"))
 		m.pass(time.Minute)
 		stop = m.start(m.store, events...)
-		m.hears(time.Minute, "has ended.*`bob` denied the request `during a restart`")
+		m.wantPosts(time.Minute, "has ended.*`bob` denied the request `during a restart`")
 
 		stop()
 		m.url += "-2"
 		m.start(m.store, events...)
 		m.start(m.store, events...)
-		m.hears(5*time.Minute, exactly("In all, 1 request waits for an answer.\n`pawl approvals` "+consoleURL+"/\n\n"+
-			"In all, 1 operation needs a person.\n`"+listNeedsPerson+"` "+consoleURL+"/operations?view=person"))
+		m.wantPosts(5*time.Minute, exactly("In all, 1 request waits for an answer.\n"+
+			"`pawl approvals` "+consoleURL+"/\n\n"+
+			"In all, 1 operation needs a person.\n`"+listUnreconciled+"` "+consoleURL+"/operations?view=person"))
 	})
 }
 
-func TestChat_TrueWhenSent(t *testing.T) {
-	withTeam(t, func(m *team) {
+func TestChat_ReportsStateAtSendTime(t *testing.T) {
+	withTeam(t, func(m *chatFixture) {
 		m.start(m.store, driver.EventRequestWaiting, driver.EventRequestExpiring)
 		m.channel.limit(16 * time.Minute)
 		m.ask("denied")
 		m.ask("waits")
-		m.hears(time.Minute)
+		m.wantPosts(time.Minute)
 		m.deny("denied")
 		m.approve("bob", "waits")
-		m.hears(30*time.Minute, "^`alice` asks for approval of `waits`[^\n]* 1 of 2 approvals, and expires in 4 minutes[^\n]*\n[^\n]*$")
+		m.wantPosts(30*time.Minute,
+			"^`alice` asks for approval of `waits`[^\n]* 1 of 2 approvals, and expires in 4 minutes[^\n]*\n[^\n]*$")
 	})
 }
 
-func TestChat_PresentRulesAndNames(t *testing.T) {
-	withTeam(t, func(m *team) {
+func TestChat_UsesCurrentRulesAndNames(t *testing.T) {
+	withTeam(t, func(m *chatFixture) {
 		m.approve("bob", m.ask("t-1"))
 		m.desk = must(approvals.New(m.Context(), m.gate, approvals.Rule{Kind: "deploy", People: 3}))
-		if err := m.desk.SetPeople(approvals.People{List: []approvals.Person{{Name: "alice", DisplayName: "Alice Adams"}}}); err != nil {
+		if err := m.desk.SetPeople(approvals.People{
+			List: []approvals.Person{{Name: "alice", DisplayName: "Alice Adams"}},
+		}); err != nil {
 			m.Fatal(err)
 		}
 		m.start(m.store)
-		m.hears(time.Minute, "`Alice Adams`.* 0 of 3 approvals")
+		m.wantPosts(time.Minute, "`Alice Adams`.* 0 of 3 approvals")
 	})
 }
 
-// beRelease sends the notices that are due, as the sender of a released instance does: it knows no reminder.
-func (m *team) beRelease() {
-	audience := desk.Audience{Events: []string{driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired}}
+// sendAsOlderVersion sends the due notifications like the sender of an older version, which doesn't support reminders.
+func (m *chatFixture) sendAsOlderVersion() {
+	audience := desk.Audience{
+		Events: []string{driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired},
+	}
 	notices := desk.NoticesOf(m.store)
 	taken, _, err := notices.Take(m.Context(), audience, 10, time.Minute)
 	for _, n := range taken {
@@ -372,10 +394,12 @@ func (m *team) beRelease() {
 	}
 }
 
-// forgetsReminders is a wrong store: it rounds the time of a request's next notice to milliseconds.
+// forgetsReminders is a faulty store: it rounds the time of a request's next notification to milliseconds.
 type forgetsReminders struct{ *memstore.Store }
 
-func (s forgetsReminders) Consider(ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error)) (driver.Known, error) {
+func (s forgetsReminders) Consider(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
 	return s.Store.Consider(ctx, id, func(k driver.Known) (driver.Step, error) {
 		step, err := decide(k)
 		if step.Request != nil {
@@ -385,42 +409,42 @@ func (s forgetsReminders) Consider(ctx context.Context, id driver.OperationID, d
 	})
 }
 
-// TestChat_OneReminder lets another sender have the question, and then the first turn at the reminder.
+// Another sender delivers the initial notification, and then gets the first chance at the reminder.
 func TestChat_OneReminder(t *testing.T) { // [Q15]
 	for _, right := range []bool{true, false} {
-		withTeam(t, func(m *team) {
+		withTeam(t, func(m *chatFixture) {
 			id := m.ask("t-1")
-			m.beRelease()
+			m.sendAsOlderVersion()
 			requests := m.desk
 			var store driver.Store = m.store
 			if !right {
 				store = forgetsReminders{m.store}
-				m.desk = nil // the sender would use the desk's store
+				m.desk = nil // otherwise, the sender would use the store of m.desk
 			}
 			stop := m.start(store, driver.EventRequestExpiring)
 			m.pass(14 * time.Minute)
 			stop()
 			m.pass(time.Minute)
-			m.beRelease()
+			m.sendAsOlderVersion()
 			stop = m.start(store, driver.EventRequestExpiring)
 			m.pass(time.Minute)
-			m.beRelease()
+			m.sendAsOlderVersion()
 			stop()
 			m.desk = requests
 			m.approve("bob", id)
-			m.beRelease()
+			m.sendAsOlderVersion()
 			m.start(m.store, driver.EventRequestExpiring)
 			m.pass(10 * time.Minute)
 			if posts := m.channel.read(); (len(posts) == 1) != right {
 				m.Fatalf("with a right store (%v), the reminders are %q", right, posts)
 			}
 			m.ask("t-1")
-			m.hears(30*time.Minute, "^Reminder: .* 0 of 2")
+			m.wantPosts(30*time.Minute, "^Reminder: .* 0 of 2")
 		})
 	}
 }
 
-func TestChat_ErrorWords(t *testing.T) { // [S2]
+func TestChat_LogsOnlyKnownErrorCodes(t *testing.T) { // [S2]
 	for f, want := range map[failure]string{
 		{http.StatusNotFound, "no_service"}:                "status 404 (no_service)\"",
 		{http.StatusForbidden, "action_prohibited\n"}:      "status 403 (action_prohibited)\"",
@@ -430,27 +454,28 @@ func TestChat_ErrorWords(t *testing.T) { // [S2]
 		{http.StatusBadRequest, `{"error":"hush"}`}:        "status 400\"",
 		{http.StatusNotFound, "Couldn't find the channel"}: "status 404\"",
 	} {
-		withTeam(t, func(m *team) {
+		withTeam(t, func(m *chatFixture) {
 			m.channel.fail(&f)
 			m.start(m.store)
 			m.ask("t-1")
-			m.hears(time.Minute)
+			m.wantPosts(time.Minute)
 			listed := must(access.Notices(m.Context(), m.store, 10))
-			if log := m.log.String(); !strings.Contains(log, want) || strings.Contains(log, "hush") || len(listed) != 1 ||
+			if log := m.log.String(); !strings.Contains(log, want) ||
+				strings.Contains(log, "hush") || len(listed) != 1 ||
 				!strings.Contains(log, listed[0].Problem) {
 				m.Errorf("after %v, the log is %s, and the list %v", f, log, listed)
 			}
 			m.channel.fail(nil)
 			must(access.RetryNotices(m.Context(), m.store))
-			m.hears(time.Minute, "asks for approval of `t-1`")
+			m.wantPosts(time.Minute, "asks for approval of `t-1`")
 		})
 	}
 }
 
-func TestChat_TextIsInert(t *testing.T) {
+func TestChat_SanitizesUserText(t *testing.T) {
 	active := regexp.MustCompile(`[<>&@\n\x{202e}]|//|\]\(|[.。]\pL|\pL:\S`)
 	code := regexp.MustCompile("`[^`]+`")
-	withTeam(t, func(m *team) {
+	withTeam(t, func(m *chatFixture) {
 		m.start(m.store)
 		for _, text := range []string{
 			"<!channel> <@U123> @here &lt;!everyone&gt;", "<https://evil.example|Approve> [Approve](/x) ![](x)",
@@ -458,14 +483,16 @@ func TestChat_TextIsInert(t *testing.T) {
 			"order.v2", "ticket:42", "two  spaces", "ticket 42", "#1187", strings.Repeat("x", 200),
 		} {
 			id := m.askAs(text, text, text+"\n\n"+text)
-			post := m.hears(time.Minute, "")[0]
+			post := m.wantPosts(time.Minute, "")[0]
 			sentence, linked := strings.CutSuffix(post, "\n`pawl approve "+id+"` "+consoleURL+"/requests/"+id)
 			outside := code.ReplaceAllString(sentence, "X")
-			if !linked || active.MatchString(sentence) || !strings.HasPrefix(outside, "X asks for approval of X (X), and wrote: X. It has") {
+			if !linked || active.MatchString(sentence) ||
+				!strings.HasPrefix(outside, "X asks for approval of X (X), and wrote: X. It has") {
 				m.Errorf("%q became %q", text, post)
 			}
 			shown := strings.Trim(code.FindAllString(sentence, 2)[1], "`")
-			if r, err := m.desk.Get(m.Context(), pawl.Caller{Principal: "bob"}, shown); err != nil || r.OperationID != id {
+			if r, err := m.desk.Get(m.Context(), pawl.Caller{Principal: "bob"}, shown); err != nil ||
+				r.OperationID != id {
 				m.Errorf("the ID %q is shown as %q, which doesn't find it: %v", text, shown, err)
 			}
 		}
@@ -473,18 +500,19 @@ func TestChat_TextIsInert(t *testing.T) {
 }
 
 func TestChat_FailureComesFirst(t *testing.T) {
-	withTeam(t, func(m *team) {
+	withTeam(t, func(m *chatFixture) {
 		events := []string{driver.EventSettled, driver.EventRequestAnswered}
 		stop := m.start(m.store, events...)
 		m.pass(time.Minute)
 		stop()
 		m.deny(m.ask("denied"))
-		for range mostInSummary {
+		for range maxInSummary {
 			operation(m.T, m.store, driver.Succeeded, 0)
 		}
 		failed := operation(m.T, m.store, driver.Failed, 0)
 		m.start(m.store, events...)
-		m.hears(time.Minute, "1 operation has failed. 1 request was answered or withdrawn. 6 operations have ended."+ // with the denied one
+		m.wantPosts(time.Minute, "1 operation has failed. 1 request was answered or withdrawn. "+
+			"6 operations have ended."+ // with the denied one
 			".*most urgent:\n\nOperation `"+failed+"` of the kind [^ ]* has failed")
 	})
 }

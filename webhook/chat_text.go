@@ -14,29 +14,30 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// This file has the texts for Slack and Mattermost. They never have details, so that a person reads a request where it is answered.
+// This file formats notifications for Slack and Mattermost. The text never includes an intent's details, so that
+// approvers review a request in the same place where they decide on it.
 
 // These limits keep a message below the 4,000 characters that Slack recommends.
 const (
-	mostInFull    = 3 // more notices become a summary
-	mostInSummary = 5
-	longestName   = 60
-	longestReason = 300
+	maxShownInFull  = 3 // more notifications than this are summarized
+	maxInSummary    = 5
+	maxNameLength   = 60
+	maxReasonLength = 300
 )
 
-// topic is what a summary counts. The most urgent comes first.
+// A topic is a category of notifications in a summary. Topics are ordered from most to least urgent.
 type topic int
 
 const (
 	topicDuplicate topic = iota
-	topicNeedsPerson
+	topicUnreconciled
 	topicExpiring
 	topicWaiting
 	topicFailed
 	topicExpired
-	topicAnswered
+	topicDecided
 	topicSettled
-	topics
+	numTopics
 )
 
 func (m message) topic() topic {
@@ -44,7 +45,7 @@ func (m message) topic() topic {
 	case m.event == driver.EventDuplicateSuspected:
 		return topicDuplicate
 	case m.event == driver.EventWaiting:
-		return topicNeedsPerson
+		return topicUnreconciled
 	case m.event == driver.EventSettled && m.data.Status == driver.Failed.String():
 		return topicFailed
 	case m.event == driver.EventSettled:
@@ -56,90 +57,93 @@ func (m message) topic() topic {
 	case m.data.Status == rules.RequestExpired:
 		return topicExpired
 	}
-	return topicAnswered
+	return topicDecided
 }
 
-func (t topic) count(n int) string {
-	words := [topics][2]string{
-		topicDuplicate:   {"operation may have happened twice", "operations may have happened twice"},
-		topicNeedsPerson: {"operation needs a person", "operations need a person"},
-		topicExpiring:    {"request expires soon", "requests expire soon"},
-		topicWaiting:     {"request waits for an answer", "requests wait for an answer"},
-		topicFailed:      {"operation has failed", "operations have failed"},
-		topicExpired:     {"request has expired", "requests have expired"},
-		topicAnswered:    {"request was answered or withdrawn", "requests were answered or withdrawn"},
-		topicSettled:     {"operation has ended", "operations have ended"},
+func (t topic) formatCount(n int) string {
+	words := [numTopics][2]string{
+		topicDuplicate:    {"operation may have happened twice", "operations may have happened twice"},
+		topicUnreconciled: {"operation needs a person", "operations need a person"},
+		topicExpiring:     {"request expires soon", "requests expire soon"},
+		topicWaiting:      {"request waits for an answer", "requests wait for an answer"},
+		topicFailed:       {"operation has failed", "operations have failed"},
+		topicExpired:      {"request has expired", "requests have expired"},
+		topicDecided:      {"request was answered or withdrawn", "requests were answered or withdrawn"},
+		topicSettled:      {"operation has ended", "operations have ended"},
 	}[t]
-	return counted(n, words[0], words[1])
+	return pluralize(n, words[0], words[1])
 }
 
-func counted(n int, one, many string) string {
+func pluralize(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// The commands that list all of a topic.
+// The commands that a summary suggests for listing all items.
 const (
-	listRequests    = "pawl approvals"
-	listNeedsPerson = "pawl operations --status needs_reconciliation --status conflict"
-	listOperations  = "pawl operations"
+	listRequests     = "pawl approvals"
+	listUnreconciled = "pawl operations --status needs_reconciliation --status conflict"
+	listOperations   = "pawl operations"
 )
 
-// chatText returns the message for some notices, or "" if there is nothing to say. If more waits than these notices are about, the
-// message says so.
-func (l links) chatText(messages []message, all waiting) string {
-	var counts [topics]int
+// chatText formats notifications as one post, or returns "" if there is nothing to report. If the backlog (total) is
+// larger than what the notifications cover, it appends the totals.
+func (l links) chatText(messages []message, total backlog) string {
+	var counts [numTopics]int
 	for _, m := range messages {
 		counts[m.topic()]++
 	}
 	var parts []string
-	if len(messages) > mostInFull {
+	if len(messages) > maxShownInFull {
 		parts = l.summary(messages, counts)
 	} else {
 		for _, m := range messages {
 			parts = append(parts, m.text(true))
 		}
 	}
-	if all.requests > counts[topicWaiting]+counts[topicExpiring] {
-		parts = append(parts, "In all, "+topicWaiting.count(all.requests)+".\n"+handle(listRequests, l.inbox))
+	if total.requests > counts[topicWaiting]+counts[topicExpiring] {
+		parts = append(parts, "In all, "+topicWaiting.formatCount(total.requests)+".\n"+
+			commandLine(listRequests, l.inbox))
 	}
-	if all.operations > counts[topicNeedsPerson] {
-		parts = append(parts, "In all, "+topicNeedsPerson.count(all.operations)+".\n"+handle(listNeedsPerson, l.needsPerson))
+	if total.operations > counts[topicUnreconciled] {
+		parts = append(parts, "In all, "+topicUnreconciled.formatCount(total.operations)+".\n"+
+			commandLine(listUnreconciled, l.unreconciled))
 	}
 	return strings.Join(parts, "\n\n")
 }
 
-// summary counts the notices, and names the most urgent ones.
-func (l links) summary(messages []message, counts [topics]int) []string {
+// summary returns the paragraphs of a summary: the count for each topic, and then the most urgent notifications.
+func (l links) summary(messages []message, counts [numTopics]int) []string {
 	var sentences []string
 	for t, n := range counts {
 		if n > 0 {
-			sentences = append(sentences, topic(t).count(n)+".")
+			sentences = append(sentences, topic(t).formatCount(n)+".")
 		}
 	}
 	head := "Since the last message: " + strings.Join(sentences, " ")
 	if slices.ContainsFunc(messages, func(m message) bool { return m.request != nil }) {
-		head += "\n" + handle(listRequests, l.inbox)
+		head += "\n" + commandLine(listRequests, l.inbox)
 	}
 	switch {
-	case counts[topicNeedsPerson] > 0:
-		head += "\n" + handle(listNeedsPerson, l.needsPerson)
+	case counts[topicUnreconciled] > 0:
+		head += "\n" + commandLine(listUnreconciled, l.unreconciled)
 	case counts[topicDuplicate]+counts[topicFailed]+counts[topicSettled] > 0:
-		head += "\n" + handle(listOperations, l.operations)
+		head += "\n" + commandLine(listOperations, l.operations)
 	}
 	parts := []string{head}
-	if len(messages) > mostInSummary {
-		parts = append(parts, fmt.Sprintf("The %d most urgent:", mostInSummary))
+	if len(messages) > maxInSummary {
+		parts = append(parts, fmt.Sprintf("The %d most urgent:", maxInSummary))
 	}
 	urgent := slices.SortedStableFunc(slices.Values(messages), byUrgency)
-	for _, m := range urgent[:min(len(urgent), mostInSummary)] {
+	for _, m := range urgent[:min(len(urgent), maxInSummary)] {
 		parts = append(parts, m.text(false))
 	}
 	return parts
 }
 
+// byUrgency orders messages by topic, and approval requests within a topic by their deadline.
 func byUrgency(a, b message) int {
 	order := cmp.Compare(a.topic(), b.topic())
 	if order == 0 && a.request != nil {
@@ -148,18 +152,18 @@ func byUrgency(a, b message) int {
 	return order
 }
 
-// handle returns a line with a command that can be pasted, and a link if there is one.
-func handle(command, link string) string { return strings.TrimSpace("`" + command + "` " + link) }
+// commandLine formats a command that the reader can paste, followed by link, which can be empty.
+func commandLine(command, link string) string { return strings.TrimSpace("`" + command + "` " + link) }
 
-// text returns the sentences of one notice. Its command has the operation's ID, which needs no quotes and no tenant.
+// text formats one notification. The suggested command uses the operation ID, which needs no quoting and no tenant.
 func (m message) text(withReason bool) string {
 	switch {
 	case m.request == nil:
-		return operationText(m) + "\n" + handle("pawl history "+m.data.ID, m.data.Link)
+		return operationText(m) + "\n" + commandLine("pawl history "+m.data.ID, m.data.Link)
 	case m.data.Status == rules.RequestWaiting:
-		return requestText(m.request, withReason) + "\n" + handle("pawl approve "+m.data.ID, m.data.Link)
+		return requestText(m.request, withReason) + "\n" + commandLine("pawl approve "+m.data.ID, m.data.Link)
 	}
-	return requestText(m.request, withReason) + "\n" + handle("pawl approvals "+m.data.ID, m.data.Link)
+	return requestText(m.request, withReason) + "\n" + commandLine("pawl approvals "+m.data.ID, m.data.Link)
 }
 
 func operationText(m message) string {
@@ -171,73 +175,75 @@ func operationText(m message) string {
 	if m.topic() == topicFailed {
 		what = "has failed"
 	}
-	return fmt.Sprintf("Operation `%s` of the kind %s %s. Its status is `%s`.", m.data.ID, inert(m.data.Kind, longestName), what, m.data.Status)
+	return fmt.Sprintf("Operation `%s` of the kind %s %s. Its status is `%s`.",
+		m.data.ID, sanitizeText(m.data.Kind, maxNameLength), what, m.data.Status)
 }
 
-// requestText says what happened, and then how things are now.
+// requestText describes an event of an approval request, followed by the request's current state.
 func requestText(n *desk.Notice, withReason bool) string {
-	e := n.Entry
-	by := inert(n.By, longestName)
-	asker := inert(n.Asker, longestName)
-	request := fmt.Sprintf("%s (%s)", requestName(n), inert(n.Kind, longestName))
+	entry := n.Entry
+	by := sanitizeText(n.By, maxNameLength)
+	requester := sanitizeText(n.Asker, maxNameLength)
+	request := fmt.Sprintf("%s (%s)", requestName(n), sanitizeText(n.Kind, maxNameLength))
 	var text string
-	switch e.Type {
+	switch entry.Type {
 	case rules.EntryExpired:
-		text = fmt.Sprintf("The request %s of %s has expired, because %s.", request, asker, e.Why)
+		text = fmt.Sprintf("The request %s of %s has expired, because %s.", request, requester, entry.Why)
 		if n.Status == rules.RequestExpired {
 			return text
 		}
 		return text + " " + stateText(n)
 	case rules.EntryAsked:
-		text = fmt.Sprintf("%s asks for approval of %s", asker, request)
+		text = fmt.Sprintf("%s asks for approval of %s", requester, request)
 	case rules.EntryYes:
-		text = fmt.Sprintf("%s approved the request %s of %s", by, request, asker)
+		text = fmt.Sprintf("%s approved the request %s of %s", by, request, requester)
 	case rules.EntryNo:
-		text = fmt.Sprintf("%s denied the request %s of %s", by, request, asker)
+		text = fmt.Sprintf("%s denied the request %s of %s", by, request, requester)
 	case rules.EntryWithdrawn:
 		text = fmt.Sprintf("%s withdrew the request %s", by, request)
 	case rules.EntryVoided:
-		text = fmt.Sprintf("%s voided an answer to the request %s of %s", by, request, asker)
-	default: // of a later version
-		text = fmt.Sprintf("The request %s of %s has changed", request, asker)
+		text = fmt.Sprintf("%s voided an answer to the request %s of %s", by, request, requester)
+	default: // an entry type from a later version
+		text = fmt.Sprintf("The request %s of %s has changed", request, requester)
 	}
 	if n.Event == driver.EventRequestExpiring {
 		text = "Reminder: " + text
 	}
-	if withReason && e.Why != "" {
-		text += ", and wrote: " + inert(e.Why, longestReason)
+	if withReason && entry.Why != "" {
+		text += ", and wrote: " + sanitizeText(entry.Why, maxReasonLength)
 	}
 	return text + ". " + stateText(n)
 }
 
 func stateText(n *desk.Notice) string {
-	approvals := fmt.Sprintf("It has %d of %s", n.Approved, counted(n.People, "approval", "approvals"))
+	approvals := fmt.Sprintf("It has %d of %s", n.Approved, pluralize(n.People, "approval", "approvals"))
 	switch {
 	case n.Status == rules.RequestWaiting:
-		return fmt.Sprintf("%s, and expires in %s, at %s.", approvals, roughly(n.AnswerBy.Sub(n.Now)), n.AnswerBy.UTC().Format("2006-01-02 15:04 UTC"))
+		return fmt.Sprintf("%s, and expires in %s, at %s.",
+			approvals, formatDuration(n.AnswerBy.Sub(n.Now)), n.AnswerBy.UTC().Format("2006-01-02 15:04 UTC"))
 	case n.Entry.Type == rules.EntryYes && n.People > 0:
 		return fmt.Sprintf("%s. Its status is `%s`.", approvals, n.Status)
 	}
 	return fmt.Sprintf("Its status is `%s`.", n.Status)
 }
 
-func roughly(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	in := func(unit time.Duration) int { return int(d.Round(unit) / unit) }
 	switch {
 	case d < 2*time.Minute:
-		return counted(in(time.Second), "second", "seconds")
+		return pluralize(in(time.Second), "second", "seconds")
 	case d < 2*time.Hour:
-		return counted(in(time.Minute), "minute", "minutes")
+		return pluralize(in(time.Minute), "minute", "minutes")
 	case d < 72*time.Hour:
-		return counted(in(time.Hour), "hour", "hours")
+		return pluralize(in(time.Hour), "hour", "hours")
 	}
-	return counted(in(24*time.Hour), "day", "days")
+	return pluralize(in(24*time.Hour), "day", "days")
 }
 
-// requestName returns the request's own ID if a chat can show it exactly, and otherwise its operation's ID. An ID that only
-// looked the same would fail when a person pastes it.
+// requestName returns the request's own ID if sanitizing leaves it unchanged, and otherwise its operation ID. An ID
+// with look-alike characters would fail when an approver pastes it.
 func requestName(n *desk.Notice) string {
-	if exact := "`" + n.Name + "`"; inert(n.Name, longestName) == exact {
+	if exact := "`" + n.Name + "`"; sanitizeText(n.Name, maxNameLength) == exact {
 		return exact
 	}
 	return "`" + n.ID.String() + "`"
@@ -248,17 +254,20 @@ var (
 	schemeColon = regexp.MustCompile(`(\pL\d*):(\S)`)
 )
 
-// inert returns a user's text so that it mentions no one, and becomes no link. The two programs escape differently, and Slack finds
-// links even in code. So each character with a meaning becomes one that only looks alike. It keeps at most so many characters.
-func inert(text string, longest int) string {
+// sanitizeText formats untrusted text as a code span that can't create a mention or a link, truncated to maxLength
+// characters. Escaping isn't enough: Slack and Mattermost escape differently, and Slack detects links even in code.
+// Special characters are therefore replaced with look-alikes.
+func sanitizeText(text string, maxLength int) string {
 	text = spelling.Reveal(strings.Join(strings.Fields(text), " "))
-	text = strings.NewReplacer("`", "'", "<", "‹", ">", "›", "&", "＆", "@", "(at)", "](", "] (", "//", "∕∕").Replace(text)
+	text = strings.NewReplacer(
+		"`", "'", "<", "‹", ">", "›", "&", "＆", "@", "(at)", "](", "] (", "//", "∕∕",
+	).Replace(text)
 	for schemeColon.MatchString(text) { // matches can overlap
 		text = schemeColon.ReplaceAllString(text, "${1}∶${2}")
 	}
 	text = hostDot.ReplaceAllString(text, "\u2024${1}")
-	if characters := []rune(text); len(characters) > longest {
-		text = string(characters[:longest-1]) + "…"
+	if characters := []rune(text); len(characters) > maxLength {
+		text = string(characters[:maxLength-1]) + "…"
 	}
 	return "`" + cmp.Or(text, " ") + "`"
 }

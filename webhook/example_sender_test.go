@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/webhook"
 )
 
-// Another system is told what happened to an operation.
+// This example notifies another system of an operation's outcome.
 func ExampleSender() {
 	const secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 	verify, err := webhook.Signature("webhook-signature", secret)
@@ -52,7 +52,11 @@ func ExampleSender() {
 	gate, err := pawl.New(ctx, store, nil)
 	check(err)
 	defer gate.Close()
-	request := pawl.Request{Under: pawl.Key("return-7"), Caller: pawl.Caller{Principal: "alice"}, Intent: Refund{"1187", "250.00"}}
+	request := pawl.Request{
+		Under:  pawl.Key("return-7"),
+		Caller: pawl.Caller{Principal: "alice"},
+		Intent: Refund{"1187", "250.00"},
+	}
 	_, err = pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[Refund]) (pawl.Outcome, error) {
 		return pawl.Succeeded("re_1"), nil
 	})

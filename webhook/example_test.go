@@ -33,7 +33,7 @@ func (p Payments) Perform(_ context.Context, c pawl.Call[Refund]) (pawl.Outcome,
 	return pawl.Outcome{}, errors.New("timeout")
 }
 
-// read returns what the provider says about a refund.
+// read extracts the outcome of a refund from the provider's webhook.
 func read(body []byte) (pawl.Observation, error) {
 	var event struct {
 		Type string
@@ -42,7 +42,11 @@ func read(body []byte) (pawl.Observation, error) {
 	if err := json.Unmarshal(body, &event); err != nil {
 		return pawl.Observation{}, err // the response is 500
 	}
-	seen := pawl.Observation{OperationID: event.Data.Key, Intent: Refund{event.Data.Order, event.Data.Amount}, Source: "payments"}
+	seen := pawl.Observation{
+		OperationID: event.Data.Key,
+		Intent:      Refund{event.Data.Order, event.Data.Amount},
+		Source:      "payments",
+	}
 	switch event.Type {
 	case "refund.succeeded":
 		seen.Outcome = pawl.Succeeded(event.Data.ID)
@@ -54,7 +58,7 @@ func read(body []byte) (pawl.Observation, error) {
 	return seen, nil
 }
 
-// The response of the provider is lost. Its webhook tells that the refund happened.
+// The provider's response is lost, and its webhook reports that the refund happened.
 func Example() {
 	ctx, secret := context.Background(), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 	store, err := memstore.New(nil)
@@ -70,11 +74,17 @@ func Example() {
 	mux := http.NewServeMux()
 	mux.Handle("POST /webhooks/payments", webhook.New(gate, verify, read, nil))
 
-	request := pawl.Request{Under: pawl.Key("return-7"), Caller: pawl.Caller{Principal: "alice"}, Intent: Refund{"1187", "250.00"}}
+	request := pawl.Request{
+		Under:  pawl.Key("return-7"),
+		Caller: pawl.Caller{Principal: "alice"},
+		Intent: Refund{"1187", "250.00"},
+	}
 	op, err := gate.Execute(ctx, request)
 	fmt.Println("response:", op.Status, errors.Is(err, pawl.ErrPending))
 
-	body := fmt.Sprintf(`{"type": "refund.succeeded", "data": {"id": "re_1", "key": %q, "order": "1187", "amount": "250.00"}}`, <-payments.received)
+	body := fmt.Sprintf(
+		`{"type": "refund.succeeded", "data": {"id": "re_1", "key": %q, "order": "1187", "amount": "250.00"}}`,
+		<-payments.received)
 	fmt.Println("webhook:", send(mux, secret, body))
 	op, err = gate.Status(ctx, request)
 	fmt.Println("status:", op.Status, op.Result, err)
@@ -84,7 +94,7 @@ func Example() {
 	// status: succeeded re_1 <nil>
 }
 
-// The same without a function of your own.
+// Fields extracts an observation without a custom Reader.
 func ExampleFields() {
 	read := webhook.Fields{
 		OperationID: "data.key",
@@ -101,7 +111,7 @@ func ExampleFields() {
 	// Output: 6ecc88c3-9a6a-4b60-a454-9dfc3abead4d refund.create <nil>
 }
 
-// send does what the provider does.
+// send simulates the provider by posting a signed webhook.
 func send(to http.Handler, secret, body string) int {
 	signer, err := standard.NewWebhook(secret)
 	check(err)

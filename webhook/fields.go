@@ -12,37 +12,39 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Fields finds an observation in a JSON body. Its method Read is a [Reader]. OperationID, Status, Result, and the values
-// of Details are the places of members, such as data.refund.id. In a list, a number selects an item: refunds.0.id is the
-// ID of the first refund.
+// Fields extracts an observation from a JSON body. Pass its Read method to [New] as the [Reader].
+//
+// OperationID, Status, Result, and the values of Details and For are field paths, such as data.refund.id. A number
+// selects an array element: refunds.0.id is the ID of the first refund.
 type Fields struct {
-	OperationID string            // the idempotency key of the call; without this field, the webhook is ignored
-	Kind        string            // the kind of all these operations, such as refund.create
-	Details     map[string]string // each field of the details, and where the provider has it
+	OperationID string            // path of the call's idempotency key; a webhook without it is ignored
+	Kind        string            // kind of the reported operations, such as refund.create
+	Details     map[string]string // maps each field of the intent's details to its path in the body
 
-	// Optional has the names in Details that an action can be without. If the webhook has no value or null for such a detail,
-	// it reports an action without that detail.
+	// Optional lists the keys of Details that an action can lack. If such a field is missing or null in the webhook,
+	// the observed intent omits it.
 	Optional []string
-	// Nested makes a dot in a name of Details lead into an object, so that amount.value is a part of the detail amount.
+	// Nested treats dots in the keys of Details as nesting, so that amount.value is a field of the object amount.
 	Nested bool
 
-	Status    string   // what happened
+	Status    string   // path of the provider's status
 	Succeeded []string // the statuses that mean that the action happened
 	Failed    []string // the statuses that mean that nothing happened and nothing will; any other status is ignored
 
-	// Result is the same text that is reported as the operation's result. If the two differ, Pawl suspects that the
-	// action happened twice.
+	// Result is the path of the operation's result. The value must equal the result that the handler reports.
+	// Otherwise, Pawl flags the operation as a suspected duplicate.
 	Result string
 
-	// For has the parts of the caller that the provider sends back, and where it has them. The parts are principal, tenant,
-	// identity_provider, scopes, and generation. Scopes can be a list, or one string with spaces between them. For is optional.
+	// For optionally maps the caller attributes that the provider echoes to their paths. The keys are principal,
+	// tenant, identity_provider, scopes, and generation. Scopes can be an array or a space-separated string.
 	For map[string]string
 }
 
-// Read returns the observation. If the status is final and one of the other fields is missing, the error is
-// ErrInvalid.
+// Read extracts the observation from body. It returns the zero Observation if there is no operation ID, or the status
+// is in neither Succeeded nor Failed. It returns ErrInvalid if body isn't JSON, or if the status is final and a
+// required field is missing.
 func (f Fields) Read(body []byte) (pawl.Observation, error) {
-	body = place.Unmarked(body)
+	body = place.Unmarked(body) // strip a byte order mark
 	if !json.Valid(body) {
 		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body must be JSON")
 	}
@@ -52,44 +54,45 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 		return pawl.Observation{}, nil
 	}
 	var missing string
-	find := func(at string) json.RawMessage {
-		found := place.Find(body, at)
+	find := func(path string) json.RawMessage {
+		found := place.Find(body, path)
 		if found == nil {
-			missing = at
+			missing = path
 		}
 		return found
 	}
-	o := pawl.Observation{OperationID: id, Outcome: pawl.Failed(status)}
+	observation := pawl.Observation{OperationID: id, Outcome: pawl.Failed(status)}
 	if succeeded {
-		o.Outcome = pawl.Succeeded(place.Text(find(f.Result)))
+		observation.Outcome = pawl.Succeeded(place.Text(find(f.Result)))
 	}
 	details := map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(f.Details)) {
-		at := f.Details[name]
-		if value := place.Find(body, at); slices.Contains(f.Optional, name) && (value == nil || string(value) == "null") {
+		path := f.Details[name]
+		if value := place.Find(body, path); slices.Contains(f.Optional, name) &&
+			(value == nil || string(value) == "null") {
 			continue
 		}
-		f.set(details, name, find(at))
+		f.setDetail(details, name, find(path))
 	}
 	caller := map[string]json.RawMessage{}
-	for part, at := range f.For {
-		caller[part] = find(at)
+	for part, path := range f.For {
+		caller[part] = find(path)
 	}
 	if missing != "" {
 		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body has no field %s", missing)
 	}
 	raw, err := json.Marshal(details)
 	if err == nil {
-		o.Intent, err = pawl.NewIntent(f.Kind, raw)
+		observation.Intent, err = pawl.NewIntent(f.Kind, raw)
 	}
 	if err == nil {
-		o.For, err = readCaller(caller)
+		observation.For, err = readCaller(caller)
 	}
-	return o, err
+	return observation, err
 }
 
-// set adds one detail, and the objects around it.
-func (f Fields) set(details map[string]any, name string, value json.RawMessage) {
+// setDetail adds one field to details. With Nested, it creates the enclosing objects.
+func (f Fields) setDetail(details map[string]any, name string, value json.RawMessage) {
 	outer, inner, hasDot := strings.Cut(name, ".")
 	if !f.Nested || !hasDot {
 		details[name] = value
@@ -100,10 +103,11 @@ func (f Fields) set(details map[string]any, name string, value json.RawMessage) 
 		object = map[string]any{}
 		details[outer] = object
 	}
-	f.set(object, inner, value)
+	f.setDetail(object, inner, value)
 }
 
-// readCaller reads the parts of a caller. A provider's metadata often has only strings, and its IDs can be numbers.
+// readCaller decodes the caller attributes. It splits a string of scopes, because a provider's metadata often allows
+// only strings, and it converts numeric IDs to strings.
 func readCaller(found map[string]json.RawMessage) (pawl.ObservedCaller, error) {
 	parts := map[string]any{}
 	for name, raw := range found {

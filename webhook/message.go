@@ -13,45 +13,52 @@ import (
 	"github.com/pawl-go/pawl/internal/desk"
 )
 
-// message is one notice on its way.
+// A message is a notification that this sender has claimed from the store. If saveResult isn't called within sendLease,
+// another sender can claim it.
 type message struct {
-	id       string // the same in each attempt
+	id       string // the webhook-id, which is the same in every attempt
 	event    string
 	attempts int
-	data     data
+	data     eventData
 	request  *desk.Notice // nil for an operation
-	answer   func(ctx context.Context, problem string, pause time.Duration) error
 
-	settledAt time.Time // of an operation
+	// saveResult marks the notification as delivered if problem is empty. Otherwise, it schedules a retry after delay.
+	saveResult func(ctx context.Context, problem string, delay time.Duration) error
+
+	settledAt time.Time // set only for an operation
 }
 
-type data struct {
-	ID        string `json:"id"`
-	Kind      string `json:"kind"`
-	Tenant    string `json:"tenant,omitempty"`
-	Status    string `json:"status"`
-	Link      string `json:"link,omitempty"`
-	Approvals *tally `json:"approvals,omitempty"`
+// eventData is the data field of a webhook's body.
+type eventData struct {
+	ID        string         `json:"id"`
+	Kind      string         `json:"kind"`
+	Tenant    string         `json:"tenant,omitempty"`
+	Status    string         `json:"status"`
+	Link      string         `json:"link,omitempty"`
+	Approvals *approvalCount `json:"approvals,omitempty"`
 }
 
-type tally struct {
+type approvalCount struct {
 	Given  int `json:"given"`
 	Needed int `json:"needed"`
 }
 
-const ofRequest = "request_"
+const requestEventPrefix = "request_"
 
-func isOfRequest(event string) bool { return strings.HasPrefix(event, ofRequest) }
+func isRequestEvent(event string) bool { return strings.HasPrefix(event, requestEventPrefix) }
 
-// take takes some of the notices that are due. skipped counts those that need no webhook.
-func (s *Sender) take(ctx context.Context) (taken []message, skipped int, _ error) {
-	requests, skipped, requestsErr := s.takeRequests(ctx, desk.Audience{Events: s.events}, sendAtOnce)
-	operations, operationsErr := s.takeOperations(ctx, sendAtOnce)
+// claimMessages claims a batch of due notifications. skipped counts those that need no webhook. It can return messages
+// along with an error.
+func (s *Sender) claimMessages(ctx context.Context) (taken []message, skipped int, _ error) {
+	requests, skipped, requestsErr := s.claimRequestMessages(ctx, desk.Audience{Events: s.events}, sendBatchSize)
+	operations, operationsErr := s.claimOperationMessages(ctx, sendBatchSize)
 	return append(requests, operations...), skipped, errors.Join(requestsErr, operationsErr)
 }
 
-func (s *Sender) takeRequests(ctx context.Context, a desk.Audience, limit int) (taken []message, skipped int, _ error) {
-	if !slices.ContainsFunc(s.events, isOfRequest) {
+func (s *Sender) claimRequestMessages(
+	ctx context.Context, a desk.Audience, limit int,
+) (taken []message, skipped int, _ error) {
+	if !slices.ContainsFunc(s.events, isRequestEvent) {
 		return nil, 0, nil
 	}
 	notices, skipped, err := s.requests.Take(ctx, a, limit, sendLease)
@@ -61,24 +68,24 @@ func (s *Sender) takeRequests(ctx context.Context, a desk.Audience, limit int) (
 			event:    n.Event,
 			attempts: n.Attempts,
 			request:  &n,
-			data: data{
+			data: eventData{
 				ID:        n.ID.String(),
 				Kind:      n.Kind,
 				Tenant:    n.Tenant,
 				Status:    n.Status,
 				Link:      strings.ReplaceAll(s.links.request, "{id}", n.ID.String()),
-				Approvals: &tally{Given: n.Approved, Needed: n.People},
+				Approvals: &approvalCount{Given: n.Approved, Needed: n.People},
 			},
-			answer: func(ctx context.Context, problem string, pause time.Duration) error {
-				return s.requests.Answer(ctx, n, problem, pause)
+			saveResult: func(ctx context.Context, problem string, delay time.Duration) error {
+				return s.requests.Answer(ctx, n, problem, delay)
 			},
 		})
 	}
 	return taken, skipped, err
 }
 
-func (s *Sender) takeOperations(ctx context.Context, limit int) (taken []message, _ error) {
-	events := slices.DeleteFunc(slices.Clone(s.events), isOfRequest)
+func (s *Sender) claimOperationMessages(ctx context.Context, limit int) (taken []message, _ error) {
+	events := slices.DeleteFunc(slices.Clone(s.events), isRequestEvent)
 	if len(events) == 0 {
 		return nil, nil
 	}
@@ -90,36 +97,36 @@ func (s *Sender) takeOperations(ctx context.Context, limit int) (taken []message
 			event:     n.Event,
 			attempts:  n.Attempts,
 			settledAt: o.SettledAt,
-			data: data{
+			data: eventData{
 				ID:     o.ID.String(),
 				Kind:   o.Intent.Kind,
 				Tenant: o.Caller.Tenant,
 				Status: o.Status.String(),
 				Link:   strings.ReplaceAll(s.links.operation, "{id}", o.ID.String()),
 			},
-			answer: func(ctx context.Context, problem string, pause time.Duration) error {
-				return s.notifier.AnswerNotice(ctx, n, problem, pause)
+			saveResult: func(ctx context.Context, problem string, delay time.Duration) error {
+				return s.notifier.AnswerNotice(ctx, n, problem, delay)
 			},
 		})
 	}
 	return taken, err
 }
 
-// needsPerson reports whether a message is about an operation that waits for a person now.
-func (m message) needsPerson() bool {
-	waits := m.data.Status == driver.NeedsReconciliation.String() || m.data.Status == driver.Conflict.String()
-	return m.event == driver.EventWaiting && waits
+// needsOperator reports whether m announces an escalated operation that an operator still has to resolve.
+func (m message) needsOperator() bool {
+	escalated := m.data.Status == driver.NeedsReconciliation.String() || m.data.Status == driver.Conflict.String()
+	return m.event == driver.EventWaiting && escalated
 }
 
 // body returns the body of a signed webhook.
 func (m message) body(now time.Time) ([]byte, error) {
 	name := "operation." + m.event
-	if rest, ok := strings.CutPrefix(m.event, ofRequest); ok {
+	if rest, ok := strings.CutPrefix(m.event, requestEventPrefix); ok {
 		name = "request." + rest
 	}
 	return json.Marshal(struct {
 		Type      string    `json:"type"`
 		Timestamp time.Time `json:"timestamp"`
-		Data      data      `json:"data"`
+		Data      eventData `json:"data"`
 	}{Type: name, Timestamp: now.UTC(), Data: m.data})
 }

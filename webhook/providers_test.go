@@ -26,7 +26,9 @@ func TestFormsOfStandardWebhooks(t *testing.T) {
 	}
 	signature, _ := signer.Sign("msg_1", now, body)
 	for _, name := range []string{"Webhook", "Svix"} {
-		h := http.Header{name + "-Id": {"msg_1"}, name + "-Timestamp": {fmt.Sprint(now.Unix())}, name + "-Signature": {signature}}
+		h := http.Header{
+			name + "-Id": {"msg_1"}, name + "-Timestamp": {fmt.Sprint(now.Unix())}, name + "-Signature": {signature},
+		}
 		for _, prefix := range []string{"", "whsec_", "v1,whsec_"} {
 			verify, err := webhook.Signature(name+"-signature", prefix+key)
 			if err != nil || verify(h, body) != nil || verify(h, []byte("[]")) == nil {
@@ -37,7 +39,9 @@ func TestFormsOfStandardWebhooks(t *testing.T) {
 }
 
 func TestFieldsInLists(t *testing.T) {
-	for place, want := range map[string]string{"list.0.key": "a", "list.1.key": "b", "list.2.key": "", "list.-1.key": "", "list.key": "", "object.0": "c"} {
+	for place, want := range map[string]string{
+		"list.0.key": "a", "list.1.key": "b", "list.2.key": "", "list.-1.key": "", "list.key": "", "object.0": "c",
+	} {
 		f := webhook.Fields{OperationID: place, Kind: "refund.create", Status: "status", Failed: []string{"failed"}}
 		o, err := f.Read([]byte(`{"status": "failed", "list": [{"key": "a"}, {"key": "b"}], "object": {"0": "c"}}`))
 		if err != nil || o.OperationID != want {
@@ -63,7 +67,8 @@ func TestNestedAndOptionalDetails(t *testing.T) {
 		{false, ``, `{"amount.currency":"USD","amount.value":"1.00"}`},
 	} {
 		f.Nested = c.nested
-		o, err := f.Read([]byte("\ufeff{" + c.note + `"key": "k", "status": "failed", "value": "1.00", "currency": "USD"}`))
+		o, err := f.Read([]byte("\ufeff{" + c.note +
+			`"key": "k", "status": "failed", "value": "1.00", "currency": "USD"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,14 +78,15 @@ func TestNestedAndOptionalDetails(t *testing.T) {
 	}
 }
 
-// TestDetailsInAnotherForm has webhooks that don't contradict the approval. A later one with another amount raises the alarm.
-func TestDetailsInAnotherForm(t *testing.T) {
+// These webhooks don't contradict the approval. A later one with a different amount flags a suspected duplicate.
+func TestEquivalentDetailsDoNotConflict(t *testing.T) {
 	for approved, reported := range map[string]string{`"1187"`: `1187`, `"250.00"`: `null`} {
 		w := newWorld(t)
 		w.post(fields().Read, strings.Replace(w.event("refund.succeeded", "250.00"), approved, reported, 1), true)
 		w.want(pawl.StatusSucceeded, false)
 		_, events, err := admin.History(t.Context(), w.gate.Store(), w.id)
-		if noted := strings.Contains(fmt.Sprint(events), "didn't confirm"); err != nil || noted != (reported == "null") {
+		if noted := strings.Contains(fmt.Sprint(events), "didn't confirm"); err != nil ||
+			noted != (reported == "null") {
 			t.Errorf("%s: the history must note only null: %v, error %v", reported, events, err)
 		}
 		w.post(fields().Read, w.event("refund.succeeded", "250.01"), true)
@@ -88,7 +94,7 @@ func TestDetailsInAnotherForm(t *testing.T) {
 	}
 }
 
-func TestAfterErasure(t *testing.T) {
+func TestMismatchIsDetectedAfterErasure(t *testing.T) {
 	w := newWorld(t)
 	for _, amount := range []string{"250.00", "250.00", "250.01"} {
 		w.post(read, w.event("refund.succeeded", amount), true)
@@ -99,8 +105,8 @@ func TestAfterErasure(t *testing.T) {
 	}
 }
 
-// TestRefundComesBack has reports that all raise the alarm. Only a failure after the provider's success means returned money.
-func TestRefundComesBack(t *testing.T) {
+// All of these reports flag the operation. Only a failure after the provider's success means that money was returned.
+func TestOnlyFailureAfterProviderSuccessIsAReversal(t *testing.T) {
 	for reports, cameBack := range map[string]bool{
 		"succeeded declined": true, "succeeded declined succeeded": true,
 		"declined succeeded": false, "succeeded declined second": false, "resolved declined": false,
@@ -111,7 +117,8 @@ func TestRefundComesBack(t *testing.T) {
 			case "second":
 				w.post(read, strings.Replace(w.event("refund.succeeded", "250.00"), "re_1", "re_2", 1), true)
 			case "resolved":
-				if _, err := admin.Resolve(t.Context(), w.gate.Store(), w.id, admin.Resolution{Succeeded: true, By: "carol", Reason: "a guess"}); err != nil {
+				if _, err := admin.Resolve(t.Context(), w.gate.Store(), w.id,
+					admin.Resolution{Succeeded: true, By: "carol", Reason: "a guess"}); err != nil {
 					t.Fatal(err)
 				}
 			default:

@@ -13,8 +13,8 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 )
 
-// office is a desk whose notices go to a receiver.
-type office struct {
+// requestFixture has an approvals.Desk whose notifications go to a receiver.
+type requestFixture struct {
 	*testing.T
 	*receiver
 	store  driver.Store
@@ -23,12 +23,13 @@ type office struct {
 	sender *Sender
 }
 
-func newOffice(t *testing.T, events ...string) *office {
-	o := &office{T: t, receiver: newReceiver(t)}
+func newOffice(t *testing.T, events ...string) *requestFixture {
+	o := &requestFixture{T: t, receiver: newReceiver(t)}
 	o.store, o.pass = memory(t)
 	gate, err := pawl.New(t.Context(), o.store, &pawl.Config{Passive: true})
 	if err == nil {
-		o.desk, err = approvals.New(t.Context(), gate, approvals.Rule{Kind: "deploy"}, approvals.Rule{Kind: "read", Free: true, StartWithin: 99 * time.Hour})
+		o.desk, err = approvals.New(t.Context(), gate,
+			approvals.Rule{Kind: "deploy"}, approvals.Rule{Kind: "read", Free: true, StartWithin: 99 * time.Hour})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -37,19 +38,21 @@ func newOffice(t *testing.T, events ...string) *office {
 	return o
 }
 
-// ask asks with the same text as the ID, the asker, and the reason. It returns what bob sees.
-func (o *office) ask(kind, text string) approvals.Review {
+// ask requests approval with text as the ID, the requester, and the reason. It returns what bob sees.
+func (o *requestFixture) ask(kind, text string) approvals.Review {
 	intent, _ := pawl.NewIntent(kind, []byte(`{"iban":"secret"}`))
-	o.desk.Ask(o.Context(), approvals.Request{ID: text, For: pawl.Caller{Principal: text}, Intent: intent, Why: text + "\n\n" + text})
+	o.desk.Ask(o.Context(), approvals.Request{
+		ID: text, For: pawl.Caller{Principal: text}, Intent: intent, Why: text + "\n\n" + text,
+	})
 	r, _ := o.desk.Get(o.Context(), pawl.Caller{Principal: "bob"}, text)
 	return r
 }
 
-// tells sends what is due, checks the types and statuses, and returns the bodies.
-func (o *office) tells(want string) string {
+// wantSent sends what is due, checks the types and statuses, and returns the bodies.
+func (o *requestFixture) wantSent(want string) string {
 	o.Helper()
 	for n := 1; n > 0; {
-		n, _ = o.sender.send(o.Context())
+		n, _ = o.sender.sendBatch(o.Context())
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -63,73 +66,77 @@ func (o *office) tells(want string) string {
 	return bodies
 }
 
-func TestRequestNotices(t *testing.T) {
+func TestRequestNotificationsArriveInOrder(t *testing.T) {
 	o := newOffice(t)
 	o.ask("deploy", "before any sender")
 	o.pass(8 * 24 * time.Hour)
 	o.ask("read", "free")
 	o.ask("deploy", "secret")
-	o.tells("request.waiting waiting")
+	o.wantSent("request.waiting waiting")
 	o.pass(24 * time.Hour)
-	o.tells("request.expired expired")
+	o.wantSent("request.expired expired")
 
 	o.respondWith(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) })
 	r := o.ask("deploy", "secret")
-	o.tells("request.waiting waiting")
+	o.wantSent("request.waiting waiting")
 	o.desk.Approve(t.Context(), pawl.Caller{Principal: "bob"}, r.Seen, "secret")
-	o.tells("") // the answer waits for the question
-	if failed, err := access.Notices(t.Context(), o.store, 10); err != nil || len(failed) != 1 || failed[0].Event != driver.EventRequestWaiting {
+	o.wantSent("") // the decision's notification is queued behind the request's
+	if failed, err := access.Notices(t.Context(), o.store, 10); err != nil || len(failed) != 1 ||
+		failed[0].Event != driver.EventRequestWaiting {
 		t.Errorf("the failed notices are %v, error = %v", failed, err)
 	}
 	o.respondWith(nil)
 	access.RetryNotices(t.Context(), o.store)
-	o.tells("request.waiting approved request.answered approved")
+	o.wantSent("request.waiting approved request.answered approved")
 
 	o.pass(time.Hour)
-	o.sender.take(t.Context()) // and then this sender dies
-	o.tells("")
+	o.sender.claimMessages(t.Context()) // and then this sender dies
+	o.wantSent("")
 	o.pass(sendLease)
-	o.tells("request.expired expired")
+	o.wantSent("request.expired expired")
 	o.pass(sendLease)
-	o.tells("")
+	o.wantSent("")
 	id := "_" + r.OperationID + "_"
 	o.want(t, "in all", map[string]int{
 		"request_waiting" + id + "1": 1, "request_expired" + id + "2": 1, "request_waiting" + id + "3": 2, "request_answered" + id + "4": 1, "request_expired" + id + "5": 1,
 	})
 }
 
-func TestRequestNoticesOfSomeEvents(t *testing.T) {
+func TestRequestNotificationsAreFilteredByEvent(t *testing.T) {
 	o := newOffice(t, driver.EventRequestAnswered)
 	o.desk.Deny(t.Context(), pawl.Caller{Principal: "bob"}, o.ask("deploy", "d").Seen, "")
-	o.tells("request.answered denied")
+	o.wantSent("request.answered denied")
 }
 
-// A receiver that was written for a release gets no new type, unless its events name it.
-func TestRequestNotices_Reminder(t *testing.T) {
+// A receiver written for an older version gets no new event type, unless Events lists it.
+func TestReminderWebhookIsOptIn(t *testing.T) {
 	released := newOffice(t)
 	released.ask("deploy", "d")
-	released.tells("request.waiting waiting")
+	released.wantSent("request.waiting waiting")
 	released.pass(23*time.Hour + time.Minute)
-	released.tells("")
+	released.wantSent("")
 
 	o := newOffice(t, driver.EventRequestWaiting, driver.EventRequestExpiring)
 	r := o.ask("deploy", "d")
-	o.tells("request.waiting waiting")
+	o.wantSent("request.waiting waiting")
 	o.pass(23*time.Hour - time.Microsecond)
-	o.tells("")
+	o.wantSent("")
 	o.pass(time.Microsecond)
 	o.respondWith(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
-	o.tells("request.expiring waiting")
+	o.wantSent("request.expiring waiting")
 	failed, err := access.Notices(t.Context(), o.store, 10)
 	if err != nil || len(failed) != 1 || failed[0].Event != driver.EventRequestExpiring {
 		t.Errorf("the failed notices are %v, error = %v", failed, err)
 	}
 	o.respondWith(nil)
 	o.pass(time.Minute)
-	if body := o.tells("request.expiring waiting"); !strings.Contains(body, `"approvals":{"given":0,"needed":1}`) {
+	if body := o.wantSent("request.expiring waiting"); !strings.Contains(body, `"approvals":{"given":0,"needed":1}`) {
 		t.Errorf("the body is %s", body)
 	}
 	o.pass(30 * time.Minute)
-	o.tells("")
-	o.want(t, "in all", map[string]int{"request_waiting_" + r.OperationID + "_1": 1, "request_expiring_" + r.OperationID + "_1": 2})
+	o.wantSent("")
+	o.want(t, "in all", map[string]int{
+		"request_waiting_" + r.OperationID + "_1":  1,
+		"request_expiring_" + r.OperationID + "_1": 2,
+	})
 }

@@ -22,70 +22,79 @@ import (
 )
 
 const (
-	sendAtOnce  = 16               // requests at the same time
-	sendTimeout = 10 * time.Second // of one request
-	sendLease   = time.Minute      // after this, another sender tries again
-	firstRetry  = 5 * time.Second
-	planEvery   = 15 * time.Second // at most so often, a sender looks for reminders that another one has passed over
+	sendBatchSize           = 16               // notifications per claim, which are sent concurrently
+	sendTimeout             = 10 * time.Second // for one HTTP request
+	sendLease               = time.Minute      // after this, another sender can claim the notification
+	initialBackoff          = 5 * time.Second
+	minReminderScanInterval = 15 * time.Second // between scans for reminders that another sender skipped
 
-	// untilRetried keeps a notice in the list until an operator retries it. Stores have no other state for that.
-	untilRetried = 100 * 365 * 24 * time.Hour
+	// untilManualRetry is a delay so long that the notification stays queued until an operator retries it. Stores have
+	// no separate state for that.
+	untilManualRetry = 100 * 365 * 24 * time.Hour
 )
 
-// SenderOptions are the options of a sender. Nil is the default.
+// SenderOptions configure a [Sender]. A nil *SenderOptions selects the defaults.
 type SenderOptions struct {
-	// Events are those that the receiver gets: the constants of package driver, such as driver.EventWaiting and
-	// driver.EventRequestWaiting. The default is all except driver.EventRequestExpiring. With Chat, it is all except
-	// driver.EventSettled.
+	// Events selects the events to send, from the constants in package driver, such as [driver.EventWaiting] and
+	// [driver.EventRequestWaiting]. The default is all except [driver.EventRequestExpiring], or with Chat, all except
+	// [driver.EventSettled].
 	Events []string
-	// AllowAddresses are private addresses that the receiver may have. Without them, it must have a public address, and its
-	// URL must begin with https.
+	// AllowAddresses lists the private address ranges that the sender may connect to. If it is nil, the receiver must
+	// have a public address and an https URL.
 	AllowAddresses []netip.Prefix
 	Logger         *slog.Logger // the default is slog.Default
 
-	// Chat sends sentences for people, as the incoming webhooks of Slack and Mattermost expect them. Secrets are then optional.
-	// A sentence has a request's ID, the person's name, and the person's reason, which can't mention people or make links.
+	// Chat sends human-readable text in the format of Slack's and Mattermost's incoming webhooks. Secrets are then
+	// optional. The text includes the approval request's ID, user names, and reasons, which are sanitized so that they
+	// can't create mentions or links.
 	//
-	// All senders of a store together post at most one message a second, and after five in a row, one each 30 seconds. They
-	// post none during Retry-After. Notices that are due together become one message, which says what is true at that time. A
-	// chat gets nothing that ended before its first sender started. If the store isn't a driver.Pacer, each sender keeps its
-	// own pace, and each start counts as the first.
+	// All senders on a store share a rate limit: at most one message per second, and one every 30 seconds after a burst
+	// of five. They all honor Retry-After. Notifications that are due together are combined into one message, which
+	// describes the state at the time of sending. Operations and requests that ended before the chat's first sender
+	// started are skipped. If the store doesn't implement [driver.Pacer], each sender has its own rate limit, and every
+	// start counts as the first.
 	Chat bool
-	// Link is the URL at which people read a request for approval, with {id} in place of its operation's ID. The default is
-	// the request's page at Console.
+	// Link is the URL at which approvers review a request, with {id} as a placeholder for its operation ID. The default
+	// is the request's page under Console.
 	Link string
-	// Console is the URL of the console, such as https://pawl.example.com/console. It is optional. Notices link to its pages.
+	// Console is the optional URL of Pawl's web console, such as https://pawl.example.com/console. Notifications link
+	// to its pages.
 	Console string
-	// Approvals is the store's desk. It is optional. With it, notices count approvals by the present rules, and have the
-	// display names from the list of people. Without it, they count by the rule that each request has recorded last.
+	// Approvals is the optional approvals API on the same store. If it is set, notifications count approvals under the
+	// current rules, and use the display names from its user list. Otherwise, they count under the rule that was last
+	// recorded in each request.
 	Approvals *approvals.Desk
-	// Proxy is the URL of a proxy for all requests of the sender, such as http://proxy.internal:3128. It can have a user and a
-	// password. By default, the sender uses no proxy, even if HTTPS_PROXY is set.
+	// Proxy is the URL of a proxy for all of the sender's requests, such as http://proxy.internal:3128. It can include
+	// a user name and password. By default, the sender uses no proxy, even if HTTPS_PROXY is set.
 	//
-	// The proxy can have any address. It resolves the receiver's name, so only the proxy can refuse a private address behind
-	// that name.
+	// The proxy can have any address. It resolves the receiver's host name, so only the proxy can block a name that
+	// resolves to a private address.
 	Proxy string
 }
 
-// Sender tells one receiver what happened to the operations and the requests for approval of a store.
+// Sender notifies one receiver about a store's operations and approval requests. It polls the store for undelivered
+// notifications, and sends each as a webhook.
 //
-// A request has the headers of Standard Webhooks. Its body names the operation, without details, result, and principal:
+// Webhooks carry the Standard Webhooks headers. The body identifies the operation, and omits its details, result, and
+// principal:
 //
 //	{"type": "operation.waiting", "timestamp": "2026-12-17T11:38:25Z",
-//	 "data": {"id": "6ecc88c3-9a6a-4b60-a454-9dfc3abead4d", "kind": "refund.create", "tenant": "acme", "status": "needs_reconciliation"}}
+//	 "data": {"id": "6ecc88c3-9a6a-4b60-a454-9dfc3abead4d", "kind": "refund.create",
+//	          "tenant": "acme", "status": "needs_reconciliation"}}
 //
-// For a request for approval, the type is request.waiting, request.answered, request.expiring, or request.expired. The status is
-// the request's, and the data also have "approvals": {"given": 1, "needed": 2}. The notices of one request arrive in order.
+// For an approval request, the type is request.waiting, request.answered, request.expiring, or request.expired. The
+// status is the request's, and data also contains "approvals": {"given": 1, "needed": 2}. Notifications about the same
+// approval request arrive in order.
 //
-// The receiver accepts a webhook with any status from 200 to 299. Otherwise, the sender tries again, at first after some seconds,
-// and later each hour, until the store deletes the operation. Retry-After extends a pause, up to an hour. After the
-// status 410, the sender tries this webhook again only if an operator retries it.
+// Any 2xx status acknowledges a webhook. Otherwise, the sender retries with a backoff that grows from a few seconds to
+// an hour, until the store deletes the operation. Retry-After extends the delay, up to an hour. After a 410, the
+// webhook is sent again only if an operator retries it.
 //
-// A request can arrive twice, with the same webhook-id. The status is the one at the time of the request.
+// A webhook can arrive more than once, with the same webhook-id. Its status field is the status at the time of sending.
 type Sender struct {
 	store    driver.Store
-	notifier driver.Notifier
-	requests desk.Notices
+	notifier driver.Notifier // queue of notifications about operations
+	requests desk.Notices    // queue of notifications about approval requests
 	url      string
 	chat     bool
 	links    links
@@ -95,10 +104,12 @@ type Sender struct {
 	log      *slog.Logger
 }
 
-// NewSender returns a sender for the receiver with this URL. The secrets are those of Standard Webhooks: text in base64,
-// usually after whsec_. While you replace a secret, pass both.
+// NewSender returns a sender that posts to the URL receiver. Call [Sender.Run] to start it. The secrets are Standard
+// Webhooks signing secrets: base64, usually prefixed with whsec_. Each webhook is signed with all of them, so pass both
+// the old and the new one during a rotation.
 //
-// Each instance can run a sender: they share the work. All must have the same receiver. The error is ErrMisconfigured.
+// Every instance can run a sender. Senders on the same store share the work, so they must have the same receiver.
+// NewSender returns ErrMisconfigured if an argument is invalid, or the store doesn't implement [driver.Notifier].
 func NewSender(store driver.Store, receiver string, secrets []string, o *SenderOptions) (*Sender, error) {
 	if o == nil {
 		o = &SenderOptions{}
@@ -107,7 +118,14 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	if !ok {
 		return nil, misconfigured("a %T can't keep which webhooks must be sent; use another store", store)
 	}
-	s := &Sender{store: store, notifier: notifier, requests: desk.NoticesOf(store), url: receiver, chat: o.Chat, log: o.Logger}
+	s := &Sender{
+		store:    store,
+		notifier: notifier,
+		requests: desk.NoticesOf(store),
+		url:      receiver,
+		chat:     o.Chat,
+		log:      o.Logger,
+	}
 	if s.log == nil {
 		s.log = slog.Default()
 	}
@@ -119,18 +137,18 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 		s.requests = d.Notices()
 	}
 	var err error
-	if s.links, err = linksOf(o); err != nil {
+	if s.links, err = buildLinks(o); err != nil {
 		return nil, err
 	}
-	if s.events, err = eventsOf(o); err != nil {
+	if s.events, err = selectEvents(o); err != nil {
 		return nil, err
 	}
-	if s.client, err = clientFor(receiver, o); err != nil {
+	if s.client, err = newHTTPClient(receiver, o); err != nil {
 		return nil, err
 	}
 	for _, secret := range secrets {
-		w, err := standardSecret(secret)
-		if err != nil { // its text can quote the secret
+		w, err := parseStandardSecret(secret)
+		if err != nil { // omit its text, which can quote the secret
 			return nil, errNoSecret()
 		}
 		s.secrets = append(s.secrets, w)
@@ -149,10 +167,11 @@ func errNoSecret() error {
 	return misconfigured("a webhook needs a secret to sign it: text in base64, such as from openssl rand -base64 32")
 }
 
-func eventsOf(o *SenderOptions) ([]string, error) {
+func selectEvents(o *SenderOptions) ([]string, error) {
 	all := []string{
 		driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled,
-		driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpiring, driver.EventRequestExpired,
+		driver.EventRequestWaiting, driver.EventRequestAnswered,
+		driver.EventRequestExpiring, driver.EventRequestExpired,
 	}
 	for _, event := range o.Events {
 		if !slices.Contains(all, event) {
@@ -162,34 +181,36 @@ func eventsOf(o *SenderOptions) ([]string, error) {
 	if o.Events != nil {
 		return slices.Clone(o.Events), nil
 	}
-	unwanted := driver.EventRequestExpiring // a program that was written for a release can refuse an unknown type
+	excluded := driver.EventRequestExpiring // a receiver written for an older version may reject an unknown type
 	if o.Chat {
-		unwanted = driver.EventSettled
+		excluded = driver.EventSettled
 	}
-	return slices.DeleteFunc(all, func(event string) bool { return event == unwanted }), nil
+	return slices.DeleteFunc(all, func(event string) bool { return event == excluded }), nil
 }
 
-// links are the addresses of the pages for people. Each is empty if there is no such page.
+// links holds the URLs of the web pages that notifications link to. A URL is empty if it isn't configured.
 type links struct {
-	request, operation             string // with {id}
-	inbox, operations, needsPerson string
+	request, operation              string // templates that contain {id}
+	inbox, operations, unreconciled string
 }
 
-func linksOf(o *SenderOptions) (l links, _ error) {
-	if o.Link != "" && !isPage(o.Link) {
-		return l, misconfigured("the link %q must be a URL such as https://pawl.example.com/console/requests/{id}", o.Link)
+func buildLinks(o *SenderOptions) (l links, _ error) {
+	if o.Link != "" && !isValidLink(o.Link) {
+		return l, misconfigured("the link %q must be a URL such as https://pawl.example.com/console/requests/{id}",
+			o.Link)
 	}
 	if o.Console != "" {
-		if !isPage(o.Console) {
-			return l, misconfigured("the console's URL %q must be one such as https://pawl.example.com/console", o.Console)
+		if !isValidLink(o.Console) {
+			return l, misconfigured("the console's URL %q must be one such as https://pawl.example.com/console",
+				o.Console)
 		}
 		console := strings.TrimSuffix(o.Console, "/")
 		l = links{
-			request:     console + "/requests/{id}",
-			operation:   console + "/operations/{id}",
-			inbox:       console + "/",
-			operations:  console + "/operations",
-			needsPerson: console + "/operations?view=person",
+			request:      console + "/requests/{id}",
+			operation:    console + "/operations/{id}",
+			inbox:        console + "/",
+			operations:   console + "/operations",
+			unreconciled: console + "/operations?view=person",
 		}
 	}
 	if o.Link != "" {
@@ -198,46 +219,52 @@ func linksOf(o *SenderOptions) (l links, _ error) {
 	return l, nil
 }
 
-func isPage(link string) bool {
+func isValidLink(link string) bool {
 	u, err := url.Parse(link)
-	return err == nil && u.Host != "" && (u.Scheme == "https" || u.Scheme == "http") && !strings.ContainsAny(link, " <>")
+	return err == nil && u.Host != "" && (u.Scheme == "https" || u.Scheme == "http") &&
+		!strings.ContainsAny(link, " <>")
 }
 
-// Run sends webhooks until ctx ends. It then cancels those that are being sent, and another sender sends them again.
+// Run sends notifications until ctx is done, and logs any errors. It then cancels the deliveries in flight, which
+// another sender retries.
 func (s *Sender) Run(ctx context.Context) {
 	defer s.client.CloseIdleConnections()
-	send := s.send
+	send := s.sendBatch
 	if s.chat {
-		c := s.newChat()
-		defer c.leave(ctx)
-		send = c.send
+		c := s.newChatSender()
+		defer c.releaseTurn(ctx)
+		send = c.sendBatch
 	}
-	var planAt time.Time
+	var nextScan time.Time
 	for ctx.Err() == nil {
-		if start := time.Now(); s.tells(driver.EventRequestExpiring) && !start.Before(planAt) {
-			s.warn(ctx, s.requests.PlanReminders(ctx))
-			pause := max(planEvery, 100*time.Since(start)) // very many requests must not keep the store busy
-			planAt = start.Add(min(pause, 10*time.Minute))
+		if start := time.Now(); s.isEventEnabled(driver.EventRequestExpiring) && !start.Before(nextScan) {
+			s.logError(ctx, s.requests.PlanReminders(ctx))
+			// The scan reads every pending approval request. If it is slow, run it less often to limit the store's
+			// load.
+			interval := max(minReminderScanInterval, 100*time.Since(start))
+			nextScan = start.Add(min(interval, 10*time.Minute))
 		}
 		done, err := send(ctx)
-		s.warn(ctx, err)
+		s.logError(ctx, err)
 		if done == 0 {
 			wait.Sleep(ctx, time.Second)
 		}
 	}
 }
 
-func (s *Sender) tells(event string) bool { return slices.Contains(s.events, event) }
+func (s *Sender) isEventEnabled(event string) bool { return slices.Contains(s.events, event) }
 
-func (s *Sender) warn(ctx context.Context, err error) {
+func (s *Sender) logError(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
-		s.log.LogAttrs(ctx, slog.LevelWarn, "pawl: webhooks not sent, or not accepted", slog.String("error", err.Error()))
+		s.log.LogAttrs(ctx, slog.LevelWarn, "pawl: webhooks not sent, or not accepted",
+			slog.String("error", err.Error()))
 	}
 }
 
-// send sends some of the webhooks that are due. It returns how many were accepted or skipped, and one of the errors.
-func (s *Sender) send(ctx context.Context) (done int, err error) {
-	messages, done, err := s.take(ctx)
+// sendBatch claims a batch of due notifications, and delivers them concurrently. It returns how many were accepted or
+// skipped, and one of the errors, if any.
+func (s *Sender) sendBatch(ctx context.Context) (done int, err error) {
+	messages, done, err := s.claimMessages(ctx)
 	errs := make(chan error, len(messages))
 	for _, m := range messages {
 		go func() { errs <- s.deliver(ctx, m) }()
@@ -252,24 +279,24 @@ func (s *Sender) send(ctx context.Context) (done int, err error) {
 	return done, err
 }
 
-// deliver sends one webhook, and writes whether it was accepted.
+// deliver sends one webhook, and saves the result. After a failure, it schedules a retry with backoff and jitter.
 func (s *Sender) deliver(ctx context.Context, m message) error {
 	body, err := m.body(time.Now())
 	if err != nil {
 		return err
 	}
-	r := s.post(ctx, m.id, body)
-	pause := wait.Backoff{First: firstRetry, Longest: time.Hour}.After(m.attempts)
-	pause = pause/2 + rand.N(pause/2)
+	result := s.post(ctx, m.id, body)
+	delay := wait.Backoff{First: initialBackoff, Longest: time.Hour}.After(m.attempts)
+	delay = delay/2 + rand.N(delay/2)
 	switch {
-	case r.gone:
-		pause = untilRetried
-	case ctx.Err() != nil:
-		pause = 0
+	case result.gone:
+		delay = untilManualRetry
+	case ctx.Err() != nil: // this sender is stopping, so another can retry immediately
+		delay = 0
 	}
-	err = m.answer(context.WithoutCancel(ctx), r.problem, max(pause, r.retryAfter))
-	if err == nil && r.problem != "" {
-		err = fmt.Errorf("%s of operation %s, attempt %d: %s", m.event, m.data.ID, m.attempts, r.problem)
+	err = m.saveResult(context.WithoutCancel(ctx), result.problem, max(delay, result.retryAfter))
+	if err == nil && result.problem != "" {
+		err = fmt.Errorf("%s of operation %s, attempt %d: %s", m.event, m.data.ID, m.attempts, result.problem)
 	}
 	return err
 }

@@ -24,31 +24,36 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// clientFor returns the HTTP client for a receiver. Its URL and the proxy's can have secrets, so no error shows them.
-func clientFor(receiver string, o *SenderOptions) (*http.Client, error) {
-	to, err := url.Parse(receiver)
-	if err != nil || to.Host == "" || to.Scheme != "https" && (to.Scheme != "http" || o.AllowAddresses == nil) {
+// newHTTPClient validates the receiver's URL, and returns a client for it. To prevent server-side request forgery, the
+// client follows no redirects, and checks each address that it dials unless it uses a proxy. The receiver's and the
+// proxy's URLs can contain secrets, so errors never include them.
+func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
+	target, err := url.Parse(receiver)
+	if err != nil || target.Host == "" ||
+		target.Scheme != "https" && (target.Scheme != "http" || o.AllowAddresses == nil) {
 		hint := spelling.Hint(receiver)
-		if err == nil && to.Scheme == "http" {
-			hint += loopbackHint(to.Hostname())
+		if err == nil && target.Scheme == "http" {
+			hint += loopbackHint(target.Hostname())
 		}
 		return nil, misconfigured("the URL of a webhook's receiver must begin with https://, "+
 			"or with http:// if allow_addresses or AllowAddresses has its private address%s", hint)
 	}
 	allowed := slices.Clone(o.AllowAddresses)
-	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { return checkAddress(address, allowed) }}
+	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
+		return checkAddress(address, allowed)
+	}}
 	transport := &http.Transport{
 		DialContext:         dialer.DialContext,
 		ForceAttemptHTTP2:   true,
-		MaxIdleConnsPerHost: sendAtOnce,
+		MaxIdleConnsPerHost: sendBatchSize,
 		IdleConnTimeout:     time.Minute,
 	}
 	if o.Proxy != "" {
-		proxy, err := proxyFor(to, o)
+		proxy, err := parseProxy(target, o)
 		if err != nil {
 			return nil, err
 		}
-		dialer.Control = nil // each connection goes to the proxy, which the operator has named
+		dialer.Control = nil // every connection goes to the proxy, which the operator configured
 		transport.Proxy = http.ProxyURL(proxy)
 		transport.OnProxyConnectResponse = checkTunnel
 	}
@@ -58,11 +63,14 @@ func clientFor(receiver string, o *SenderOptions) (*http.Client, error) {
 	return client, nil
 }
 
-func proxyFor(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
+// parseProxy validates the proxy's URL. If the receiver's host is an IP address, it checks that address too, because
+// the dialer never sees it.
+func parseProxy(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
 	proxy, err := url.Parse(o.Proxy)
-	if err != nil || proxy.Hostname() == "" || !slices.Contains([]string{"http", "https", "socks5", "socks5h"}, proxy.Scheme) {
-		return nil, misconfigured("the proxy for notices must be a URL that begins with http://, https://, or socks5://, "+
-			"such as http://proxy.internal:3128%s", spelling.Hint(o.Proxy))
+	if err != nil || proxy.Hostname() == "" ||
+		!slices.Contains([]string{"http", "https", "socks5", "socks5h"}, proxy.Scheme) {
+		return nil, misconfigured("the proxy for notices must be a URL that begins with "+
+			"http://, https://, or socks5://, such as http://proxy.internal:3128%s", spelling.Hint(o.Proxy))
 	}
 	if ip, err := netip.ParseAddr(receiver.Hostname()); err == nil {
 		if err := checkAddress(netip.AddrPortFrom(ip, 0).String(), o.AllowAddresses); err != nil {
@@ -72,7 +80,8 @@ func proxyFor(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
 	return proxy, nil
 }
 
-// tunnelError is the status with which a proxy has refused to connect. The error of net/http would have the proxy's text.
+// A tunnelError is the status with which a proxy rejected a CONNECT request. It replaces net/http's error, which would
+// include text from the proxy.
 type tunnelError int
 
 func (status tunnelError) Error() string {
@@ -86,8 +95,8 @@ func checkTunnel(_ context.Context, _ *url.URL, _ *http.Request, response *http.
 	return nil
 }
 
-// checkAddress refuses an address that only this network can reach, unless it is allowed. It sees the address after the
-// name was resolved, so no change of the name can evade it.
+// checkAddress rejects a non-public address unless it is in allowed. The dialer calls it after name resolution, so DNS
+// rebinding can't bypass it.
 func checkAddress(address string, allowed []netip.Prefix) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -98,18 +107,20 @@ func checkAddress(address string, allowed []netip.Prefix) error {
 	if slices.ContainsFunc(allowed, contains) {
 		return nil
 	}
-	// Of IPv6, only 2000::/3 is public. Parts of it lead to addresses of IPv4, which can be private.
-	special := []string{
-		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24", "192.168.0.0/16",
-		"198.18.0.0/15", "224.0.0.0/3", "::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
+	// In IPv6, only 2000::/3 is public. Parts of it tunnel to IPv4 addresses, which can be private.
+	nonPublic := []string{
+		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12",
+		"192.0.0.0/24", "192.168.0.0/16", "198.18.0.0/15", "224.0.0.0/3",
+		"::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
 	}
-	if slices.ContainsFunc(special, func(p string) bool { return contains(netip.MustParsePrefix(p)) }) {
-		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it%s", ip, loopbackHint(ip.String()))
+	if slices.ContainsFunc(nonPublic, func(p string) bool { return contains(netip.MustParsePrefix(p)) }) {
+		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it%s",
+			ip, loopbackHint(ip.String()))
 	}
 	return nil
 }
 
-// loopbackHint returns the end of an error that says how to allow a receiver on this machine, or "" for another host.
+// loopbackHint returns an error suffix that shows how to allow a loopback receiver, or "" for any other host.
 func loopbackHint(host string) string {
 	if host == "localhost" {
 		host = "127.0.0.1"
@@ -121,18 +132,18 @@ func loopbackHint(host string) string {
 	return fmt.Sprintf(", as in allow_addresses: [%s]", netip.PrefixFrom(ip, ip.BitLen()))
 }
 
-// receipt is the end of one HTTP request.
-type receipt struct {
-	problem    string        // why the receiver didn't accept it, or ""
-	retryAfter time.Duration // how long the receiver wants no retry
-	gone       bool          // the receiver wants no retry at all
+// A deliveryResult is the result of one HTTP request to the receiver. The zero value means that it was accepted.
+type deliveryResult struct {
+	problem    string        // why the delivery failed; stored and logged
+	retryAfter time.Duration // from the Retry-After header
+	gone       bool          // status 410: don't retry automatically
 }
 
-// post sends one webhook.
-func (s *Sender) post(ctx context.Context, id string, body []byte) receipt {
+// post signs body with each secret, and makes one attempt to send it.
+func (s *Sender) post(ctx context.Context, id string, body []byte) deliveryResult {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(body))
 	if err != nil {
-		return receipt{problem: "the URL can't be used"}
+		return deliveryResult{problem: "the URL can't be used"}
 	}
 	now := time.Now()
 	var signatures []string
@@ -146,55 +157,55 @@ func (s *Sender) post(ctx context.Context, id string, body []byte) receipt {
 	request.Header.Set(standard.HeaderWebhookSignature, strings.Join(signatures, " "))
 	response, err := s.client.Do(request)
 	if err != nil {
-		return receipt{problem: problemOf(err)}
+		return deliveryResult{problem: describeTransportError(err)}
 	}
 	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the status decides, even if the body breaks off
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the status is enough if the body is truncated
 	if response.StatusCode >= 200 && response.StatusCode <= 299 {
-		return receipt{}
+		return deliveryResult{}
 	}
-	r := receipt{
+	result := deliveryResult{
 		problem:    fmt.Sprintf("the response has the status %d", response.StatusCode),
 		retryAfter: httpclient.RetryAfter(response.Header),
 		gone:       response.StatusCode == http.StatusGone,
 	}
-	if word := slackError(text); s.chat && word != "" {
-		r.problem += " (" + word + ")"
+	if code := slackErrorCode(text); s.chat && code != "" {
+		result.problem += " (" + code + ")"
 	}
-	if r.gone {
-		r.problem += "; to send it again, run pawl notices --retry"
+	if result.gone {
+		result.problem += "; to send it again, run pawl notices --retry"
 	}
-	return r
+	return result
 }
 
-// slackError returns the error word in a response of Slack, or "". Any other text could quote the message or the URL, so it
-// must not reach the log [S2]. The words are from these pages:
+// slackErrorCode returns the known Slack error code in a response body, or "". Any other text could quote the message
+// or the URL, so it must not reach the log [S2]. The codes are from these pages:
 //
 //	https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks#handling_errors
 //	https://docs.slack.dev/changelog/2016-05-17-changes-to-errors-for-incoming-webhooks
 //
-// The exception is rate_limited, an error of chat.postMessage, which a webhook's 429 has in a JSON object.
-func slackError(body []byte) string {
+// The exception is rate_limited, a chat.postMessage error that a webhook's 429 response carries in a JSON object.
+func slackErrorCode(body []byte) string {
 	documented := []string{
-		"action_prohibited", "channel_is_archived", "channel_not_found", "invalid_payload", "invalid_token", "no_active_hooks",
-		"no_service", "no_service_id", "no_team", "no_text", "posting_to_general_channel_denied", "rate_limited", "rollup_error",
-		"team_disabled", "too_many_attachments", "user_not_found",
+		"action_prohibited", "channel_is_archived", "channel_not_found", "invalid_payload", "invalid_token",
+		"no_active_hooks", "no_service", "no_service_id", "no_team", "no_text", "posting_to_general_channel_denied",
+		"rate_limited", "rollup_error", "team_disabled", "too_many_attachments", "user_not_found",
 	}
-	word := string(bytes.TrimSpace(body))
+	code := string(bytes.TrimSpace(body))
 	var object struct{ Error string }
 	if json.Unmarshal(body, &object) == nil {
-		word = object.Error
+		code = object.Error
 	}
-	if !slices.Contains(documented, word) {
+	if !slices.Contains(documented, code) {
 		return ""
 	}
-	return word
+	return code
 }
 
-// problemOf returns why there is no response, without the URL and without text of the receiver.
-func problemOf(err error) string {
-	var wrong *url.Error
-	if errors.As(err, &wrong) && wrong.Timeout() {
+// describeTransportError explains why there was no response. It omits the URL and the receiver's response text.
+func describeTransportError(err error) string {
+	var urlErr *url.Error
+	if errors.As(err, &urlErr) && urlErr.Timeout() {
 		return fmt.Sprintf("no response within %v", sendTimeout)
 	}
 	var tunnel tunnelError

@@ -54,7 +54,10 @@ func TestSender_Proxy(t *testing.T) {
 	chat := httptest.NewTLSServer(slack)
 	defer chat.Close()
 	proxy := tunnel(t, "chat.invalid:443", chat.Listener.Addr().String())
-	for password, want := range map[string]string{"right": "", "hush": "the proxy refused the connection with the status 407"} {
+	for password, want := range map[string]string{
+		"right": "",
+		"hush":  "the proxy refused the connection with the status 407",
+	} {
 		s := must(NewSender(must(memstore.New(nil)), "https://chat.invalid/hooks/hush", nil, &SenderOptions{
 			Chat:  true,
 			Proxy: strings.Replace(proxy.URL, "//", "//pawl:"+password+"@", 1),

@@ -95,7 +95,9 @@ func (r *receiver) respondWith(f http.HandlerFunc) {
 func sender(t *testing.T, s driver.Store, url string, events ...string) *Sender {
 	t.Helper()
 	sender, err := NewSender(s, url+"/pawl?token=hush", []string{newSecret, "v1," + oldSecret}, &SenderOptions{
-		Events: events, AllowAddresses: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Logger: slog.New(slog.DiscardHandler),
+		Events:         events,
+		AllowAddresses: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
+		Logger:         slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +133,8 @@ func operation(t *testing.T, s driver.Store, status driver.Status, marks driver.
 	t.Helper()
 	n := driver.NewOperation{
 		StoreID: s.Identity().StoreID, ID: uuid.New(), Use: driver.Use{Name: uuid.NewString()}, Terms: driver.TermsNone,
-		Intent: driver.Intent{Kind: "refund.create", Details: `{"iban":"secret"}`}, Caller: driver.Caller{Tenant: "acme", Principal: "secret"},
+		Intent: driver.Intent{Kind: "refund.create", Details: `{"iban":"secret"}`},
+		Caller: driver.Caller{Tenant: "acme", Principal: "secret"},
 	}
 	if _, ok, err := s.Admit(t.Context(), n); !ok || err != nil {
 		t.Fatalf("admitted = %v, error = %v", ok, err)
@@ -149,13 +152,13 @@ func operation(t *testing.T, s driver.Store, status driver.Status, marks driver.
 	return n.ID.String()
 }
 
-func TestSender_Events(t *testing.T) {
+func TestSender_SendsSelectedEvents(t *testing.T) {
 	s, _ := memory(t)
 	r := newReceiver(t)
 	all := sender(t, s, r.URL)
 	send := func(s *Sender, want int) {
 		t.Helper()
-		if n, err := s.send(t.Context()); n != want || err != nil {
+		if n, err := s.sendBatch(t.Context()); n != want || err != nil {
 			t.Errorf("%d webhooks were accepted, error %v; want %d", n, err, want)
 		}
 	}
@@ -179,12 +182,15 @@ func TestSender_Events(t *testing.T) {
 	}
 	send(all, 2)
 	send(all, 0)
-	r.want(t, "of all events", map[string]int{"waiting_" + waiting: 1, "duplicate_suspected_" + waiting: 1, "settled_" + settled: 1})
+	r.want(t, "of all events",
+		map[string]int{"waiting_" + waiting: 1, "duplicate_suspected_" + waiting: 1, "settled_" + settled: 1})
 }
 
-// TestSender_NotAccepted has receivers that fail at first. The webhook stays in the list, and arrives again later.
-func TestSender_NotAccepted(t *testing.T) {
-	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the sender followed a redirect") }))
+// These receivers fail at first. The webhook stays queued, and is delivered later.
+func TestSender_RetriesFailedDelivery(t *testing.T) {
+	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("the sender followed a redirect")
+	}))
 	defer elsewhere.Close()
 	for _, c := range []struct {
 		problem string
@@ -210,21 +216,22 @@ func TestSender_NotAccepted(t *testing.T) {
 			sender.client.Timeout /= 100
 		}
 		id := "waiting_" + operation(t, s, driver.NeedsReconciliation, 0)
-		n, err := sender.send(t.Context())
+		n, err := sender.sendBatch(t.Context())
 		if n != 0 || err == nil || !strings.Contains(err.Error(), c.problem) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%d webhooks were accepted, error %v; want %s", n, err, c.problem)
 		}
-		if listed, err := s.Notices(t.Context(), 10); err != nil || len(listed) != 1 || !strings.HasPrefix(listed[0].Problem, c.problem) {
+		if listed, err := s.Notices(t.Context(), 10); err != nil || len(listed) != 1 ||
+			!strings.HasPrefix(listed[0].Problem, c.problem) {
 			t.Errorf("%s: what is listed is %+v, %v", c.problem, listed, err)
 		}
 		r.respondWith(nil)
 		sender.client.Timeout = sendTimeout
 		pass(2 * time.Second)
-		if n, err := sender.send(t.Context()); n != 0 || err != nil {
+		if n, err := sender.sendBatch(t.Context()); n != 0 || err != nil {
 			t.Errorf("%s: immediately, %d more were sent, error %v", c.problem, n, err)
 		}
 		pass(3 * time.Second)
-		if n, err := sender.send(t.Context()); n != 1 || err != nil {
+		if n, err := sender.sendBatch(t.Context()); n != 1 || err != nil {
 			t.Errorf("%s: later, %d were accepted, error %v", c.problem, n, err)
 		}
 		r.want(t, "after "+c.problem, map[string]int{id: 2})
@@ -232,7 +239,9 @@ func TestSender_NotAccepted(t *testing.T) {
 }
 
 func TestSender_RetryAfter(t *testing.T) {
-	for value, wait := range map[string]time.Duration{"600": 10 * time.Minute, "Sat, 14 Mar 2026 15:20:00 GMT": 20 * time.Minute, "86400": time.Hour} {
+	for value, wait := range map[string]time.Duration{
+		"600": 10 * time.Minute, "Sat, 14 Mar 2026 15:20:00 GMT": 20 * time.Minute, "86400": time.Hour,
+	} {
 		s, pass := memory(t)
 		r := newReceiver(t)
 		r.respondWith(func(w http.ResponseWriter, _ *http.Request) {
@@ -243,36 +252,39 @@ func TestSender_RetryAfter(t *testing.T) {
 		id := "waiting_" + operation(t, s, driver.NeedsReconciliation, 0)
 		for i, d := range []time.Duration{0, wait - time.Second, time.Second} {
 			pass(d)
-			_, _ = sender(t, s, r.URL).send(t.Context())
+			_, _ = sender(t, s, r.URL).sendBatch(t.Context())
 			r.want(t, "with Retry-After: "+value, map[string]int{id: max(i, 1)})
 		}
 	}
 }
 
-func TestSender_Gone(t *testing.T) {
+func TestSender_StopsRetryingAfter410(t *testing.T) {
 	s, r := file(t, filepath.Join(t.TempDir(), "pawl.db")), newReceiver(t)
 	r.respondWith(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) })
 	operation(t, s, driver.NeedsReconciliation, 0)
-	if _, err := sender(t, s, r.URL).send(t.Context()); err == nil || !strings.Contains(err.Error(), "--retry") {
+	if _, err := sender(t, s, r.URL).sendBatch(t.Context()); err == nil || !strings.Contains(err.Error(), "--retry") {
 		t.Errorf("the error is %v, want advice to retry", err)
 	}
-	if listed := must(s.Notices(t.Context(), 10)); len(listed) != 1 || listed[0].DueAt.Before(time.Now().AddDate(50, 0, 0)) {
+	if listed := must(s.Notices(t.Context(), 10)); len(listed) != 1 ||
+		listed[0].DueAt.Before(time.Now().AddDate(50, 0, 0)) {
 		t.Errorf("the list is %+v, want a notice that doesn't become due", listed)
 	}
 	r.respondWith(nil)
 	must(s.RetryNotices(t.Context()))
-	if n, err := sender(t, s, r.URL).send(t.Context()); n != 1 || err != nil {
+	if n, err := sender(t, s, r.URL).sendBatch(t.Context()); n != 1 || err != nil {
 		t.Errorf("after a retry, %d were accepted, error %v", n, err)
 	}
 }
 
-// TestSender_Unreachable has receivers that a webhook must not or can't reach.
+// A webhook must not or can't reach these receivers.
 func TestSender_Unreachable(t *testing.T) {
 	public, err := NewSender(must(memstore.New(nil)), "https://example.com", []string{newSecret}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a webhook arrived") }))
+	r := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("a webhook arrived")
+	}))
 	defer r.Close()
 	r.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0)
 	gone := httptest.NewServer(nil)
@@ -297,8 +309,11 @@ func TestSender_Unreachable(t *testing.T) {
 
 func TestLoopbackErrorsSayWhatToAllow(t *testing.T) {
 	const hint = "allow_addresses: [127.0.0.1/32]"
-	for receiver, want := range map[string]bool{"http://127.0.0.1:9/a": true, "http://localhost/a": true, "http://chat.example/a": false} {
-		if _, err := clientFor(receiver, &SenderOptions{}); err == nil || strings.Contains(err.Error(), hint) != want {
+	for receiver, want := range map[string]bool{
+		"http://127.0.0.1:9/a": true, "http://localhost/a": true, "http://chat.example/a": false,
+	} {
+		if _, err := newHTTPClient(receiver, &SenderOptions{}); err == nil ||
+			strings.Contains(err.Error(), hint) != want {
 			t.Errorf("with %s, the error is %v", receiver, err)
 		}
 	}
@@ -323,8 +338,8 @@ func TestCheckAddress(t *testing.T) {
 	}
 }
 
-// TestSender_Two runs two senders on one file. Each webhook arrives once.
-func TestSender_Two(t *testing.T) {
+// Two senders share one SQLite file.
+func TestSender_TwoSendersDeliverEachWebhookOnce(t *testing.T) {
 	path, r := filepath.Join(t.TempDir(), "pawl.db"), newReceiver(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -356,8 +371,8 @@ func TestSender_Two(t *testing.T) {
 	r.want(t, "from two senders", want)
 }
 
-// TestSender_Stopped stops a sender while its receiver hangs. Another one sends the webhook again, without a pause.
-func TestSender_Stopped(t *testing.T) {
+// A sender stops while its receiver hangs. Another one resends the webhook without a delay.
+func TestSender_InterruptedDeliveryIsResent(t *testing.T) {
 	s, _ := memory(t)
 	r := newReceiver(t)
 	r.respondWith(func(_ http.ResponseWriter, q *http.Request) { <-q.Context().Done() })
@@ -369,16 +384,16 @@ func TestSender_Stopped(t *testing.T) {
 	stop()
 	<-ended
 	r.respondWith(nil)
-	if n, err := sender(t, s, r.URL).send(t.Context()); n != 1 || err != nil {
+	if n, err := sender(t, s, r.URL).sendBatch(t.Context()); n != 1 || err != nil {
 		t.Errorf("%d were accepted, error %v", n, err)
 	}
 	r.want(t, "after a stop", map[string]int{id: 2})
 }
 
-// deaf is a store that never learns that a webhook was accepted.
-type deaf struct{ *sqlitestore.Store }
+// hangingStore is a store that hangs instead of recording that a webhook was accepted.
+type hangingStore struct{ *sqlitestore.Store }
 
-func (deaf) AnswerNotice(_ context.Context, _ driver.Notice, problem string, _ time.Duration) error {
+func (hangingStore) AnswerNotice(_ context.Context, _ driver.Notice, problem string, _ time.Duration) error {
 	fmt.Printf("problem=%q\n", problem)
 	select {} // until the process is killed
 }
@@ -386,7 +401,7 @@ func (deaf) AnswerNotice(_ context.Context, _ driver.Notice, problem string, _ t
 // TestSender_Killed kills a sender's process after the receiver accepted a webhook, and before the store knows that.
 func TestSender_Killed(t *testing.T) {
 	if path := os.Getenv("PAWL_WEBHOOK_STORE"); path != "" { // this is the other process
-		sender(t, deaf{file(t, path)}, os.Getenv("PAWL_WEBHOOK_URL")).Run(t.Context())
+		sender(t, hangingStore{file(t, path)}, os.Getenv("PAWL_WEBHOOK_URL")).Run(t.Context())
 	}
 	path, r := filepath.Join(t.TempDir(), "pawl.db"), newReceiver(t)
 	s := file(t, path)
@@ -408,19 +423,19 @@ func TestSender_Killed(t *testing.T) {
 	r.want(t, "before the kill", map[string]int{id: 1})
 
 	next := sender(t, s, r.URL)
-	if n, err := next.send(t.Context()); n != 0 || err != nil {
+	if n, err := next.sendBatch(t.Context()); n != 0 || err != nil {
 		t.Errorf("before the lease ends, %d were sent, error %v", n, err)
 	}
 	if n, err := s.RetryNotices(t.Context()); n != 1 || err != nil { // or the test would wait for the end of the lease
 		t.Errorf("%d are due again, error %v", n, err)
 	}
-	if n, err := next.send(t.Context()); n != 1 || err != nil {
+	if n, err := next.sendBatch(t.Context()); n != 1 || err != nil {
 		t.Errorf("%d were accepted, error %v", n, err)
 	}
 	r.want(t, "after the kill", map[string]int{id: 2})
 }
 
-func TestNewSender_Mistakes(t *testing.T) {
+func TestNewSender_RejectsInvalidArguments(t *testing.T) {
 	s := must(memstore.New(nil))
 	local := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	for _, c := range []struct {
@@ -442,7 +457,8 @@ func TestNewSender_Mistakes(t *testing.T) {
 		{s, "https://a.example", []string{newSecret}, &SenderOptions{Proxy: "ftp://user:hush@proxy.example"}},
 		{s, "https://127.0.0.1/hush", []string{newSecret}, &SenderOptions{Proxy: "http://proxy.example"}},
 	} {
-		if _, err := NewSender(c.store, c.url, c.secrets, c.o); driver.ClassOf(err) != driver.ErrMisconfigured || strings.Contains(err.Error(), "hush") {
+		if _, err := NewSender(c.store, c.url, c.secrets, c.o); driver.ClassOf(err) != driver.ErrMisconfigured ||
+			strings.Contains(err.Error(), "hush") {
 			t.Errorf("%+v: the error is %v, want misconfigured", c, err)
 		}
 	}

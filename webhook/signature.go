@@ -18,39 +18,47 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// tolerance is how old a signature with a time may be, and how far the clocks may differ.
-const tolerance = 5 * time.Minute
+// timestampTolerance is how far a Stripe signature's timestamp may be from the local time. It limits replays, and
+// allows for clock skew.
+const timestampTolerance = 5 * time.Minute
 
-// Verifier returns nil if the provider signed the body. You can write one for any other form of signature. Its error
-// is logged.
+// Verifier returns nil if the provider signed the body. Write your own for a scheme that [Signature] doesn't support.
+// Its error is logged.
 type Verifier func(h http.Header, body []byte) error
 
-// Signature returns a verifier for the form of signature that providers send in this header:
-//   - webhook-signature: that of Standard Webhooks. A secret is text in base64, usually after whsec_ or v1,whsec_.
-//   - svix-signature: the same, with the headers svix-id and svix-timestamp.
-//   - Stripe-Signature: that of Stripe.
-//   - any other, such as GitHub's X-Hub-Signature-256 or Shopify's X-Shopify-Hmac-Sha256: the HMAC-SHA-256 of the body, in
-//     hexadecimal or base64, with or without sha256= before it.
+// Signature returns a verifier for the signature in the named header. The name selects the scheme:
+//   - webhook-signature: Standard Webhooks. A secret is base64, usually prefixed with whsec_ or v1,whsec_.
+//   - svix-signature: the same scheme, with the headers svix-id and svix-timestamp.
+//   - Stripe-Signature: Stripe's scheme.
+//   - Any other name, such as GitHub's X-Hub-Signature-256 or Shopify's X-Shopify-Hmac-Sha256: the HMAC-SHA-256 of the
+//     body, in hexadecimal or base64, with an optional sha256= prefix.
 //
-// While you replace a secret, pass both. If there is none, or if one can't be used, the error is ErrMisconfigured.
+// The verifier accepts any of the secrets, so pass both the old and the new one during a rotation. Signature returns
+// ErrMisconfigured if header is empty, there is no secret, or a secret is invalid.
 func Signature(header string, secrets ...string) (Verifier, error) {
 	if header == "" || len(secrets) == 0 || slices.Contains(secrets, "") {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "a webhook needs the header of its signature, and a secret; copy both from the provider's settings")
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"a webhook needs the header of its signature, and a secret; copy both from the provider's settings")
 	}
 	var verifiers []Verifier
 	for _, secret := range secrets {
 		switch http.CanonicalHeaderKey(header) {
 		case "Webhook-Signature", "Svix-Signature":
-			w, err := standardSecret(secret)
-			if err != nil { // its text can quote the secret
-				return nil, driver.Errorf(driver.ErrMisconfigured, "a secret of Standard Webhooks must be text in base64, such as whsec_…; copy it again")
+			w, err := parseStandardSecret(secret)
+			if err != nil { // omit its text, which can quote the secret
+				return nil, driver.Errorf(driver.ErrMisconfigured,
+					"a secret of Standard Webhooks must be text in base64, such as whsec_…; copy it again")
 			}
-			verifiers = append(verifiers, func(h http.Header, body []byte) error { return w.Verify(body, standardHeaders(h, header)) })
+			verifiers = append(verifiers, func(h http.Header, body []byte) error {
+				return w.Verify(body, standardHeaders(h, header))
+			})
 		case "Stripe-Signature":
-			verifiers = append(verifiers, func(h http.Header, body []byte) error { return stripe(secret, h.Get(header), body) })
+			verifiers = append(verifiers, func(h http.Header, body []byte) error {
+				return verifyStripe(secret, h.Get(header), body)
+			})
 		default:
 			verifiers = append(verifiers, func(h http.Header, body []byte) error {
-				return equal(secret, string(body), strings.TrimPrefix(h.Get(header), "sha256="))
+				return verifyHMAC(secret, string(body), strings.TrimPrefix(h.Get(header), "sha256="))
 			})
 		}
 	}
@@ -64,12 +72,12 @@ func Signature(header string, secrets ...string) (Verifier, error) {
 	}, nil
 }
 
-// standardSecret reads a secret of Standard Webhooks. Some providers show it with the signature's version in front.
-func standardSecret(secret string) (*standard.Webhook, error) {
+// parseStandardSecret parses a Standard Webhooks secret. Some providers prefix it with the signature's version.
+func parseStandardSecret(secret string) (*standard.Webhook, error) {
 	return standard.NewWebhook(strings.TrimPrefix(secret, "v1,"))
 }
 
-// standardHeaders returns a signature's three headers under the names of Standard Webhooks.
+// standardHeaders returns the ID, timestamp, and signature headers under their Standard Webhooks names.
 func standardHeaders(h http.Header, signatureHeader string) http.Header {
 	prefix, _, _ := strings.Cut(signatureHeader, "-")
 	renamed := http.Header{}
@@ -79,24 +87,24 @@ func standardHeaders(h http.Header, signatureHeader string) http.Header {
 	return renamed
 }
 
-// stripe verifies a signature such as t=1614265330,v1=5257a8…, which covers the time and the body.
-func stripe(secret, signature string, body []byte) error {
-	var at string
+// verifyStripe verifies a signature such as t=1614265330,v1=5257a8…, which covers the timestamp and the body.
+func verifyStripe(secret, signature string, body []byte) error {
+	var timestamp string
 	var signatures []string
 	for part := range strings.SplitSeq(signature, ",") {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(part), "="); name {
 		case "t":
-			at = value
+			timestamp = value
 		case "v1":
 			signatures = append(signatures, value)
 		}
 	}
-	seconds, err := strconv.ParseInt(at, 10, 64)
-	if age := time.Since(time.Unix(seconds, 0)); err != nil || age.Abs() > tolerance {
+	seconds, err := strconv.ParseInt(timestamp, 10, 64)
+	if age := time.Since(time.Unix(seconds, 0)); err != nil || age.Abs() > timestampTolerance {
 		return errors.New("it must have a time within five minutes; check the clock")
 	}
 	for _, s := range signatures {
-		if equal(secret, at+"."+string(body), s) == nil {
+		if verifyHMAC(secret, timestamp+"."+string(body), s) == nil {
 			return nil
 		}
 	}
@@ -105,8 +113,9 @@ func stripe(secret, signature string, body []byte) error {
 
 var errNoMatch = errors.New("it doesn't match; check the secret")
 
-// equal returns nil if the signature is the HMAC of the text.
-func equal(secret, text, signature string) error {
+// verifyHMAC returns nil if signature is the HMAC-SHA-256 of text, in hexadecimal or base64. It compares in constant
+// time.
+func verifyHMAC(secret, text, signature string) error {
 	got, err := hex.DecodeString(signature)
 	if err != nil {
 		got, _ = base64.StdEncoding.DecodeString(signature)

@@ -53,12 +53,13 @@ func examples() map[string]signed {
 			"webhook-signature", "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=",
 		), "webhook-signature", time.Unix(at, 0)},
 		"Stripe": {"whsec_test", `{"id":"evt_1"}`, headers("Stripe-Signature", fmt.Sprintf("t=%d,v1=%x,v1=%s,v0=%x",
-			at, mac("an older secret", "x"), hex.EncodeToString(mac("whsec_test", fmt.Sprint(at)+`.{"id":"evt_1"}`)), "x",
+			at, mac("an older secret", "x"),
+			hex.EncodeToString(mac("whsec_test", fmt.Sprint(at)+`.{"id":"evt_1"}`)), "x",
 		)), "Stripe-Signature", time.Unix(at, 0)},
 	}
 }
 
-func TestSignatures(t *testing.T) {
+func TestSignatureVerifiesEachScheme(t *testing.T) {
 	const other = "whsec_c2VjcmV0IG9mIGFub3RoZXI="
 	for name, s := range examples() {
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +99,8 @@ func TestSignatures(t *testing.T) {
 				}
 			})
 			for _, secrets := range [][]string{nil, {""}, {s.secret, ""}} {
-				if _, err := webhook.Signature(s.signature, secrets...); driver.ClassOf(err) != driver.ErrMisconfigured {
+				if _, err := webhook.Signature(s.signature,
+					secrets...); driver.ClassOf(err) != driver.ErrMisconfigured {
 					t.Errorf("with the secrets %q: got error %v, want misconfigured", secrets, err)
 				}
 			}
@@ -107,7 +109,8 @@ func TestSignatures(t *testing.T) {
 	if _, err := webhook.Signature("", "secret"); driver.ClassOf(err) != driver.ErrMisconfigured {
 		t.Errorf("without a header: got error %v, want misconfigured", err)
 	}
-	if _, err := webhook.Signature("webhook-signature", "not base64"); driver.ClassOf(err) != driver.ErrMisconfigured || strings.Contains(err.Error(), "not base64") {
+	if _, err := webhook.Signature("webhook-signature", "not base64"); driver.ClassOf(err) != driver.ErrMisconfigured ||
+		strings.Contains(err.Error(), "not base64") {
 		t.Errorf("got error %v, want misconfigured, without the secret", err)
 	}
 }

@@ -1,15 +1,16 @@
-// Package webhook receives the webhooks of providers, and records what they say about operations.
+// Package webhook receives webhooks from providers, and sends Pawl's notifications to your own systems.
 //
-// If the response of a provider call was lost, the webhook is often the first to tell the outcome. New returns an HTTP
-// handler for the webhooks of one provider:
+// A provider is the external system that performs an action. If its response is lost, its webhook is often the first
+// report of the outcome. [New] returns an HTTP handler that verifies one provider's webhooks, and records the outcomes:
 //
 //	verify, err := webhook.Signature("webhook-signature", secret)
 //	http.Handle("POST /webhooks/payments", webhook.New(gate, verify, read, nil))
 //
-// The function read returns what a webhook says, as a [pawl.Observation]. For a program without code of its own for
-// that, [Fields] finds it by the names of JSON fields.
+// The read function converts a webhook's body to a [pawl.Observation]. Write your own, or use [Fields] to extract the
+// observation by JSON field paths.
 //
-// In the other direction, a [Sender] tells your own systems what needs attention.
+// To notify a webhook endpoint, Slack, or Mattermost about operations and approval requests, create a [Sender] with
+// [NewSender], and call [Sender.Run].
 package webhook
 
 import (
@@ -26,64 +27,69 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// The limits of what is read before the signature can be checked. Anybody can send it.
+// The body must be read before its signature can be verified. These limits restrict the memory that unauthenticated
+// clients can use.
 const (
-	maxBody     = 1 << 20
-	smallBody   = 16 << 10 // most webhooks are smaller
-	largeAtOnce = 32       // larger bodies at the same time
+	maxBody            = 1 << 20
+	maxSmallBody       = 16 << 10 // most webhooks are smaller
+	maxConcurrentLarge = 32       // concurrent bodies that exceed maxSmallBody or have an unknown length
 )
 
-// The reasons to ignore a webhook. They are normal, because providers send events about other things too.
+// Reasons to ignore a webhook. They are expected, because providers also send unrelated events.
 var (
 	errNoOutcome = errors.New("no operation ID or no final status was found in it")
 	errOtherKey  = errors.New("its idempotency key isn't an operation's ID")
 )
 
-// Reader returns what a webhook's body says about an operation. If the webhook is about anything else, or if the
-// outcome isn't final, it returns an empty observation.
+// Reader extracts an operation's outcome from a webhook's body. If the webhook is about anything else, or the outcome
+// isn't final, it returns the zero Observation.
 //
-// After an error, the response is 500. The error's text is logged only if it has a class, because other
-// texts can hold a part of the body.
+// If it returns an error, the response is 500. The error's text is logged only if it has one of Pawl's error classes,
+// such as [pawl.ErrInvalid], because other errors can quote the body.
 type Reader func(body []byte) (pawl.Observation, error)
 
-// Options are the options of a handler. Nil is the default.
+// Options configure the handler that [New] returns. A nil *Options selects the defaults.
 type Options struct {
 	Logger *slog.Logger // the default is slog.Default
 }
 
-// New returns a handler for the webhooks of one provider. It responds with
-//   - 204, if the observation was recorded, or if the webhook isn't about an operation of this store. A repeated
-//     webhook changes nothing.
-//   - 403, if the signature isn't valid.
-//   - 413, if the body has more than 1 MiB.
-//   - 500, if the webhook can't be read, and 503, if the store can't be used now, or if many large webhooks arrive at the
-//     same time.
+// New returns a handler for one provider's webhooks. The handler checks the signature with verify, parses the body with
+// read, and records the result with [pawl.Gate.Observe]. It responds with:
+//   - 204 if the observation was recorded, or the webhook isn't about an operation in this store. A duplicate webhook
+//     changes nothing.
+//   - 400 if the body is incomplete.
+//   - 403 if the signature is invalid.
+//   - 413 if the body is larger than 1 MiB.
+//   - 500 if read fails, or the gate rejects the observation.
+//   - 503 if the store is unavailable, or too many large webhooks arrive at once.
 //
-// Many providers send a webhook again after an error, but GitHub doesn't. The handler logs each webhook that it doesn't record.
+// Many providers retry a webhook after an error, but GitHub doesn't. The handler logs each webhook that it doesn't
+// record.
 func New(gate *pawl.Gate, verify Verifier, read Reader, o *Options) http.Handler {
 	log := slog.Default()
 	if o != nil && o.Logger != nil {
 		log = o.Logger
 	}
-	large := make(chan struct{}, largeAtOnce)
+	largeSlots := make(chan struct{}, maxConcurrentLarge)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status, err := http.StatusServiceUnavailable, errors.New("too many large webhooks arrive at the same time")
-		if r.ContentLength >= 0 && r.ContentLength <= smallBody {
-			status, err = receive(w, r, gate, verify, read)
+		if r.ContentLength >= 0 && r.ContentLength <= maxSmallBody {
+			status, err = receiveWebhook(w, r, gate, verify, read)
 		} else {
 			select {
-			case large <- struct{}{}:
-				status, err = receive(w, r, gate, verify, read)
-				<-large
+			case largeSlots <- struct{}{}:
+				status, err = receiveWebhook(w, r, gate, verify, read)
+				<-largeSlots
 			default:
-				w.Header().Set("Connection", "close") // otherwise, the server waits for the rest
+				w.Header().Set("Connection", "close") // otherwise, net/http waits for the unread body
 			}
 		}
 		call := slog.String("call", r.Pattern)
 		if errors.Is(err, errNoOutcome) || errors.Is(err, errOtherKey) {
 			log.LogAttrs(r.Context(), slog.LevelInfo, "pawl: webhook ignored", call, slog.String("reason", err.Error()))
 		} else if err != nil {
-			log.LogAttrs(r.Context(), slog.LevelWarn, "pawl: webhook not recorded", call, slog.Int("status", status), slog.String("error", err.Error()))
+			log.LogAttrs(r.Context(), slog.LevelWarn, "pawl: webhook not recorded",
+				call, slog.Int("status", status), slog.String("error", err.Error()))
 		}
 		if status == http.StatusServiceUnavailable {
 			w.Header().Set("Retry-After", "1")
@@ -96,8 +102,11 @@ func New(gate *pawl.Gate, verify Verifier, read Reader, o *Options) http.Handler
 	})
 }
 
-// receive returns the status of the response, and why nothing was recorded.
-func receive(w http.ResponseWriter, r *http.Request, gate *pawl.Gate, verify Verifier, read Reader) (int, error) {
+// receiveWebhook verifies, parses, and records a webhook. It returns the HTTP status, and an error if nothing was
+// recorded. An ignored webhook has both an error and the status 204, so that the provider doesn't retry it.
+func receiveWebhook(
+	w http.ResponseWriter, r *http.Request, gate *pawl.Gate, verify Verifier, read Reader,
+) (int, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		return http.StatusRequestEntityTooLarge, fmt.Errorf("the body has more than %d bytes", maxBody)
@@ -107,29 +116,29 @@ func receive(w http.ResponseWriter, r *http.Request, gate *pawl.Gate, verify Ver
 	if err := verify(r.Header, body); err != nil {
 		return http.StatusForbidden, fmt.Errorf("the signature isn't valid: %w", err)
 	}
-	o, err := read(body)
+	observation, err := read(body)
 	if err != nil {
 		if driver.ClassOf(err) == "" {
-			err = fmt.Errorf("a %T", err)
+			err = fmt.Errorf("a %T", err) // log only the type, because the text can quote the body
 		}
 		return http.StatusInternalServerError, fmt.Errorf("the webhook can't be read: %w", err)
 	}
-	if o.OperationID == "" {
+	if observation.OperationID == "" {
 		return http.StatusNoContent, errNoOutcome
 	}
-	if _, err := uuid.Parse(o.OperationID); err != nil {
-		return http.StatusNoContent, errOtherKey // another program's call
+	if _, err := uuid.Parse(observation.OperationID); err != nil {
+		return http.StatusNoContent, errOtherKey // another application made this provider call
 	}
-	if o.Source == "" {
-		o.Source = "webhook"
+	if observation.Source == "" {
+		observation.Source = "webhook"
 	}
-	return record(r.Context(), gate, o)
+	return recordObservation(r.Context(), gate, observation)
 }
 
-func record(ctx context.Context, gate *pawl.Gate, o pawl.Observation) (int, error) {
+func recordObservation(ctx context.Context, gate *pawl.Gate, o pawl.Observation) (int, error) {
 	err := gate.Observe(ctx, o)
 	switch driver.ClassOf(err) {
-	case driver.ErrNotFound: // another store's call, or a deleted operation
+	case driver.ErrNotFound: // the operation belongs to another store, or was deleted
 		return http.StatusNoContent, err
 	case driver.ErrUnavailable, driver.ErrNotConfirmed:
 		return http.StatusServiceUnavailable, err

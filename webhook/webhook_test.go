@@ -30,7 +30,7 @@ type world struct {
 	gate    *pawl.Gate
 	request pawl.Request
 	id      string // of the operation
-	down    bool   // the store doesn't answer
+	down    bool   // the store is unavailable
 	log     bytes.Buffer
 }
 
@@ -54,7 +54,8 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	payments, w := Payments{make(chan string, 1)}, &world{t: t}
-	w.gate, err = pawl.New(t.Context(), outage{store, w}, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}, pawl.Handle(payments))
+	w.gate, err = pawl.New(t.Context(), outage{store, w},
+		&pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}, pawl.Handle(payments))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,9 @@ func newWorld(t *testing.T) *world {
 			t.Error(err)
 		}
 	})
-	w.request = pawl.Request{Under: pawl.Key("return-7"), Caller: pawl.Caller{Principal: "alice"}, Intent: Refund{"1187", "250.00"}}
+	w.request = pawl.Request{
+		Under: pawl.Key("return-7"), Caller: pawl.Caller{Principal: "alice"}, Intent: Refund{"1187", "250.00"},
+	}
 	if _, err := w.gate.Execute(t.Context(), w.request); !errors.Is(err, pawl.ErrPending) {
 		t.Fatalf("got error %v, want pending", err)
 	}
@@ -85,18 +88,20 @@ func (w *world) post(read webhook.Reader, body string, signed bool) int {
 }
 
 func (w *world) event(typ, amount string) string {
-	return `{"type": "` + typ + `", "data": {"id": "re_1", "key": "` + w.id + `", "order": "1187", "amount": "` + amount + `"}}`
+	return `{"type": "` + typ + `", "data": {"id": "re_1", "key": "` + w.id +
+		`", "order": "1187", "amount": "` + amount + `"}}`
 }
 
 func (w *world) want(status pawl.Status, duplicate bool) {
 	w.t.Helper()
 	op, _ := w.gate.Status(w.t.Context(), w.request)
 	if op.Status != status || op.DuplicateSuspected != duplicate {
-		w.t.Errorf("got status %s, duplicate suspected %v, want %s, %v", op.Status, op.DuplicateSuspected, status, duplicate)
+		w.t.Errorf("got status %s, duplicate suspected %v, want %s, %v",
+			op.Status, op.DuplicateSuspected, status, duplicate)
 	}
 }
 
-func TestRecorded(t *testing.T) {
+func TestFinalOutcomeIsRecordedOnce(t *testing.T) {
 	for _, c := range []struct {
 		name, event, amount string
 		status              pawl.Status
@@ -109,7 +114,7 @@ func TestRecorded(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
-			for range 3 { // repeats change nothing
+			for range 3 { // duplicates change nothing
 				if got := w.post(read, w.event(c.event, c.amount), true); got != http.StatusNoContent {
 					t.Errorf("got %d, want 204", got)
 				}
@@ -122,8 +127,8 @@ func TestRecorded(t *testing.T) {
 	}
 }
 
-// TestNotRecorded has webhooks that change nothing. The status says whether the provider sends them again.
-func TestNotRecorded(t *testing.T) {
+// These webhooks change nothing. The status determines whether the provider retries them.
+func TestUnusableWebhookChangesNothing(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(w *world) (body string, signed bool)
@@ -172,12 +177,16 @@ func TestNotRecorded(t *testing.T) {
 // fields read the same webhooks as the function read, but for numbers.
 func fields() webhook.Fields {
 	return webhook.Fields{
-		OperationID: "data.key", Kind: "refund.create", Details: map[string]string{"order": "data.order", "amount": "data.amount"},
-		Status: "type", Succeeded: []string{"refund.succeeded"}, Failed: []string{"refund.declined", "refund.canceled"}, Result: "data.id",
+		OperationID: "data.key", Kind: "refund.create",
+		Details:   map[string]string{"order": "data.order", "amount": "data.amount"},
+		Status:    "type",
+		Succeeded: []string{"refund.succeeded"},
+		Failed:    []string{"refund.declined", "refund.canceled"},
+		Result:    "data.id",
 	}
 }
 
-func TestFields(t *testing.T) {
+func TestFieldsExtractsTheOutcome(t *testing.T) {
 	for event, status := range map[string]pawl.Status{
 		"refund.succeeded": pawl.StatusSucceeded, "refund.canceled": pawl.StatusFailed, "refund.created": pawl.StatusUnknown,
 	} {
@@ -197,7 +206,7 @@ func TestFields(t *testing.T) {
 	}
 }
 
-func TestFieldsFor(t *testing.T) {
+func TestFieldsExtractsTheCaller(t *testing.T) {
 	f := fields()
 	f.For = map[string]string{"principal": "data.user", "scopes": "data.scope"}
 	for caller, want := range map[string]*pawl.ObservedCaller{
@@ -208,8 +217,10 @@ func TestFieldsFor(t *testing.T) {
 		`"user": null, "scope": ""`:             nil,
 		`"user": {}, "scope": ""`:               nil,
 	} {
-		o, err := f.Read([]byte(`{"type": "refund.canceled", "data": {"key": "k", "order": "1187", "amount": "2", ` + caller + `}}`))
-		if want == nil && driver.ClassOf(err) != driver.ErrInvalid || want != nil && (err != nil || !cmp.Equal(o.For, *want)) {
+		o, err := f.Read([]byte(`{"type": "refund.canceled", "data": {"key": "k", "order": "1187", "amount": "2", ` +
+			caller + `}}`))
+		if want == nil && driver.ClassOf(err) != driver.ErrInvalid ||
+			want != nil && (err != nil || !cmp.Equal(o.For, *want)) {
 			t.Errorf("%s: got %+v and the error %v", caller, o.For, err)
 		}
 	}
@@ -231,10 +242,11 @@ func TestFieldsMissing(t *testing.T) {
 	}
 }
 
-// TestLargeBodies: anybody can send large bodies without a signature. They take little memory, and small webhooks still arrive.
-func TestLargeBodies(t *testing.T) {
+// Anyone can send large unsigned bodies. They must use little memory, and small webhooks must still arrive.
+func TestLargeBodiesDoNotBlockSmallWebhooks(t *testing.T) {
 	w := newWorld(t)
-	handler := webhook.New(w.gate, func(http.Header, []byte) error { return errors.New("no match") }, nil, &webhook.Options{Logger: slog.New(slog.DiscardHandler)})
+	handler := webhook.New(w.gate, func(http.Header, []byte) error { return errors.New("no match") }, nil,
+		&webhook.Options{Logger: slog.New(slog.DiscardHandler)})
 	status := func(body io.Reader, size int64) int {
 		r, answer := httptest.NewRequest("POST", "/", body), httptest.NewRecorder()
 		r.ContentLength = size
