@@ -8,8 +8,8 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// Ask asks people to approve an action under the server's rules, and returns its grant if they did. It needs the right execute.
-// See [approvals.Desk.Ask].
+// Ask requests approval for an action under the server's rules, and returns the grant if it is approved. While the
+// request is undecided, the error is ErrPending. Ask requires the execute permission. See [approvals.Desk.Ask].
 func (c *Client) Ask(ctx context.Context, r approvals.Request) (pawl.Grant, error) {
 	body, err := api.AskOf(r)
 	if err == nil {
@@ -21,29 +21,32 @@ func (c *Client) Ask(ctx context.Context, r approvals.Request) (pawl.Grant, erro
 	return pawl.Grant{Tenant: r.For.Tenant, ID: r.ID}, nil
 }
 
-// Review returns a request for approval. With the right execute, callers see their own requests. With approve, they also see those
-// for their role, and with audit, all. See [approvals.Desk.Get].
+// Review returns an approval request. With the execute permission, callers see their own requests. With approve, they
+// also see the requests for their role, and with audit, all requests. See [approvals.Desk.Get].
 func (c *Client) Review(ctx context.Context, by pawl.Caller, id string) (approvals.Review, error) {
 	return c.server.Review(ctx, id, api.By(by).Caller)
 }
 
-// List lists the requests for approval that [Client.Review] returns. See [approvals.Desk.List].
-func (c *Client) List(ctx context.Context, by pawl.Caller, f approvals.Filter) (reviews []approvals.Review, next string, err error) {
-	if f.Kinds != nil && len(f.Kinds) == 0 { // a query can't say that
+// List returns a page of approval requests, and the cursor of the next page. Visibility is the same as for
+// [Client.Review]. See [approvals.Desk.List].
+func (c *Client) List(
+	ctx context.Context, by pawl.Caller, f approvals.Filter,
+) (reviews []approvals.Review, next string, err error) {
+	if f.Kinds != nil && len(f.Kinds) == 0 { // matches nothing, which a URL query can't express
 		return nil, "", nil
 	}
 	list, err := c.server.Reviews(ctx, f, api.By(by).Caller)
 	return list.Approvals, list.Next, err
 }
 
-// Count counts the waiting requests on all pages of [Client.List]. See [approvals.Desk.Count]. A server of 79cae87 or older
-// refuses it with ErrInvalid.
+// Count counts the pending requests on all pages of [Client.List]. See [approvals.Desk.Count]. Servers of version 0.2
+// and earlier reject it with ErrInvalid.
 func (c *Client) Count(ctx context.Context, by pawl.Caller, f approvals.Filter) (approvals.Counts, error) {
 	none := approvals.Counts{Kinds: map[string]int{}}
-	if f.Kinds != nil && len(f.Kinds) == 0 { // a query can't say that
+	if f.Kinds != nil && len(f.Kinds) == 0 { // matches nothing, which a URL query can't express
 		return none, nil
 	}
-	f.Order = approvals.ByExpiry // only this order has the counts
+	f.Order = approvals.ByExpiry // the server returns counts only for this order
 	f.Cursor = ""
 	f.Limit = 1
 	list, err := c.server.Reviews(ctx, f, api.By(by).Caller)
@@ -53,17 +56,20 @@ func (c *Client) Count(ctx context.Context, by pawl.Caller, f approvals.Filter) 
 	return *list.Counts, err
 }
 
-// Approve says yes to a request, as the person saw it. It needs the right approve. See [approvals.Desk.Approve].
+// Approve records an approval, with why as its reason. seen is the Seen value of the review that the approver read, and
+// binds the approval to that content. Approve requires the approve permission. See [approvals.Desk.Approve].
 func (c *Client) Approve(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error) {
 	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(true), Why: why, From: api.By(by)})
 }
 
-// Deny says no to a request, which ends it. It needs the right approve. See [approvals.Desk.Deny].
+// Deny records a denial, which ends the request. Its arguments are those of [Client.Approve], and it requires the
+// approve permission. See [approvals.Desk.Deny].
 func (c *Client) Deny(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error) {
 	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(false), Why: why, From: api.By(by)})
 }
 
-// Withdraw ends the asker's own request. It needs the right execute. See [approvals.Desk.Withdraw].
+// Withdraw cancels the requester's own approval request. It requires the execute permission. See
+// [approvals.Desk.Withdraw].
 func (c *Client) Withdraw(ctx context.Context, by pawl.Caller, id, why string) (approvals.Review, error) {
 	return c.server.Withdraw(ctx, api.Withdrawal{ID: id, Why: why, From: api.By(by)})
 }

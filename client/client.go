@@ -1,22 +1,22 @@
-// Package client is Pawl for programs that use a server instead of a store of their own.
+// Package client is the Go client for a Pawl server. Use it in applications that don't connect to a store directly.
 //
-// A [Client] has the methods of a pawl.Gate, with the same requests, results, and classes of errors. So a
-// program changes from one to the other in one line:
+// Create a [Client] with [Open]. It has the methods of a [pawl.Gate], with the same requests, results, and error
+// classes, so switching between the two changes one line:
 //
 //	gate, err := pawl.New(ctx, store, nil, pawl.Handle(Billing{}))
 //	gate, err := client.Open(url, token, nil, pawl.Handle(Billing{}))
 //
-// With handlers, the program calls the provider itself, and also finishes the operations of programs that died.
-// Without handlers, the server calls the provider.
+// If you pass handlers, your application calls the provider (the external system that performs the action), and also
+// recovers the operations of crashed processes. Without handlers, the server calls the provider.
 //
-// If a response is lost, or the server can't be reached, a call is repeated for up to ten seconds, or until its
-// context ends. No repeated call starts an action twice.
+// If a response is lost or the server is unreachable, the client retries for up to ten seconds, or until the context is
+// done. A retry never starts an action twice.
 //
 // Once a call may have taken effect, a later error such as a rejected token or a proxy's 404 is reported as
 // ErrNotConfirmed, with that error in its text. Retry the same call to get the result.
 //
-// The bearer token has rights, and perhaps a caller of its own. For that caller, leave Caller, By, and Source empty.
-// To name another one, the token needs the right on_behalf.
+// The bearer token determines the client's permissions, and can identify a caller. To act as that caller, leave Caller,
+// By, and Source empty. To act for another caller, the token needs the on_behalf permission.
 package client
 
 import (
@@ -36,11 +36,15 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Options are the options of a client. Nil is the default.
+// Options configure a [Client]. A nil *Options selects the defaults.
 type Options struct {
-	HTTP    *http.Client // for example, one with a client certificate, or one that adds a token that changes
-	Passive bool         // no recovery; needed with handlers if the token lacks the right on_behalf
-	Logger  *slog.Logger // the default is slog.Default
+	// HTTP replaces the default HTTP client, for example to use a client certificate or to add a rotating token.
+	HTTP *http.Client
+	// Passive disables background recovery. Set it if you pass handlers, and the token lacks the on_behalf permission.
+	Passive bool
+	// Logger receives the client's logs. The default is slog.Default.
+	Logger *slog.Logger
+	// OnEvent, if not nil, receives events for the work that this process performs, such as provider calls.
 	OnEvent func(context.Context, pawl.Event)
 }
 
@@ -49,80 +53,87 @@ type Client struct {
 	server   *remote.Server
 	log      *slog.Logger
 	onEvent  func(context.Context, pawl.Event)
-	handlers map[string]core.Handler
+	handlers map[string]core.Handler // by kind
 
-	rescues     *core.Slots
-	lookups     core.Pace
-	unheard     unheard
-	unconfirmed atomic.Int32 // see reclaim
+	recoverySlots  *core.Slots // limits concurrent recoveries for each kind
+	lookupThrottle core.Pace   // limits how often Recover looks up escalated operations
+	delayedOwners  delayedOwners
+	activeReclaims atomic.Int32 // running calls of reclaimTask
 
-	open context.Context // ends with Close
-	stop context.CancelFunc
+	background context.Context // canceled by Close
+	stop       context.CancelFunc
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards closed
 	closed bool
-	work   sync.WaitGroup // whatever the client started
+	work   sync.WaitGroup // goroutines that Close waits for
 }
 
-// Open returns a client of the server at a URL. The bearer token says what the client may do. Open sends
-// nothing.
+// Open returns a client for the server at the given URL, which authenticates with a bearer token. Open doesn't contact
+// the server. It returns ErrMisconfigured if the URL or the token is malformed.
 //
-// With handlers, the client recovers operations of their kinds until Close. For that, the token needs the rights
-// execute, on_behalf, and evidence. A handler with a Precheck method is refused, because only the server knows
-// what was approved.
+// With handlers, the client recovers stalled operations of their kinds in the background until Close. That requires the
+// execute, on_behalf, and evidence permissions. Open rejects a handler with a Precheck method, because only the server
+// knows what was approved.
 //
-// If a handler has a Timings method, write the same values to the server's configuration, under kinds. Otherwise,
-// the server never allows a second call to the provider, and an operation whose call was lost can wait for an operator.
+// If a handler has a Timings method, set the same values under kinds in the server's configuration. Otherwise, the
+// server never allows a second provider call, and an operation whose call was lost can require manual reconciliation.
 func Open(server, token string, o *Options, handlers ...pawl.Handler) (*Client, error) {
 	o = cmp.Or(o, &Options{})
-	c := &Client{log: cmp.Or(o.Logger, slog.Default()), onEvent: o.OnEvent, handlers: map[string]core.Handler{}, rescues: core.NewSlots()}
-	c.open, c.stop = context.WithCancel(context.Background())
+	c := &Client{
+		log:           cmp.Or(o.Logger, slog.Default()),
+		onEvent:       o.OnEvent,
+		handlers:      map[string]core.Handler{},
+		recoverySlots: core.NewSlots(),
+	}
+	c.background, c.stop = context.WithCancel(context.Background())
 	var err error
-	c.server, err = remote.New(server, token, o.HTTP, c.open.Done())
+	c.server, err = remote.New(server, token, o.HTTP, c.background.Done())
 	for _, h := range handlers {
-		err = cmp.Or(err, c.register(core.Unseal(h)))
+		err = cmp.Or(err, c.registerHandler(core.Unseal(h)))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if len(handlers) > 0 && !o.Passive {
-		c.work.Go(c.recovering)
-		c.work.Go(c.watching)
+		c.work.Go(c.runRecoveryLoop)
+		c.work.Go(c.runLookupLoops)
 	}
 	return c, nil
 }
 
-func (c *Client) register(h core.Handler) error {
-	_, taken := c.handlers[h.Kind]
-	if err := h.Validate(taken); err != nil {
+func (c *Client) registerHandler(h core.Handler) error {
+	_, duplicate := c.handlers[h.Kind]
+	if err := h.Validate(duplicate); err != nil {
 		return err
 	}
 	if h.Precheck != nil {
-		return driver.Errorf(driver.ErrMisconfigured, "the handler of %s has a Precheck method, which a client can't call before the grant is used; check the request before Execute", h.Kind)
+		return driver.Errorf(driver.ErrMisconfigured, "the handler of %s has a Precheck method, "+
+			"which a client can't call before the grant is used; check the request before Execute", h.Kind)
 	}
 	c.handlers[h.Kind] = h
 	return nil
 }
 
-// Close accepts no new work, and waits for running calls to the provider.
+// Close stops accepting work, and waits for the provider calls in flight. It returns ErrUnavailable if work is still
+// running after the longest RecoveryLease among the default and the handlers' timings.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
 	c.stop()
-	longest := timings.Timings{}.Filled().RecoveryLease
+	timeout := timings.Timings{}.Filled().RecoveryLease
 	for h := range maps.Values(c.handlers) {
-		longest = max(longest, timings.Timings{}.Filled().For(h.Timings).RecoveryLease)
+		timeout = max(timeout, timings.Timings{}.Filled().For(h.Timings).RecoveryLease)
 	}
-	if err := core.WaitFor(&c.work, longest); err != nil {
+	if err := core.WaitFor(&c.work, timeout); err != nil {
 		return err
 	}
 	c.server.HTTP.CloseIdleConnections()
 	return nil
 }
 
-// begin runs do in the background, and reports false if the client is closed.
-func (c *Client) begin(do func()) bool {
+// startWork runs do in a goroutine that Close waits for. If the client is closed, it returns false instead.
+func (c *Client) startWork(do func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {

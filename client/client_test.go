@@ -22,8 +22,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestSuite runs the same tests on a gate, on a client that calls the provider itself, and on one whose server does.
-func TestSuite(t *testing.T) {
+// The same tests run on a gate, on a client that calls the provider itself, and on a client whose server does.
+func TestClientBehavesLikeAGate(t *testing.T) {
 	type start func(t *testing.T, w *world, promise timings.Kind, h pawl.Handler) gate
 	for name, start := range map[string]start{
 		"gate": func(t *testing.T, w *world, _ timings.Kind, h pawl.Handler) gate {
@@ -49,8 +49,8 @@ func TestSuite(t *testing.T) {
 		})
 		t.Run(name+" whose provider recognizes repeated calls", func(t *testing.T) {
 			w := newWorld(t)
-			p := promising{w}
-			testRecovery(t, w, start(t, w, p.Timings(), pawl.Handle(p)), recoveriesByPromise())
+			p := idempotentProvider{w}
+			testRecovery(t, w, start(t, w, p.Timings(), pawl.Handle(p)), idempotentRecoveries())
 		})
 	}
 	t.Run("client without handlers", func(t *testing.T) {
@@ -59,11 +59,13 @@ func TestSuite(t *testing.T) {
 	})
 }
 
-// TestUser: the token of one user needs no Caller, and a signed grant works like a stored one.
-func TestUser(t *testing.T) {
+// A user's token needs no Caller, and a signed grant works like a stored one.
+func TestUserTokenNeedsNoCaller(t *testing.T) {
 	w := newWorld(t)
 	url := w.serve(t, nil)
-	signed, err := open(t, url, token, nil).IssueToken(t.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: credit{"A", "1.00"}, Lifetime: time.Hour})
+	signed, err := open(t, url, token, nil).IssueToken(t.Context(), pawl.Approval{
+		ID: "ticket-42", By: "bob", For: alice, Intent: credit{"A", "1.00"}, Lifetime: time.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,16 +77,18 @@ func TestUser(t *testing.T) {
 	if got, err := user.Get(t.Context(), op.ID, pawl.Caller{}); err != nil || got.Status != pawl.StatusSucceeded {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if _, err := user.Execute(t.Context(), pawl.Request{Under: pawl.Grant{Tenant: "b", ID: "ticket-42"}}); !errors.Is(err, pawl.ErrRefused) {
+	if _, err := user.Execute(t.Context(),
+		pawl.Request{Under: pawl.Grant{Tenant: "b", ID: "ticket-42"}}); !errors.Is(err, pawl.ErrRefused) {
 		t.Errorf("another tenant's grant: got %v", err)
 	}
-	if err := user.Recover(t.Context()); !errors.Is(err, pawl.ErrMisconfigured) || !strings.Contains(err.Error(), "Passive") {
+	if err := user.Recover(t.Context()); !errors.Is(err, pawl.ErrMisconfigured) ||
+		!strings.Contains(err.Error(), "Passive") {
 		t.Errorf("recovery without the right: got %v", err)
 	}
 }
 
-// TestWorker: another program finishes the operations of one that died, in the background.
-func TestWorker(t *testing.T) {
+// Another process finishes the operations of a crashed one, in the background.
+func TestWorkerRecoversCrashedOwnersOperations(t *testing.T) {
 	w := newWorld(t)
 	url := w.serve(t, nil)
 	dying := open(t, url, token, nil)
@@ -98,7 +102,8 @@ func TestWorker(t *testing.T) {
 		t.Fatalf("got %+v, %v", task, err)
 	}
 	_, _ = w.Perform(t.Context(), pawl.Call[credit]{OperationID: task.Operation.ID, Intent: credit{"lost", "2.00"}})
-	if again, err := dying.AdmitTask(t.Context(), after, true); !errors.Is(err, pawl.ErrRefused) || again.Token != "" || again.Operation.ID != task.Operation.ID {
+	if again, err := dying.AdmitTask(t.Context(), after, true); !errors.Is(err, pawl.ErrRefused) ||
+		again.Token != "" || again.Operation.ID != task.Operation.ID {
 		t.Errorf("a second task for one operation: %+v, %v", again, err)
 	}
 	w.advance(time.Minute)
@@ -133,8 +138,8 @@ func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// TestLate: a permission that arrives too late isn't used [O5].
-func TestLate(t *testing.T) {
+// A call permit that arrives too late isn't used [O5].
+func TestLatePermitIsNotUsed(t *testing.T) {
 	const within = 5 * time.Millisecond
 	w := newWorld(t)
 	var err error
@@ -164,9 +169,10 @@ func TestExecuteFunc(t *testing.T) {
 		t.Errorf("got %+v, %v", op, err)
 	}
 	r.Under = pawl.Key("any")
-	op, err = client.ExecuteFunc(t.Context(), c, r, func(_ context.Context, call pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-		return pawl.Succeeded(call.Intent.Kind()), nil
-	})
+	op, err = client.ExecuteFunc(t.Context(), c, r,
+		func(_ context.Context, call pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+			return pawl.Succeeded(call.Intent.Kind()), nil
+		})
 	if err != nil || op.Result != "credit.create" {
 		t.Errorf("got %+v, %v", op, err)
 	}
@@ -189,8 +195,7 @@ func (f *faulty) RoundTrip(r *http.Request) (*http.Response, error) {
 	return f.fail(response)
 }
 
-// TestLostResponses: repeating a call starts nothing twice.
-func TestLostResponses(t *testing.T) {
+func TestRetryAfterLostResponseStartsNothingTwice(t *testing.T) {
 	for name, fail := range map[string]func(*http.Response) (*http.Response, error){
 		"lost": func(r *http.Response) (*http.Response, error) {
 			return nil, errors.Join(r.Body.Close(), errors.New("connection reset"))
@@ -204,8 +209,11 @@ func TestLostResponses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			c := open(t, w.serve(t, nil, pawl.Handle(w)), token, &client.Options{HTTP: &http.Client{Transport: &faulty{fail: fail}}})
-			grant, err := c.Issue(t.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: credit{"A", "1.00"}})
+			c := open(t, w.serve(t, nil, pawl.Handle(w)), token,
+				&client.Options{HTTP: &http.Client{Transport: &faulty{fail: fail}}})
+			grant, err := c.Issue(t.Context(), pawl.Approval{
+				ID: "ticket-42", By: "bob", For: alice, Intent: credit{"A", "1.00"},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -214,8 +222,9 @@ func TestLostResponses(t *testing.T) {
 				t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
 			}
 
-			// A permission whose response was lost is given back, not asked for again [O5].
-			worker := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: fail}}}, pawl.Handle(w))
+			// If the response with a permit is lost, the owner releases the permit instead of requesting another [O5].
+			worker := open(t, w.serve(t, nil), token,
+				&client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: fail}}}, pawl.Handle(w))
 			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 			if _, err := open(t, w.serve(t, nil), token, nil).AdmitTask(t.Context(), r, false); err != nil {
 				t.Fatal(err)
@@ -233,20 +242,21 @@ func TestLostResponses(t *testing.T) {
 	}
 }
 
-// performs is a handler without Find.
-type performs struct{ w *world }
+// performOnly is a handler without Find.
+type performOnly struct{ w *world }
 
-func (p performs) Perform(ctx context.Context, call pawl.Call[credit]) (pawl.Outcome, error) {
+func (p performOnly) Perform(ctx context.Context, call pawl.Call[credit]) (pawl.Outcome, error) {
 	return p.w.Perform(ctx, call)
 }
 
-// TestLostAdmission: no person must find out what happened, because nothing did.
-func TestLostAdmission(t *testing.T) {
+// No call was sent, so no operator has to determine the outcome.
+func TestLostAdmissionNeedsNoOperator(t *testing.T) {
 	w := newWorld(t)
 	lost := func(r *http.Response) (*http.Response, error) {
 		return nil, errors.Join(r.Body.Close(), errors.New("connection reset"))
 	}
-	c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: lost}}}, pawl.Handle(performs{w}))
+	c := open(t, w.serve(t, nil), token,
+		&client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: lost}}}, pawl.Handle(performOnly{w}))
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 	_, _ = c.Execute(t.Context(), r)
 	op, err := c.Wait(t.Context(), r)
@@ -277,7 +287,8 @@ func TestServerErrors(t *testing.T) {
 		{closed.URL, token, []pawl.Handler{pawl.Handle(w)}, pawl.ErrNotConfirmed, "can still run"},
 	} {
 		_, err := open(t, c.url, c.token, &client.Options{Passive: true}, c.handlers...).Execute(short, r)
-		if driver.ClassOf(err) != c.want || !strings.Contains(err.Error(), c.text) || strings.Contains(err.Error(), "0123456789abcdef") {
+		if driver.ClassOf(err) != c.want || !strings.Contains(err.Error(), c.text) ||
+			strings.Contains(err.Error(), "0123456789abcdef") {
 			t.Errorf("got %q %v, want %q", driver.ClassOf(err), err, c.want)
 		}
 	}
@@ -294,7 +305,7 @@ type checked struct{ *world }
 
 func (checked) Precheck(context.Context, pawl.Call[credit]) error { return nil }
 
-func TestOpen_Mistakes(t *testing.T) {
+func TestOpen_RejectsInvalidArguments(t *testing.T) {
 	w := newWorld(t)
 	for name, open := range map[string]func() (*client.Client, error){
 		"no scheme":  func() (*client.Client, error) { return client.Open("pawl.example.com", token, nil) },
@@ -311,15 +322,16 @@ func TestOpen_Mistakes(t *testing.T) {
 	}
 }
 
-// TestOperators: the client returns what package admin does.
-func TestOperators(t *testing.T) {
+func TestOperatorMethodsMatchPackageAdmin(t *testing.T) {
 	w := newWorld(t)
 	c := open(t, w.serve(t, nil, pawl.Handle(w)), token, nil)
 	ctx := t.Context()
 	for _, account := range []string{"A", "binary", "panics"} {
 		_, _ = c.Execute(ctx, pawl.Request{Under: pawl.Key(account), Caller: alice, Intent: credit{account, "1.00"}})
 	}
-	for _, f := range []admin.Filter{{}, {Limit: 2}, {Statuses: []string{"unknown"}}, {Statuses: []string{}}, {Kinds: []string{}}, {Kinds: []string{"mail.send"}}, {StalledFor: time.Hour}} {
+	for _, f := range []admin.Filter{
+		{}, {Limit: 2}, {Statuses: []string{"unknown"}}, {Statuses: []string{}}, {Kinds: []string{}}, {Kinds: []string{"mail.send"}}, {StalledFor: time.Hour},
+	} {
 		want, wantNext, err := admin.List(ctx, w.store, f)
 		if err != nil {
 			t.Fatal(err)
@@ -341,7 +353,8 @@ func TestOperators(t *testing.T) {
 	if err != nil || resolved.Status != "succeeded" || resolved.SettledBy != "carol" || resolved.Result != "cr_9" {
 		t.Errorf("got %+v, %v", resolved, err)
 	}
-	if _, err := c.Resolve(ctx, id, resolution); !errors.Is(err, pawl.ErrRefused) || driver.HTTPStatus(err) != http.StatusConflict {
+	if _, err := c.Resolve(ctx, id, resolution); !errors.Is(err, pawl.ErrRefused) ||
+		driver.HTTPStatus(err) != http.StatusConflict {
 		t.Errorf("resolved again: %v", err)
 	}
 	want, wantEvents, err := admin.History(ctx, w.store, id)
@@ -354,9 +367,9 @@ func TestOperators(t *testing.T) {
 	}
 }
 
-// TestOutcomeSurvives: a success that only this program knows is reported again after any error that can pass, and also while
-// the client closes.
-func TestOutcomeSurvives(t *testing.T) {
+// A success exists only in this process's memory, so its report is retried after any error that may be temporary, even
+// while the client closes.
+func TestOutcomeReportIsRetried(t *testing.T) {
 	for name, status := range map[string]int{
 		"an expired token": http.StatusUnauthorized, "a proxy's error": http.StatusNotFound, "an internal error": http.StatusInternalServerError,
 		"closing": http.StatusBadGateway,
@@ -364,16 +377,18 @@ func TestOutcomeSurvives(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
-			c := open(t, w.serve(t, nil), token, &client.Options{HTTP: &http.Client{Transport: &firstReport{status: status}}})
+			c := open(t, w.serve(t, nil), token,
+				&client.Options{HTTP: &http.Client{Transport: &firstReport{status: status}}})
 			var closing sync.WaitGroup
 			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
-			_, _ = client.ExecuteFunc(t.Context(), c, r, func(ctx context.Context, call pawl.Call[credit]) (pawl.Outcome, error) {
-				if name == "closing" {
-					closing.Go(func() { _ = c.Close() })
-					time.Sleep(50 * time.Millisecond)
-				}
-				return w.Perform(ctx, call)
-			})
+			_, _ = client.ExecuteFunc(t.Context(), c, r,
+				func(ctx context.Context, call pawl.Call[credit]) (pawl.Outcome, error) {
+					if name == "closing" {
+						closing.Go(func() { _ = c.Close() })
+						time.Sleep(50 * time.Millisecond)
+					}
+					return w.Perform(ctx, call)
+				})
 			closing.Wait()
 			op, err := open(t, w.serve(t, nil), token, nil).Wait(t.Context(), r)
 			if err != nil || op.Result != "cr_alice" {
@@ -383,7 +398,7 @@ func TestOutcomeSurvives(t *testing.T) {
 	}
 }
 
-// firstReport answers the first report with a status, and the server never sees it.
+// firstReport responds to the first report with a status, and doesn't forward it to the server.
 type firstReport struct {
 	status int
 	seen   atomic.Bool

@@ -27,7 +27,7 @@ func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, er
 	return pawl.Succeeded("cr_8812"), nil
 }
 
-// This program has no store. It asks a server whether it may call billing.
+// This application has no store. A Pawl server decides whether it may call the billing provider.
 func Example() {
 	ctx := context.Background()
 	url, token, stop := startServer(ctx) // such as "pawl serve"

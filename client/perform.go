@@ -15,79 +15,93 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// ExecuteFunc is [Client.Execute] with the provider's call here instead of in a handler. Perform the intent that
-// the call has: it is the approved one. See [pawl.ExecuteFunc].
-func ExecuteFunc[I pawl.Intent](ctx context.Context, c *Client, r pawl.Request, perform func(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error)) (pawl.Operation, error) {
+// This file runs actions in the client's process. The server creates (admits) the operation, and returns a task, which
+// makes this process the operation's owner for the length of a lease. Before it calls the provider, the owner needs a
+// call permit: a durable record that a call may have been sent. It then reports the outcome to the server.
+
+// ExecuteFunc is like [Client.Execute], but calls perform instead of a registered handler. perform must use the intent
+// in its call argument, which is the approved one. See [pawl.ExecuteFunc].
+func ExecuteFunc[I pawl.Intent](
+	ctx context.Context, c *Client, r pawl.Request,
+	perform func(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error),
+) (pawl.Operation, error) {
 	if perform == nil {
 		return pawl.Operation{}, driver.Errorf(driver.ErrInvalid, "ExecuteFunc needs a function")
 	}
-	var p pawl.Performer[I] = function[I](perform)
+	var p pawl.Performer[I] = performerFunc[I](perform)
 	if _, ok := any(new(I)).(*pawl.Intent); ok {
-		p = anyFunction[I]{p}
+		p = anyKindPerformer[I]{p}
 	}
 	h := core.Unseal(pawl.Handle(p))
 	if h.Err != nil {
 		return pawl.Operation{}, h.Err
 	}
-	return c.executeHere(ctx, r, &h)
+	return c.executeLocally(ctx, r, &h)
 }
 
-type function[I pawl.Intent] func(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error)
+type performerFunc[I pawl.Intent] func(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error)
 
-func (f function[I]) Perform(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error) {
+func (f performerFunc[I]) Perform(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error) {
 	return f(ctx, call)
 }
 
-// anyFunction is for an intent of any kind. Its own kind isn't used.
-type anyFunction[I pawl.Intent] struct{ pawl.Performer[I] }
+// anyKindPerformer wraps a function that accepts any pawl.Intent. Its Kind is an unused placeholder.
+type anyKindPerformer[I pawl.Intent] struct{ pawl.Performer[I] }
 
-func (anyFunction[I]) Kind() string { return "any" }
+func (anyKindPerformer[I]) Kind() string { return "any" }
 
-// execution is one request that this process performs. It runs apart from its caller, who may leave at any time.
+// An execution connects a call of Execute with the goroutine that performs the action. The caller can stop waiting at
+// any time, so both channels are buffered, and the goroutine continues without it.
 type execution struct {
-	admitted chan pawl.Operation // has room for the one operation that this request started
-	answer   chan answer         // has room for the one answer
-	told     func()              // lets recovery go on after a reclaimed task; see unheard
+	admitted       chan pawl.Operation  // receives the operation if this request created it
+	result         chan executionResult // receives the caller's result
+	resumeRecovery func()               // ends the suspension of recovery that reclaimTask started, if any
 }
 
 func newExecution() *execution {
-	return &execution{admitted: make(chan pawl.Operation, 1), answer: make(chan answer, 1), told: func() {}}
+	return &execution{
+		admitted:       make(chan pawl.Operation, 1),
+		result:         make(chan executionResult, 1),
+		resumeRecovery: func() {},
+	}
 }
 
-type answer struct {
+type executionResult struct {
 	op  pawl.Operation
 	err error
 }
 
-func (x *execution) respond(op pawl.Operation, err error) {
+// respond passes a result to the caller without blocking. The caller receives only the first result.
+func (exec *execution) respond(op pawl.Operation, err error) {
 	select {
-	case x.answer <- answer{op, err}:
-	default: // answered already
+	case exec.result <- executionResult{op, err}:
+	default: // an earlier result is in the buffer
 	}
 }
 
-// executeHere performs an operation in this process, with the handler h, or with that of its kind.
-func (c *Client) executeHere(ctx context.Context, r pawl.Request, h *core.Handler) (pawl.Operation, error) {
-	if err := c.check(r, h); err != nil {
-		if op, known := c.Status(ctx, r); op.ID != "" {
-			return op, known // as a gate does, also if this process has no handler any more
+// executeLocally performs an action in this process with h, or with the handler for its kind if h is nil. If ctx is
+// done first, it returns, and the action continues in the background.
+func (c *Client) executeLocally(ctx context.Context, r pawl.Request, h *core.Handler) (pawl.Operation, error) {
+	if err := c.checkRequest(r, h); err != nil {
+		if op, statusErr := c.Status(ctx, r); op.ID != "" {
+			return op, statusErr // like a gate, return an existing operation even if its handler was removed
 		}
 		return pawl.Operation{}, err
 	}
-	if ctx.Err() != nil { // as in a gate, a caller that has left starts nothing
+	if ctx.Err() != nil { // like a gate, start nothing for a caller that has already canceled
 		return pawl.Operation{}, notConfirmed(ctx.Err())
 	}
-	x := newExecution()
-	if !c.begin(func() { c.admit(context.WithoutCancel(ctx), r, h, x) }) {
+	exec := newExecution()
+	if !c.startWork(func() { c.admitAndPerform(context.WithoutCancel(ctx), r, h, exec) }) {
 		return pawl.Operation{}, driver.Errorf(driver.ErrNotConfirmed, "the client is closed; nothing ran")
 	}
 	select {
-	case a := <-x.answer:
-		return a.op, a.err
+	case result := <-exec.result:
+		return result.op, result.err
 	case <-ctx.Done():
 	}
 	select {
-	case op := <-x.admitted:
+	case op := <-exec.admitted:
 		return op, api.StatusError(op)
 	default:
 		return pawl.Operation{}, notConfirmed(ctx.Err())
@@ -98,12 +112,17 @@ func notConfirmed(cause error) error {
 	if driver.ClassOf(cause) == driver.ErrNotConfirmed {
 		return cause
 	}
-	return &driver.Error{Class: driver.ErrNotConfirmed, Cause: cause, Text: "the server didn't confirm the operation; nothing has run yet, but it can still run; repeat the same request"}
+	return &driver.Error{
+		Class: driver.ErrNotConfirmed,
+		Cause: cause,
+		Text: "the server didn't confirm the operation; " +
+			"nothing has run yet, but it can still run; repeat the same request",
+	}
 }
 
-// check refuses a request that this process can't perform, before the grant is used. Without an intent, only the
-// server knows what was approved.
-func (c *Client) check(r pawl.Request, h *core.Handler) error {
+// checkRequest rejects a request that this process can't perform, before the grant is used. A request without an intent
+// passes, because only the server knows what was approved.
+func (c *Client) checkRequest(r pawl.Request, h *core.Handler) error {
 	intent, err := rules.Encode(r.Intent)
 	if err != nil || r.Intent == nil {
 		return err
@@ -111,83 +130,93 @@ func (c *Client) check(r pawl.Request, h *core.Handler) error {
 	if h == nil {
 		registered, ok := c.handlers[intent.Kind]
 		if !ok {
-			return &driver.Error{Class: driver.ErrRefused, Reason: rules.ReasonKind, Text: "no handler is registered for the kind " + intent.Kind}
+			return &driver.Error{
+				Class:  driver.ErrRefused,
+				Reason: rules.ReasonKind,
+				Text:   "no handler is registered for the kind " + intent.Kind,
+			}
 		}
 		h = &registered
 	}
 	return h.Check(core.Call{Operation: driver.Operation{Intent: intent}})
 }
 
-// recoverable reports whether recovery can find out the outcome of a call, with the handler h or with any registered one.
-func (c *Client) recoverable(h *core.Handler) bool {
-	can := func(h core.Handler) bool { return h.Find != nil || h.Timings.Provider.Complete() }
+// isRecoverable reports whether recovery can resolve an unknown outcome of h, by a lookup or by an idempotent retry. If
+// h is nil, that must be true of every registered handler.
+func (c *Client) isRecoverable(h *core.Handler) bool {
+	canRecover := func(h core.Handler) bool { return h.Find != nil || h.Timings.Provider.Complete() }
 	if h != nil {
-		return can(*h)
+		return canRecover(*h)
 	}
 	for _, registered := range c.handlers {
-		if !can(registered) {
+		if !canRecover(registered) {
 			return false
 		}
 	}
 	return true
 }
 
-// admit starts an operation and performs it. An older server can't return the task again after a lost response, and a
-// call may then have left for all that others know. So a handler that can't find out the outcome asks for the permission
-// separately.
-func (c *Client) admit(ctx context.Context, r pawl.Request, h *core.Handler, x *execution) {
+// admitAndPerform creates the operation on the server, performs it, and passes the result to exec.
+//
+// Only a recoverable handler requests the call permit along with the admission. If that response is lost, an older
+// server can't return the task again, and the outstanding permit forces recovery to assume that a call was sent. Other
+// handlers would then need an operator, so they request the permit separately.
+func (c *Client) admitAndPerform(ctx context.Context, r pawl.Request, h *core.Handler, exec *execution) {
 	body, err := api.RequestOf(r)
 	if err != nil {
-		x.respond(pawl.Operation{}, err)
+		exec.respond(pawl.Operation{}, err)
 		return
 	}
-	attempt := worker.NewAttempt(body, c.recoverable(h))
+	attempt := worker.NewAttempt(body, c.isRecoverable(h))
 	admitted, err := c.server.AdmitTask(ctx, attempt)
 	if rules.MayHaveWritten(err) {
-		x.respond(pawl.Operation{}, notConfirmed(err))
-		admitted, err = c.reclaim(attempt, err, x)
-		defer x.told()
+		exec.respond(pawl.Operation{}, notConfirmed(err))
+		admitted, err = c.reclaimTask(attempt, err, exec)
+		defer exec.resumeRecovery()
 	}
 	t, err := taskOf(admitted, err)
 	switch class := driver.ClassOf(err); {
-	case t.Operation.ID != "" && err != nil: // an earlier request started it
-		x.respond(t.Operation, api.StatusError(t.Operation))
+	case t.Operation.ID != "" && err != nil: // an earlier request created the operation
+		exec.respond(t.Operation, api.StatusError(t.Operation))
 		return
 	case class == driver.ErrUnavailable: // whatever the server did, only this process could have called the provider
-		x.respond(t.Operation, notConfirmed(err))
+		exec.respond(t.Operation, notConfirmed(err))
 		return
 	case err != nil:
-		x.respond(t.Operation, err)
+		exec.respond(t.Operation, err)
 		return
 	}
-	x.admitted <- t.Operation
-	for holds := *attempt.Start; c.perform(ctx, t, h, holds, x); holds = false {
-		t, err = c.retake(body)
+	exec.admitted <- t.Operation
+	for mayHoldPermit := *attempt.Start; c.performTask(ctx, t, h, mayHoldPermit, exec); mayHoldPermit = false {
+		t, err = c.reacquireTask(body)
 		if err != nil {
 			return
 		}
 	}
 }
 
-// perform performs a task that this request has got, and responds. It reports true if the task got no permission, and was
-// given back. holds says that the request asked for a permission.
-func (c *Client) perform(ctx context.Context, t Task, h *core.Handler, holds bool, x *execution) (again bool) {
+// performTask runs a task, and passes the result to exec. It returns true if it got no usable permit, and released the
+// task as "not sent". mayHoldPermit is true if the admission requested a permit.
+func (c *Client) performTask(
+	ctx context.Context, t Task, h *core.Handler, mayHoldPermit bool, exec *execution,
+) (released bool) {
 	if registered, ok := c.handlers[t.Operation.Kind]; h == nil && ok {
 		h = &registered
 	}
-	result, err := c.run(ctx, t, h, holds, x)
+	result, err := c.runTask(ctx, t, h, mayHoldPermit, exec)
 	op := result.Operation.Read()
-	x.respond(op, api.StatusError(op))
+	exec.respond(op, api.StatusError(op))
 	return err == nil && result.Uncalled != nil && result.Outcome.Status == api.NotSent
 }
 
-// retake gets a task again that this request gave back. No recovery may be there to perform it: the client can be passive,
-// and only this request has a caller's own function [G3].
-func (c *Client) retake(r api.Request) (Task, error) {
-	ctx, cancel := context.WithTimeout(c.open, timings.Timings{}.Filled().CallWindow)
+// reacquireTask takes over a task that this request released, and retries with backoff for up to the default
+// CallWindow. It can't leave the task to recovery: the client may be passive, and only this request has the function
+// that was passed to ExecuteFunc [G3].
+func (c *Client) reacquireTask(r api.Request) (Task, error) {
+	ctx, cancel := context.WithTimeout(c.background, timings.Timings{}.Filled().CallWindow)
 	defer cancel()
-	pauses := wait.Backoff{First: time.Second, Longest: 30 * time.Second}
-	for pauses.Sleep(ctx, nil) {
+	backoff := wait.Backoff{First: time.Second, Longest: 30 * time.Second}
+	for backoff.Sleep(ctx, nil) {
 		t, err := taskOf(c.server.AdmitTask(ctx, api.TaskRequest{Request: r, Start: new(false)}))
 		notDue := t.Operation.Status == pawl.StatusAdmitted && t.Operation.Reason != ""
 		if err == nil || rules.IsVerdict(err) && !notDue {
@@ -197,114 +226,128 @@ func (c *Client) retake(r api.Request) (Task, error) {
 	return Task{}, ctx.Err()
 }
 
-// mostUnconfirmed is how many admissions with a lost response a client looks for at the same time.
-const mostUnconfirmed = 1024
+// maxActiveReclaims limits the concurrent searches of reclaimTask. Beyond it, reclaimTask gives up immediately.
+const maxActiveReclaims = 1024
 
-// reclaim looks for the task of an attempt whose response was lost, until the client closes.
-func (c *Client) reclaim(attempt api.TaskRequest, lost error, x *execution) (api.Task, error) {
-	defer c.unconfirmed.Add(-1)
-	if c.unconfirmed.Add(1) > mostUnconfirmed {
-		return api.Task{}, lost
+// reclaimTask polls for the task of an admission that failed with admitErr, but may have committed. It returns admitErr
+// if the task doesn't appear, or the client closes. It suspends this client's recovery while the server is unavailable,
+// so that recovery doesn't take over the operation first.
+func (c *Client) reclaimTask(attempt api.TaskRequest, admitErr error, exec *execution) (api.Task, error) {
+	defer c.activeReclaims.Add(-1)
+	if c.activeReclaims.Add(1) > maxActiveReclaims {
+		return api.Task{}, admitErr
 	}
-	told := c.unheard.begin(time.Second) // the attempt has been repeated for seconds already
-	defer told()
-	t, err := worker.Reclaim(c.open, searching{Admitter: c.server, missing: told}, attempt, lost)
-	if err == nil { // its lease can have ended already, so recovery must go on waiting without a gap
-		x.told = c.unheard.beginNow()
+	resumeRecovery := c.delayedOwners.addAfter(time.Second) // the admission has already been retried for seconds
+	defer resumeRecovery()
+	t, err := worker.Reclaim(c.background,
+		reclaimWatcher{Admitter: c.server, onMissing: resumeRecovery}, attempt, admitErr)
+	if err == nil { // the lease may have expired already, so keep recovery suspended without a gap
+		exec.resumeRecovery = c.delayedOwners.add()
 	}
 	return t, err
 }
 
-// searching calls missing when the server says that it has no such operation, or has an error that can last.
-type searching struct {
+// A reclaimWatcher calls onMissing when ReclaimTask finds no operation, or fails with another error that isn't
+// temporary. Such errors must not keep recovery suspended.
+type reclaimWatcher struct {
 	worker.Admitter
-	missing func()
+	onMissing func()
 }
 
-func (s searching) ReclaimTask(ctx context.Context, attempt api.TaskRequest) (api.Task, error) {
-	t, err := s.Admitter.ReclaimTask(ctx, attempt)
+func (w reclaimWatcher) ReclaimTask(ctx context.Context, attempt api.TaskRequest) (api.Task, error) {
+	t, err := w.Admitter.ReclaimTask(ctx, attempt)
 	if err != nil && !rules.IsTemporary(err) && t.Operation.ID == "" {
-		s.missing()
+		w.onMissing()
 	}
 	return t, err
 }
 
-// run brings a task to its end, with a handler that can be nil. What only this process knows, such as a success or a call
-// that wasn't sent, is reported again until the server confirms it, or the client closes [G3]. The caller of x
-// gets a response before the first repetition. The events have the errors too.
-func (c *Client) run(ctx context.Context, t Task, h *core.Handler, holds bool, x *execution) (worker.Result, error) {
-	own := c.unheard.begin(t.FinishWithin / 2)
-	told := func() {
-		own()
-		x.told()
+// runTask performs a task with h, and reports the outcome. If h is nil, it releases the task instead.
+//
+// An outcome such as a success or "not sent" exists only in this process's memory, so runTask retries the report until
+// the server confirms it or the client closes [G3]. The caller waiting on exec gets its result before the first retry.
+// Errors are also emitted as events.
+func (c *Client) runTask(
+	ctx context.Context, t Task, h *core.Handler, mayHoldPermit bool, exec *execution,
+) (worker.Result, error) {
+	// If half of the task's time passes without a provider call, suspend this client's recovery. See delayedOwners.
+	untrack := c.delayedOwners.addAfter(t.FinishWithin / 2)
+	resumeRecovery := func() {
+		untrack()
+		exec.resumeRecovery()
 	}
-	defer told()
-	pauses := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
+	defer resumeRecovery()
+	backoff := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
 	owner := worker.Owner{
 		Backend: c.server,
 		Task:    t.body,
-		Holds:   holds,
+		Holds:   mayHoldPermit,
+		// Repeat decides whether to retry a failed report or, if out is empty, a failed request for a permit.
 		Repeat: func(out api.Outcome, err error) bool {
-			x.respond(t.Operation, api.StatusError(t.Operation))
-			if driver.ClassOf(err) != driver.ErrUnavailable { // this can last, and recovery must go on
-				told()
+			exec.respond(t.Operation, api.StatusError(t.Operation))
+			if driver.ClassOf(err) != driver.ErrUnavailable { // this error may persist, and must not block recovery
+				resumeRecovery()
 			}
-			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation // else the lease's end says the same
-			if !known || c.open.Err() != nil {
+			// Dropping an unknown outcome is safe, because an expired lease has the same meaning.
+			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation
+			if !known || c.background.Err() != nil {
 				return false
 			}
-			return pauses.Sleep(c.open, nil) || out.Status != "" // after Close, an outcome gets one more round
+			return backoff.Sleep(c.background, nil) || out.Status != "" // after Close, an outcome gets one more retry
 		},
-		Tell: func(event string, elapsed time.Duration, err error) { c.tell(ctx, event, t, elapsed, err) },
+		Tell: func(event string, elapsed time.Duration, err error) { c.emitEvent(ctx, event, t, elapsed, err) },
 	}
 	if h == nil {
 		return owner.GiveBack(ctx, "the program that started the operation has no handler for its kind")
 	}
-	if t.MayHaveBeenCalled { // whatever this owner says, a doubt remains
-		told()
+	if t.MayHaveBeenCalled { // reporting "not sent" can't rule out an earlier owner's call
+		resumeRecovery()
 	}
-	action := c.action(ctx, t, *h)
+	action := c.newAction(ctx, t, *h)
 	call := action.Call
 	action.Call = func(ctx context.Context, limit time.Duration) api.Outcome {
-		told()
+		resumeRecovery()
 		return call(ctx, limit)
 	}
 	return owner.Run(ctx, action)
 }
 
-// action returns how a handler performs a task.
-func (c *Client) action(ctx context.Context, t Task, h core.Handler) worker.Action {
-	kind := timingsOf(h)
-	a := worker.Action{Timeout: kind.CallTimeout, Promise: h.Timings.Provider.Complete()}
-	a.Call = func(calling context.Context, limit time.Duration) api.Outcome {
+// newAction adapts a handler's Perform and optional Find to package worker.
+func (c *Client) newAction(ctx context.Context, t Task, h core.Handler) worker.Action {
+	kindTimings := timingsOf(h)
+	action := worker.Action{Timeout: kindTimings.CallTimeout, Promise: h.Timings.Provider.Complete()}
+	action.Call = func(callCtx context.Context, limit time.Duration) api.Outcome {
 		watch := wait.Start()
-		out, err := h.Call(calling, t.call, limit)
-		c.tell(ctx, core.EventCall, t, watch.Elapsed(), err)
+		out, err := h.Call(callCtx, t.call, limit)
+		c.emitEvent(ctx, core.EventCall, t, watch.Elapsed(), err)
 		return api.OutcomeOf(out)
 	}
 	if h.Find == nil {
-		return a
+		return action
 	}
-	a.Lookup = &worker.Lookup{
+	action.Lookup = &worker.Lookup{
 		Intent:     t.call.Operation.Intent,
-		Timeout:    kind.FindTimeout,
-		FirstLease: kind.ExecutionLease,
+		Timeout:    kindTimings.FindTimeout,
+		FirstLease: kindTimings.ExecutionLease,
 		Find: func(ctx context.Context, limit time.Duration) (driver.Intent, rules.Outcome, error) {
 			return h.LookUp(ctx, t.call, limit)
 		},
-		Observe: func(ctx context.Context, theirs driver.Intent, out rules.Outcome) error {
-			return c.observeLookup(ctx, t.Operation.ID, theirs, out)
+		Observe: func(ctx context.Context, observed driver.Intent, out rules.Outcome) error {
+			return c.observeLookup(ctx, t.Operation.ID, observed, out)
 		},
 	}
-	return a
+	return action
 }
 
 func timingsOf(h core.Handler) timings.Timings { return timings.Timings{}.Filled().For(h.Timings) }
 
-// tell tells what this process did with a task.
-func (c *Client) tell(ctx context.Context, event string, t Task, elapsed time.Duration, err error) {
+// emitEvent passes an event about t to Options.OnEvent, and logs it.
+func (c *Client) emitEvent(ctx context.Context, event string, t Task, elapsed time.Duration, err error) {
 	if op := t.Operation; c.onEvent != nil {
-		c.onEvent(ctx, pawl.Event{Type: pawl.EventType(event), Operation: op.ID, Kind: op.Kind, Status: op.Status, Elapsed: elapsed, Err: err})
+		c.onEvent(ctx, pawl.Event{
+			Type: pawl.EventType(event), Operation: op.ID, Kind: op.Kind,
+			Status: op.Status, Elapsed: elapsed, Err: err,
+		})
 	}
 	status, _ := rules.ParseStatus(string(t.Operation.Status))
 	core.Log(ctx, c.log, core.Event{

@@ -39,11 +39,11 @@ func (l *losing) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// TestLostPermissions: the same owner goes on, with or without Find, and no recovery is needed [G1, G3].
-func TestLostPermissions(t *testing.T) {
+// The same owner continues, with or without Find, and no recovery is needed [G1, G3].
+func TestOwnerContinuesAfterLostPermitResponse(t *testing.T) {
 	for name, handler := range map[string]func(*world) pawl.Handler{
 		"with Find":    func(w *world) pawl.Handler { return pawl.Handle(w) },
-		"without Find": func(w *world) pawl.Handler { return pawl.Handle(performs{w}) },
+		"without Find": func(w *world) pawl.Handler { return pawl.Handle(performOnly{w}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -107,12 +107,13 @@ func (p hanging) Perform(context.Context, pawl.Call[letter]) (pawl.Outcome, erro
 	return pawl.Succeeded(""), nil
 }
 
-func TestOneKindsTroubleStaysItsOwn(t *testing.T) { // [G4]
+func TestHangingKindDoesNotBlockOtherKinds(t *testing.T) { // [G4]
 	w := newWorld(t)
 	url, r := w.serve(t, nil), pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 	dying := open(t, url, token, nil)
 	for i := range 50 {
-		if _, err := dying.AdmitTask(t.Context(), pawl.Request{Under: pawl.Key(fmt.Sprint(i)), Caller: alice, Intent: letter{}}, false); err != nil {
+		if _, err := dying.AdmitTask(t.Context(),
+			pawl.Request{Under: pawl.Key(fmt.Sprint(i)), Caller: alice, Intent: letter{}}, false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -132,8 +133,8 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestProxyGivesUp: a proxy's own error doesn't say that the server has admitted nothing [G3].
-func TestProxyGivesUp(t *testing.T) {
+// A proxy's own error doesn't prove that the server created no operation [G3].
+func TestProxyErrorDoesNotLoseTheAdmission(t *testing.T) {
 	for _, status := range []int{http.StatusRequestTimeout, http.StatusInternalServerError, http.StatusGatewayTimeout} {
 		w := newWorld(t)
 		first := &faulty{fail: func(r *http.Response) (*http.Response, error) {
@@ -141,7 +142,8 @@ func TestProxyGivesUp(t *testing.T) {
 			page.WriteHeader(status)
 			return page.Result(), r.Body.Close()
 		}}
-		c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: &http.Client{Transport: first}}, pawl.Handle(w))
+		c := open(t, w.serve(t, nil), token,
+			&client.Options{Passive: true, HTTP: &http.Client{Transport: first}}, pawl.Handle(w))
 		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 		if op, err := c.Execute(t.Context(), r); w.called(op.ID) == 0 && !errors.Is(err, pawl.ErrPending) {
 			t.Fatalf("after %d: got %v", status, err)
@@ -152,7 +154,7 @@ func TestProxyGivesUp(t *testing.T) {
 	}
 }
 
-// TestFunctionRunsAfterItsLeaseEnded: no recovery has the function, so its request gets the task again [G3].
+// Recovery doesn't have the function, so the original request reacquires the task [G3].
 func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
 	w := newWorld(t)
 	var paused atomic.Bool
@@ -172,17 +174,18 @@ func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
 	}
 }
 
-// TestRecoveryWaitsForItsOwnProcess: after an outage beyond the lease, "not sent" arrives before the client's own recovery [G3].
+// After an outage that outlasts the lease, "not sent" must arrive before the client's own recovery takes over [G3].
 func TestRecoveryWaitsForItsOwnProcess(t *testing.T) {
 	for lost, handler := range map[string]func(*world) pawl.Handler{
-		"tasks":   func(w *world) pawl.Handler { return pawl.Handle(w) }, // with Find, the admission has the permission
-		"confirm": func(w *world) pawl.Handler { return pawl.Handle(performs{w}) },
+		"tasks":   func(w *world) pawl.Handler { return pawl.Handle(w) }, // with Find, admission includes the permit
+		"confirm": func(w *world) pawl.Handler { return pawl.Handle(performOnly{w}) },
 	} {
 		t.Run(lost, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				network := outageAfter(lost, w.api(t, service.Credential{Rights: service.AllRights()}))
-				c := open(t, "http://pawl.example.com", token, &client.Options{HTTP: &http.Client{Transport: network}}, handler(w))
+				c := open(t, "http://pawl.example.com", token,
+					&client.Options{HTTP: &http.Client{Transport: network}}, handler(w))
 				r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 				_, _ = c.Execute(t.Context(), r)
 				time.Sleep(4 * time.Minute)
@@ -215,9 +218,11 @@ func outageAfter(lost string, server http.Handler) transport {
 	}
 }
 
-// TestLostAdmissionUnderOverload: a credential whose new work is refused still gets the task that has its permission [G2, G3].
+// A credential whose new work is rejected still gets the task that holds its call permit [G2, G3].
 func TestLostAdmissionUnderOverload(t *testing.T) {
-	for name, outage := range map[string]time.Duration{"while its caller waits": 0, "after its caller left": 15 * time.Second} {
+	for name, outage := range map[string]time.Duration{
+		"while its caller waits": 0, "after its caller left": 15 * time.Second,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
@@ -242,7 +247,9 @@ func TestLostAdmissionUnderOverload(t *testing.T) {
 				})
 				options := &client.Options{Passive: true, HTTP: &http.Client{Transport: network}}
 				c := open(t, "http://pawl.example.com", token, options, pawl.Handle(w))
-				_, _ = c.Execute(t.Context(), pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}})
+				_, _ = c.Execute(t.Context(), pawl.Request{
+					Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"},
+				})
 				time.Sleep(30 * time.Second)
 				page, err := w.store.Operations(t.Context(), driver.Filter{})
 				if err != nil || len(page.Items) != 1 {
@@ -289,7 +296,7 @@ func TestLostAdmissionAndAnotherError(t *testing.T) {
 	}
 }
 
-// TestCloseReportsOnceMore: whenever Close comes, an outcome that only this process knows gets to a server that is back [E7].
+// Whenever Close is called, an outcome that only this process has reaches a server that has recovered [E7].
 func TestCloseReportsOnceMore(t *testing.T) {
 	for outage := time.Second; outage < 30*time.Second; outage += 500 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {

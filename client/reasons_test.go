@@ -21,8 +21,8 @@ type otherKind struct{}
 
 func (otherKind) Kind() string { return "other.kind" }
 
-// TestReasons: a client gives the class, the reason, and the HTTP status that a gate on the same store gives.
-func TestReasons(t *testing.T) {
+// A client's errors have the same class, reason, and HTTP status as those of a gate on the same store.
+func TestErrorReasonsMatchTheGate(t *testing.T) {
 	w := newWorld(t)
 	direct, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: quiet()}, pawl.Handle(w))
 	noError(t, err)
@@ -72,7 +72,9 @@ func TestReasons(t *testing.T) {
 		{"no handler", execute(pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: otherKind{}}), "unknown_kind"},
 		{"revoke a used grant", func(g gate) error { return g.Revoke(t.Context(), used, revocation) }, "used"},
 		{"issue a revoked grant", func(g gate) error {
-			_, err := g.Issue(t.Context(), pawl.Approval{ID: "revoked", By: "bob", For: alice, Intent: credit{"A", "1.00"}})
+			_, err := g.Issue(t.Context(), pawl.Approval{
+				ID: "revoked", By: "bob", For: alice, Intent: credit{"A", "1.00"},
+			})
 			return err
 		}, "revoked"},
 	}
@@ -87,13 +89,14 @@ func TestReasons(t *testing.T) {
 			}
 			ofGate := driver.ReasonOf(want)
 			if driver.ReasonOf(got) != c.reason || ofGate != c.reason {
-				t.Errorf("%s, %s: got %q, and from the gate %q; want %q", name, c.name, driver.ReasonOf(got), ofGate, c.reason)
+				t.Errorf("%s, %s: got %q, and from the gate %q; want %q",
+					name, c.name, driver.ReasonOf(got), ofGate, c.reason)
 			}
 		}
 	}
 }
 
-func TestReasonsOfRefusedPermissions(t *testing.T) {
+func TestRejectedPermitsHaveReasons(t *testing.T) {
 	for _, c := range []struct {
 		reason   string
 		called   bool

@@ -14,125 +14,133 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// The pace of recovery.
 const (
-	recoverEvery   = 2 * time.Second
-	longestFailure = time.Minute // between two attempts while the server refuses
+	recoveryInterval   = 2 * time.Second
+	maxRecoveryBackoff = time.Minute // after errors other than ErrUnavailable
 )
 
-// Recover makes one recovery pass now: it takes over all stalled operations for which this client has a handler, and
-// finishes them. Every few minutes, it also looks up those that wait for a person. Open does all that in the background;
-// this is for tests and for scheduled commands.
+// Recover runs one recovery pass. It takes over all stalled operations for which this client has a handler, and
+// finishes them. At most every few minutes, it also queries the provider about operations that require manual
+// reconciliation.
+//
+// Unless Options.Passive is set, the client already does this in the background. Use Recover in tests and scheduled
+// jobs.
 func (c *Client) Recover(ctx context.Context) error {
 	var pass sync.WaitGroup
 	defer pass.Wait()
-	if c.lookups.Due() {
+	if c.lookupThrottle.Due() {
 		for _, h := range c.handlers {
-			pass.Go(func() { c.lookUpWaiting(ctx, h) })
+			pass.Go(func() { c.lookUpEscalated(ctx, h) })
 		}
 	}
-	return c.rescues.Fill(ctx, c.kinds(), c.rescuer(ctx, c.server.PollTasks, &pass))
+	return c.recoverySlots.Fill(ctx, c.kinds(), c.newRecoveryStarter(ctx, c.server.PollTasks, &pass))
 }
 
-// recovering recovers until the client closes.
-func (c *Client) recovering() {
+// runRecoveryLoop polls the server for operations whose lease has expired, and runs them, until the client closes.
+func (c *Client) runRecoveryLoop() {
 	var running sync.WaitGroup
 	defer running.Wait()
-	pauses := wait.Backoff{First: recoverEvery, Longest: longestFailure}
-	wait.Sleep(c.open, recoverEvery)
-	rescuer := c.rescuer(c.open, c.server.PollTasksOnce, &running) // a repeated request would pass the owners that are unheard by then
-	c.rescues.Keep(c.open, recoverEvery, c.kinds(), rescuer, func(err error) {
+	backoff := wait.Backoff{First: recoveryInterval, Longest: maxRecoveryBackoff}
+	wait.Sleep(c.background, recoveryInterval)
+	// Poll without retries, because a retry would skip the check of delayedOwners.
+	starter := c.newRecoveryStarter(c.background, c.server.PollTasksOnce, &running)
+	c.recoverySlots.Keep(c.background, recoveryInterval, c.kinds(), starter, func(err error) {
 		if err == nil {
-			pauses.Reset()
+			backoff.Reset()
 			return
 		}
-		c.tell(c.open, core.EventTakeover, Task{}, 0, err)
-		if driver.ClassOf(err) != driver.ErrUnavailable { // after an outage, approved actions must not wait long
-			pauses.Sleep(c.open, nil)
+		c.emitEvent(c.background, core.EventTakeover, Task{}, 0, err)
+		if driver.ClassOf(err) != driver.ErrUnavailable { // don't back off in an outage: work must resume soon after
+			backoff.Sleep(c.background, nil)
 		}
 	})
 }
 
-// unheard counts the owners in this process that have made no call, and haven't reached the server for a long time. While
-// there is one, recovery waits. After an outage, it would otherwise take over their operations before they can say that no
-// call has left [G3].
-type unheard struct{ count atomic.Int32 }
+// delayedOwners counts the task owners in this process that haven't called the provider, and have been unable to reach
+// the server for some time. This client's recovery is suspended while the count is positive. Otherwise, after an
+// outage, it could take over their operations before they report "not sent", and would have to assume that a call was
+// sent [G3].
+type delayedOwners struct{ count atomic.Int32 }
 
-// begin counts an owner after a time, until told is called. Only the first call of told counts.
-func (u *unheard) begin(after time.Duration) (told func()) {
-	timer := time.AfterFunc(after, func() { u.count.Add(1) })
+// addAfter counts an owner from the end of a delay until resumeRecovery is called. resumeRecovery is idempotent.
+func (d *delayedOwners) addAfter(after time.Duration) (resumeRecovery func()) {
+	timer := time.AfterFunc(after, func() { d.count.Add(1) })
 	return sync.OnceFunc(func() {
 		if !timer.Stop() {
-			u.count.Add(-1)
+			d.count.Add(-1)
 		}
 	})
 }
 
-// beginNow is begin without a delay.
-func (u *unheard) beginNow() (told func()) {
-	u.count.Add(1)
-	return sync.OnceFunc(func() { u.count.Add(-1) })
+// add is like addAfter, without the delay.
+func (d *delayedOwners) add() (resumeRecovery func()) {
+	d.count.Add(1)
+	return sync.OnceFunc(func() { d.count.Add(-1) })
 }
 
-func (u *unheard) any() bool { return u.count.Load() > 0 }
+func (d *delayedOwners) hasAny() bool { return d.count.Load() > 0 }
 
-// rescuer returns what takes over stalled operations, and works on each in the background. Each kind has its own slots [G4].
-func (c *Client) rescuer(ctx context.Context, ask recovery, running *sync.WaitGroup) core.Starter {
+// newRecoveryStarter returns a function that takes over up to limit stalled operations, and runs each in a goroutine
+// that running tracks. Each kind has its own concurrency slots, so a slow provider can't block other kinds [G4].
+func (c *Client) newRecoveryStarter(ctx context.Context, poll pollFunc, running *sync.WaitGroup) core.Starter {
 	return func(kinds []string, limit int) (int, error) {
-		if c.unheard.any() {
+		if c.delayedOwners.hasAny() {
 			return 0, nil
 		}
-		tasks, err := recoverTasks(ctx, ask, kinds, limit)
+		tasks, err := recoverTasks(ctx, poll, kinds, limit)
 		for _, t := range tasks {
-			// A handler that ignores its context keeps its slot, and delays the pass, only as long as the lease.
-			freeSlot := c.rescues.Take(t.Operation.Kind)
+			// Release the slot when the task's time is up. Otherwise, a handler that ignores its context would keep the
+			// slot, and block Recover, indefinitely.
+			freeSlot := c.recoverySlots.Take(t.Operation.Kind)
 			running.Add(1)
-			end := sync.OnceFunc(func() {
+			release := sync.OnceFunc(func() {
 				freeSlot()
 				running.Done()
 			})
-			timer := time.AfterFunc(t.FinishWithin, end)
-			rescue := func() {
-				defer end()
+			timer := time.AfterFunc(t.FinishWithin, release)
+			run := func() {
+				defer release()
 				defer timer.Stop()
-				c.rescue(context.WithoutCancel(ctx), t, c.handlers[t.Operation.Kind])
+				c.runRecoveredTask(context.WithoutCancel(ctx), t, c.handlers[t.Operation.Kind])
 			}
-			if !c.begin(rescue) { // the task is this client's already
-				rescue()
+			if !c.startWork(run) { // the client is closing, but already owns the task
+				run()
 			}
 		}
 		switch {
-		case driver.ReasonOf(err) == rules.ReasonKind && len(kinds) < len(c.handlers): // these kinds have moved to the server
-			err = nil
+		case driver.ReasonOf(err) == rules.ReasonKind && len(kinds) < len(c.handlers):
+			err = nil // the server now performs these kinds itself
 		case driver.ClassOf(err) == driver.ErrRefused:
-			err = driver.Errorf(driver.ErrMisconfigured, "the client can't take over stalled operations: %w; set Options.Passive, or use another bearer token", err)
+			err = driver.Errorf(driver.ErrMisconfigured, "the client can't take over stalled operations: %w; "+
+				"set Options.Passive, or use another bearer token", err)
 		}
 		return len(tasks), err
 	}
 }
 
-// rescue finds out the outcome of an operation that was taken over, or performs it if no call can have left.
-func (c *Client) rescue(ctx context.Context, t Task, h core.Handler) {
-	c.tell(ctx, core.EventTakeover, t, 0, nil)
-	_, _ = c.run(ctx, t, &h, false, newExecution()) // no caller waits for it
+// runRecoveredTask determines the outcome of an operation that was taken over, or performs it if a call is safe.
+func (c *Client) runRecoveredTask(ctx context.Context, t Task, h core.Handler) {
+	c.emitEvent(ctx, core.EventTakeover, t, 0, nil)
+	_, _ = c.runTask(ctx, t, &h, false, newExecution()) // no caller waits for it
 }
 
-// watching looks up the operations that wait for a person, until the client closes. Each kind has its own pace.
-func (c *Client) watching() {
+// runLookupLoops calls lookUpEscalated periodically until the client closes, in a separate goroutine for each kind.
+func (c *Client) runLookupLoops() {
 	var kinds sync.WaitGroup
 	defer kinds.Wait()
 	for _, h := range c.handlers {
 		kinds.Go(func() {
-			for wait.Sleep(c.open, core.WaitingInterval) {
-				c.lookUpWaiting(c.open, h)
+			for wait.Sleep(c.background, core.WaitingInterval) {
+				c.lookUpEscalated(c.background, h)
 			}
 		})
 	}
 }
 
-// lookUpWaiting asks the provider once about each operation of a kind that waits for a person [G5]. If the server is older,
-// or the bearer token lacks the right evidence, they are left to the person.
-func (c *Client) lookUpWaiting(ctx context.Context, h core.Handler) {
+// lookUpEscalated queries the provider once about each operation of h's kind that requires manual reconciliation, and
+// records conclusive outcomes [G5]. If the server is too old, or the token lacks the evidence permission, the
+// operations are left to an operator.
+func (c *Client) lookUpEscalated(ctx context.Context, h core.Handler) {
 	for filter := (api.WaitingFilter{Kinds: []string{h.Kind}}); h.Find != nil; {
 		page, err := c.server.WaitingTasks(ctx, filter)
 		if err != nil {
@@ -146,11 +154,11 @@ func (c *Client) lookUpWaiting(ctx context.Context, h core.Handler) {
 				return
 			}
 			watch := wait.Start()
-			theirs, answer, err := h.LookUp(ctx, t.call, timingsOf(h).FindTimeout)
-			if rules.Settles(answer, w.SeveralCalls) {
-				err = c.observeLookup(ctx, t.Operation.ID, theirs, answer)
+			observed, outcome, err := h.LookUp(ctx, t.call, timingsOf(h).FindTimeout)
+			if rules.Settles(outcome, w.SeveralCalls) {
+				err = c.observeLookup(ctx, t.Operation.ID, observed, outcome)
 			}
-			c.tell(ctx, core.EventLookup, t, watch.Elapsed(), err)
+			c.emitEvent(ctx, core.EventLookup, t, watch.Elapsed(), err)
 		}
 		if page.Next == "" {
 			return
@@ -159,10 +167,12 @@ func (c *Client) lookUpWaiting(ctx context.Context, h core.Handler) {
 	}
 }
 
-// observeLookup records what a lookup has found.
-func (c *Client) observeLookup(ctx context.Context, operationID string, theirs driver.Intent, out rules.Outcome) error {
+// observeLookup records the intent and the outcome that a lookup found at the provider.
+func (c *Client) observeLookup(
+	ctx context.Context, operationID string, observed driver.Intent, out rules.Outcome,
+) error {
 	return c.server.Observe(ctx, operationID, api.Observation{
-		Intent:  api.Intent{Kind: theirs.Kind, Details: []byte(theirs.Details)},
+		Intent:  api.Intent{Kind: observed.Kind, Details: []byte(observed.Details)},
 		Outcome: api.OutcomeOf(out),
 		From:    api.By(pawl.Caller{Principal: rules.SourceLookup}),
 	})

@@ -34,7 +34,7 @@ type gate interface {
 	Close() error
 }
 
-// These must compile: a program changes from one to the other in one line.
+// These must compile, so that an application can switch between a gate and a client in one line.
 var (
 	_ gate = (*pawl.Gate)(nil)
 	_ gate = (*client.Client)(nil)
@@ -129,16 +129,18 @@ func (w *world) Find(_ context.Context, c pawl.Call[credit]) (credit, pawl.Outco
 
 // The bearer tokens of the tests.
 const (
-	token       = "root-0123456789abcdef" // has all rights
+	token       = "root-0123456789abcdef" // has all permissions
 	userToken   = "alice-0123456789abcdef"
 	workerToken = "worker-0123456789abcdef" // may perform tasks of all callers
 )
 
-// promising is a provider that recognizes repeated calls.
-type promising struct{ *world }
+// idempotentProvider is a provider that deduplicates calls by idempotency key.
+type idempotentProvider struct{ *world }
 
-func (promising) Timings() timings.Kind {
-	return timings.Kind{Provider: timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Second}}
+func (idempotentProvider) Timings() timings.Kind {
+	return timings.Kind{Provider: timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Second,
+	}}
 }
 
 // serve serves the store, and returns the server's URL.
@@ -152,7 +154,8 @@ func (w *world) serve(t *testing.T, kinds map[string]timings.Kind, handlers ...p
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Verifier: verifier, Logger: quiet()}, handlers...)
+	g, err := pawl.New(t.Context(), w.store,
+		&pawl.Config{Passive: true, Verifier: verifier, Logger: quiet()}, handlers...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +164,8 @@ func (w *world) serve(t *testing.T, kinds map[string]timings.Kind, handlers ...p
 		service.HashToken(userToken):   {Caller: alice, Rights: []service.Right{service.Execute}},
 		service.HashToken(workerToken): {Rights: []service.Right{service.Execute, service.OnBehalf}},
 	}
-	api, err := service.New(t.Context(), g, tokens.Authenticate, &service.Options{Signer: keys, Verifier: verifier, Tasks: kinds, Logger: quiet()})
+	api, err := service.New(t.Context(), g, tokens.Authenticate,
+		&service.Options{Signer: keys, Verifier: verifier, Tasks: kinds, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +254,7 @@ type stalled struct {
 	calls   int
 }
 
-// recoveries are what happens if the provider promises nothing.
+// recoveries are the expected results if the provider has no idempotency support.
 func recoveries() []stalled {
 	return []stalled{
 		{"lost", time.Minute, pawl.StatusSucceeded, "cr_found", nil, 1},
@@ -261,8 +265,8 @@ func recoveries() []stalled {
 	}
 }
 
-// recoveriesByPromise are what happens if a call can be repeated.
-func recoveriesByPromise() []stalled {
+// idempotentRecoveries are the expected results if a call can be retried safely.
+func idempotentRecoveries() []stalled {
 	return []stalled{
 		{"lost", time.Minute, pawl.StatusSucceeded, "cr_found", nil, 1},
 		{"refused", time.Minute, pawl.StatusNeedsReconciliation, "the provider reports a failure, but another call can have succeeded: no such account", pawl.ErrPending, 2},
@@ -300,10 +304,20 @@ func details(account, amount string) []byte {
 
 func testRequests(t *testing.T, w *world, g gate) {
 	none := pawl.Operation{}
-	succeeded := pawl.Operation{Kind: "credit.create", Details: details("<A&B>", "1.00"), Status: pawl.StatusSucceeded, Result: "cr_alice"}
-	failed := pawl.Operation{Kind: "credit.create", Details: details("declined", "1.00"), Status: pawl.StatusFailed, Reason: "no such account"}
-	binary := pawl.Operation{Kind: "credit.create", Details: details("binary", "1.00"), Status: pawl.StatusSucceeded, Result: "\xff\x00"}
-	unknown := pawl.Operation{Kind: "credit.create", Details: details("panics", "1.00"), Status: pawl.StatusUnknown, Reason: "the handler returned an error"}
+	succeeded := pawl.Operation{
+		Kind: "credit.create", Details: details("<A&B>", "1.00"), Status: pawl.StatusSucceeded, Result: "cr_alice",
+	}
+	failed := pawl.Operation{
+		Kind: "credit.create", Details: details("declined", "1.00"),
+		Status: pawl.StatusFailed, Reason: "no such account",
+	}
+	binary := pawl.Operation{
+		Kind: "credit.create", Details: details("binary", "1.00"), Status: pawl.StatusSucceeded, Result: "\xff\x00",
+	}
+	unknown := pawl.Operation{
+		Kind: "credit.create", Details: details("panics", "1.00"),
+		Status: pawl.StatusUnknown, Reason: "the handler returned an error",
+	}
 	for _, c := range []struct {
 		name    string
 		key     string
@@ -368,7 +382,9 @@ func testGrants(t *testing.T, w *world, g gate) {
 	if want := (pawl.Grant{Tenant: "a", ID: "ticket-42"}); err != nil || grant != want {
 		t.Fatalf("got %v, %v", grant, err)
 	}
-	want := pawl.Operation{Kind: "credit.create", Details: details("A", "250.00"), Status: pawl.StatusSucceeded, Result: "cr_alice"}
+	want := pawl.Operation{
+		Kind: "credit.create", Details: details("A", "250.00"), Status: pawl.StatusSucceeded, Result: "cr_alice",
+	}
 	none := pawl.Operation{}
 	r := pawl.Request{Under: grant, Caller: alice}
 	op, err := g.Status(ctx, r)
@@ -384,7 +400,8 @@ func testGrants(t *testing.T, w *world, g gate) {
 	if n := w.called(op.ID); n != 1 {
 		t.Errorf("the provider was called %d times", n)
 	}
-	compare(t, "revoked too late", none, g.Revoke(ctx, grant, pawl.Revocation{By: "bob", Reason: "wrong"}), none, pawl.ErrRefused)
+	compare(t, "revoked too late", none,
+		g.Revoke(ctx, grant, pawl.Revocation{By: "bob", Reason: "wrong"}), none, pawl.ErrRefused)
 	again, err := g.Issue(ctx, approval)
 	if err != nil || again != grant {
 		t.Errorf("issued again: got %v, %v", again, err)
@@ -401,7 +418,8 @@ func testGrants(t *testing.T, w *world, g gate) {
 	}
 	op, err = g.Execute(ctx, pawl.Request{Under: revoked, Caller: alice})
 	compare(t, "revoked", op, err, none, pawl.ErrRefused)
-	compare(t, "revoking a key", none, g.Revoke(ctx, pawl.Key("k"), pawl.Revocation{By: "bob", Reason: "wrong"}), none, pawl.ErrInvalid)
+	compare(t, "revoking a key", none,
+		g.Revoke(ctx, pawl.Key("k"), pawl.Revocation{By: "bob", Reason: "wrong"}), none, pawl.ErrInvalid)
 
 	approval.ID = "expired"
 	expired, err := g.Issue(ctx, approval)
@@ -413,8 +431,8 @@ func testGrants(t *testing.T, w *world, g gate) {
 	compare(t, "Status after expiry", op, err, want, nil)
 }
 
-// testObservedCaller: a late outcome from another session settles nothing, and the caller learns neither its result nor its
-// session [M10, S1].
+// testObservedCaller checks that a late outcome from another session settles nothing, and that the caller sees neither
+// its result nor its session [M10, S1].
 func testObservedCaller(t *testing.T, g gate) {
 	r := pawl.Request{Under: pawl.Key("observed for"), Caller: alice, Intent: credit{"panics", "5.00"}}
 	op, err := g.Execute(t.Context(), r)
@@ -423,9 +441,12 @@ func testObservedCaller(t *testing.T, g gate) {
 	}
 	id := op.ID
 	observe := func(caller pawl.ObservedCaller, out pawl.Outcome) error {
-		return g.Observe(t.Context(), pawl.Observation{OperationID: id, Intent: r.Intent, For: caller, Outcome: out, Source: "webhook"})
+		return g.Observe(t.Context(), pawl.Observation{
+			OperationID: id, Intent: r.Intent, For: caller, Outcome: out, Source: "webhook",
+		})
 	}
-	if err := observe(pawl.ObservedCaller{Principal: new("")}, pawl.Succeeded("cr_8")); !errors.Is(err, pawl.ErrInvalid) {
+	if err := observe(pawl.ObservedCaller{Principal: new("")},
+		pawl.Succeeded("cr_8")); !errors.Is(err, pawl.ErrInvalid) {
 		t.Errorf("an empty principal: got %v", err)
 	}
 	other := pawl.ObservedCaller{Principal: &alice.Principal, Generation: new("session-8")}
@@ -433,7 +454,8 @@ func testObservedCaller(t *testing.T, g gate) {
 		t.Fatal(err)
 	}
 	want := pawl.Operation{
-		Kind: "credit.create", Details: details("panics", "5.00"), Status: pawl.StatusConflict, DuplicateSuspected: true,
+		Kind: "credit.create", Details: details("panics", "5.00"),
+		Status: pawl.StatusConflict, DuplicateSuspected: true,
 		Reason: "a success was reported for another caller; what differs: generation",
 	}
 	op, err = g.Execute(t.Context(), r)
@@ -457,12 +479,16 @@ func testObservations(t *testing.T, g gate) {
 	if !errors.Is(err, pawl.ErrPending) {
 		t.Fatalf("got %v", err)
 	}
-	seen := pawl.Observation{OperationID: op.ID, Intent: credit{"panics", "5.00"}, Outcome: pawl.Succeeded("cr_9"), Source: "webhook"}
+	seen := pawl.Observation{
+		OperationID: op.ID, Intent: credit{"panics", "5.00"}, Outcome: pawl.Succeeded("cr_9"), Source: "webhook",
+	}
 	if err := g.Observe(t.Context(), seen); err != nil {
 		t.Error(err)
 	}
 	op, err = g.Wait(t.Context(), r)
-	compare(t, "observed", op, err, pawl.Operation{Kind: "credit.create", Details: details("panics", "5.00"), Status: pawl.StatusSucceeded, Result: "cr_9"}, nil)
+	compare(t, "observed", op, err, pawl.Operation{
+		Kind: "credit.create", Details: details("panics", "5.00"), Status: pawl.StatusSucceeded, Result: "cr_9",
+	}, nil)
 	for _, proof := range []pawl.Outcome{pawl.NotSent(""), pawl.Absent()} { // they prove nothing
 		seen.Outcome = proof
 		if err := g.Observe(t.Context(), seen); !errors.Is(err, pawl.ErrInvalid) {

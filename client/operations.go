@@ -14,7 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Issue stores a grant. The same approval returns the same grant. See [pawl.Gate.Issue].
+// Issue stores a grant, which authorizes one caller to run one action once. Issuing the same approval again returns the
+// same grant. See [pawl.Gate.Issue].
 func (c *Client) Issue(ctx context.Context, a pawl.Approval) (pawl.Grant, error) {
 	_, err := c.issue(ctx, a, false)
 	if err != nil {
@@ -23,7 +24,7 @@ func (c *Client) Issue(ctx context.Context, a pawl.Approval) (pawl.Grant, error)
 	return pawl.Grant{Tenant: a.For.Tenant, ID: a.ID}, nil
 }
 
-// IssueToken is Issue, and the server also signs the grant.
+// IssueToken is like [Client.Issue], but returns the grant as a token that the server has signed.
 func (c *Client) IssueToken(ctx context.Context, a pawl.Approval) (pawl.Token, error) {
 	grant, err := c.issue(ctx, a, true)
 	return pawl.Token(grant.Under["token"]), err
@@ -51,54 +52,54 @@ func (c *Client) Revoke(ctx context.Context, grant pawl.SingleUse, r pawl.Revoca
 	return c.server.Revoke(ctx, api.Revocation{Under: under, Reason: r.Reason, From: api.By(by)})
 }
 
-// Execute performs one operation once. If err is nil, the action happened.
+// Execute performs an action at most once, and returns its operation. If the error is nil, the action happened.
 //
 // If the client has handlers, it calls the provider in this process. Otherwise, the server does. The errors are
 // those of [pawl.Gate.Execute], with one difference: after ErrUnavailable or ErrNotConfirmed, the server may have
 // performed the action already. Retry the same request.
 func (c *Client) Execute(ctx context.Context, r pawl.Request) (pawl.Operation, error) {
 	if len(c.handlers) > 0 {
-		return c.executeHere(ctx, r, nil)
+		return c.executeLocally(ctx, r, nil)
 	}
-	return operation(ctx, r, c.server.Execute)
+	return sendRequest(ctx, r, c.server.Execute)
 }
 
 // Status returns the operation of a request, even after the grant expired. If err is nil, the action happened.
 // See [pawl.Gate.Status].
 func (c *Client) Status(ctx context.Context, r pawl.Request) (pawl.Operation, error) {
-	return operation(ctx, r, c.server.Status)
+	return sendRequest(ctx, r, c.server.Status)
 }
 
-// Wait is Status, but waits until the outcome is known or ctx ends.
+// Wait is like [Client.Status], but polls until the outcome is known, ctx is done, or the client is closed.
 func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, err error) {
-	const longestPoll = 30 * time.Second
-	pauses := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
+	const pollTimeout = 30 * time.Second
+	backoff := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
 	for {
 		latest, latestErr := c.Status(ctx, r)
 		class := driver.ClassOf(latestErr)
 		switch {
 		case op.ID == "" || latest.ID != "":
 			op, err = latest, latestErr
-		case class != driver.ErrUnavailable: // an outage doesn't hide what was known before
+		case class != driver.ErrUnavailable: // during an outage, keep the previous result
 			err = rules.KeepUncertain(latestErr) // [C2] the operation exists, and can still succeed
 		}
 		if class != driver.ErrPending && class != driver.ErrUnavailable {
 			return op, err
 		}
 		if op.ID != "" {
-			later, _ := c.server.Poll(ctx, op.ID, api.By(r.Caller).Caller, longestPoll)
-			if later.ID != "" && driver.ClassOf(api.StatusError(later.Operation)) != driver.ErrPending {
-				continue // Status reads it, and compares the intent
+			polled, _ := c.server.Poll(ctx, op.ID, api.By(r.Caller).Caller, pollTimeout)
+			if polled.ID != "" && driver.ClassOf(api.StatusError(polled.Operation)) != driver.ErrPending {
+				continue // fetch the outcome with Status, which also checks the intent
 			}
 		}
-		if !pauses.Sleep(ctx, c.open.Done()) {
+		if !backoff.Sleep(ctx, c.background.Done()) {
 			return op, err
 		}
 	}
 }
 
-// Get returns the operation with this ID, if it is the caller's. Read its Status: a nil error says only that it
-// exists.
+// Get returns the operation with this ID, if it belongs to caller. A nil error only means that the operation exists, so
+// check its Status.
 func (c *Client) Get(ctx context.Context, operationID string, caller pawl.Caller) (pawl.Operation, error) {
 	op, err := c.server.Get(ctx, operationID, api.By(caller).Caller)
 	return op.Read(), err
@@ -107,7 +108,7 @@ func (c *Client) Get(ctx context.Context, operationID string, caller pawl.Caller
 // Observe records an outcome that the provider reports, for example by a webhook. Check the webhook's signature
 // first.
 //
-// If the observation has For, and the server is too old to compare callers, nothing is recorded, and the error is ErrInvalid.
+// If o.For is set and the server is too old to compare callers, Observe records nothing and returns ErrInvalid.
 func (c *Client) Observe(ctx context.Context, o pawl.Observation) error {
 	intent, err := api.IntentOf(o.Intent)
 	if err != nil {
@@ -118,12 +119,17 @@ func (c *Client) Observe(ctx context.Context, o pawl.Observation) error {
 		return err
 	}
 	return c.server.Observe(ctx, o.OperationID, api.Observation{
-		Intent: intent, For: caller, Outcome: api.OutcomeOf(core.Unseal(o.Outcome)), From: api.By(pawl.Caller{Principal: o.Source}),
+		Intent:  intent,
+		For:     caller,
+		Outcome: api.OutcomeOf(core.Unseal(o.Outcome)),
+		From:    api.By(pawl.Caller{Principal: o.Source}),
 	})
 }
 
-// operation sends a request, and returns its operation as a gate does.
-func operation(ctx context.Context, r pawl.Request, send func(context.Context, api.Request) (api.Operation, error)) (pawl.Operation, error) {
+// sendRequest sends r with send, and returns its operation. As with a gate, the error is nil only if it succeeded.
+func sendRequest(
+	ctx context.Context, r pawl.Request, send func(context.Context, api.Request) (api.Operation, error),
+) (pawl.Operation, error) {
 	body, err := api.RequestOf(r)
 	if err != nil {
 		return pawl.Operation{}, err
