@@ -22,7 +22,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// office is a server in memory, so that it runs on the test's clock, and a client of it.
+// office has an in-memory server, which runs on the test's clock, and a client for it.
 type office struct {
 	t      *testing.T
 	api    *service.API
@@ -30,7 +30,7 @@ type office struct {
 	client *Server
 	closed chan struct{}
 
-	older    bool          // the server refuses the parameter wait
+	older    bool          // the server rejects the wait parameter
 	noRoute  atomic.Bool   // a proxy responds with 404
 	rotated  atomic.Bool   // the server no longer accepts the client's token
 	cutAfter time.Duration // a proxy ends each request after this time
@@ -99,7 +99,9 @@ func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (o *office) ask(wait string) error {
-	_, err := o.client.Ask(o.t.Context(), api.Ask{ID: "d", Intent: api.Intent{Kind: "mcp.call", Details: []byte("{}")}, Wait: wait})
+	_, err := o.client.Ask(o.t.Context(), api.Ask{
+		ID: "d", Intent: api.Intent{Kind: "mcp.call", Details: []byte("{}")}, Wait: wait,
+	})
 	return err
 }
 
@@ -141,7 +143,7 @@ func TestAskIsNotConfirmedAfterItsTokenIsRotated(t *testing.T) { // [C2]
 	})
 }
 
-func TestAskLetsTheServerWait(t *testing.T) {
+func TestAskUsesLongPolls(t *testing.T) {
 	for _, c := range []struct {
 		name                string
 		prepare             func(*office)
@@ -196,13 +198,15 @@ func (o *office) holder() *toolcall.Holder {
 }
 
 func (o *office) callTool(h *toolcall.Holder, amount int) string {
-	params := toolcall.Object{"name": toolcall.JSON("credit"), "arguments": toolcall.JSON(map[string]int{"amount": amount})}
+	params := toolcall.Object{
+		"name": toolcall.JSON("credit"), "arguments": toolcall.JSON(map[string]int{"amount": amount}),
+	}
 	result, err := h.Call(o.t.Context(), toolcall.Call{Params: params})
 	o.check(err)
 	return string(result)
 }
 
-func TestHeldCallLetsTheServerWait(t *testing.T) {
+func TestHeldCallUsesLongPolls(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		older, denied bool
@@ -220,7 +224,8 @@ func TestHeldCallLetsTheServerWait(t *testing.T) {
 				if c.denied {
 					o.answerAfter(5*time.Second, false)
 				}
-				if answer := o.callTool(o.holder(), 1); !strings.Contains(answer, c.want) || strings.Contains(answer, "out of date") {
+				if answer := o.callTool(o.holder(), 1); !strings.Contains(answer, c.want) ||
+					strings.Contains(answer, "out of date") {
 					t.Errorf("got %s", answer)
 				}
 				o.wantRequests(c.requests)
@@ -233,7 +238,7 @@ func TestManyHeldCallsKeepFewRequestsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
 		const most = 32
-		o.client.polls = make(chan struct{}, most)
+		o.client.pollSlots = make(chan struct{}, most)
 		h := o.holder()
 		var calls sync.WaitGroup
 		for amount := range 2 * most {
@@ -252,7 +257,7 @@ func TestManyHeldCallsKeepFewRequestsOpen(t *testing.T) {
 	})
 }
 
-// TestWaitingLeavesHalfOfTheQuota: many programs share one credential, so only the server sees all their long polls.
+// Many clients can share one credential, so only the server sees all of their long polls.
 func TestWaitingLeavesHalfOfTheQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
@@ -275,7 +280,7 @@ func TestWaitingLeavesHalfOfTheQuota(t *testing.T) {
 	})
 }
 
-// TestLongPollsEndTogether: however the askers of one client arrive, their next polls begin at a few moments.
+// Whenever one client's requesters arrive, their subsequent polls start at a few shared times.
 func TestLongPollsEndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
@@ -299,7 +304,7 @@ func TestLongPollsEndTogether(t *testing.T) {
 			}
 		}
 		askers.Wait()
-		if moments > 12 { // each of four renewals, for askers that arrived within three periods
+		if moments > 12 { // four renewals, for requesters that arrived within three periods
 			t.Errorf("the polls were renewed at %d moments", moments)
 		}
 	})

@@ -25,34 +25,36 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// The limits on the time of a call.
+// Timeouts and retry delays.
 const (
-	patience       = 10 * time.Second // how long a call is repeated
-	longestCall    = 15 * time.Second // of one response
-	longestExecute = 45 * time.Second // the server waits for the outcome for up to 30 seconds
+	retryTimeout   = 10 * time.Second // no retry starts later than this after the first attempt
+	attemptTimeout = 15 * time.Second // for one attempt
+	executeTimeout = 45 * time.Second // the server waits for the outcome for up to 30 seconds
 
-	ShortestPause = 100 * time.Millisecond
-	LongestPause  = 2 * time.Second
+	ShortestPause = 100 * time.Millisecond // initial backoff between attempts
+	LongestPause  = 2 * time.Second        // maximum backoff between attempts
 )
 
-// largestResponse is more than a page of operations with the largest results.
-const largestResponse = 64 << 20
+// maxResponseSize limits how much of a response is read. It exceeds a full page of operations with the largest results.
+const maxResponseSize = 64 << 20
 
-// Server is a Pawl server as a bearer token can use it.
+// Server is an HTTP client for one Pawl server, which authenticates with one bearer token.
 type Server struct {
 	HTTP       *http.Client
 	url, token string
 	closed     <-chan struct{}
 
-	opened      wait.Stopwatch                 // since New
-	polls       chan struct{}                  // has a value for each long poll for an answer
-	pollRefused atomic.Pointer[wait.Stopwatch] // since a server last refused one; nil if none has
+	age               wait.Stopwatch                 // since New
+	pollSlots         chan struct{}                  // semaphore for long polls of approval requests
+	sincePollRejected atomic.Pointer[wait.Stopwatch] // nil if the server has never rejected a long poll
 }
 
-// New returns the server at a URL, and sends nothing. h can be nil. After closed is closed, only reports are repeated.
+// New returns a client for the server at the given URL, without contacting it. If h is nil, it uses a default HTTP
+// client. Closing the closed channel stops all retries except those of ReportTask.
 func New(server, token string, h *http.Client, closed <-chan struct{}) (*Server, error) {
 	if u, err := url.Parse(server); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "the server's URL is %q%s; it must be like https://pawl.example.com", server, spelling.Hint(server))
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"the server's URL is %q%s; it must be like https://pawl.example.com", server, spelling.Hint(server))
 	}
 	token, err := secret.Token(token)
 	if err != nil {
@@ -62,59 +64,64 @@ func New(server, token string, h *http.Client, closed <-chan struct{}) (*Server,
 		h = httpclient.New()
 	}
 	return &Server{
-		HTTP:   httpclient.KeepMethod(h),
-		url:    strings.TrimRight(server, "/"),
-		token:  token,
-		closed: closed,
-		opened: wait.Start(),
-		polls:  make(chan struct{}, mostPolls),
+		HTTP:      httpclient.KeepMethod(h),
+		url:       strings.TrimRight(server, "/"),
+		token:     token,
+		closed:    closed,
+		age:       wait.Start(),
+		pollSlots: make(chan struct{}, maxConcurrentPolls),
 	}, nil
 }
 
 // call is one request to the API, which send can attempt several times.
 type call struct {
-	method, path string
-	header       http.Header
-	body         any           // nil if there is none
-	shape        shape         // recognizes Pawl's successful response; required
-	result       any           // points to the value that receives that response; can be nil
-	readOnly     bool          // the call writes nothing, although it is a POST
-	limit        time.Duration // for one response; the default is longestCall
-	once         bool          // don't retry it
-	last         bool          // retry it even while the client closes
-	afterLoss    string        // the path that finds what an earlier attempt has written; can be empty
+	method, path    string
+	header          http.Header
+	body            any           // nil if there is none
+	shape           shape         // recognizes Pawl's successful response; required
+	result          any           // points to the value that receives that response; can be nil
+	readOnly        bool          // the call writes nothing, although it is a POST
+	timeout         time.Duration // for one attempt; attemptTimeout is the default and the minimum
+	noRetry         bool          // make only one attempt
+	retryAfterClose bool          // keep retrying after Server.closed is closed
+	reclaimPath     string        // optional endpoint that returns what an earlier attempt wrote
 }
 
-// send sends a request, and retries temporary errors for up to ten seconds. Retries are safe, because no request starts
-// an action twice [A8]. If any attempt may have taken effect, the error reports that, whatever the last attempt got [C2].
-func (c *Server) send(ctx context.Context, q call) (r response, err error) {
+// send sends a request, and retries temporary errors for up to retryTimeout. Retries are safe, because no request
+// starts an action twice [A8]. If any attempt may have taken effect, the error reports that, whatever the last attempt
+// got [C2].
+func (c *Server) send(ctx context.Context, req call) (r response, err error) {
 	var body []byte
-	if q.body != nil {
-		if body, err = jsonv2.Marshal(q.body); err != nil { // also for text that isn't UTF-8, which encoding/json would change
-			return r, driver.Errorf(driver.ErrInvalid, "the request can't be written as JSON; all text must be valid UTF-8")
+	if req.body != nil {
+		// jsonv2 rejects invalid UTF-8, which encoding/json would silently replace.
+		if body, err = jsonv2.Marshal(req.body); err != nil {
+			return r, driver.Errorf(driver.ErrInvalid,
+				"the request can't be written as JSON; all text must be valid UTF-8")
 		}
 	}
-	sofar, closed := wait.Start().Elapsed, c.closed
-	if q.last {
+	elapsed, closed := wait.Start().Elapsed, c.closed
+	if req.retryAfterClose {
 		closed = nil
 	}
-	pauses := wait.Backoff{First: ShortestPause, Longest: LongestPause}
-	writes := q.method != http.MethodGet && !q.readOnly
+	backoff := wait.Backoff{First: ShortestPause, Longest: LongestPause}
+	writes := req.method != http.MethodGet && !req.readOnly
 	uncertain := false
 	for {
-		if uncertain && q.afterLoss != "" {
-			r, err = c.findOrSend(ctx, q, body)
+		if uncertain && req.reclaimPath != "" {
+			r, err = c.reclaimOrResend(ctx, req, body)
 		} else {
-			r, err = c.sendOnce(ctx, q, body)
+			r, err = c.sendOnce(ctx, req, body)
 		}
-		// A gateway can forward a request and then replace the response. The same is possible for a 3xx or 4xx, but that
-		// usually means a wrong URL or token, which must not look retryable.
+		// A 2xx response that isn't Pawl's may hide a write, because a gateway can forward a request and then replace
+		// the response. The same is possible for a 3xx or 4xx, but that usually means a wrong URL or token, which must
+		// not look retryable.
 		foreignSuccess := r.status/100 == 2 && driver.ReasonOf(err) == rules.ReasonNotPawl
 		uncertain = uncertain || writes && (foreignSuccess || rules.MayHaveWritten(err))
 
-		next := max(pauses.Next(), r.retryAfter)
-		next += rand.N(next / 2) // callers that were refused together must not return together
-		if q.once || !rules.IsTemporary(err) || sofar()+next > patience || !wait.SleepUnless(ctx, closed, next) {
+		delay := max(backoff.Next(), r.retryAfter)
+		delay += rand.N(delay / 2) // jitter, so that callers that were rejected together don't retry together
+		if req.noRetry || !rules.IsTemporary(err) || elapsed()+delay > retryTimeout ||
+			!wait.SleepUnless(ctx, closed, delay) {
 			break
 		}
 	}
@@ -125,65 +132,69 @@ func (c *Server) send(ctx context.Context, q call) (r response, err error) {
 	return r, err
 }
 
-// findOrSend retries a call only if the server finds nothing of it. An overloaded server would reject it as new work [G3].
-func (c *Server) findOrSend(ctx context.Context, q call, body []byte) (response, error) {
-	find := q
-	find.path = q.afterLoss
-	r, err := c.sendOnce(ctx, find, body)
+// reclaimOrResend queries req.reclaimPath for the result of an earlier attempt. It resends the request only if there is
+// no result, or the server lacks that endpoint. An overloaded server would reject a plain retry as new work [G3].
+func (c *Server) reclaimOrResend(ctx context.Context, req call, body []byte) (response, error) {
+	reclaim := req
+	reclaim.path = req.reclaimPath
+	r, err := c.sendOnce(ctx, reclaim, body)
 	if driver.ClassOf(err) == driver.ErrNotFound || rules.IsUnsupported(err) {
-		return c.sendOnce(ctx, q, body)
+		return c.sendOnce(ctx, req, body)
 	}
 	return r, err
 }
 
-func (c *Server) sendOnce(ctx context.Context, q call, body []byte) (r response, err error) {
-	ctx, cancel := context.WithTimeout(ctx, max(q.limit, longestCall))
+// sendOnce makes one attempt. It returns a nil error only for a 2xx JSON response that matches req.shape.
+func (c *Server) sendOnce(ctx context.Context, req call, body []byte) (r response, err error) {
+	ctx, cancel := context.WithTimeout(ctx, max(req.timeout, attemptTimeout))
 	defer cancel()
 	var connection connectionTrace
-	request, err := http.NewRequestWithContext(connection.attach(ctx), q.method, c.url+q.path, bytes.NewReader(body))
+	httpReq, err := http.NewRequestWithContext(connection.attach(ctx),
+		req.method, c.url+req.path, bytes.NewReader(body))
 	if err != nil {
 		return r, driver.Errorf(driver.ErrInvalid, "the request can't be sent: %w", err)
 	}
-	if q.header != nil {
-		request.Header = q.header.Clone()
+	if req.header != nil {
+		httpReq.Header = req.header.Clone()
 	}
 	if body != nil {
-		request.Header.Set("Content-Type", "application/json")
+		httpReq.Header.Set("Content-Type", "application/json")
 	}
 	if c.token != "" {
-		request.Header.Set("Authorization", "Bearer "+c.token)
+		httpReq.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	r.elapsed = wait.Start().Elapsed
-	answer, err := c.HTTP.Do(request)
+	httpResp, err := c.HTTP.Do(httpReq)
 	if err != nil {
-		return r, c.noResponse(err, connection.neverMade())
+		return r, c.noResponseError(err, connection.neverConnected())
 	}
-	defer answer.Body.Close()
-	r.status = answer.StatusCode
-	text, err := io.ReadAll(io.LimitReader(answer.Body, largestResponse))
+	defer httpResp.Body.Close()
+	r.status = httpResp.StatusCode
+	text, err := io.ReadAll(io.LimitReader(httpResp.Body, maxResponseSize))
 	if err != nil {
-		return r, driver.Errorf(driver.ErrUnavailable, "the response from %s was cut off: %w", c.url, cause(err))
+		return r, driver.Errorf(driver.ErrUnavailable, "the response from %s was cut off: %w",
+			c.url, unwrapURLError(err))
 	}
-	if last := answer.Request; last != nil && last.Response != nil && !sameRoute(last.URL, q.path) {
-		r.status = last.Response.StatusCode // [C1] even if Pawl responded, it did so to another request
+	if last := httpResp.Request; last != nil && last.Response != nil && !isSameRoute(last.URL, req.path) {
+		r.status = last.Response.StatusCode // [C1] redirected to another endpoint, so the response isn't to this call
 		return r, r.error(c.url, "")
 	}
-	r.retryAfter = httpclient.RetryAfter(answer.Header)
-	kind, _, _ := strings.Cut(answer.Header.Get("Content-Type"), ";")
-	if r.status/100 == 2 && kind == "application/json" && q.decodeSuccess(text) {
+	r.retryAfter = httpclient.RetryAfter(httpResp.Header)
+	mediaType, _, _ := strings.Cut(httpResp.Header.Get("Content-Type"), ";")
+	if r.status/100 == 2 && mediaType == "application/json" && req.decodeSuccess(text) {
 		return r, nil
 	}
 	r.problem = decodeProblem(text)
-	return r, r.error(c.url, answer.Header.Get("X-Request-Id"))
+	return r, r.error(c.url, httpResp.Header.Get("X-Request-Id"))
 }
 
-// sameRoute reports whether a redirect has kept the path of a call. It can change the scheme, the host, and the prefix.
-func sameRoute(target *url.URL, callPath string) bool {
+// isSameRoute reports whether a redirect preserved the call's path. The scheme, host, and path prefix may differ.
+func isSameRoute(target *url.URL, callPath string) bool {
 	path, _, _ := strings.Cut(callPath, "?")
 	return strings.HasSuffix(target.EscapedPath(), path)
 }
 
-// connectionTrace finds out whether a request got a connection.
+// A connectionTrace records whether the transport tried to get a connection, and whether it got one.
 type connectionTrace struct{ wanted, got atomic.Bool }
 
 func (t *connectionTrace) attach(ctx context.Context) context.Context {
@@ -193,17 +204,19 @@ func (t *connectionTrace) attach(ctx context.Context) context.Context {
 	})
 }
 
-// neverMade reports whether the request certainly wasn't sent. A dial error doesn't prove that, because net/http can
-// have sent the request on another connection before. A program's own transport can report nothing, and proves nothing.
-func (t *connectionTrace) neverMade() bool { return t.wanted.Load() && !t.got.Load() }
+// neverConnected reports whether the request certainly wasn't sent. A dial error doesn't prove that, because net/http
+// may have sent the request on another connection first. A custom transport may not call the trace hooks at all, and
+// the result is then false.
+func (t *connectionTrace) neverConnected() bool { return t.wanted.Load() && !t.got.Load() }
 
-// noResponse returns the error of a request that net/http ended with err.
-func (c *Server) noResponse(err error, neverSent bool) error {
+// noResponseError converts a transport error to ErrUnavailable. If neverSent is true, its reason shows that this
+// attempt wrote nothing.
+func (c *Server) noResponseError(err error, neverSent bool) error {
 	advice := cmp.Or(secret.AuthorityHint(err), "; check that the server is running")
 	failure := &driver.Error{
 		Class: driver.ErrUnavailable,
-		Text:  fmt.Sprintf("no response from %s%s: %v%s", c.url, spelling.Hint(c.url), cause(err), advice),
-		Cause: cause(err),
+		Text:  fmt.Sprintf("no response from %s%s: %v%s", c.url, spelling.Hint(c.url), unwrapURLError(err), advice),
+		Cause: unwrapURLError(err),
 	}
 	if neverSent {
 		failure.Reason = rules.ReasonUnreachable
@@ -211,8 +224,8 @@ func (c *Server) noResponse(err error, neverSent bool) error {
 	return failure
 }
 
-// cause removes what net/http adds to an error: the method, and the URL with the operation's ID.
-func cause(err error) error {
+// unwrapURLError removes what net/http adds to an error: the method, and the URL with the operation's ID.
+func unwrapURLError(err error) error {
 	if outer := (*url.Error)(nil); errors.As(err, &outer) {
 		return outer.Err
 	}

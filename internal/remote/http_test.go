@@ -106,13 +106,13 @@ func TestOwnTransportProvesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.send(t.Context(), call{method: http.MethodPost, path: "/v1/operations", once: true})
+	_, err = c.send(t.Context(), call{method: http.MethodPost, path: "/v1/operations", noRetry: true})
 	if !errors.Is(err, driver.ErrUnavailable) || !rules.MayHaveWritten(err) {
 		t.Errorf("got %v with the reason %q", err, driver.ReasonOf(err))
 	}
 }
 
-func TestRefusalKeepsItsStatus(t *testing.T) {
+func TestRejectionKeepsItsStatus(t *testing.T) {
 	for _, c := range []struct {
 		status     int
 		sent, want string
@@ -130,13 +130,13 @@ func TestRefusalKeepsItsStatus(t *testing.T) {
 	}
 }
 
-// crowded is a server that takes 20 requests in each 100 ms, and refuses the others.
-type crowded struct {
+// rateLimitedServer is a server that accepts 20 requests per 100 ms, and rejects the others.
+type rateLimitedServer struct {
 	mu       sync.Mutex
 	arrivals map[time.Time]int
 }
 
-func (c *crowded) RoundTrip(*http.Request) (*http.Response, error) {
+func (c *rateLimitedServer) RoundTrip(*http.Request) (*http.Response, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slot, w := time.Now().Truncate(100*time.Millisecond), httptest.NewRecorder()
@@ -151,9 +151,10 @@ func (c *crowded) RoundTrip(*http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func TestRefusedCallersSpreadOut(t *testing.T) {
+func TestRejectedCallersRetryWithJitter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := New("http://pawl.example", "", &http.Client{Transport: &crowded{arrivals: map[time.Time]int{}}}, nil)
+		c, err := New("http://pawl.example", "",
+			&http.Client{Transport: &rateLimitedServer{arrivals: map[time.Time]int{}}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func TestPagesOfLargeCallsFitIntoAResponse(t *testing.T) {
 	for f := (approvals.Filter{Limit: 100}); ; {
 		page, err := o.client.Reviews(t.Context(), f, nil)
 		o.check(err)
-		if len(page.Approvals)*len(details) > largestResponse/5 {
+		if len(page.Approvals)*len(details) > maxResponseSize/5 {
 			t.Errorf("a page has %d requests", len(page.Approvals))
 		}
 		for _, r := range page.Approvals {

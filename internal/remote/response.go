@@ -19,7 +19,8 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// This file tells Pawl's responses from those of proxies, gateways, and other servers [C1].
+// This file distinguishes Pawl's responses from those of proxies, gateways, and other servers. Otherwise, a gateway's
+// 200 could pass for an approval, or its 404 for proof that an action never ran [C1].
 
 // response is the result of one attempt.
 type response struct {
@@ -98,19 +99,19 @@ func isUUID(text string) bool {
 }
 
 // decodeSuccess decodes a body into the call's result, and reports whether it has the call's shape.
-func (q call) decodeSuccess(body []byte) bool {
+func (req call) decodeSuccess(body []byte) bool {
 	var top object
-	if jsonv2.Unmarshal(body, &top) != nil || top == nil || !q.shape(top) {
+	if jsonv2.Unmarshal(body, &top) != nil || top == nil || !req.shape(top) {
 		return false
 	}
-	return q.result == nil || decode(body, q.result) == nil
+	return req.result == nil || decode(body, req.result) == nil
 }
 
-// decode reads JSON. It canonicalizes an intent's details, because a proxy or the server may have encoded them differently.
+// decode unmarshals JSON. It canonicalizes an intent's details, because a proxy or the server may have re-encoded them.
 func decode(text []byte, v any) error {
 	canonicalize := jsonv2.UnmarshalFunc(func(raw []byte, details *json.RawMessage) error {
 		*details = bytes.Clone(raw)
-		return (*jsontext.Value)(details).Canonicalize(jsontext.ReorderRawObjects(false)) // a tool call has its own order
+		return (*jsontext.Value)(details).Canonicalize(jsontext.ReorderRawObjects(false)) // keep a tool call's order
 	})
 	return jsonv2.Unmarshal(text, v, jsonv2.WithUnmarshalers(canonicalize))
 }
@@ -135,10 +136,12 @@ func problemName(p api.Problem) string {
 	return strings.ReplaceAll(strings.TrimPrefix(p.Type, problemTypePrefix), "-", " ")
 }
 
-// error returns the error of a response that isn't Pawl's success. For a verdict, its class is the one that a gate returns.
+// error converts any response other than Pawl's success to an error. If the response is Pawl's own decision (a
+// verdict), the error has the class that a local gate would return.
 func (r response) error(server, requestID string) error {
 	name := problemName(r.problem)
 	class := driver.Class(name)
+	// An unknown class has the same exit code as an error without a class.
 	isKnownClass := driver.ExitCode(class) != driver.ExitCode(errors.New(""))
 	switch {
 	case isKnownClass:
@@ -152,7 +155,8 @@ func (r response) error(server, requestID string) error {
 			server, spelling.Hint(server))
 		return &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonUnsupported, Text: text}
 	case name == "internal error":
-		return driver.Errorf("", "the server %s has an internal error; its log says more about the request %s", server, requestID)
+		return driver.Errorf("", "the server %s has an internal error; its log says more about the request %s",
+			server, requestID)
 	case r.status == http.StatusUnauthorized:
 		const text = "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired"
 		return rules.Refused(rules.ReasonUnauthorized, text, server)
@@ -164,15 +168,21 @@ func (r response) error(server, requestID string) error {
 		}
 		return err
 	case r.status == http.StatusRequestEntityTooLarge:
-		return notPawl("a proxy at %s rejects the request as too large, with the status 413; raise its body limit", server)
+		return notPawlError("a proxy at %s rejects the request as too large, with the status 413; raise its body limit",
+			server)
 	case r.status/100 == 3:
-		return notPawl("%s redirects the request with the status %d; use the URL that it leads to, such as the one with https",
+		return notPawlError("%s redirects the request with the status %d; "+
+			"use the URL that it leads to, such as the one with https",
 			server, r.status)
 	}
-	return notPawl("%s doesn't answer as a Pawl server, and its status is %d; check the URL%s, and any proxy",
+	return notPawlError("%s doesn't answer as a Pawl server, and its status is %d; check the URL%s, and any proxy",
 		server, r.status, spelling.Hint(server))
 }
 
-func notPawl(format string, args ...any) error {
-	return &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonNotPawl, Text: fmt.Sprintf(format, args...)}
+func notPawlError(format string, args ...any) error {
+	return &driver.Error{
+		Class:  driver.ErrMisconfigured,
+		Reason: rules.ReasonNotPawl,
+		Text:   fmt.Sprintf(format, args...),
+	}
 }

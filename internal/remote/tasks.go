@@ -8,30 +8,33 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// This file has the calls for tasks. Versions 0.1 and 0.2 lack several of them; see rules.IsUnsupported.
+// This file has the calls for tasks: operations for which the client calls the provider. Before each provider call, the
+// task's owner needs a call permit, a durable record that the call may have been sent. Versions 0.1 and 0.2 lack
+// several of these endpoints; see rules.IsUnsupported.
 
 const reclaimPath = "/v1/tasks/reclaim"
 
-// AdmitTask starts an operation that the caller performs.
+// AdmitTask creates an operation that the caller performs. If body.Attempt is set, it identifies this admission, so
+// that a retry after a lost response gets the same task.
 func (c *Server) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
 	var t api.Task
-	q := taskCall("/v1/tasks", body, &t)
+	req := taskCall("/v1/tasks", body, &t)
 	if body.Attempt != "" {
-		q.header = http.Header{api.AttemptHeader: {body.Attempt}}
-		q.afterLoss = reclaimPath
+		req.header = http.Header{api.AttemptHeader: {body.Attempt}}
+		req.reclaimPath = reclaimPath
 	}
-	r, err := c.send(ctx, q)
-	return r.task(t), err
+	r, err := c.send(ctx, req)
+	return r.completeTask(t), err
 }
 
 // ReclaimTask makes one attempt to get the task of an admission whose response was lost.
 func (c *Server) ReclaimTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
 	var t api.Task
-	q := taskCall(reclaimPath, body, &t)
-	q.header = http.Header{api.AttemptHeader: {body.Attempt}}
-	q.once = true
-	r, err := c.send(ctx, q)
-	return r.task(t), err
+	req := taskCall(reclaimPath, body, &t)
+	req.header = http.Header{api.AttemptHeader: {body.Attempt}}
+	req.noRetry = true
+	r, err := c.send(ctx, req)
+	return r.completeTask(t), err
 }
 
 // StartTask requests a call permit. It never retries: after a lost response, the permit is outstanding, and the server
@@ -47,21 +50,22 @@ func (c *Server) ConfirmTask(ctx context.Context, operationID string, body api.T
 
 func (c *Server) requestPermit(ctx context.Context, operationID, path string, body api.TaskStart) (api.Task, error) {
 	var t api.Task
-	q := taskCall(path, body, &t)
-	q.once = true
-	r, err := c.sendAbout(ctx, operationID, q)
-	return r.task(t), err
+	req := taskCall(path, body, &t)
+	req.noRetry = true
+	r, err := c.sendByID(ctx, operationID, req)
+	return r.completeTask(t), err
 }
 
 // taskCall returns a call whose successful response is decoded into t.
 func taskCall(path string, body any, t *api.Task) call {
-	q := post(path, body, isTask)
-	q.result = t
-	return q
+	req := post(path, body, isTask)
+	req.result = t
+	return req
 }
 
-// task completes the task that a response returned. After a rejection, it has only the operation of an earlier request.
-func (r response) task(t api.Task) api.Task {
+// completeTask attaches the response's stopwatch to t, against which the task's deadlines are measured. If the server
+// rejected the call because of an existing operation, it returns only that operation.
+func (r response) completeTask(t api.Task) api.Task {
 	if r.problem.Operation.ID != "" {
 		return api.Task{Operation: r.problem.Operation}
 	}
@@ -71,29 +75,29 @@ func (r response) task(t api.Task) api.Task {
 
 // TaskStatus reports whether a task's owner has an outstanding call permit.
 func (c *Server) TaskStatus(ctx context.Context, operationID string, body api.TaskStart) (api.TaskStatus, error) {
-	q := post("/v1/tasks/{id}/status", body, withFields("has_permit"))
-	q.readOnly = true
-	return fetchAbout[api.TaskStatus](ctx, c, operationID, q)
+	req := post("/v1/tasks/{id}/status", body, withFields("has_permit"))
+	req.readOnly = true
+	return fetchByID[api.TaskStatus](ctx, c, operationID, req)
 }
 
 // WaitingTasks lists the operations that require manual reconciliation.
 func (c *Server) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.WaitingList, error) {
-	q := post("/v1/tasks/waiting", body, withFields("waiting"))
-	q.readOnly = true
-	return fetch[api.WaitingList](ctx, c, q)
+	req := post("/v1/tasks/waiting", body, withFields("waiting"))
+	req.readOnly = true
+	return fetch[api.WaitingList](ctx, c, req)
 }
 
-// ReportTask records the outcome of a task.
+// ReportTask records the outcome of a task. It retries even while the client closes, so that the outcome isn't lost.
 func (c *Server) ReportTask(ctx context.Context, operationID string, body api.TaskReport) (api.Operation, error) {
-	q := post("/v1/tasks/{id}/report", body, isOperation)
-	q.last = true
-	return fetchAbout[api.Operation](ctx, c, operationID, q)
+	req := post("/v1/tasks/{id}/report", body, isOperation)
+	req.retryAfterClose = true
+	return fetchByID[api.Operation](ctx, c, operationID, req)
 }
 
 // ResumeTask takes over the caller's own tool call if it has stalled.
 func (c *Server) ResumeTask(ctx context.Context, operationID string, from api.From) (api.Resumed, error) {
-	q := post("/v1/tasks/{id}/resume", from, emptyOrWith("stalled", "settled_for_ms", "delivered_for_ms", "answered"))
-	return fetchAbout[api.Resumed](ctx, c, operationID, q)
+	req := post("/v1/tasks/{id}/resume", from, emptyOrWith("stalled", "settled_for_ms", "delivered_for_ms", "answered"))
+	return fetchByID[api.Resumed](ctx, c, operationID, req)
 }
 
 // RecoverTasks takes over stalled operations. An empty result proves that none was stalled: if an earlier attempt may
@@ -107,8 +111,8 @@ func (c *Server) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Tas
 	return tasks, err
 }
 
-// PollTasks is RecoverTasks for a worker that polls, and draws no conclusion from an empty result. A later poll gets the
-// tasks of a lost response.
+// PollTasks is like RecoverTasks, for a worker that polls and draws no conclusion from an empty result. A later poll
+// gets the tasks of a lost response.
 func (c *Server) PollTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
 	tasks, _, err := c.recoverTasks(ctx, body, false)
 	return tasks, err
@@ -120,12 +124,14 @@ func (c *Server) PollTasksOnce(ctx context.Context, body api.Recovery) ([]api.Ta
 	return tasks, err
 }
 
-func (c *Server) recoverTasks(ctx context.Context, body api.Recovery, once bool) (_ []api.Task, uncertain bool, _ error) {
+func (c *Server) recoverTasks(
+	ctx context.Context, body api.Recovery, noRetry bool,
+) (_ []api.Task, uncertain bool, _ error) {
 	var list api.TaskList
-	q := post("/v1/tasks/recover", body, withFields("tasks"))
-	q.result = &list
-	q.once = once
-	r, err := c.send(ctx, q)
+	req := post("/v1/tasks/recover", body, withFields("tasks"))
+	req.result = &list
+	req.noRetry = noRetry
+	r, err := c.send(ctx, req)
 	for i := range list.Tasks {
 		list.Tasks[i].Elapsed = r.elapsed
 	}
