@@ -35,7 +35,8 @@ func TestAroundARouter(t *testing.T) {
 			inner := router(without, func() error { runs.Add(1); return nil })
 			post := serve(t, chiStack(newOnce(t)).Handler(inner))
 			first, again := post(), post()
-			if first.status != http.StatusCreated || strings.TrimSpace(first.body) != `"north"` || again != first || runs.Load() != 1 {
+			if first.status != http.StatusCreated || strings.TrimSpace(first.body) != `"north"` ||
+				again != first || runs.Load() != 1 {
 				t.Errorf("got %v, then %v, after %d runs", first, again, runs.Load())
 			}
 		})

@@ -151,8 +151,8 @@ func (s situation) observe(t *testing.T, of implementation) (cell string) {
 	return cell + "replay"
 }
 
-// TestComparison runs each row of the table in the reference.
-func TestComparison(t *testing.T) {
+// Each row of the comparison table in docs/reference/middleware.md is a test case.
+func TestComparisonTableMatchesBehavior(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/middleware.md")
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
-// Package routers runs the middleware under other routers, and compares it with other implementations. It is a module of its own, so
-// that users of Pawl don't depend on them.
+// Package routers runs the middleware under other routers, and compares it with other implementations. It is a separate
+// module, so that Pawl's users don't depend on them.
 package routers
 
 import (
@@ -34,9 +34,11 @@ func newOnce(t *testing.T) middleware {
 	return idempotency.New(pawltest.NewGate(t, nil).Gate, caller, &idempotency.Options{Timeout: time.Minute})
 }
 
-// Each router calls work, and responds in its own way: with 201 and the shop's name as JSON, or with 500 after an error.
+// Each router calls work, and responds with 201 and the shop's name as JSON, or with 500 after an error.
 func routers() map[string]func(middleware, func() error) http.Handler {
-	return map[string]func(middleware, func() error) http.Handler{"net/http": withMux, "chi": withChi, "gin": withGin, "echo 5": withEcho, "echo 4": withEcho4}
+	return map[string]func(middleware, func() error) http.Handler{
+		"net/http": withMux, "chi": withChi, "gin": withGin, "echo 5": withEcho, "echo 4": withEcho4,
+	}
 }
 
 func plain(work func() error, parameter func(*http.Request, string) string) http.HandlerFunc {
@@ -68,16 +70,18 @@ func forGin(router *gin.Engine, once func(http.Handler) http.Handler) gin.Handle
 		writer, request := c.Writer, c.Request
 		defer func() { c.Writer, c.Request = writer, request }()
 		once(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			c.Writer, c.Request = gin.CreateTestContextOnly(w, router).Writer, r // gin has no other constructor for its writer
+			// gin has no other constructor for its writer.
+			c.Writer, c.Request = gin.CreateTestContextOnly(w, router).Writer, r
 			c.Next()
 			if len(c.Errors) > 0 && !c.Writer.Written() && c.Writer.Status() < 400 {
 				c.Status(http.StatusInternalServerError)
 			}
-			if r.Context().Err() == nil || c.Writer.Status() != http.StatusOK { // after a timeout, no response isn't a success
+			// After a timeout, a missing response must not become a success.
+			if r.Context().Err() == nil || c.Writer.Status() != http.StatusOK {
 				c.Writer.WriteHeaderNow()
 			}
 		})).ServeHTTP(writer, request)
-		c.Abort() // otherwise, gin runs the handler for a repeated request
+		c.Abort() // otherwise, gin runs the handler for a retry
 	}
 }
 
@@ -154,7 +158,7 @@ func serve(t *testing.T, h http.Handler) func() answer {
 	}
 }
 
-func TestFiftyAtOnce(t *testing.T) {
+func TestConcurrentRequestsRunHandlerOnce(t *testing.T) {
 	for name, router := range routers() {
 		t.Run(name, func(t *testing.T) {
 			var runs atomic.Int32
@@ -177,7 +181,8 @@ func TestFiftyAtOnce(t *testing.T) {
 			}
 			close(release)
 			first := <-answers
-			if first.status != http.StatusCreated || !strings.HasPrefix(first.contentType, "application/json") || strings.TrimSpace(first.body) != `"north"` {
+			if first.status != http.StatusCreated || !strings.HasPrefix(first.contentType, "application/json") ||
+				strings.TrimSpace(first.body) != `"north"` {
 				t.Errorf("the first response: %v", first)
 			}
 			if again := post(); again != first || runs.Load() != 1 {
@@ -191,20 +196,23 @@ func TestErrorIsReplayed(t *testing.T) {
 	for name, router := range routers() {
 		var runs atomic.Int32
 		post := serve(t, router(newOnce(t), func() error { runs.Add(1); return io.EOF }))
-		if first, again := post(), post(); first.status != http.StatusInternalServerError || again != first || runs.Load() != 1 {
+		if first, again := post(), post(); first.status != http.StatusInternalServerError ||
+			again != first || runs.Load() != 1 {
 			t.Errorf("%s: got %v, then %v, after %d runs", name, first, again, runs.Load())
 		}
 	}
 }
 
-func TestTimeoutIsNoSuccess(t *testing.T) {
+func TestTimeoutIsNotASuccess(t *testing.T) {
 	gin.SetMode(gin.TestMode)
 	synctest.Test(t, func(t *testing.T) {
 		const path = "/shops/:shop/orders"
 		g, e4, e5 := gin.New(), echo4.New(), echo.New()
 		g.POST(path, forGin(g, newOnce(t)), func(c *gin.Context) { <-c.Request.Context().Done() })
-		e4.POST(path, func(c echo4.Context) error { <-c.Request().Context().Done(); return io.EOF }, echo4.WrapMiddleware(newOnce(t)))
-		e5.POST(path, func(c *echo.Context) error { <-c.Request().Context().Done(); return io.EOF }, echo.WrapMiddleware(newOnce(t)))
+		e4.POST(path, func(c echo4.Context) error { <-c.Request().Context().Done(); return io.EOF },
+			echo4.WrapMiddleware(newOnce(t)))
+		e5.POST(path, func(c *echo.Context) error { <-c.Request().Context().Done(); return io.EOF },
+			echo.WrapMiddleware(newOnce(t)))
 		for name, router := range map[string]http.Handler{"gin": g, "echo 4": e4, "echo 5": e5} {
 			w := httptest.NewRecorder()
 			router.ServeHTTP(w, newRequest(""))
@@ -220,13 +228,17 @@ func TestTimeoutIsNoSuccess(t *testing.T) {
 func TestResponsesPastTheMiddleware(t *testing.T) {
 	gin.SetMode(gin.TestMode)
 	const path = "/shops/:shop/orders"
-	late4, late5, panics4, panics5, ginPanics, ginStreams := echo4.New(), echo.New(), echo4.New(), echo.New(), gin.New(), gin.New()
+	late4, late5, panics4, panics5, ginPanics, ginStreams := echo4.New(), echo.New(), echo4.New(), echo.New(),
+		gin.New(), gin.New()
 	late4.POST(path, func(echo4.Context) error { return echo4.ErrForbidden }, echo4.WrapMiddleware(newOnce(t)))
 	late5.POST(path, func(*echo.Context) error { return echo.ErrForbidden }, echo.WrapMiddleware(newOnce(t)))
-	panics4.POST(path, func(echo4.Context) error { panic("boom") }, recover4.RecoverWithConfig(recover4.RecoverConfig{DisablePrintStack: true}), echo4.WrapMiddleware(newOnce(t)))
+	panics4.POST(path, func(echo4.Context) error { panic("boom") },
+		recover4.RecoverWithConfig(recover4.RecoverConfig{DisablePrintStack: true}), echo4.WrapMiddleware(newOnce(t)))
 	panics5.POST(path, func(*echo.Context) error { panic("boom") }, recover5.Recover(), echo.WrapMiddleware(newOnce(t)))
-	ginPanics.POST(path, gin.RecoveryWithWriter(io.Discard), forGin(ginPanics, newOnce(t)), func(*gin.Context) { panic("boom") })
-	ginStreams.POST(path, forGin(ginStreams, newOnce(t)), func(c *gin.Context) { c.Stream(func(io.Writer) bool { return false }) })
+	ginPanics.POST(path, gin.RecoveryWithWriter(io.Discard), forGin(ginPanics, newOnce(t)),
+		func(*gin.Context) { panic("boom") })
+	ginStreams.POST(path, forGin(ginStreams, newOnce(t)),
+		func(c *gin.Context) { c.Stream(func(io.Writer) bool { return false }) })
 	for name, c := range map[string]struct {
 		router       http.Handler
 		first, again int
@@ -236,7 +248,8 @@ func TestResponsesPastTheMiddleware(t *testing.T) {
 		"gin, a panic": {ginPanics, 500, 500}, "gin, a stream": {ginStreams, 200, 200},
 	} {
 		post := serve(t, c.router)
-		if first, again := post(), post(); first.status != c.first || again.status != c.again || (again.contentType == "application/problem+json") != (c.again >= 400) {
+		if first, again := post(), post(); first.status != c.first || again.status != c.again ||
+			(again.contentType == "application/problem+json") != (c.again >= 400) {
 			t.Errorf("%s: got %v, then %v", name, first, again)
 		}
 	}
