@@ -34,7 +34,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// stripeError is the form in which stripe-node recognizes an error. It takes any other JSON for a result.
+// stripeError writes the error format that stripe-node recognizes. That client treats any other JSON as a result.
 func stripeError(w http.ResponseWriter, _ *http.Request, p idempotency.Problem) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(p.Status)
@@ -56,7 +56,10 @@ type api struct {
 }
 
 func newAPI(t *testing.T) *api {
-	a := &api{slowBegan: make(chan struct{}), slowMayEnd: make(chan struct{}), tries: map[string]int{}, actions: map[string]int{}}
+	a := &api{
+		slowBegan: make(chan struct{}), slowMayEnd: make(chan struct{}),
+		tries: map[string]int{}, actions: map[string]int{},
+	}
 	gate := pawltest.NewGate(t, &pawl.Config{Logger: slog.New(slog.DiscardHandler)}).Gate
 	caller := func(*http.Request) pawl.Caller { return pawl.Caller{Principal: "alice"} }
 	once := idempotency.New(gate, caller, &idempotency.Options{
@@ -171,7 +174,7 @@ func need(t *testing.T, program string) {
 	t.Parallel()
 }
 
-func TestStripeNode(t *testing.T) {
+func TestStripeNodeRetriesActOnce(t *testing.T) {
 	need(t, "node")
 	folder, err := filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), "clients"))
 	must(t, err)
@@ -199,10 +202,10 @@ func TestStripeNode(t *testing.T) {
 	a.wantTries(t, map[string]int{"lost": 2, "busy": 2, "slow": 3, "error": 3, "panic": 3, "reused": 2, "upload": 2})
 }
 
-func TestCurl(t *testing.T) {
+func TestCurlRetriesActOnce(t *testing.T) {
 	need(t, "curl")
 	invoice := filepath.Join(t.TempDir(), "invoice.txt")
-	must(t, os.WriteFile(invoice, bytes.Repeat([]byte("book"), 1<<19), 0o600)) // so large that curl expects 100 Continue
+	must(t, os.WriteFile(invoice, bytes.Repeat([]byte("book"), 1<<19), 0o600)) // large enough for Expect: 100-continue
 	for trouble, c := range map[string]struct {
 		commands, tries int
 		want            string
@@ -217,7 +220,7 @@ func TestCurl(t *testing.T) {
 			t.Parallel()
 			a := newAPI(t)
 			for range c.commands {
-				// Only --fail with --retry-all-errors makes curl repeat a request after a 409 or a closed connection.
+				// Only --fail with --retry-all-errors makes curl retry after a 409 or a closed connection.
 				args := []string{
 					"--disable", "--silent", "--show-error", "--retry", "2", "--retry-delay", "1", "--retry-all-errors",
 					"--header", "Idempotency-Key: k", "--header", "Trouble: " + trouble, "--form", "file=@" + invoice,
@@ -236,13 +239,14 @@ func TestCurl(t *testing.T) {
 }
 
 // A browser gives each upload a new boundary, even of the same FormData.
-func TestBrowser(t *testing.T) {
+func TestBrowserUploadRetryActsOnce(t *testing.T) {
 	if !needtest.Long() {
 		t.Skip("starts Chromium; set PAWL_LONG=1")
 	}
 	need(t, "chromium")
 	a := newAPI(t)
-	page := run(t, nil, "chromium", "--headless", "--no-sandbox", "--disable-background-networking", "--no-proxy-server",
+	page := run(t, nil, "chromium", "--headless", "--no-sandbox",
+		"--disable-background-networking", "--no-proxy-server",
 		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--user-data-dir="+t.TempDir(), "--dump-dom", a.URL)
 	if want := "<p>200 null; 200 true; 422 null; </p>"; !strings.Contains(page, want) {
 		t.Errorf("the page lacks %q:\n%s", want, page)

@@ -1,3 +1,3 @@
-// Package clients lets real HTTP clients, with their own retries, drive the middleware of package idempotency. Each talks only to
-// a server of the test, on loopback.
+// Package clients tests the middleware of package idempotency against real HTTP clients and their own retry logic. Each
+// client connects only to the test's server, on loopback.
 package clients
