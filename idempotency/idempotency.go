@@ -138,7 +138,7 @@ func notSentOutcome(reason string, retryAfter time.Duration) rules.Outcome {
 		Type:       rules.OutcomeNotSent,
 		Reason:     reason,
 		RetryAfter: retryAfter,
-		Problem:    driver.Errorf(driver.ErrUnavailable, "%s; its client can repeat the request", reason),
+		Problem:    driver.Errorf(driver.ErrUnavailable, "%s; its client can retry the request", reason),
 	}
 }
 
@@ -275,7 +275,7 @@ func newMiddleware(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *O
 	t := storeTimings.For(timings.Kind{CallTimeout: o.Timeout})
 	t.CallWindow = max(t.CallWindow, storeTimings.CallWindow) // Timeout must not shorten the time allowed for retries
 	if err := t.Validate(); err != nil {
-		panic(misuseError("with a Timeout of %v, the timings don't fit together: %v", o.Timeout, err))
+		panic(misuseError("with a Timeout of %v, the timings are inconsistent: %v", o.Timeout, err))
 	}
 	hooks := cmp.Or(o.Hooks, &Hooks{})
 	m := &middleware{

@@ -45,13 +45,13 @@ func (m *middleware) pendingProblem(r *request, op driver.Operation) *Problem {
 		return unknownOutcomeProblem(op.ID)
 	}
 	return newProblem(http.StatusConflict, "in progress",
-		"the first request with this key isn't finished; repeat the same request")
+		"the first request with this key isn't finished; retry the same request")
 }
 
 func unknownOutcomeProblem(id driver.OperationID) *Problem {
 	p := newProblem(http.StatusInternalServerError, "outcome unknown",
-		"the first request with this key was interrupted, and may have had its effect; "+
-			"don't use a new key before you know")
+		"the first request with this key was interrupted, and may have taken effect; "+
+			"confirm its outcome before you use a new key")
 	p.OperationID = id.String()
 	return p
 }
@@ -59,7 +59,7 @@ func unknownOutcomeProblem(id driver.OperationID) *Problem {
 // notSentProblem is the response for a handler that called NotSent and wrote nothing. After a rollback, id is zero.
 func notSentProblem(id driver.OperationID) *Problem {
 	p := newProblem(http.StatusServiceUnavailable, "unavailable",
-		"the server can't process the request now, and nothing happened; repeat it with the same key")
+		"the server can't process the request now, and nothing happened; retry it with the same key")
 	if id != (driver.OperationID{}) {
 		p.OperationID = id.String()
 	}
@@ -121,14 +121,14 @@ func problemOf(err error) *Problem {
 		return newProblem(status, string(class),
 			"the first request with this key had no effect; if the action is still wanted, use a new key")
 	case status == http.StatusServiceUnavailable:
-		return newProblem(status, "unavailable", "the database didn't confirm the request; repeat it with the same key")
+		return newProblem(status, "unavailable", "the database didn't confirm the request; retry it with the same key")
 	}
 	return internalProblem()
 }
 
 func internalProblem() *Problem {
 	return newProblem(http.StatusInternalServerError, "internal error",
-		"the server's log has the cause; if you repeat the request, use the same key")
+		"the server's log has the cause; if you retry the request, use the same key")
 }
 
 const reasonMisuse = "middleware_misused"

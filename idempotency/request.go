@@ -48,7 +48,7 @@ func (m *middleware) parseRequest(w http.ResponseWriter, r *request) *Problem {
 		return problemOf(err)
 	}
 	if outer := handlerStateFrom(r.http.Context()); outer != nil && outer.key == key {
-		return problemOf(misuseError("the request passes the middleware twice; use only one for each route"))
+		return problemOf(misuseError("the request passes through the middleware twice; apply it once per route"))
 	}
 	r.Under = core.Under{Type: core.UnderKey, Name: key}
 	if p := m.readBody(w, r); p != nil {
@@ -74,7 +74,7 @@ func (m *middleware) readBody(w http.ResponseWriter, r *request) *Problem {
 	if r.body.fileErr != nil && !m.loggedDiskError.Swap(true) {
 		m.gate.Logger().WarnContext(req.Context(),
 			"pawl: cannot write a large request body to a temporary file, so such bodies stay "+
-				"in memory; set TMPDIR, or TMP on Windows, to a writable folder with enough space",
+				"in memory; set TMPDIR, or TMP on Windows, to a writable directory with enough space",
 			"error", r.body.fileErr.Error())
 	}
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -251,7 +251,7 @@ func (m *middleware) parseKey(r *http.Request) (key string, err error) {
 		return rand.Text(), nil
 	case len(values) != 1:
 		return "", driver.Errorf(driver.ErrInvalid, "the request must have one %s header; "+
-			"send a new UUID for each action, and the same one if you repeat the request", m.header)
+			"send a new UUID for each action, and the same one if you retry the request", m.header)
 	case !strings.ContainsFunc(values[0], needsQuotes):
 		key = values[0]
 	case quotedKey.MatchString(values[0]):
