@@ -169,7 +169,7 @@ func (c *chatSender) postText(ctx context.Context, text string, messages []messa
 	}
 	if result.problem != "" {
 		return errors.Join(recordErr, fmt.Errorf("a chat message with %s: %s",
-			pluralize(len(messages), "notice", "notices"), result.problem))
+			pluralize(len(messages), "notification", "notifications"), result.problem))
 	}
 	return recordErr
 }

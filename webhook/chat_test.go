@@ -168,7 +168,7 @@ func TestChat_PostsOperationEvents(t *testing.T) {
 	withTeam(t, func(m *chatFixture) {
 		stop := m.start(m.store)
 		id := operation(m.T, m.store, driver.NeedsReconciliation, 0)
-		m.wantPosts(time.Minute, "needs a person.*\n"+
+		m.wantPosts(time.Minute, "needs manual reconciliation.*\n"+
 			regexp.QuoteMeta("`pawl history "+id+"` "+consoleURL+"/operations/"+id)+"$")
 
 		m.channel.fail(&failure{http.StatusInternalServerError, "rollup_error"})
@@ -202,8 +202,8 @@ func TestChat_SummarizesABurst(t *testing.T) {
 		m.deny("t-7")
 		operation(m.T, m.store, driver.Conflict, driver.Mismatched)
 		post := m.wantPosts(time.Minute, "^Since the last message: 1 operation may have happened twice. "+
-			"1 operation needs a person. "+
-			"299 requests wait for an answer. 1 request was answered or withdrawn.\n"+
+			"1 operation needs manual reconciliation. "+
+			"299 requests are pending approval. 1 request was decided or withdrawn.\n"+
 			"`pawl approvals` "+consoleURL+"/\n")[0]
 		if strings.Count(post, "`pawl approve ") != 3 || strings.Count(post, "`pawl history ") != 2 ||
 			utf8.RuneCountInString(post) > 4000 {
@@ -228,7 +228,7 @@ func TestChat_RateLimitsAStreamWithoutLoss(t *testing.T) { // [Q14]
 		m.pass(time.Minute)
 		posts, told := m.channel.read(), 0
 		for _, post := range posts {
-			if count := regexp.MustCompile(`(\d+) requests wait`).FindStringSubmatch(post); count != nil {
+			if count := regexp.MustCompile(`(\d+) requests are pending`).FindStringSubmatch(post); count != nil {
 				told += must(strconv.Atoi(count[1]))
 			} else {
 				told += strings.Count(post, "asks for approval")
@@ -333,7 +333,7 @@ func TestChat_NewChannel(t *testing.T) {
 		stop := m.start(m.store, events...)
 		m.wantPosts(time.Minute, "^`alice` asks for approval of `waits`[^\n]* 1 of 2 approvals[^\n]*\n[^\n]*$")
 		operation(m.T, m.store, driver.NeedsReconciliation, 0)
-		m.wantPosts(time.Minute, "needs a person")
+		m.wantPosts(time.Minute, "needs manual reconciliation")
 
 		stop()
 		m.deny(m.ask("during a restart"))
@@ -345,9 +345,10 @@ func TestChat_NewChannel(t *testing.T) {
 		m.url += "-2"
 		m.start(m.store, events...)
 		m.start(m.store, events...)
-		m.wantPosts(5*time.Minute, exactly("In all, 1 request waits for an answer.\n"+
+		m.wantPosts(5*time.Minute, exactly("In total, 1 request is pending approval.\n"+
 			"`pawl approvals` "+consoleURL+"/\n\n"+
-			"In all, 1 operation needs a person.\n`"+listUnreconciled+"` "+consoleURL+"/operations?view=person"))
+			"In total, 1 operation needs manual reconciliation.\n"+
+			"`"+listUnreconciled+"` "+consoleURL+"/operations?view=person"))
 	})
 }
 
@@ -511,7 +512,7 @@ func TestChat_FailureComesFirst(t *testing.T) {
 		}
 		failed := operation(m.T, m.store, driver.Failed, 0)
 		m.start(m.store, events...)
-		m.wantPosts(time.Minute, "1 operation has failed. 1 request was answered or withdrawn. "+
+		m.wantPosts(time.Minute, "1 operation has failed. 1 request was decided or withdrawn. "+
 			"6 operations have ended."+ // with the denied one
 			".*most urgent:\n\nOperation `"+failed+"` of the kind [^ ]* has failed")
 	})

@@ -63,12 +63,12 @@ func (m message) topic() topic {
 func (t topic) formatCount(n int) string {
 	words := [numTopics][2]string{
 		topicDuplicate:    {"operation may have happened twice", "operations may have happened twice"},
-		topicUnreconciled: {"operation needs a person", "operations need a person"},
+		topicUnreconciled: {"operation needs manual reconciliation", "operations need manual reconciliation"},
 		topicExpiring:     {"request expires soon", "requests expire soon"},
-		topicWaiting:      {"request waits for an answer", "requests wait for an answer"},
+		topicWaiting:      {"request is pending approval", "requests are pending approval"},
 		topicFailed:       {"operation has failed", "operations have failed"},
 		topicExpired:      {"request has expired", "requests have expired"},
-		topicDecided:      {"request was answered or withdrawn", "requests were answered or withdrawn"},
+		topicDecided:      {"request was decided or withdrawn", "requests were decided or withdrawn"},
 		topicSettled:      {"operation has ended", "operations have ended"},
 	}[t]
 	return pluralize(n, words[0], words[1])
@@ -104,11 +104,11 @@ func (l links) chatText(messages []message, total backlog) string {
 		}
 	}
 	if total.requests > counts[topicWaiting]+counts[topicExpiring] {
-		parts = append(parts, "In all, "+topicWaiting.formatCount(total.requests)+".\n"+
+		parts = append(parts, "In total, "+topicWaiting.formatCount(total.requests)+".\n"+
 			commandLine(listRequests, l.inbox))
 	}
 	if total.operations > counts[topicUnreconciled] {
-		parts = append(parts, "In all, "+topicUnreconciled.formatCount(total.operations)+".\n"+
+		parts = append(parts, "In total, "+topicUnreconciled.formatCount(total.operations)+".\n"+
 			commandLine(listUnreconciled, l.unreconciled))
 	}
 	return strings.Join(parts, "\n\n")
@@ -168,7 +168,7 @@ func (m message) text(withReason bool) string {
 
 func operationText(m message) string {
 	what := map[string]string{
-		driver.EventWaiting:            "needs a person to find out its outcome",
+		driver.EventWaiting:            "needs manual reconciliation",
 		driver.EventDuplicateSuspected: "may have happened twice",
 		driver.EventSettled:            "has ended",
 	}[m.event]
@@ -202,7 +202,7 @@ func requestText(n *desk.Notice, withReason bool) string {
 	case rules.EntryWithdrawn:
 		text = fmt.Sprintf("%s withdrew the request %s", by, request)
 	case rules.EntryVoided:
-		text = fmt.Sprintf("%s voided an answer to the request %s of %s", by, request, requester)
+		text = fmt.Sprintf("%s invalidated an approval of the request %s of %s", by, request, requester)
 	default: // an entry type from a later version
 		text = fmt.Sprintf("The request %s of %s has changed", request, requester)
 	}

@@ -116,7 +116,7 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	}
 	notifier, ok := store.(driver.Notifier)
 	if !ok {
-		return nil, misconfigured("a %T can't keep which webhooks must be sent; use another store", store)
+		return nil, misconfigured("the store %T doesn't support notifications; use another store", store)
 	}
 	s := &Sender{
 		store:    store,
@@ -164,7 +164,7 @@ func misconfigured(format string, args ...any) error {
 }
 
 func errNoSecret() error {
-	return misconfigured("a webhook needs a secret to sign it: text in base64, such as from openssl rand -base64 32")
+	return misconfigured("a webhook needs a secret in base64 for signing; generate one with openssl rand -base64 32")
 }
 
 func selectEvents(o *SenderOptions) ([]string, error) {
@@ -201,7 +201,7 @@ func buildLinks(o *SenderOptions) (l links, _ error) {
 	}
 	if o.Console != "" {
 		if !isValidLink(o.Console) {
-			return l, misconfigured("the console's URL %q must be one such as https://pawl.example.com/console",
+			return l, misconfigured("the console's URL %q must look like https://pawl.example.com/console",
 				o.Console)
 		}
 		console := strings.TrimSuffix(o.Console, "/")

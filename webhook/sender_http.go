@@ -69,12 +69,12 @@ func parseProxy(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
 	proxy, err := url.Parse(o.Proxy)
 	if err != nil || proxy.Hostname() == "" ||
 		!slices.Contains([]string{"http", "https", "socks5", "socks5h"}, proxy.Scheme) {
-		return nil, misconfigured("the proxy for notices must be a URL that begins with "+
+		return nil, misconfigured("the notification proxy must be a URL that begins with "+
 			"http://, https://, or socks5://, such as http://proxy.internal:3128%s", spelling.Hint(o.Proxy))
 	}
 	if ip, err := netip.ParseAddr(receiver.Hostname()); err == nil {
 		if err := checkAddress(netip.AddrPortFrom(ip, 0).String(), o.AllowAddresses); err != nil {
-			return nil, misconfigured("the receiver of notices: %w", err)
+			return nil, misconfigured("the notification receiver: %w", err)
 		}
 	}
 	return proxy, nil

@@ -47,7 +47,7 @@ func Signature(header string, secrets ...string) (Verifier, error) {
 			w, err := parseStandardSecret(secret)
 			if err != nil { // omit its text, which can quote the secret
 				return nil, driver.Errorf(driver.ErrMisconfigured,
-					"a secret of Standard Webhooks must be text in base64, such as whsec_…; copy it again")
+					"a Standard Webhooks secret must be base64, such as whsec_…; copy it again")
 			}
 			verifiers = append(verifiers, func(h http.Header, body []byte) error {
 				return w.Verify(body, standardHeaders(h, header))
@@ -101,7 +101,7 @@ func verifyStripe(secret, signature string, body []byte) error {
 	}
 	seconds, err := strconv.ParseInt(timestamp, 10, 64)
 	if age := time.Since(time.Unix(seconds, 0)); err != nil || age.Abs() > timestampTolerance {
-		return errors.New("it must have a time within five minutes; check the clock")
+		return errors.New("its timestamp is missing or more than five minutes off; check the clock")
 	}
 	for _, s := range signatures {
 		if verifyHMAC(secret, timestamp+"."+string(body), s) == nil {
