@@ -116,7 +116,7 @@ func notConfirmed(cause error) error {
 		Class: driver.ErrNotConfirmed,
 		Cause: cause,
 		Text: "the server didn't confirm the operation; " +
-			"nothing has run yet, but it can still run; repeat the same request",
+			"nothing has run yet, but it can still run; retry the same request",
 	}
 }
 
