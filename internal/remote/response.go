@@ -155,13 +155,13 @@ func (r response) error(server, requestID string) error {
 			server, spelling.Hint(server))
 		return &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonUnsupported, Text: text}
 	case name == "internal error":
-		return driver.Errorf("", "the server %s has an internal error; its log says more about the request %s",
+		return driver.Errorf("", "the server %s has an internal error; search its log for the request %s",
 			server, requestID)
 	case r.status == http.StatusUnauthorized:
 		const text = "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired"
 		return rules.Refused(rules.ReasonUnauthorized, text, server)
 	case r.status == http.StatusTooManyRequests || r.status == http.StatusRequestTimeout || r.status/100 == 5:
-		text := fmt.Sprintf("the server %s can't answer now, and its status is %d; retry the call", server, r.status)
+		text := fmt.Sprintf("the server %s is unavailable (status %d); retry the call", server, r.status)
 		err := &driver.Error{Class: driver.ErrUnavailable, Text: text}
 		if name == "too many requests" { // a proxy may have forwarded the request before it sent its own 429
 			err.Reason = rules.ReasonOverloaded
@@ -175,7 +175,7 @@ func (r response) error(server, requestID string) error {
 			"use the URL that it leads to, such as the one with https",
 			server, r.status)
 	}
-	return notPawlError("%s doesn't answer as a Pawl server, and its status is %d; check the URL%s, and any proxy",
+	return notPawlError("%s didn't respond as a Pawl server (status %d); check the URL%s, and any proxy",
 		server, r.status, spelling.Hint(server))
 }
 
