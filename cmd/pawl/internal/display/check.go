@@ -34,7 +34,7 @@ func factRows(f driver.Facts) Table {
 			rows = append(rows, []any{list.name, t})
 		}
 	}
-	if len(f.Problems) > 0 && f.Unsettled == 0 { // a store with a problem may not have counted
+	if len(f.Problems) > 0 && f.Unsettled == 0 { // the problem may have prevented counting, so 0 could mislead
 		return rows
 	}
 	unsettled := fmt.Sprintf("%d; %d wait for a person, and %d are stalled", f.Unsettled, f.Waiting, f.Stalled)
@@ -44,7 +44,7 @@ func factRows(f driver.Facts) Table {
 	return append(rows, []any{"unsettled", unsettled})
 }
 
-// backlogRows shows nothing for a store whose requests and notices need no attention.
+// backlogRows summarizes pending and expired requests, and undelivered notifications. It returns nil if there are none.
 func backlogRows(b access.Backlog) (rows Table) {
 	if b.Waiting > 0 || b.Expired > 0 {
 		requests := fmt.Sprintf("%d wait for an answer, and %d of these expire soon; %d expired in the last 24 hours",
@@ -60,7 +60,7 @@ func backlogRows(b access.Backlog) (rows Table) {
 	return rows
 }
 
-// surveyRows shows each rule, and below it, who can answer.
+// surveyRows lists each approval rule, followed by the approvers who can decide its requests.
 func surveyRows(s server.Survey) (rows Table) {
 	if len(s.Rules) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func surveyRows(s server.Survey) (rows Table) {
 	for _, r := range s.Rules {
 		rows = append(rows, []any{"rule", r.Rule})
 		for _, a := range r.Answerers {
-			rows = append(rows, []any{"  by", whoAnswers(a) + "; " + forTenants(a)})
+			rows = append(rows, []any{"  by", describeApprover(a) + "; " + describeTenants(a)})
 		}
 		if !r.CanBeMet {
 			rows = append(rows, []any{"", "this rule can never be met here"})
@@ -77,7 +77,7 @@ func surveyRows(s server.Survey) (rows Table) {
 	return append(rows, []any{"rules", "have the fingerprint " + s.Fingerprint})
 }
 
-func whoAnswers(a server.Answerer) string {
+func describeApprover(a server.Answerer) string {
 	switch {
 	case a.Credential != "" && a.Person != "":
 		return fmt.Sprintf("%q, with the credential %q", a.Person, a.Credential)
@@ -86,20 +86,20 @@ func whoAnswers(a server.Answerer) string {
 	case a.Credential != "":
 		return fmt.Sprintf("any name that the credential %q sends", a.Credential)
 	}
-	place := "signed in at " + a.SignIn
+	signIn := "signed in at " + a.SignIn
 	if a.SignIn == "proxy" {
-		place = "signed in at the console's proxy"
+		signIn = "signed in at the console's proxy"
 	}
 	switch {
 	case a.Person == "":
-		return fmt.Sprintf("each member of %s, %s", quotedAll(a.Groups), place)
+		return fmt.Sprintf("each member of %s, %s", quoteAll(a.Groups), signIn)
 	case a.Groups != nil:
-		return fmt.Sprintf("%q as a member of %s, %s", a.Person, quotedAll(a.Groups), place)
+		return fmt.Sprintf("%q as a member of %s, %s", a.Person, quoteAll(a.Groups), signIn)
 	}
-	return fmt.Sprintf("%q, %s", a.Person, place)
+	return fmt.Sprintf("%q, %s", a.Person, signIn)
 }
 
-func forTenants(a server.Answerer) string {
+func describeTenants(a server.Answerer) string {
 	switch {
 	case a.AnyTenant && a.SignIn != "":
 		return "for their own tenant"
@@ -108,12 +108,12 @@ func forTenants(a server.Answerer) string {
 	case slices.Equal(a.Tenants, []string{""}):
 		return "for requests without a tenant"
 	case len(a.Tenants) == 1:
-		return "for the tenant " + quotedAll(a.Tenants)
+		return "for the tenant " + quoteAll(a.Tenants)
 	}
-	return "for the tenants " + quotedAll(a.Tenants)
+	return "for the tenants " + quoteAll(a.Tenants)
 }
 
-func quotedAll(names []string) string {
+func quoteAll(names []string) string {
 	var quoted []string
 	for _, name := range names {
 		quoted = append(quoted, strconv.Quote(name))

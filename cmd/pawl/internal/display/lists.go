@@ -72,7 +72,8 @@ func SigningKeys(keys []jwtgrant.Key) Table {
 	return rows
 }
 
-// Voided returns the table of pawl void: the open requests that a user had approved.
+// Voided returns the table of pawl void, which invalidates a user's approvals. It lists the open requests that the user
+// had approved, and the effect on each.
 func Voided(user string, requests []approvals.Review) Table {
 	if len(requests) == 0 {
 		return Table{{fmt.Sprintf("No open request has a yes of %q. pawl approvals ID shows who has answered.", user)}}

@@ -7,27 +7,28 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// ManPage returns the manual page, in roff, from the same texts as --help.
+// ManPage returns the man page in roff format, generated from the same text as --help.
 func ManPage(app *kong.Application) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, ".TH PAWL 1\n.SH NAME\npawl \\- run an approved action at most once\n.SH DESCRIPTION\n%s\n.SH COMMANDS\n", roff(app.Help))
+	fmt.Fprintf(&b, ".TH PAWL 1\n.SH NAME\npawl \\- run an approved action at most once\n"+
+		".SH DESCRIPTION\n%s\n.SH COMMANDS\n", escapeRoff(app.Help))
 	for _, command := range app.Leaves(true) {
-		fmt.Fprintf(&b, ".SS %s\n%s\n", roff(command.Summary()), roff(command.Help))
+		fmt.Fprintf(&b, ".SS %s\n%s\n", escapeRoff(command.Summary()), escapeRoff(command.Help))
 		if command.Detail != "" {
-			fmt.Fprintf(&b, ".PP\n.nf\n%s\n.fi\n", roff(command.Detail))
+			fmt.Fprintf(&b, ".PP\n.nf\n%s\n.fi\n", escapeRoff(command.Detail))
 		}
 		for _, arg := range command.Positional {
-			fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", roff(arg.Summary()), roff(arg.Help))
+			fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escapeRoff(arg.Summary()), escapeRoff(arg.Help))
 		}
 		for _, f := range command.Flags {
-			fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", roff(f.String()), roff(f.Help))
+			fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escapeRoff(f.String()), escapeRoff(f.Help))
 		}
 	}
 	return b.String()
 }
 
-// roff returns text as a manual page has it.
-func roff(text string) string {
+// escapeRoff escapes backslashes, hyphens, and the characters that start a roff command at the beginning of a line.
+func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace("\n" + text)
 	return text[1:]
 }

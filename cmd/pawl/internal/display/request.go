@@ -18,9 +18,10 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// This file shows a request to a person. The asker's text never begins a line, so it can't pass for a field or a prompt.
+// This file formats one approval request for an approver. Text from the requester is untrusted. It is escaped and never
+// starts a line, so it can't imitate a field or a prompt.
 
-// Request returns all of an approval request, laid out for standard output.
+// Request formats an approval request in full. The layout depends on whether standard output is a terminal.
 func Request(r approvals.Review) string {
 	width, isTerminal := terminal.Width()
 	if isTerminal {
@@ -29,7 +30,8 @@ func Request(r approvals.Review) string {
 	return plainView(r, width)
 }
 
-// DuplicatesWarning returns a paragraph that names the requests with a duplicate warning, or "" if there are none.
+// DuplicatesWarning returns a paragraph that lists the requests whose action also exists under another ID, or "" if
+// there are none.
 func DuplicatesWarning(list []approvals.Review) string {
 	var ids []string
 	for _, r := range list {
@@ -42,75 +44,78 @@ func DuplicatesWarning(list []approvals.Review) string {
 	}
 	width, _ := terminal.Width()
 	warning := "WARNING: the same action exists under another ID for " + strings.Join(ids, ", ") + "."
-	return "\n" + foldWords("", "  ", warning, width)
+	return "\n" + wrapWords("", "  ", warning, width)
 }
 
 // shellWord matches text that needs no quotes in a shell.
 var shellWord = regexp.MustCompile(`^\w[\w./-]*$`)
 
-// IsSafeToPaste reports whether a suggested command can contain an ID as it is. Otherwise, a user who pastes the command
-// could run text that the requester chose.
+// IsSafeToPaste reports whether id can appear unquoted in a suggested shell command. The requester chooses the ID, so
+// an unsafe one could inject a command or a flag.
 func IsSafeToPaste(id string) bool { return shellWord.MatchString(id) }
 
-// plainView is for pipes and files. Each field is whole, and has one line.
+// plainView formats a request for a pipe or a file. Each field is complete and on a single line.
 func plainView(r approvals.Review, width int) string {
-	_, passages := passagesOf(r)
-	present := r.SinceAsked()
-	view := reviewRows(r).String() + "\n" + eventTable(r, present)
-	if earlier := r.Events[:len(r.Events)-len(present)]; len(earlier) > 0 {
+	_, blocks := extractTextBlocks(r)
+	current := r.SinceAsked()
+	view := reviewRows(r).String() + "\n" + eventTable(r, current)
+	if earlier := r.Events[:len(r.Events)-len(current)]; len(earlier) > 0 {
 		view += "\nBefore it was asked again. These answers no longer count:\n" + eventTable(r, earlier)
 	}
-	return view + numbered(passages, width) + remarks(r, width)
+	return view + formatTextBlocks(blocks, width) + formatRemarks(r, width)
 }
 
-// terminalView has the long strings first, so that the rest is still on the screen when the person answers.
+// terminalView formats a request for a terminal. Long strings come first, so that the other fields are still on the
+// screen when the approver decides.
 func terminalView(r approvals.Review, width int) string {
-	r, passages := passagesOf(r)
-	rows := reviewRows(withNames(r))
+	r, blocks := extractTextBlocks(r)
+	rows := reviewRows(withDisplayNames(r))
 	indent := 0
 	for _, row := range rows {
 		indent = max(indent, len(formatCell(row[0]))+2)
 	}
 	var b strings.Builder
-	if len(passages) > 0 {
-		b.WriteString(numbered(passages, width) + "\n")
+	if len(blocks) > 0 {
+		b.WriteString(formatTextBlocks(blocks, width) + "\n")
 	}
 	for _, row := range rows {
 		name := fmt.Sprintf("%-*s", indent, row[0])
 		value := formatCell(row[1])
 		switch row[0] {
-		case "seen": // people copy it
+		case "seen": // not wrapped, because users copy it into --seen
 			b.WriteString(name + value + "\n")
 		case "note":
-			b.WriteString(foldWords(name, strings.Repeat(" ", indent), value, width))
+			b.WriteString(wrapWords(name, strings.Repeat(" ", indent), value, width))
 		default:
-			b.WriteString(fold(name, strings.Repeat(" ", indent), value, width))
+			b.WriteString(wrapChars(name, strings.Repeat(" ", indent), value, width))
 		}
 	}
-	present := r.SinceAsked()
-	if len(present) > 1 { // the fields say all about the first one
+	current := r.SinceAsked()
+	if len(current) > 1 { // the fields already describe the first event, which is the request itself
 		b.WriteString("\n")
-		for line := range strings.Lines(eventTable(r, present)) {
-			b.WriteString(fold("", strings.Repeat(" ", indent), strings.TrimRight(line, " \n"), width))
+		for line := range strings.Lines(eventTable(r, current)) {
+			b.WriteString(wrapChars("", strings.Repeat(" ", indent), strings.TrimRight(line, " \n"), width))
 		}
 	}
-	if len(present) < len(r.Events) {
-		b.WriteString("\n" + paragraph("It was asked before. Earlier answers no longer count; --json shows them.", width))
+	if len(current) < len(r.Events) {
+		b.WriteString("\n" +
+			wrapParagraph("It was asked before. Earlier answers no longer count; --json shows them.", width))
 	}
-	return b.String() + remarks(r, width)
+	return b.String() + formatRemarks(r, width)
 }
 
-// nameOf returns a principal along with what people call that person. A display name alone needn't be unique.
-func nameOf(r approvals.Review, principal string) string {
+// formatPrincipal returns "Display Name (principal)", or only the principal. It always includes the principal, because
+// display names aren't unique.
+func formatPrincipal(r approvals.Review, principal string) string {
 	if name := r.DisplayNames[principal]; name != "" {
 		return name + " (" + principal + ")"
 	}
 	return principal
 }
 
-// withNames moves the display names into the fields that name people.
-func withNames(r approvals.Review) approvals.Review {
-	name := func(principal string) string { return nameOf(r, principal) }
+// withDisplayNames merges r.DisplayNames into the fields that list users.
+func withDisplayNames(r approvals.Review) approvals.Review {
+	name := func(principal string) string { return formatPrincipal(r, principal) }
 	r.For = name(r.For)
 	r.Approved = mapStrings(r.Approved, name)
 	r.Candidates = mapStrings(r.Candidates, name)
@@ -121,16 +126,16 @@ func withNames(r approvals.Review) approvals.Review {
 func eventTable(r approvals.Review, events []admin.Event) string {
 	events = slices.Clone(events)
 	for i, e := range events {
-		events[i].Source = nameOf(r, e.Source)
+		events[i].Source = formatPrincipal(r, e.Source)
 		events[i].Reason = spelling.Prose(e.Reason)
 	}
 	return Events(events).String()
 }
 
-// reviewRows leaves out the events, and the fields that remarks has.
+// reviewRows returns the request's fields, except for the events and the fields that formatRemarks shows.
 func reviewRows(r approvals.Review) Table {
 	r.Why = spelling.Prose(r.Why)
-	r.Amount = "" // only the details' field names say whether it counts cents
+	r.Amount = "" // a bare amount could mislead: only its field name in the details shows whether it is in cents
 	r.Currency = ""
 	if len(r.SameAction) > 0 {
 		r.Note = ""
@@ -151,11 +156,11 @@ func IsCanceled(r approvals.Review) bool {
 	return r.Status == rules.RequestWaiting && !r.CanceledAt.IsZero()
 }
 
-// remarks returns what a person must know besides the fields.
-func remarks(r approvals.Review, width int) string {
+// formatRemarks returns the notes and warnings that follow a request's fields.
+func formatRemarks(r approvals.Review, width int) string {
 	var all string
 	if r.After != "" {
-		all += "\n" + fold("", "  ", "This call follows an earlier one. To see that, run:", width)
+		all += "\n" + wrapChars("", "  ", "This call follows an earlier one. To see that, run:", width)
 		if IsSafeToPaste(r.After) {
 			all += "  pawl approvals " + r.After + "\n"
 		} else {
@@ -166,27 +171,29 @@ func remarks(r approvals.Review, width int) string {
 		all += "\n" + strings.Replace(CanceledRemark, ". ", ".\n", 1) + "\n"
 	}
 	if r.Unclear != "" {
-		all += "\n" + paragraph("Careful: "+escape(r.Unclear)+".", width)
+		all += "\n" + wrapParagraph("Careful: "+escape(r.Unclear)+".", width)
 	}
 	if !r.SearchedSince.IsZero() {
-		all += "\n" + paragraph("The search for the same action left out the settled operations that have no request, "+
-			"and started before "+minute(r.SearchedSince)+".", width)
+		all += "\n" + wrapParagraph(
+			"The search for the same action left out the settled operations that have no request, "+
+				"and started before "+formatMinute(r.SearchedSince)+".", width)
 	}
-	return all + sameActionRemark(r, width)
+	return all + formatDuplicateWarning(r, width)
 }
 
-// sameActionRemark comes last, so that it is right above the question.
-func sameActionRemark(r approvals.Review, width int) string {
+// formatDuplicateWarning lists the requests and operations that have the same action under another ID. It is printed
+// last, directly above the prompt.
+func formatDuplicateWarning(r approvals.Review, width int) string {
 	if len(r.SameAction) == 0 {
 		return ""
 	}
-	remark := "\n" + paragraph("WARNING: the same action exists under another ID. A yes can repeat it.", width)
+	remark := "\n" + wrapParagraph("WARNING: the same action exists under another ID. A yes can repeat it.", width)
 	for _, same := range r.SameAction {
-		line := minute(same.At) + "  " + describeSame(same)
+		line := formatMinute(same.At) + "  " + describeDuplicate(same)
 		if same.Reason != "" {
-			line += escape(fmt.Sprintf(": %q", shorten(spelling.Prose(same.Reason), longestListed)))
+			line += escape(fmt.Sprintf(": %q", truncateChars(spelling.Prose(same.Reason), maxExcerptChars)))
 		}
-		remark += foldWords("  ", "    ", line, width)
+		remark += wrapWords("  ", "    ", line, width)
 	}
 	if r.MoreSameAction > 0 {
 		remark += fmt.Sprintf("  and %d more\n", r.MoreSameAction)
@@ -194,27 +201,27 @@ func sameActionRemark(r approvals.Review, width int) string {
 	return remark
 }
 
-func describeSame(same admin.SameAction) string {
+func describeDuplicate(same admin.SameAction) string {
 	return rules.DescribeSame(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
 }
 
-func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
-// passage is a string that is shown apart from its field, as lines.
-type passage struct{ place, text string }
+// A textBlock is a long or multiline string that is displayed separately, as numbered lines. path identifies its field.
+type textBlock struct{ path, text string }
 
-// longestInline is the size of the longest string without a line end that isn't a passage.
-const longestInline = 1000
+// maxInlineBytes is the length above which a single-line string becomes a textBlock.
+const maxInlineBytes = 1000
 
-// passagesOf returns a request's passages, and the request with a reference in place of each. A reference isn't JSON,
-// so no details can imitate one.
-func passagesOf(r approvals.Review) (_ approvals.Review, passages []passage) {
+// extractTextBlocks returns r with each text block in its details and reason replaced by a placeholder, and the blocks.
+// A placeholder isn't valid JSON, so a requester can't forge one in the details.
+func extractTextBlocks(r approvals.Review) (_ approvals.Review, blocks []textBlock) {
 	var short []byte
 	copied := 0
 	details := jsontext.NewDecoder(strings.NewReader(string(r.Details)))
 	for {
 		if details.PeekKind() != '"' {
-			if _, err := details.ReadToken(); err != nil { // usually the end; the rest is copied as it is
+			if _, err := details.ReadToken(); err != nil { // usually EOF; any remainder is copied unchanged
 				break
 			}
 			continue
@@ -226,28 +233,28 @@ func passagesOf(r approvals.Review) (_ approvals.Review, passages []passage) {
 		container, items := details.StackIndex(details.StackDepth())
 		isName := container == '{' && items%2 == 1
 		s, err := jsontext.AppendUnquote(nil, quoted)
-		if err != nil || isName || len(s) <= longestInline && !strings.Contains(string(s), "\n") {
+		if err != nil || isName || len(s) <= maxInlineBytes && !strings.Contains(string(s), "\n") {
 			continue
 		}
-		place := shorten(escape(string(details.StackPointer())), longestListed)
-		passages = append(passages, passage{place: "details" + place, text: string(s)})
+		path := truncateChars(escape(string(details.StackPointer())), maxExcerptChars)
+		blocks = append(blocks, textBlock{path: "details" + path, text: string(s)})
 		end := int(details.InputOffset())
 		short = append(short, r.Details[copied:end-len(quoted)]...)
-		short = fmt.Appendf(short, "<text %d above>", len(passages))
+		short = fmt.Appendf(short, "<text %d above>", len(blocks))
 		copied = end
 	}
 	r.Details = append(short, r.Details[copied:]...)
 	if why := spelling.Prose(r.Why); strings.Contains(why, "\n") {
-		passages = append(passages, passage{place: "why", text: why + "\n"})
-		r.Why = fmt.Sprintf("<text %d above>", len(passages))
+		blocks = append(blocks, textBlock{path: "why", text: why + "\n"})
+		r.Why = fmt.Sprintf("<text %d above>", len(blocks))
 	}
-	return r, passages
+	return r, blocks
 }
 
-// numbered returns the passages, each under a heading, and with a number before each line.
-func numbered(passages []passage, width int) string {
+// formatTextBlocks formats each block as a heading followed by numbered lines.
+func formatTextBlocks(blocks []textBlock, width int) string {
 	var b strings.Builder
-	for i, p := range passages {
+	for i, p := range blocks {
 		body, ended := strings.CutSuffix(p.text, "\n")
 		lines := strings.Split(body, "\n")
 		size := "1 line"
@@ -257,17 +264,19 @@ func numbered(passages []passage, width int) string {
 		if !ended {
 			size += ", without a final line end"
 		}
-		b.WriteString("\n" + fold(fmt.Sprintf("Text %d (%s) is ", i+1, size), "  ", p.place+":", width))
+		b.WriteString("\n" + wrapChars(fmt.Sprintf("Text %d (%s) is ", i+1, size), "  ", p.path+":", width))
 		digits := len(fmt.Sprint(len(lines)))
 		for n, line := range lines {
-			b.WriteString(fold(fmt.Sprintf("  %*d | ", digits, n+1), fmt.Sprintf("  %*s | ", digits, ""), revealLine(line), width))
+			b.WriteString(wrapChars(fmt.Sprintf("  %*d | ", digits, n+1), fmt.Sprintf("  %*s | ", digits, ""),
+				escapeBlockLine(line), width))
 		}
 	}
 	return b.String()
 }
 
-// revealLine also shows a space at the end. Tabs are too common in files for their number, so they become arrows.
-func revealLine(line string) string {
+// escapeBlockLine escapes a line, and makes a trailing space visible. Tabs become arrows, because they are too common
+// in files to show as code points.
+func escapeBlockLine(line string) string {
 	line, endsWithSpace := strings.CutSuffix(line, " ")
 	line = escape(strings.ReplaceAll(line, "\t", "→   "))
 	if endsWithSpace {

@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// This file shows a list of requests to a person.
+// This file formats a list of approval requests.
 
 // RequestList returns a page of requests: a table for a pipe or a file, or a list that fits the width of a terminal.
 func RequestList(page api.ReviewList) string {
@@ -29,9 +29,10 @@ func RequestList(page api.ReviewList) string {
 	return terminalList(page.Approvals, width, time.Now()) + footer.String()
 }
 
-// longestListed is how many characters of the details a table shows.
-const longestListed = 300
+// maxExcerptChars limits an excerpt of a request's details, of a reason, or of a field path.
+const maxExcerptChars = 300
 
+// listedStatus returns the request's status, followed by "for you" if the current user can decide it now.
 func listedStatus(r approvals.Review) string {
 	if r.Seen != "" {
 		return r.Status + " for you"
@@ -39,44 +40,45 @@ func listedStatus(r approvals.Review) string {
 	return r.Status
 }
 
-const canceledInShort = "canceled; a yes still runs it"
+const canceledLabel = "canceled; a yes still runs it"
 
-// listRows returns a table with one row for each request. Scripts read it, so its columns stay as they are.
+// listRows returns a table with one row for each request. Scripts parse it, so don't change its columns.
 func listRows(list []approvals.Review) Table {
 	rows := Table{{"ID", "STATUS", "FOR", "KIND", "APPROVED", "ASKED", "DETAILS"}}
 	for _, r := range list {
 		status := listedStatus(r)
 		if IsCanceled(r) {
-			status += " (" + canceledInShort + ")"
+			status += " (" + canceledLabel + ")"
 		}
 		if len(r.SameAction) > 0 {
 			status += " (same action as another)"
 		}
 		approved := fmt.Sprintf("%d of %d", len(r.Approved), r.People)
-		details := shorten(string(r.Details), longestListed)
+		details := truncateChars(string(r.Details), maxExcerptChars)
 		rows = append(rows, []any{r.ID, status, r.For, r.Kind, approved, r.AskedAt, details})
 	}
 	return rows
 }
 
-// The widths of the columns at a terminal. People copy an ID, so a longer one stays whole, and moves only its own row.
+// Column widths in a terminal. Users copy IDs, so a longer ID isn't truncated. It shifts the rest of its own row
+// instead.
 const (
-	widestID    = 24
-	widestAsker = 16
+	maxIDWidth        = 24
+	maxRequesterWidth = 16
 )
 
-// terminalList has a row for each request, and below it, indented lines for its action, its reason, and its warnings.
+// terminalList formats each request as a row, followed by indented lines for its action, reason, and warnings.
 func terminalList(list []approvals.Review, width int, now time.Time) string {
 	rows := [][]string{{"ID", "STATUS", "FOR", "APPROVED", "TIME"}}
 	for _, r := range list {
-		when := roughly(now.Sub(r.AskedAt)) + " ago"
+		when := formatRoughDuration(now.Sub(r.AskedAt)) + " ago"
 		if r.Status == rules.RequestWaiting {
-			when = roughly(r.AnswerBy.Sub(now)) + " left"
+			when = formatRoughDuration(r.AnswerBy.Sub(now)) + " left"
 		}
 		rows = append(rows, []string{
 			escape(r.ID),
 			escape(listedStatus(r)),
-			cut(escape(cmp.Or(r.DisplayNames[r.For], r.For)), widestAsker),
+			truncateToWidth(escape(cmp.Or(r.DisplayNames[r.For], r.For)), maxRequesterWidth),
 			fmt.Sprintf("%d of %d", len(r.Approved), r.People),
 			when,
 		})
@@ -87,33 +89,33 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 			widths[i] = max(widths[i], len([]rune(cell)))
 		}
 	}
-	widths[0] = min(widths[0], widestID)
+	widths[0] = min(widths[0], maxIDWidth)
 	var b strings.Builder
 	for n, row := range rows {
 		line := ""
 		for i, cell := range row {
 			line += fmt.Sprintf("%-*s  ", widths[i], cell)
 		}
-		b.WriteString(fold("", "    ", strings.TrimRight(line, " "), width))
+		b.WriteString(wrapChars("", "    ", strings.TrimRight(line, " "), width))
 		if n == 0 {
 			continue
 		}
 		r := list[n-1]
-		action := escape(r.Kind + " " + shorten(string(r.Details), longestListed))
-		b.WriteString(fold("    ", "      ", action, width)) // a cut at the width could hide the amount
-		for _, line := range linesBelow(r) {
-			b.WriteString(cut("    "+line, width) + "\n")
+		action := escape(r.Kind + " " + truncateChars(string(r.Details), maxExcerptChars))
+		b.WriteString(wrapChars("    ", "      ", action, width)) // truncating to the width could hide the amount
+		for _, line := range reasonAndWarningLines(r) {
+			b.WriteString(truncateToWidth("    "+line, width) + "\n")
 		}
 	}
 	return b.String()
 }
 
-func linesBelow(r approvals.Review) (lines []string) {
+func reasonAndWarningLines(r approvals.Review) (lines []string) {
 	if r.Why != "" {
 		lines = append(lines, "why: "+escape(strings.ReplaceAll(spelling.Prose(r.Why), "\n", " ")))
 	}
 	if len(r.SameAction) > 0 {
-		line := "! same action: " + describeSame(r.SameAction[0])
+		line := "! same action: " + describeDuplicate(r.SameAction[0])
 		if more := len(r.SameAction) - 1 + r.MoreSameAction; more > 0 {
 			line += fmt.Sprintf(", and %d more", more)
 		}
@@ -123,13 +125,14 @@ func linesBelow(r approvals.Review) (lines []string) {
 		lines = append(lines, "! "+escape(r.Unclear))
 	}
 	if IsCanceled(r) {
-		lines = append(lines, "! "+canceledInShort)
+		lines = append(lines, "! "+canceledLabel)
 	}
 	return lines
 }
 
-// roughly returns a duration in its largest unit. It rounds down, so that a person has at least the time that it says.
-func roughly(d time.Duration) string {
+// formatRoughDuration formats d in a single unit, such as "90m" or "3d". It rounds down, so that it never overstates
+// the time that an approver has left.
+func formatRoughDuration(d time.Duration) string {
 	switch {
 	case d >= 48*time.Hour:
 		return fmt.Sprintf("%dd", d/(24*time.Hour))
@@ -141,8 +144,8 @@ func roughly(d time.Duration) string {
 	return fmt.Sprintf("%ds", max(0, d/time.Second))
 }
 
-// NextSteps suggests on standard error how to resolve one tool call, and how to decide another. Each ID can be empty, and
-// must otherwise be safe to paste.
+// NextSteps suggests on standard error how to resolve one tool call, and how to decide another. Each ID must be empty
+// or satisfy [IsSafeToPaste].
 func NextSteps(unresolvedID, pendingID string) {
 	if unresolvedID == "" && pendingID == "" {
 		return

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// A Table is a list of rows. A nil row is an empty line, after which the columns are aligned anew.
+// A Table is a list of rows. A nil row prints an empty line and resets the column alignment.
 type Table [][]any
 
 // String formats and escapes every cell, and aligns the columns.

@@ -8,11 +8,11 @@ import (
 
 // The functions in this file fit text to the terminal's width. Their callers must escape the text first.
 
-// paragraph breaks Pawl's own text between words.
-func paragraph(s string, width int) (lines string) {
+// wrapParagraph wraps Pawl's own text between words, and indents continuation lines by two spaces.
+func wrapParagraph(s string, width int) (lines string) {
 	line := ""
 	for word := range strings.FieldsSeq(s) {
-		if line != "" && columnsOf(line+" "+word) > width {
+		if line != "" && countColumns(line+" "+word) > width {
 			lines += line + "\n"
 			line = " " // the next word adds a second space
 		}
@@ -24,14 +24,14 @@ func paragraph(s string, width int) (lines string) {
 	return lines + line + "\n"
 }
 
-// fold breaks s into lines that fit a width, because the terminal would continue a long one in its first column.
-// The first line begins with first, and each other one with next.
-func fold(first, next, s string, width int) string {
+// wrapChars wraps s at any character. It prefixes the first line with first, and the others with next. If the terminal
+// wrapped the text instead, untrusted text could start in the first column and imitate a prompt.
+func wrapChars(first, next, s string, width int) string {
 	var b strings.Builder
 	b.WriteString(first)
 	column, empty := len(first), true
 	for _, r := range s {
-		columns := columnsOf(string(r))
+		columns := countColumns(string(r))
 		if column+columns > width && !empty {
 			b.WriteString("\n" + next)
 			column = len(next)
@@ -43,24 +43,25 @@ func fold(first, next, s string, width int) string {
 	return b.String() + "\n"
 }
 
-// foldWords is like fold, but breaks inside a word only if the word is longer than a line.
-func foldWords(first, next, s string, width int) (lines string) {
+// wrapWords is like wrapChars, but breaks inside a word only if the word is longer than a line.
+func wrapWords(first, next, s string, width int) (lines string) {
 	words := strings.Split(s, " ")
 	line := words[0]
 	for _, word := range words[1:] {
-		if len(first)+columnsOf(line+" "+word) <= width {
+		if len(first)+countColumns(line+" "+word) <= width {
 			line += " " + word
 			continue
 		}
-		lines += fold(first, next, line, width)
+		lines += wrapChars(first, next, line, width)
 		first = next
 		line = word
 	}
-	return lines + fold(first, next, line, width)
+	return lines + wrapChars(first, next, line, width)
 }
 
-// columnsOf returns the most columns that s can take. Terminals disagree about which characters are wide.
-func columnsOf(s string) (columns int) {
+// countColumns returns an upper bound on the display width of s. Terminals disagree about which characters are wide, so
+// every non-ASCII character counts as two columns.
+func countColumns(s string) (columns int) {
 	for _, r := range s {
 		columns++
 		if r >= utf8.RuneSelf {
@@ -70,22 +71,22 @@ func columnsOf(s string) (columns int) {
 	return columns
 }
 
-func shorten(s string, most int) string {
-	if start := fmt.Sprintf("%.*s", most, s); len(start) < len(s) {
+func truncateChars(s string, maxChars int) string {
+	if start := fmt.Sprintf("%.*s", maxChars, s); len(start) < len(s) {
 		return start + "…"
 	}
 	return s
 }
 
-// cut returns the beginning of s that fits a width, with dots if that isn't all.
-func cut(s string, width int) string {
+// truncateToWidth shortens s to fit width columns. Truncated text ends with "...".
+func truncateToWidth(s string, width int) string {
 	const dots = "..."
-	if columnsOf(s) <= width {
+	if countColumns(s) <= width {
 		return s
 	}
 	used := len(dots)
 	for i, r := range s {
-		if used += columnsOf(string(r)); used > width {
+		if used += countColumns(string(r)); used > width {
 			return s[:i] + dots
 		}
 	}
