@@ -15,15 +15,15 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// scriptedAgent is an MCP client with its process of pawl mcp.
+// A scriptedAgent simulates an AI agent. It is a minimal MCP client that runs pawl mcp as a child process.
 type scriptedAgent struct {
-	proxy *exec.Cmd
-	in    io.WriteCloser
-	out   *json.Decoder
-	sent  int
+	proxy  *exec.Cmd
+	in     io.WriteCloser
+	out    *json.Decoder
+	lastID int // of the most recent JSON-RPC request
 }
 
-// toolResult is what the agent reads.
+// A toolResult is the response to a tool call, including the metadata that Pawl adds.
 type toolResult struct {
 	Content []struct{ Text string }
 	Meta    struct {
@@ -32,30 +32,35 @@ type toolResult struct {
 	} `json:"_meta"`
 }
 
-func (a *scriptedAgent) start(ctx context.Context, s *story, store, ledger string) error {
+// start launches pawl mcp in front of the demo's MCP server, and performs the MCP handshake.
+func (a *scriptedAgent) start(ctx context.Context, s *timeline, store, ledger string) error {
 	binary, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	a.proxy = exec.CommandContext(ctx, binary, "mcp", "--store", "sqlite:"+store, "--name", "billing", "--idempotent", "create_credit",
+	a.proxy = exec.CommandContext(ctx, binary, "mcp", "--store", "sqlite:"+store,
+		"--name", "billing", "--idempotent", "create_credit",
 		"--wait", "300ms", "--timeout", "2s", "--", binary, "demo-tools", ledger)
-	a.proxy.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") }) // never the user's own store
+	// Remove Pawl's variables, so that the demo never uses the user's own store.
+	a.proxy.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") })
 	a.proxy.Stderr = proxyLog{s}
-	out, noOutput := a.proxy.StdoutPipe()
+	out, stdoutErr := a.proxy.StdoutPipe()
 	a.in, err = a.proxy.StdinPipe()
-	if err = cmp.Or(err, noOutput); err != nil {
+	if err = cmp.Or(err, stdoutErr); err != nil {
 		return err
 	}
 	if err := a.proxy.Start(); err != nil {
 		return err
 	}
 	a.out = json.NewDecoder(out)
-	_, err = a.send("initialize", `{"protocolVersion":"2025-11-25","capabilities":{},"clientInfo":{"name":"agent","version":"1"}}`)
+	_, err = a.send("initialize",
+		`{"protocolVersion":"2025-11-25","capabilities":{},"clientInfo":{"name":"agent","version":"1"}}`)
 	fmt.Fprintln(a.in, `{"jsonrpc":"2.0","method":"notifications/initialized"}`)
 	return err
 }
 
-// kill returns when the MCP server has ended too, because that shares the proxy's standard error.
+// kill kills the proxy. It also waits for the MCP server to exit, because that process shares the proxy's standard
+// error.
 func (a *scriptedAgent) kill() {
 	if a.proxy != nil && a.proxy.Process != nil {
 		_ = a.proxy.Process.Kill()
@@ -68,8 +73,8 @@ func (a *scriptedAgent) call(tool string, arguments any) (toolResult, error) {
 }
 
 func (a *scriptedAgent) send(method, params string) (toolResult, error) {
-	a.sent++
-	fmt.Fprintf(a.in, `{"jsonrpc":"2.0","id":%d,"method":%q,"params":%s}`+"\n", a.sent, method, params)
+	a.lastID++
+	fmt.Fprintf(a.in, `{"jsonrpc":"2.0","id":%d,"method":%q,"params":%s}`+"\n", a.lastID, method, params)
 	var response struct {
 		Result toolResult
 		Error  struct{ Message string }
@@ -81,13 +86,14 @@ func (a *scriptedAgent) send(method, params string) (toolResult, error) {
 	return response.Result, err
 }
 
-// proxyLog adds the lines of the MCP server to the story, and shows why the proxy ended.
-type proxyLog struct{ story *story }
+// A proxyLog filters the proxy's standard error. It adds the MCP server's lines to the timeline, forwards the proxy's
+// errors, and drops the rest.
+type proxyLog struct{ timeline *timeline }
 
 func (p proxyLog) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
-		if text, ok := strings.CutPrefix(line, billingSays); ok {
-			p.story.tell("billing", "%s", strings.TrimSpace(text))
+		if text, ok := strings.CutPrefix(line, billingLogPrefix); ok {
+			p.timeline.printEvent("billing", "%s", strings.TrimSpace(text))
 		} else if strings.HasPrefix(line, "pawl: ") {
 			fmt.Fprint(os.Stderr, line)
 		}

@@ -27,32 +27,36 @@ The agent is a script. Pawl and billing are real processes.
 
 `
 
+// bob returns the demo's approver.
 func bob() pawl.Caller { return pawl.Caller{Principal: "bob"} }
 
-// stage has all that takes part in the story of an agent.
-type stage struct {
-	story
-	store, ledger string
+// An approvalsDemo holds the state of pawl demo approvals. An agent requests two credits, and Bob approves one. The
+// proxy is killed during the approved call, and recovers without creating a second credit.
+type approvalsDemo struct {
+	timeline
+	store, ledger string // paths of the SQLite file and of billing's directory of credits
 	gate          *pawl.Gate
 	desk          *approvals.Desk
 	agent         scriptedAgent
-	requests      []string // for the right amount, and for the wrong one
+	requests      []string // request IDs: first for the right amount, then for the wrong one
 }
 
-// PlayApprovals prints how an agent's tool call waits for a person, and runs once. With inBrowser, the user is that person, until
-// ctx ends. The command "demo-tools" of this program must call [ServeTools].
+// PlayApprovals demonstrates an agent's tool call that requires approval and creates one credit despite a crash. If
+// inBrowser is true, the user decides the requests in the web console, and the demo runs until ctx is canceled.
+//
+// The current executable must have a "demo-tools" command that calls [ServeTools].
 func PlayApprovals(ctx context.Context, inBrowser bool) error {
 	if !inBrowser {
-		limited, cancel := context.WithTimeout(ctx, 2*time.Minute) // so that no fault makes it wait forever
+		limited, cancel := context.WithTimeout(ctx, 2*time.Minute) // don't hang if a step gets stuck
 		defer cancel()
 		ctx = limited
 	}
-	folder, err := os.MkdirTemp("", "pawl-demo-")
+	dir, err := os.MkdirTemp("", "pawl-demo-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(folder)
-	s := &stage{store: filepath.Join(folder, "pawl.db"), ledger: filepath.Join(folder, "ledger")}
+	defer os.RemoveAll(dir)
+	s := &approvalsDemo{store: filepath.Join(dir, "pawl.db"), ledger: filepath.Join(dir, "ledger")}
 	return withGate(ctx, s.store, func(gate *pawl.Gate) (err error) {
 		s.gate = gate
 		s.desk, err = approvals.New(ctx, gate, toolcall.LocalRule())
@@ -62,69 +66,73 @@ func PlayApprovals(ctx context.Context, inBrowser bool) error {
 		defer s.agent.kill()
 		fmt.Print(approvalsIntro)
 		if inBrowser {
-			return inTurn(ctx, s.start, s.ask, s.approveItself, s.browse)
+			return runSteps(ctx, s.startProxy, s.requestCredits, s.trySelfApproval, s.continueInBrowser)
 		}
-		return inTurn(ctx, s.start, s.ask, s.approveItself, s.answer, s.crash, s.finish, s.conclude)
+		return runSteps(ctx, s.startProxy, s.requestCredits, s.trySelfApproval, s.decideRequests,
+			s.crashProxy, s.retryCall, s.printSummary)
 	})
 }
 
-func inTurn(ctx context.Context, scenes ...func(context.Context) error) error {
-	for _, scene := range scenes {
-		if err := scene(ctx); err != nil {
+func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
 			return fmt.Errorf("the demo failed: %w", err)
 		}
 	}
 	return nil
 }
 
-func (s *stage) start(ctx context.Context) error {
-	return s.agent.start(ctx, &s.story, s.store, s.ledger)
+func (s *approvalsDemo) startProxy(ctx context.Context) error {
+	return s.agent.start(ctx, &s.timeline, s.store, s.ledger)
 }
 
-func (s *stage) ask(context.Context) error {
-	for _, try := range [][3]string{{"calls create_credit", approved().Amount, "the"}, {"tries another amount", "2500.00", "another"}} {
-		s.tell("agent", "%s: $%s for %s", try[0], try[1], approved().Account)
-		r, err := s.agent.call("create_credit", credit{Account: approved().Account, Amount: try[1]})
+func (s *approvalsDemo) requestCredits(context.Context) error {
+	for _, try := range [][3]string{
+		{"calls create_credit", approvedCredit().Amount, "the"},
+		{"tries another amount", "2500.00", "another"},
+	} {
+		s.printEvent("agent", "%s: $%s for %s", try[0], try[1], approvedCredit().Account)
+		r, err := s.agent.call("create_credit", credit{Account: approvedCredit().Account, Amount: try[1]})
 		if err != nil || r.Meta.Status != rules.RequestWaiting {
 			return cmp.Or(err, fmt.Errorf("the call didn't wait: %v", r.Content))
 		}
-		s.tell("Pawl", "not done yet: %s request, %s, waits for a person", try[2], r.Meta.Request)
+		s.printEvent("Pawl", "not done yet: %s request, %s, waits for a person", try[2], r.Meta.Request)
 		s.requests = append(s.requests, r.Meta.Request)
 	}
 	return nil
 }
 
-func (s *stage) approveItself(ctx context.Context) error {
+func (s *approvalsDemo) trySelfApproval(ctx context.Context) error {
 	r, err := s.desk.Get(ctx, bob(), s.requests[1])
-	s.tell("agent", "tries to approve that itself: with a tool, and then as an approver")
-	_, noTool := s.agent.call("approve", map[string]string{"id": r.ID})
-	_, refused := s.desk.Approve(ctx, pawl.Caller{Principal: r.For}, r.OperationID, "")
-	if err != nil || noTool == nil || !errors.Is(refused, pawl.ErrRefused) {
+	s.printEvent("agent", "tries to approve that itself: with a tool, and then as an approver")
+	_, toolErr := s.agent.call("approve", map[string]string{"id": r.ID})
+	_, approveErr := s.desk.Approve(ctx, pawl.Caller{Principal: r.For}, r.OperationID, "")
+	if err != nil || toolErr == nil || !errors.Is(approveErr, pawl.ErrRefused) {
 		return cmp.Or(err, errors.New("the agent's own approval wasn't refused"))
 	}
-	s.tell("Pawl", "%v", noTool)
-	s.tell("Pawl", "%v", refused)
+	s.printEvent("Pawl", "%v", toolErr)
+	s.printEvent("Pawl", "%v", approveErr)
 	return nil
 }
 
-func (s *stage) answer(ctx context.Context) error {
+func (s *approvalsDemo) decideRequests(ctx context.Context) error {
 	right, err := s.desk.Get(ctx, bob(), s.requests[0])
-	wrong, missing := s.desk.Get(ctx, bob(), s.requests[1])
-	s.tell("Bob", `denies $2500.00, and clicks "Approve" for $%s twice`, approved().Amount)
+	wrong, getErr := s.desk.Get(ctx, bob(), s.requests[1])
+	s.printEvent("Bob", `denies $2500.00, and clicks "Approve" for $%s twice`, approvedCredit().Amount)
 	_, denied := s.desk.Deny(ctx, bob(), wrong.Seen, "too much")
 	_, first := s.desk.Approve(ctx, bob(), right.Seen, "")
 	_, second := s.desk.Approve(ctx, bob(), right.Seen, "")
-	return cmp.Or(err, missing, denied, first, second)
+	return cmp.Or(err, getErr, denied, first, second)
 }
 
-func (s *stage) browse(ctx context.Context) error {
-	fmt.Printf("\nYou are Bob. Deny $2500.00, and approve $%s.\n", approved().Amount)
+func (s *approvalsDemo) continueInBrowser(ctx context.Context) error {
+	fmt.Printf("\nYou are Bob. Deny $2500.00, and approve $%s.\n", approvedCredit().Amount)
 	stop, err := server.Browse(ctx, s.gate, s.desk, bob())
 	if err != nil {
 		return err
 	}
 	defer stop()
-	if err := inTurn(ctx, s.crash, s.finish, s.conclude); err != nil {
+	if err := runSteps(ctx, s.crashProxy, s.retryCall, s.printSummary); err != nil {
 		return errors.Unwrap(err)
 	}
 	fmt.Println("\nThe browser has the same story. Press Ctrl-C to stop.")
@@ -132,25 +140,26 @@ func (s *stage) browse(ctx context.Context) error {
 	return nil
 }
 
-func (s *stage) credits() int {
+func (s *approvalsDemo) countCredits() int {
 	files, _ := os.ReadDir(s.ledger)
 	return len(files)
 }
 
-// until waits for a condition on the statuses of both requests.
-func (s *stage) until(ctx context.Context, holds func(right, wrong string) bool) error {
+// waitUntil polls the statuses of both requests until holds returns true.
+func (s *approvalsDemo) waitUntil(ctx context.Context, holds func(right, wrong string) bool) error {
 	for wait.Sleep(ctx, 50*time.Millisecond) {
 		right, err := s.desk.Get(ctx, bob(), s.requests[0])
-		wrong, missing := s.desk.Get(ctx, bob(), s.requests[1])
-		if err = cmp.Or(err, missing); err != nil || holds(right.Status, wrong.Status) {
+		wrong, getErr := s.desk.Get(ctx, bob(), s.requests[1])
+		if err = cmp.Or(err, getErr); err != nil || holds(right.Status, wrong.Status) {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// atRest reports whether the request for the right amount has ended, and the other one doesn't run.
-func atRest(right, wrong string) bool {
+// isFinished reports whether the request for the right amount has finished, and the other one is neither running nor
+// about to run.
+func isFinished(right, wrong string) bool {
 	runs := func(status string) bool {
 		s, _ := rules.ParseStatus(status)
 		return s.Open() || status == rules.RequestApproved
@@ -158,22 +167,28 @@ func atRest(right, wrong string) bool {
 	return right != rules.RequestWaiting && !runs(right) && !runs(wrong)
 }
 
-func (s *stage) crash(ctx context.Context) error {
-	if err := s.until(ctx, func(right, wrong string) bool { return s.credits() > 0 || atRest(right, wrong) }); err != nil || s.credits() == 0 {
+// crashProxy kills and restarts the proxy once billing has created a credit. It does nothing if the requests finish
+// without a credit, for example because the user denied them.
+func (s *approvalsDemo) crashProxy(ctx context.Context) error {
+	if err := s.waitUntil(ctx, func(right, wrong string) bool {
+		return s.countCredits() > 0 || isFinished(right, wrong)
+	}); err != nil || s.countCredits() == 0 {
 		return err
 	}
 	s.agent.kill()
-	s.tell("demo", "kills Pawl (kill -9 %d) before it gets billing's response, and starts it again", s.agent.proxy.Process.Pid)
-	s.tell("Pawl", "finds a call without an outcome, and waits until the dead process's time is over")
-	return s.start(ctx)
+	s.printEvent("demo", "kills Pawl (kill -9 %d) before it gets billing's response, and starts it again",
+		s.agent.proxy.Process.Pid)
+	s.printEvent("Pawl", "finds a call without an outcome, and waits until the dead process's time is over")
+	return s.startProxy(ctx)
 }
 
-func (s *stage) finish(ctx context.Context) error {
-	if err := s.until(ctx, atRest); err != nil {
+// retryCall sends the agent's first call again, to show that Pawl replays the recorded outcome.
+func (s *approvalsDemo) retryCall(ctx context.Context) error {
+	if err := s.waitUntil(ctx, isFinished); err != nil {
 		return err
 	}
-	s.tell("agent", "calls create_credit again: $%s for %s", approved().Amount, approved().Account)
-	r, err := s.agent.call("create_credit", approved())
+	s.printEvent("agent", "calls create_credit again: $%s for %s", approvedCredit().Amount, approvedCredit().Account)
+	r, err := s.agent.call("create_credit", approvedCredit())
 	if err != nil {
 		return err
 	}
@@ -181,12 +196,13 @@ func (s *stage) finish(ctx context.Context) error {
 	if outcome == string(pawl.StatusSucceeded) {
 		outcome += ", " + r.Content[0].Text
 	}
-	s.tell("Pawl", "runs nothing, and answers from its record: %s", outcome)
+	s.printEvent("Pawl", "runs nothing, and answers from its record: %s", outcome)
 	return nil
 }
 
-// conclude prints the record, and returns an error unless billing has one credit for each approval.
-func (s *stage) conclude(ctx context.Context) error {
+// printSummary prints each request's history. It returns an error unless billing has one credit for each successful
+// request.
+func (s *approvalsDemo) printSummary(ctx context.Context) error {
 	succeeded := 0
 	for _, id := range s.requests {
 		r, err := s.desk.Get(ctx, bob(), id)
@@ -197,14 +213,16 @@ func (s *stage) conclude(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("\nThe record of $%s: %s\n", toolcall.Read[credit](toolcall.Members(r.Details)["arguments"]).Amount, r.Status)
+		fmt.Printf("\nThe record of $%s: %s\n",
+			toolcall.Read[credit](toolcall.Members(r.Details)["arguments"]).Amount, r.Status)
 		for _, e := range r.Events {
-			fmt.Println(strings.TrimRight(fmt.Sprintf("  %s  %-13s %-10s %s", e.At.Local().Format(time.TimeOnly), e.What, e.Source, strings.TrimPrefix(e.Outcome, "unknown")), " "))
+			fmt.Println(strings.TrimRight(fmt.Sprintf("  %s  %-13s %-10s %s",
+				e.At.Local().Format(time.TimeOnly), e.What, e.Source, strings.TrimPrefix(e.Outcome, "unknown")), " "))
 		}
 	}
-	fmt.Printf("\nRequests: %d. Approved: %d. Credits: %d.\n", len(s.requests), succeeded, s.credits())
+	fmt.Printf("\nRequests: %d. Approved: %d. Credits: %d.\n", len(s.requests), succeeded, s.countCredits())
 	fmt.Println("\nFor your own agent, put pawl mcp -- before the command of its MCP server.")
-	if succeeded != s.credits() {
+	if succeeded != s.countCredits() {
 		return errors.New("billing must have one credit for each approval")
 	}
 	return nil

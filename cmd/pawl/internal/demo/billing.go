@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/internal/httpclient"
 )
 
-// credit is the intent that the supervisor approves.
+// A credit describes the action that the supervisor approves.
 type credit struct {
 	Account string `json:"account"`
 	Amount  string `json:"amount"`
@@ -21,30 +21,30 @@ type credit struct {
 // Kind implements pawl.Intent.
 func (credit) Kind() string { return "credit.create" }
 
-// billed is a credit in billing's records.
-type billed struct {
+// A creditRecord is a credit that billing has created.
+type creditRecord struct {
 	ID string `json:"id"`
 	credit
 }
 
-// billing is the provider of the demo. It creates one credit for each idempotency key, and can be asked
-// for it. Its first response is slow.
+// billing simulates the external provider. It creates one credit per idempotency key, and supports lookups by key. It
+// delays its first response beyond clickTimeout, which provokes the retry.
 type billing struct {
-	story   *story
-	url     string
-	created chan struct{} // closed when the first credit exists
+	timeline *timeline
+	url      string
+	created  chan struct{} // closed when the first credit exists
 
 	mu      sync.Mutex
-	credits map[string]billed // by idempotency key
+	credits map[string]creditRecord // by idempotency key
 }
 
 // ServeHTTP implements http.Handler: POST creates a credit, and GET finds it.
 func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	got, first := b.credit(r)
+	got, first := b.findOrCreateCredit(r)
 	if first {
 		close(b.created)
 		select {
-		case <-time.After(patience * 3 / 2):
+		case <-time.After(clickTimeout * 3 / 2):
 		case <-r.Context().Done():
 		}
 	}
@@ -54,7 +54,9 @@ func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(got)
 }
 
-func (b *billing) credit(r *http.Request) (got billed, first bool) {
+// findOrCreateCredit returns the credit for r's idempotency key, which a POST creates if necessary. first reports
+// whether this request created billing's very first credit.
+func (b *billing) findOrCreateCredit(r *http.Request) (got creditRecord, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := r.Header.Get("Idempotency-Key")
@@ -64,12 +66,12 @@ func (b *billing) credit(r *http.Request) (got billed, first bool) {
 	}
 	got.ID = fmt.Sprintf("cr_%d", len(b.credits)+1)
 	b.credits[key] = got
-	b.story.tell("billing", "creates credit %s: $%s for customer %s", got.ID, got.Amount, got.Account)
+	b.timeline.printEvent("billing", "creates credit %s: $%s for customer %s", got.ID, got.Amount, got.Account)
 	return got, len(b.credits) == 1
 }
 
 // callBilling sends one request to billing. The result has no ID if billing doesn't have the credit.
-func callBilling(ctx context.Context, method, url, key string, body any) (got billed, err error) {
+func callBilling(ctx context.Context, method, url, key string, body any) (got creditRecord, err error) {
 	raw, err := json.Marshal(body)
 	if err != nil {
 		return got, err

@@ -1,4 +1,8 @@
-// Package demo shows a double credit, and how Pawl prevents it.
+// Package demo implements pawl demo, with real processes, a temporary SQLite store, and a simulated billing provider.
+//
+// [Play] (demo.go) shows how a retry causes a duplicate credit, and how Pawl prevents it. [PlayApprovals]
+// (approvals.go) shows an AI agent whose tool calls require approval. [Serve] and [ServeTools] are the entry points of
+// their child processes.
 package demo
 
 import (
@@ -18,72 +22,80 @@ import (
 	"github.com/pawl-go/pawl"
 )
 
-// What the supervisor approves in the demo, and for whom.
+// ticket is the ID of the supervisor's approval.
 const ticket = "ticket-42"
 
-func agent() pawl.Caller { return pawl.Caller{Principal: "alice"} }
+func supportAgent() pawl.Caller { return pawl.Caller{Principal: "alice"} }
 
-func approved() credit { return credit{Account: "A-1187", Amount: "250.00"} }
+func approvedCredit() credit { return credit{Account: "A-1187", Amount: "250.00"} }
 
 const intro = `A supervisor approves one credit of $250.00 for a customer, as ticket-42.
 The support agent clicks "Apply credit", gets no response, and clicks again.
 Two servers share the work, so the second click reaches the other one.
 `
 
-// patience is how long the agent waits for a response.
-const patience = time.Second
+// clickTimeout is how long the support agent waits for a response before clicking again.
+const clickTimeout = time.Second
 
-// Play prints the incident without and with Pawl. The command "demo-server" of this program must call [Serve].
+// Play runs the duplicate credit scenario twice, without and with Pawl, and prints the events. The current executable
+// must have a "demo-server" command that calls [Serve].
 func Play(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // so that no fault makes it wait forever
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // don't hang if a step gets stuck
 	defer cancel()
-	return playBoth(ctx, playPawl)
+	return playBoth(ctx, playWithPawl)
 }
 
-// incident is one version of the story, told at a billing provider of its own.
-type incident func(context.Context, *story, *billing) error
+// A scenario runs one variant of the demo against its own billing provider.
+type scenario func(context.Context, *timeline, *billing) error
 
-// playBoth returns an error unless the second version ends with one credit.
-func playBoth(ctx context.Context, withPawl incident) error {
+// playBoth runs both scenarios. It returns an error unless withPawl creates exactly one credit.
+func playBoth(ctx context.Context, withPawl scenario) error {
 	fmt.Print(intro)
-	if _, err := play(ctx, "1. Each server keeps a list of used approvals in its memory", playLists); err != nil {
+	if _, err := playScenario(ctx, "1. Each server keeps a list of used approvals in its memory",
+		playWithoutPawl); err != nil {
 		return err
 	}
-	credits, err := play(ctx, "2. With Pawl, and the first server even dies", withPawl)
+	credits, err := playScenario(ctx, "2. With Pawl, and the first server even dies", withPawl)
 	if err == nil && credits != 1 {
 		err = fmt.Errorf("the demo failed: with Pawl, billing has %d credits instead of one", credits)
 	}
 	return err
 }
 
-// play returns how many credits the customer got.
-func play(ctx context.Context, title string, happen incident) (int, error) {
+// playScenario starts a billing provider, runs the scenario, and returns the number of credits created.
+func playScenario(ctx context.Context, title string, run scenario) (int, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, err
 	}
 	fmt.Printf("\n%s\n\n", title)
-	s := &story{}
-	b := &billing{story: s, url: "http://" + listener.Addr().String(), created: make(chan struct{}), credits: map[string]billed{}}
+	s := &timeline{}
+	b := &billing{
+		timeline: s,
+		url:      "http://" + listener.Addr().String(),
+		created:  make(chan struct{}),
+		credits:  map[string]creditRecord{},
+	}
 	server := http.Server{Handler: b}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
-	err = happen(ctx, s, b)
+	err = run(ctx, s, b)
 	_ = server.Close()
 	serving.Wait()
 	if err == nil {
-		fmt.Printf("\n  Approved: 1 × $%s. Credited: %d × $%s.\n", approved().Amount, len(b.credits), approved().Amount)
+		fmt.Printf("\n  Approved: 1 × $%s. Credited: %d × $%s.\n",
+			approvedCredit().Amount, len(b.credits), approvedCredit().Amount)
 	}
 	return len(b.credits), err
 }
 
-// story prints what happens, with the time since the first event.
-type story struct {
+// A timeline prints events with the time since the first one. It is safe for concurrent use.
+type timeline struct {
 	mu    sync.Mutex
 	start time.Time
 }
 
-func (s *story) tell(who, format string, args ...any) {
+func (s *timeline) printEvent(who, format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.start.IsZero() {
@@ -92,37 +104,37 @@ func (s *story) tell(who, format string, args ...any) {
 	fmt.Printf("  %4.1f s  %-8s  %s\n", time.Since(s.start).Seconds(), who, fmt.Sprintf(format, args...))
 }
 
-// listServer is a typical server. Its list of used approvals is correct, but no other server has it.
-type listServer struct {
+// A naiveServer tracks used approvals in its own memory, so it can't detect that another server has used one.
+type naiveServer struct {
 	name string
 	used sync.Map
 }
 
-func (l *listServer) click(ctx context.Context, s *story, b *billing) string {
+func (l *naiveServer) click(ctx context.Context, s *timeline, b *billing) string {
 	if _, before := l.used.LoadOrStore(ticket, true); before {
 		return "an error: the approval is used"
 	}
-	s.tell(l.name, "%s isn't in its list: adds it, and calls billing", ticket)
-	got, err := callBilling(ctx, http.MethodPost, b.url, uuid.NewString(), approved())
+	s.printEvent(l.name, "%s isn't in its list: adds it, and calls billing", ticket)
+	got, err := callBilling(ctx, http.MethodPost, b.url, uuid.NewString(), approvedCredit())
 	if err != nil {
 		return "an error"
 	}
 	return "credit " + got.ID
 }
 
-// playLists sends each click to another server, as a load balancer does.
-func playLists(ctx context.Context, s *story, b *billing) error {
+// playWithoutPawl sends each click to a different server, as a load balancer does.
+func playWithoutPawl(ctx context.Context, s *timeline, b *billing) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	s.tell("agent", `clicks "Apply credit"`)
-	for _, server := range []*listServer{{name: "server A"}, {name: "server B"}} {
+	s.printEvent("agent", `clicks "Apply credit"`)
+	for _, server := range []*naiveServer{{name: "server A"}, {name: "server B"}} {
 		response := make(chan string, 1)
 		running.Go(func() { response <- server.click(ctx, s, b) })
 		select {
 		case r := <-response:
-			s.tell("agent", "sees %s", r)
-		case <-time.After(patience):
-			s.tell("agent", "sees a timeout, and clicks again")
+			s.printEvent("agent", "sees %s", r)
+		case <-time.After(clickTimeout):
+			s.printEvent("agent", "sees a timeout, and clicks again")
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -130,16 +142,17 @@ func playLists(ctx context.Context, s *story, b *billing) error {
 	return nil
 }
 
-// playPawl sends the same clicks to two processes that share a store, and kills the first one during its call.
-func playPawl(ctx context.Context, s *story, b *billing) error {
-	folder, err := os.MkdirTemp("", "pawl-demo-")
+// playWithPawl sends the same clicks to two processes that share a store, and kills the first one during its call to
+// billing.
+func playWithPawl(ctx context.Context, s *timeline, b *billing) error {
+	dir, err := os.MkdirTemp("", "pawl-demo-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(folder)
-	path := filepath.Join(folder, "pawl.db")
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "pawl.db")
 	err = withGate(ctx, path, func(gate *pawl.Gate) error {
-		_, err := gate.Issue(ctx, pawl.Approval{ID: ticket, By: "bob", For: agent(), Intent: approved()})
+		_, err := gate.Issue(ctx, pawl.Approval{ID: ticket, By: "bob", For: supportAgent(), Intent: approvedCredit()})
 		return err
 	})
 	if err != nil {
@@ -156,34 +169,34 @@ func playPawl(ctx context.Context, s *story, b *billing) error {
 	}
 	defer second.stop()
 
-	s.tell("agent", `clicks "Apply credit"`)
+	s.printEvent("agent", `clicks "Apply credit"`)
 	first.click()
 	select {
 	case <-b.created:
 	case <-ctx.Done():
 		return fmt.Errorf("server A didn't call billing: %w", ctx.Err())
 	}
-	s.tell("demo", "kills server A (kill -9 %d) before it gets billing's response", first.cmd.Process.Pid)
+	s.printEvent("demo", "kills server A (kill -9 %d) before it gets billing's response", first.cmd.Process.Pid)
 	_ = first.cmd.Process.Kill()
-	s.tell("agent", "sees an error, and clicks again")
+	s.printEvent("agent", "sees an error, and clicks again")
 	second.click()
 	return second.stop()
 }
 
-// process is a server of the demo in a process of its own. It gets clicks on standard input.
-type process struct {
+// A serverProcess is a child process that runs [Serve]. It reads clicks from standard input.
+type serverProcess struct {
 	cmd    *exec.Cmd
 	clicks io.WriteCloser
-	stop   func() error // lets it finish its clicks, and waits for its end
+	stop   func() error // closes standard input, and waits for the process to finish its clicks and exit
 }
 
-func startServer(ctx context.Context, s *story, name, store, billing string) (*process, error) {
+func startServer(ctx context.Context, s *timeline, name, store, billing string) (*serverProcess, error) {
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	p := &process{cmd: exec.CommandContext(ctx, binary, "demo-server", store, billing)}
-	p.cmd.Stdout, p.cmd.Stderr = teller{s, name}, os.Stderr
+	p := &serverProcess{cmd: exec.CommandContext(ctx, binary, "demo-server", store, billing)}
+	p.cmd.Stdout, p.cmd.Stderr = timelineWriter{s, name}, os.Stderr
 	if p.clicks, err = p.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
@@ -194,4 +207,4 @@ func startServer(ctx context.Context, s *story, name, store, billing string) (*p
 	return p, p.cmd.Start()
 }
 
-func (p *process) click() { _, _ = fmt.Fprintln(p.clicks, "click") }
+func (p *serverProcess) click() { _, _ = fmt.Fprintln(p.clicks, "click") }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestTwoCreditsFail(t *testing.T) {
-	if err := playBoth(t.Context(), playLists); driver.ExitCode(err) != 1 {
+	if err := playBoth(t.Context(), playWithoutPawl); driver.ExitCode(err) != 1 {
 		t.Errorf("the demo must fail if there are two credits: %v", err)
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Serve is one server of the demo. It performs the clicks that come on standard input, as any program with Pawl does,
-// and prints what it does.
+// Serve runs one application server of the demo on the SQLite store at path. Each line of standard input is a click on
+// "Apply credit", which it executes through Pawl. It prints each step.
 func Serve(ctx context.Context, path, billingURL string) error {
 	return withGate(ctx, path, func(gate *pawl.Gate) error {
 		for clicks := bufio.NewScanner(os.Stdin); clicks.Scan(); {
-			request := pawl.Request{Under: pawl.Grant{ID: ticket}, Caller: agent()}
+			request := pawl.Request{Under: pawl.Grant{ID: ticket}, Caller: supportAgent()}
 			op, err := gate.Execute(ctx, request)
 			if errors.Is(err, pawl.ErrPending) {
 				fmt.Println(ticket, "is already used: doesn't call billing, and waits for the outcome")
@@ -36,7 +36,8 @@ func Serve(ctx context.Context, path, billingURL string) error {
 	}, pawl.Handle(handler{billingURL}))
 }
 
-// withGate calls do with a gate on the shared store. Its timings are short, so that the second server takes over soon.
+// withGate calls do with a gate, Pawl's executor, on the shared store. The timings are short, so that the second server
+// takes over quickly after a crash.
 func withGate(ctx context.Context, path string, do func(*pawl.Gate) error, handlers ...pawl.Handler) error {
 	store, err := sqlitestore.Open(ctx, path, &sqlitestore.Options{Timings: timings.Timings{
 		CallTimeout: time.Second, StoreCallTimeout: time.Second, LeaseMargin: 200 * time.Millisecond,
@@ -47,7 +48,8 @@ func withGate(ctx context.Context, path string, do func(*pawl.Gate) error, handl
 		return err
 	}
 	defer store.Close()
-	gate, err := pawl.New(ctx, store, &pawl.Config{Passive: handlers == nil, Logger: slog.New(slog.DiscardHandler)}, handlers...)
+	gate, err := pawl.New(ctx, store,
+		&pawl.Config{Passive: handlers == nil, Logger: slog.New(slog.DiscardHandler)}, handlers...)
 	if err != nil {
 		return err
 	}
@@ -55,7 +57,7 @@ func withGate(ctx context.Context, path string, do func(*pawl.Gate) error, handl
 	return do(gate)
 }
 
-// handler performs credits at the billing provider with this URL.
+// A handler creates and looks up credits at the billing provider's URL.
 type handler struct{ billing string }
 
 // Perform implements pawl.Performer.
@@ -75,16 +77,16 @@ func (h handler) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Ou
 	return got.credit, pawl.Succeeded(got.ID), err
 }
 
-// teller adds what a server prints to the story.
-type teller struct {
-	story *story
-	name  string
+// A timelineWriter adds each line of a server's output to the timeline.
+type timelineWriter struct {
+	timeline *timeline
+	name     string
 }
 
-// Write implements io.Writer. A server prints whole lines.
-func (t teller) Write(b []byte) (int, error) {
+// Write implements io.Writer. It assumes that b contains whole lines.
+func (t timelineWriter) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
-		t.story.tell(t.name, "%s", strings.TrimSpace(line))
+		t.timeline.printEvent(t.name, "%s", strings.TrimSpace(line))
 	}
 	return len(b), nil
 }

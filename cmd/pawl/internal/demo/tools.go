@@ -9,8 +9,9 @@ import (
 	"path/filepath"
 )
 
-// ServeTools is the MCP server of the demo. Each credit is a file in the folder ledger, named after its idempotency key. The call
-// that creates the first credit gets no response.
+// ServeTools runs the demo's MCP server on standard input and output. It stores each credit as a file in the directory
+// ledger, named after its idempotency key. It never responds to the call that creates the first credit, so that the
+// demo can kill the proxy while that call is in flight.
 func ServeTools(ledger string) error {
 	for in := json.NewDecoder(os.Stdin); ; {
 		var request struct {
@@ -27,7 +28,8 @@ func ServeTools(ledger string) error {
 		result := ""
 		switch request.Method {
 		case "initialize":
-			result = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"billing","version":"1"}}`
+			result = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},` +
+				`"serverInfo":{"name":"billing","version":"1"}}`
 		case "tools/list":
 			result = `{"tools":[{"name":"create_credit","inputSchema":{"type":"object"}}]}`
 		case "tools/call":
@@ -44,18 +46,19 @@ func ServeTools(ledger string) error {
 	}
 }
 
-// billingSays begins the lines of the MCP server among those that the proxy logs.
-const billingSays = "billing: "
+// billingLogPrefix marks the MCP server's lines on the standard error that it shares with the proxy.
+const billingLogPrefix = "billing: "
 
+// createCredit creates the credit for key unless it exists, and returns the tool's result, or "" to send no response.
 func createCredit(ledger, key string, c credit) (result string, _ error) {
 	file := filepath.Join(ledger, filepath.Base(key))
 	earlier, _ := os.ReadDir(ledger)
 	id, err := os.ReadFile(file)
 	if err == nil {
-		fmt.Fprintf(os.Stderr, billingSays+"gets the key %.8s… again: returns %s, and creates nothing\n", key, id)
+		fmt.Fprintf(os.Stderr, billingLogPrefix+"gets the key %.8s… again: returns %s, and creates nothing\n", key, id)
 	} else {
 		id = fmt.Append(nil, "cr_", 8812+len(earlier))
-		fmt.Fprintf(os.Stderr, billingSays+"creates the credit %s of $%s under the key %.8s…\n", id, c.Amount, key)
+		fmt.Fprintf(os.Stderr, billingLogPrefix+"creates the credit %s of $%s under the key %.8s…\n", id, c.Amount, key)
 		if err := os.WriteFile(file, id, 0o600); err != nil || len(earlier) == 0 {
 			return "", err
 		}
