@@ -20,15 +20,16 @@ func (a Address) database() string {
 	return path[strings.LastIndex(path, "/")+1:]
 }
 
-func (a Address) dropCollections() (place string, _ error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also after an interruption
+// dropCollections deletes the temporary MongoDB store of [Address.Beside]. location describes it for error messages.
+func (a Address) dropCollections() (location string, _ error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // clean up even after Ctrl-C
 	defer cancel()
-	place = "collection " + a.Schema
+	location = "collection " + a.Schema
 	client, err := mongo.Connect(options.Client().ApplyURI(a.URL))
 	if err != nil {
-		return place, nil // then no store was created, and the error can quote the password
+		return location, nil // no store can have been created, and the error may contain the password
 	}
 	defer client.Disconnect(ctx)
 	db := client.Database(a.database())
-	return place, cmp.Or(db.Collection(a.Schema).Drop(ctx), db.Collection(a.Schema+".locks").Drop(ctx))
+	return location, cmp.Or(db.Collection(a.Schema).Drop(ctx), db.Collection(a.Schema+".locks").Drop(ctx))
 }

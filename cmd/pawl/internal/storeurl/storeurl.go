@@ -1,4 +1,5 @@
-// Package storeurl opens a store by its address.
+// Package storeurl opens a SQLite, PostgreSQL, or MongoDB store from its URL. Call [Parse], and then [Address.With] for
+// an existing store, or [Address.Create] for one that may not exist yet.
 package storeurl
 
 import (
@@ -22,46 +23,53 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// Address says where a store is. Either Path or URL is set.
+// An Address is the location of a store. Either Path or URL is set.
 type Address struct {
-	Path         string // of an SQLite file
-	URL, Schema  string // of a PostgreSQL or MongoDB database; the URL can hold a password
-	PasswordFile string // the source of that password, which a PostgreSQL store reads again for each new connection; optional
+	Path         string // SQLite file
+	URL, Schema  string // PostgreSQL or MongoDB database; the URL may contain a password
+	PasswordFile string // optional source of that password; a PostgreSQL store rereads it for each new connection
 }
 
-// Parse reads sqlite:PATH, postgres://…, or mongodb://…. The default schema is pawl.
+// Parse parses sqlite:PATH, postgres://…, or mongodb://…. The default schema is pawl. Errors never quote name, because
+// it may contain a password.
 func Parse(name, schema string) (Address, error) {
 	if path, ok := strings.CutPrefix(name, "sqlite:"); ok && path != "" {
 		return Address{Path: path}, nil
 	}
-	if !strings.HasPrefix(name, "postgres://") && !strings.HasPrefix(name, "postgresql://") && !(Address{URL: name}).Mongo() {
-		return Address{}, driver.Errorf(driver.ErrInvalid, "--store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE%s", spelling.Hint(name)) // it can hold a password
+	if !strings.HasPrefix(name, "postgres://") && !strings.HasPrefix(name, "postgresql://") &&
+		!(Address{URL: name}).Mongo() {
+		return Address{}, driver.Errorf(driver.ErrInvalid,
+			"--store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE%s",
+			spelling.Hint(name))
 	}
-	if before, _, _ := strings.Cut(name, "?"); strings.Count(before, "@") > 1 { // else the rest of the password would be a host's name
-		return Address{}, driver.Errorf(driver.ErrInvalid, "the URL of the store has more than one @; write those in the password as %%40")
+	// With an unescaped @, the rest of the password would be treated as a host name.
+	if before, _, _ := strings.Cut(name, "?"); strings.Count(before, "@") > 1 {
+		return Address{}, driver.Errorf(driver.ErrInvalid,
+			"the URL of the store has more than one @; write those in the password as %%40")
 	}
 	return Address{URL: name, Schema: cmp.Or(schema, "pawl")}, nil
 }
 
-// Inspect reads the facts of a store that exists, without opening it.
+// Inspect reports an existing store's guarantees, settings, and problems, without opening it for use.
 func (a Address) Inspect(ctx context.Context) (facts driver.Facts, err error) {
 	if a.URL == "" {
 		return sqlitestore.Inspect(ctx, a.Path)
 	}
-	place := "schema " + a.Schema
+	location := "schema " + a.Schema
 	if a.Mongo() {
-		place = "collection " + a.database() + "." + a.Schema
+		location = "collection " + a.database() + "." + a.Schema
 		facts, err = mongostore.Inspect(ctx, a.URL, &mongostore.Options{Collection: a.Schema})
 	} else {
 		facts, err = pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.Schema})
 	}
 	if err == nil && facts.Guarantee == "" && facts.Problems == nil {
-		err = driver.Errorf(driver.ErrMisconfigured, "%s", rules.NoStore("the "+place))
+		err = driver.Errorf(driver.ErrMisconfigured, "%s", rules.NoStore("the "+location))
 	}
 	return facts, err
 }
 
-// With opens a store that exists, calls do, and closes it. Otherwise, a mistyped name would become a new, empty store.
+// With opens an existing store, calls do, and closes the store. It fails if Inspect finds a problem. It never creates a
+// store, because a typo would then select an empty one with no record of earlier actions.
 func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
 	facts, err := a.Inspect(ctx)
 	if err != nil {
@@ -73,12 +81,12 @@ func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
 	return a.Open(ctx, do)
 }
 
-// Open is With for a caller that has inspected the store already.
+// Open is like With, but skips the inspection, for a caller that has already done it.
 func (a Address) Open(ctx context.Context, do func(driver.Store) error) error {
 	return a.open(ctx, true, do)
 }
 
-// Create opens a store, or creates it, calls do, and closes it.
+// Create is like Open, but creates the store if it doesn't exist.
 func (a Address) Create(ctx context.Context, do func(driver.Store) error) error {
 	return a.open(ctx, false, do)
 }
@@ -89,7 +97,7 @@ func (a Address) open(ctx context.Context, mustExist bool, do func(driver.Store)
 	case a.Mongo():
 		s, err = mongostore.Open(ctx, a.URL, &mongostore.Options{Collection: a.Schema, MustExist: mustExist})
 	case a.URL != "":
-		s, err = pgstore.Open(ctx, a.URL, a.options(mustExist))
+		s, err = pgstore.Open(ctx, a.URL, a.postgresOptions(mustExist))
 	default:
 		s, err = sqlitestore.Open(ctx, a.Path, &sqlitestore.Options{MustExist: mustExist})
 	}
@@ -97,40 +105,43 @@ func (a Address) open(ctx context.Context, mustExist bool, do func(driver.Store)
 		return err
 	}
 	if err := do(s); err != nil {
-		_ = s.Close() // the first error says more
+		_ = s.Close() // the first error is more useful
 		return err
 	}
 	return rules.After("the command has done its work", s.Close())
 }
 
-func (a Address) options(mustExist bool) *pgstore.Options {
+func (a Address) postgresOptions(mustExist bool) *pgstore.Options {
 	o := &pgstore.Options{Schema: a.Schema, MustExist: mustExist}
 	if file, err := os.Stat(a.PasswordFile); err == nil && file.Mode().IsRegular() { // a pipe can be read only once
 		o.Password = func(context.Context) (string, error) {
-			password, _, err := secret.Password(a.PasswordFile) // the first read has warned
+			password, _, err := secret.Password(a.PasswordFile) // the first read already reported any warnings
 			return password, err
 		}
 	}
 	return o
 }
 
-// Beside returns an unused address in the same folder or database. remove deletes the store there, and names its place.
-func (a Address) Beside() (_ Address, remove func() (place string, err error), err error) {
+// Beside returns an unused address for a temporary store in the same directory or database as a. remove deletes that
+// store, and returns its location for error messages.
+func (a Address) Beside() (_ Address, remove func() (location string, err error), err error) {
 	if a.URL == "" {
-		folder, err := os.MkdirTemp(filepath.Dir(a.Path), "pawl-bench-")
+		dir, err := os.MkdirTemp(filepath.Dir(a.Path), "pawl-bench-")
 		if err != nil {
-			return Address{}, nil, driver.Errorf(driver.ErrMisconfigured, "cannot create a store beside %s: %w", a.Path, err)
+			return Address{}, nil, driver.Errorf(driver.ErrMisconfigured,
+				"cannot create a store beside %s: %w", a.Path, err)
 		}
-		return Address{Path: filepath.Join(folder, "pawl.db")}, func() (string, error) { return "folder " + folder, os.RemoveAll(folder) }, nil
+		return Address{Path: filepath.Join(dir, "pawl.db")},
+			func() (string, error) { return "folder " + dir, os.RemoveAll(dir) }, nil
 	}
 	a.Schema = "pawl_bench_" + uuid.NewString()[:8]
 	if a.Mongo() {
 		return a, a.dropCollections, nil
 	}
 	return a, func() (string, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also after an interruption
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // clean up even after Ctrl-C
 		defer cancel()
-		config, err := pgxpool.ParseConfig(a.URL) // the server knows neither the pool's parameters nor Pawl's
+		config, err := pgxpool.ParseConfig(a.URL) // strip the pool's parameters and Pawl's, which the server rejects
 		if err != nil {
 			return "schema " + a.Schema, err
 		}
