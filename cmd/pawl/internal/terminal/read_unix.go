@@ -11,10 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// read reads only what is there, so that no read stays behind and takes the answer to a later question.
+// read waits until standard input is readable or ctx is canceled. It never leaves a blocked read behind, which would
+// consume the input for a later prompt.
 func read(ctx context.Context, buffer []byte) (int, error) {
 	for ctx.Err() == nil {
-		var input unix.FdSet // on macOS, poll doesn't work for devices
+		var input unix.FdSet // use select, because poll doesn't support devices on macOS
 		input.Set(unix.Stdin)
 		timeout := unix.NsecToTimeval(int64(100 * time.Millisecond))
 		ready, err := unix.Select(unix.Stdin+1, &input, nil, nil, &timeout)

@@ -11,10 +11,11 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Discard drops all that was typed and not read. An unfinished line ends with the read that has it.
+// Discard drops all unread console input. An unfinished line is dropped when the read that holds it is canceled.
 func Discard() error { return windows.FlushConsoleInputBuffer(windows.Handle(os.Stdin.Fd())) }
 
-// read cancels its read when ctx ends, so that no read stays behind and takes the answer to a later question.
+// read reads standard input, and aborts the read when ctx is canceled. A read that stayed blocked would consume the
+// input for a later prompt.
 func read(ctx context.Context, buffer []byte) (int, error) {
 	console := windows.Handle(os.Stdin.Fd())
 	reading, done := context.WithCancel(context.Background())
@@ -22,7 +23,7 @@ func read(ctx context.Context, buffer []byte) (int, error) {
 	canceling.Go(func() {
 		for wait.Sleep(reading, 100*time.Millisecond) {
 			if ctx.Err() != nil {
-				_ = windows.CancelIoEx(console, nil) // it fails until the read has begun
+				_ = windows.CancelIoEx(console, nil) // retried, because it fails until the read has started
 			}
 		}
 	})

@@ -1,5 +1,5 @@
-// Package terminal reads a person's answers from standard input. It leaves the terminal's mode alone, so the person
-// edits lines as usual, and nothing needs to be restored after a signal.
+// Package terminal provides cancelable line input ([ReadLine]) for interactive prompts. It doesn't change the
+// terminal's mode, so line editing works as usual, and nothing needs to be restored after a signal.
 package terminal
 
 import (
@@ -23,7 +23,8 @@ func Width() (columns int, isTerminal bool) {
 	return columns, term.IsTerminal(out)
 }
 
-// ReadLine returns the next line without its end. The error is io.EOF after Ctrl-D, or that of ctx.
+// ReadLine returns the next line without its line ending. It returns io.EOF after Ctrl-D, and ctx.Err() if ctx is
+// canceled.
 func ReadLine(ctx context.Context) (string, error) {
 	var text string
 	buffer := make([]byte, 4096)
