@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// TestCheck also runs each file, so that Check refuses exactly those that don't work.
-func TestCheck(t *testing.T) {
+// The test also runs each file, to compare Check's result with the operating system's.
+func TestCheckRejectsOnlyFilesThatCannotRun(t *testing.T) {
 	files := map[string]string{
 		"#!/bin/sh\ntrue\n":              "",
 		"#! /bin/sh -e\ntrue\n":          "",
