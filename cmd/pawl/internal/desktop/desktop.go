@@ -1,4 +1,6 @@
-// Package desktop shows a notification on the user's desktop when tool calls begin to wait.
+// Package desktop shows a desktop notification when an agent's tool call requires approval.
+//
+// [Start] returns a [Notifier], which batches the calls. The show_*.go files display a notification on each platform.
 package desktop
 
 import (
@@ -14,18 +16,19 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// The pace of notifications.
+// Timings of notifications.
 const (
 	burstGap     = 500 * time.Millisecond // calls that are closer together share a notification
-	longestBurst = 10                     // gaps
-	leastApart   = 3 * time.Second
-	longestShow  = 10 * time.Second // a desktop can hang
+	maxBurstGaps = 10                     // a continuous burst is shown after this many burstGaps
+	minInterval  = 3 * time.Second        // between two notifications
+	showTimeout  = 10 * time.Second       // the notification service can hang
 )
 
-// mostTools is how many tools a notification names.
-const mostTools = 3
+// maxListedTools limits the tool names in one notification.
+const maxListedTools = 3
 
-// Notifier tells the user about calls that wait. If there is no desktop, it logs that once.
+// A Notifier notifies the user of pending tool calls. Waiting adds a call to the current burst, and wakes a background
+// goroutine that shows one notification per burst. If notifications fail, only the first failure is logged.
 type Notifier struct {
 	show    func(ctx context.Context, title, body string) error
 	logger  *slog.Logger
@@ -37,13 +40,13 @@ type Notifier struct {
 	pending burst
 }
 
-// burst has the calls of the next notification.
+// A burst collects the calls for the next notification.
 type burst struct {
 	calls int
-	tools []string // at most one more than mostTools
+	tools []string // distinct names; one beyond maxListedTools indicates that there are more
 }
 
-// Start returns a notifier, which the caller must close. It doesn't look for the desktop until a call waits.
+// Start returns a Notifier, which the caller must close. It doesn't contact the desktop until the first notification.
 func Start(logger *slog.Logger) *Notifier { return start(show, logger) }
 
 func start(show func(ctx context.Context, title, body string) error, logger *slog.Logger) *Notifier {
@@ -53,22 +56,23 @@ func start(show func(ctx context.Context, title, body string) error, logger *slo
 	return n
 }
 
-// Close drops the notification that is under way, and waits until the program that shows it has ended.
+// Close cancels any notification in progress, and waits for the background goroutine and its helper process to exit.
 func (n *Notifier) Close() {
 	n.stop()
 	n.running.Wait()
 }
 
-// unusual matches what a desktop could read as markup, or what could make a tool's name look like Pawl's own words.
-var unusual = regexp.MustCompile(`[^\w.-]`)
+// unsafeChars matches the characters of a tool name that a desktop could interpret as markup, or that could make the
+// name look like Pawl's own text.
+var unsafeChars = regexp.MustCompile(`[^\w.-]`)
 
-// Waiting announces that a call of a tool waits. It never blocks.
+// Waiting queues a notification that a call to tool requires approval. It never blocks.
 func (n *Notifier) Waiting(tool string) {
-	name := unusual.ReplaceAllString(fmt.Sprintf("%.40s", tool), "_")
+	name := unsafeChars.ReplaceAllString(fmt.Sprintf("%.40s", tool), "_")
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.pending.calls++
-	if len(n.pending.tools) <= mostTools && !slices.Contains(n.pending.tools, name) {
+	if len(n.pending.tools) <= maxListedTools && !slices.Contains(n.pending.tools, name) {
 		n.pending.tools = append(n.pending.tools, name)
 	}
 	select {
@@ -80,37 +84,39 @@ func (n *Notifier) Waiting(tool string) {
 func (n *Notifier) run(ctx context.Context) {
 	logged := false
 	for n.awaitBurst(ctx) {
-		title, body := n.take().text()
-		showing, cancel := context.WithTimeout(ctx, longestShow)
-		err := n.show(showing, title, body)
+		title, body := n.takeBurst().formatNotification()
+		showCtx, cancel := context.WithTimeout(ctx, showTimeout)
+		err := n.show(showCtx, title, body)
 		cancel()
 		if err != nil && !logged && ctx.Err() == nil {
 			logged = true
 			n.logger.Info("pawl: the desktop shows no notification; use pawl approvals --watch", "error", err)
 		}
-		wait.Sleep(ctx, leastApart)
+		wait.Sleep(ctx, minInterval)
 	}
 }
 
-// awaitBurst returns after the last call of a burst. It reports false if the notifier is closed.
+// awaitBurst waits for a call, and then for a burstGap without further calls, up to maxBurstGaps times. It returns
+// false if the notifier is closed.
 func (n *Notifier) awaitBurst(ctx context.Context) bool {
 	select {
 	case <-n.wake:
 	case <-ctx.Done():
 		return false
 	}
-	for range longestBurst {
+	for range maxBurstGaps {
 		if !wait.Sleep(ctx, burstGap) {
 			return false
 		}
-		if !n.woken() {
+		if !n.consumeWake() {
 			break
 		}
 	}
 	return true
 }
 
-func (n *Notifier) woken() bool {
+// consumeWake clears the wake signal without blocking, and reports whether it was set.
+func (n *Notifier) consumeWake() bool {
 	select {
 	case <-n.wake:
 		return true
@@ -119,23 +125,24 @@ func (n *Notifier) woken() bool {
 	}
 }
 
-func (n *Notifier) take() burst {
+func (n *Notifier) takeBurst() burst {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.woken() // otherwise, a call of this burst would begin an empty one
+	n.consumeWake() // a leftover signal from this burst would start an empty one
 	b := n.pending
 	n.pending = burst{}
 	return b
 }
 
-// text has no arguments, because a locked screen can show it. Both parts begin with Pawl's words, and never like a flag.
-func (b burst) text() (title, body string) {
+// formatNotification omits the calls' arguments, because a notification can appear on a locked screen. The title and
+// the body start with fixed text, so a helper process can't mistake them for flags.
+func (b burst) formatNotification() (title, body string) {
 	title = "Pawl: a tool call waits for you"
 	if b.calls > 1 {
 		title = fmt.Sprintf("Pawl: %d tool calls wait for you", b.calls)
 	}
-	tools := strings.Join(b.tools[:min(len(b.tools), mostTools)], ", ")
-	if len(b.tools) > mostTools {
+	tools := strings.Join(b.tools[:min(len(b.tools), maxListedTools)], ", ")
+	if len(b.tools) > maxListedTools {
 		tools += ", and more"
 	}
 	return title, fmt.Sprintf("The agent calls %s. To answer, run: pawl approvals --watch", tools)

@@ -56,7 +56,7 @@ func TestEndlessBurstIsStillShown(t *testing.T) {
 	}
 }
 
-func TestNameOfAToolStaysText(t *testing.T) {
+func TestToolNameIsSanitized(t *testing.T) {
 	got := shownFor(t, func(n *Notifier) { n.Waiting("<b>\"\\’$(a)`&\n" + strings.Repeat("x", 1000)) })
 	want := "Pawl: a tool call waits for you | The agent calls _b______a____" + strings.Repeat("x", 27)
 	if diff := cmp.Diff([]string{want}, got); diff != "" {

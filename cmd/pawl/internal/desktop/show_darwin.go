@@ -5,7 +5,7 @@ import (
 	"os/exec"
 )
 
-// show passes the text as arguments, so that none of it is a part of the script.
+// show displays a notification with AppleScript. It passes the text as arguments to prevent script injection.
 func show(ctx context.Context, title, body string) error {
 	return exec.CommandContext(ctx, "/usr/bin/osascript",
 		"-e", "on run argv",

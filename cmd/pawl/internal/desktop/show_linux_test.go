@@ -2,7 +2,7 @@ package desktop
 
 import "testing"
 
-func TestBusAddress(t *testing.T) {
+func TestBusAddressFallsBackToSystemdPath(t *testing.T) {
 	for want, environment := range map[string]map[string]string{
 		"unix:path=/run/user/1000/bus": nil,
 		"unix:path=/my%20folder/bus":   {"XDG_RUNTIME_DIR": "/my folder"},
