@@ -21,8 +21,9 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// company is a configuration in which Bob can answer for the tenant a. The verbs are for Bob's credential, and for more keys.
-const company = `store: sqlite:pawl.db
+// companyConfig is a configuration in which Bob can approve for the tenant a. The format verbs take Bob's credential
+// and additional keys.
+const companyConfig = `store: sqlite:pawl.db
 listen: 127.0.0.1:0
 console: {url: /console/, tokens: true}
 approvals: [{kind: payout, up_to: "5", role: lead}, {kind: payout, people: 2, role: lead}]
@@ -40,7 +41,7 @@ func startCompany(t *testing.T, config string) *deployment {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send signals to another process")
 	}
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	for _, name := range []string{"app", "bob", "carol"} {
 		d.write(name+".token", tokenOf(name))
 	}
@@ -102,8 +103,8 @@ func (d *deployment) review(name, id string) (r approvals.Review) {
 	return r
 }
 
-// door lets Bob read a request, and returns a function that then sends his yes.
-type door func(d *deployment, id string) (approve func())
+// An approvalChannel reads a request as Bob, and returns a function that sends his approval.
+type approvalChannel func(d *deployment, id string) (approve func())
 
 func byHTTP(d *deployment, id string) func() {
 	seen := d.review("bob", id).Seen
@@ -111,7 +112,7 @@ func byHTTP(d *deployment, id string) func() {
 }
 
 func byCommand(d *deployment, id string) func() {
-	c := command(d.T, d.folder, "approve", id, "--server", d.url, "--seen", d.review("bob", id).Seen)
+	c := command(d.T, d.dir, "approve", id, "--server", d.url, "--seen", d.review("bob", id).Seen)
 	c.Env = append(c.Env, "PAWL_TOKEN="+tokenOf("bob"))
 	return func() { _ = c.Run() }
 }
@@ -128,21 +129,22 @@ func byConsole(d *deployment, id string) func() {
 	path := "requests/" + d.review("bob", id).OperationID
 	_, page := d.send(browser, d.request("/console/"+path, ""))
 	form := url.Values{"decision": {"approve"}}
-	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {
+	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).
+		FindAllStringSubmatch(page, -1) {
 		form.Set(field[1], html.UnescapeString(field[2]))
 	}
 	return func() { post(path, form) }
 }
 
-// loss is one way in which Bob loses his right. If a field about the time after is empty, that part doesn't change.
-type loss struct {
-	bob, more           string // the parts of company
+// An accessChange is an edit that may remove Bob's permission. An empty "After" field leaves that part unchanged.
+type accessChange struct {
+	bob, more           string // the arguments for companyConfig
 	bobAfter, moreAfter string
 	change              func(d *deployment)
-	keeps               bool // nothing is taken away
+	keeps               bool // Bob keeps his permission
 }
 
-func losses() map[string]loss {
+func accessChanges() map[string]accessChange {
 	const (
 		head    = "bob: {token_file: bob.token, principal: bob, rights: [approve], "
 		plain   = head + "tenant: a}"
@@ -155,11 +157,11 @@ func losses() map[string]loss {
 	hashed := fmt.Sprintf("token_hashes: [%x]", service.HashToken(tokenOf("bob")))
 	with := func(from, to string) string { return strings.Replace(scoped, from, to, 1) }
 	deleteFile := func(d *deployment) {
-		if err := os.Remove(filepath.Join(d.folder, "bob.token")); err != nil {
+		if err := os.Remove(filepath.Join(d.dir, "bob.token")); err != nil {
 			d.Fatal(err)
 		}
 	}
-	return map[string]loss{
+	return map[string]accessChange{
 		"nothing":                     {bob: scoped, moreAfter: "log_level: debug", keeps: true},
 		"the role moves to the list":  {bob: scoped, bobAfter: plain, moreAfter: listed, keeps: true},
 		"only a mistake elsewhere":    {bob: scoped, moreAfter: "listn: x", keeps: true},
@@ -184,23 +186,24 @@ func losses() map[string]loss {
 		"tenant: another one":         {bob: scoped, bobAfter: central},
 		"tenant: a limit":             {bob: scoped, bobAfter: with("tenant: a", "tenant: a, tenants: [b]")},
 		"tenant: of a central team": {
-			bob: central, more: "people: {bob: {tenant: hq, answers_for: [a]}}", moreAfter: "people: {bob: {tenant: hq, answers_for: [b]}}",
+			bob: central, more: "people: {bob: {tenant: hq, answers_for: [a]}}",
+			moreAfter: "people: {bob: {tenant: hq, answers_for: [b]}}",
 		},
 	}
 }
 
-// TestLosingARight goes through each way to lose a right, and each door. Bob has read the requests before the reload, and
-// has given the first of two answers to another one [Q11].
-func TestLosingARight(t *testing.T) {
-	doors := map[string]door{"http": byHTTP, "command": byCommand, "console": byConsole}
-	for name, c := range losses() {
+// The test combines each access change with each channel. Before the reload, Bob has read the requests, and has given
+// the first of two approvals on another one [Q11].
+func TestReloadRemovesPermissionOnEveryChannel(t *testing.T) {
+	channels := map[string]approvalChannel{"http": byHTTP, "command": byCommand, "console": byConsole}
+	for name, c := range accessChanges() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := startCompany(t, fmt.Sprintf(company, c.bob, c.more))
+			d := startCompany(t, fmt.Sprintf(companyConfig, c.bob, c.more))
 			d.ask("half", 9)
 			byHTTP(d, "half")()
 			ready := map[string]func(){}
-			for id, read := range doors {
+			for id, read := range channels {
 				d.ask(id, 1)
 				ready[id] = read(d, id)
 			}
@@ -208,9 +211,9 @@ func TestLosingARight(t *testing.T) {
 			if c.change != nil {
 				c.change(d)
 			}
-			d.write("pawl.yaml", fmt.Sprintf(company, cmp.Or(c.bobAfter, c.bob), cmp.Or(c.moreAfter, c.more)))
+			d.write("pawl.yaml", fmt.Sprintf(companyConfig, cmp.Or(c.bobAfter, c.bob), cmp.Or(c.moreAfter, c.more)))
 			d.signal(syscall.SIGHUP)
-			d.logged("pawl: the configuration ")
+			d.awaitLog("pawl: the configuration ")
 
 			want := "waiting"
 			if c.keeps {
@@ -231,17 +234,19 @@ func TestLosingARight(t *testing.T) {
 	}
 }
 
-// TestFailedReload: the other changes apply, and a metric says so until the mistake is corrected.
-func TestFailedReload(t *testing.T) {
+// A metric reports the failed reload until the error is corrected.
+func TestFailedReloadStillAppliesValidChanges(t *testing.T) {
 	monitoring := freeAddress(t)
-	d := startCompany(t, fmt.Sprintf(company, "bob: {token_file: bob.token, rights: [audit]}", "monitoring_listen: "+monitoring))
+	d := startCompany(t,
+		fmt.Sprintf(companyConfig, "bob: {token_file: bob.token, rights: [audit]}", "monitoring_listen: "+monitoring))
 	reload := func(want string) {
 		t.Helper()
 		d.signal(syscall.SIGHUP)
-		d.logged("pawl: the configuration ")
+		d.awaitLog("pawl: the configuration ")
 		r := d.request("/metrics", "")
 		r.URL.Host = monitoring
-		if _, metrics := d.send(http.DefaultClient, r); !strings.Contains(metrics, "\npawl_config_reload_failed "+want+"\n") {
+		if _, metrics := d.send(http.DefaultClient, r); !strings.Contains(metrics,
+			"\npawl_config_reload_failed "+want+"\n") {
 			t.Errorf("the metric isn't %s", want)
 		}
 	}
@@ -262,27 +267,28 @@ func TestFailedReload(t *testing.T) {
 	reload("0")
 }
 
-// TestUnknownApproverKeepsTheYes: a reload voids nothing of a person whom this server has never known [Q11].
-func TestUnknownApproverKeepsTheYes(t *testing.T) {
-	d := startCompany(t, fmt.Sprintf(company, "bob: {token_file: bob.token, principal: bob, rights: [approve]}", ""))
+// A reload doesn't invalidate the approvals of a user whom this server has never known [Q11].
+func TestReloadKeepsApprovalOfUnknownUser(t *testing.T) {
+	d := startCompany(t,
+		fmt.Sprintf(companyConfig, "bob: {token_file: bob.token, principal: bob, rights: [approve]}", ""))
 	d.ask("half", 9)
-	c := command(t, d.folder, "approve", "half", "--config", filepath.Join(d.folder, "pawl.yaml"), "--by", "dora", "--tenant",
-		"a", "--role", "lead")
+	c := command(t, d.dir, "approve", "half", "--config", filepath.Join(d.dir, "pawl.yaml"),
+		"--by", "dora", "--tenant", "a", "--role", "lead")
 	c.Stdin = strings.NewReader("yes\n")
 	if err := c.Run(); err != nil {
 		t.Fatalf("%v: %s", err, c.Stderr)
 	}
-	d.write("pawl.yaml", fmt.Sprintf(company, "", ""))
+	d.write("pawl.yaml", fmt.Sprintf(companyConfig, "", ""))
 	d.signal(syscall.SIGHUP)
-	d.logged("pawl: the configuration is reloaded")
+	d.awaitLog("pawl: the configuration is reloaded")
 	if r := d.review("app", "half"); len(r.Approved) != 1 {
 		t.Errorf("the events are %+v", r.Events)
 	}
 }
 
-func TestProxyWithManyGroups(t *testing.T) {
+func TestProxySignInAcceptsManyGroups(t *testing.T) {
 	const proxy = "proxy: {secret_file: bob.token, user_header: User, groups_header: Groups, rights: {staff: [audit]}}"
-	d := startCompany(t, strings.Replace(fmt.Sprintf(company, "", ""), "tokens: true", proxy, 1))
+	d := startCompany(t, strings.Replace(fmt.Sprintf(companyConfig, "", ""), "tokens: true", proxy, 1))
 	r := d.request("/console/operations", "")
 	r.Header.Set("Pawl-Proxy-Secret", tokenOf("bob"))
 	r.Header.Set("User", "bob")
@@ -292,11 +298,12 @@ func TestProxyWithManyGroups(t *testing.T) {
 	}
 }
 
-func TestReloadNamesACredentialThatStays(t *testing.T) {
+func TestReloadWarnsOfRemovedUsersCredential(t *testing.T) {
 	const bob = "bob: {token_file: bob.token, principal: f3b1, tenant: a, rights: [approve], scopes: [lead]}"
-	d := startCompany(t, fmt.Sprintf(company, bob, "people: {robert: {tenant: a, other_names: [f3b1]}}"))
-	d.write("pawl.yaml", fmt.Sprintf(company, bob, ""))
+	d := startCompany(t, fmt.Sprintf(companyConfig, bob, "people: {robert: {tenant: a, other_names: [f3b1]}}"))
+	d.write("pawl.yaml", fmt.Sprintf(companyConfig, bob, ""))
 	d.signal(syscall.SIGHUP)
-	for !strings.Contains(d.logged("pawl: check the configuration")["warning"].(string), `the credential "bob" can still answer`) {
+	for !strings.Contains(d.awaitLog("pawl: check the configuration")["warning"].(string),
+		`the credential "bob" can still answer`) {
 	}
 }

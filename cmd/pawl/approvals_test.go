@@ -39,9 +39,9 @@ func (p payer) Perform(context.Context, pawl.Call[payout]) (pawl.Outcome, error)
 	return pawl.Succeeded(p.calls.Add(1)), nil
 }
 
-// office starts a server with more configuration, and returns a client that is also a worker.
-func office(t *testing.T, folder, more string, calls *atomic.Int64) *client.Client {
-	d := &deployment{T: t, folder: folder}
+// startPayoutServer starts a server with more configuration, and returns a client that is also a worker.
+func startPayoutServer(t *testing.T, dir, more string, calls *atomic.Int64) *client.Client {
+	d := &deployment{T: t, dir: dir}
 	d.write("app.token", "0123456789abcdef")
 	d.write("pawl.yaml", more+`
 listen: 127.0.0.1:0
@@ -55,28 +55,30 @@ credentials: {app: {token_file: app.token, rights: [execute, approve, on_behalf]
 	return c
 }
 
-// TestApprovals_Race: 50 askers and 50 approvers over two servers lead to one grant and one action [Q4].
-func TestApprovals_Race(t *testing.T) {
+// 50 requesters and 50 approvers on two servers produce one grant and one action [Q4].
+func TestApprovals_ConcurrentRequestsRunOneAction(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { approvalRace(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) { approvalRace(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t)) })
 }
 
 func approvalRace(t *testing.T, store string) {
-	ctx, alice, folder := t.Context(), pawl.Caller{Principal: "alice"}, t.TempDir()
+	ctx, alice, dir := t.Context(), pawl.Caller{Principal: "alice"}, t.TempDir()
 	var calls, accepted atomic.Int64
 	config := "store: " + store + "\napprovals: [{kind: payout, people: 3, role: team lead}]"
-	servers := []*client.Client{office(t, folder, config, &calls), office(t, folder, config, &calls)}
+	servers := []*client.Client{startPayoutServer(t, dir, config, &calls), startPayoutServer(t, dir, config, &calls)}
 	var all, reading sync.WaitGroup
 	reading.Add(50)
 	for i := range 50 {
-		c, request, asked := servers[i%2], approvals.Request{ID: "t-1", For: alice, Intent: payout{}}, make(chan struct{})
+		c, request, asked := servers[i%2], approvals.Request{ID: "t-1", For: alice, Intent: payout{}},
+			make(chan struct{})
 		all.Go(func() {
 			_, pending := c.Ask(ctx, request)
 			close(asked)
 			request.Wait = time.Minute
 			grant, err := c.Ask(ctx, request)
 			_, _ = c.Execute(ctx, pawl.Request{Under: grant, Caller: alice})
-			if _, ran := c.Wait(ctx, pawl.Request{Under: grant, Caller: alice}); !errors.Is(pending, pawl.ErrPending) || cmp.Or(err, ran) != nil {
+			if _, ran := c.Wait(ctx, pawl.Request{Under: grant, Caller: alice}); !errors.Is(pending, pawl.ErrPending) ||
+				cmp.Or(err, ran) != nil {
 				t.Errorf("an asker got %v, %v, and %v", pending, err, ran)
 			}
 		})
@@ -96,14 +98,15 @@ func approvalRace(t *testing.T, store string) {
 	all.Wait()
 	list, _, err := servers[0].List(ctx, alice, approvals.Filter{})
 	if err != nil || len(list) != 1 || len(list[0].Events) != 4 || accepted.Load() != 3 || calls.Load() != 1 {
-		t.Errorf("%d answers counted, and the action ran %d times: %+v, error = %v", accepted.Load(), calls.Load(), list, err)
+		t.Errorf("%d answers counted, and the action ran %d times: %+v, error = %v",
+			accepted.Load(), calls.Load(), list, err)
 	}
 }
 
-// TestApprovals_OverHTTP: a client gets the warning, the reason of its refusal, the order, and the counts [Q13].
-func TestApprovals_OverHTTP(t *testing.T) {
+// A client receives the duplicate warning, the rejection's reason, the order, and the counts [Q13].
+func TestApprovals_ClientGetsWarningsAndCounts(t *testing.T) {
 	ctx, bob := t.Context(), pawl.Caller{Principal: "bob"}
-	c := office(t, t.TempDir(), "store: sqlite:pawl.db\napprovals: [{kind: payout}]", nil)
+	c := startPayoutServer(t, t.TempDir(), "store: sqlite:pawl.db\napprovals: [{kind: payout}]", nil)
 	_, _ = c.Ask(ctx, approvals.Request{ID: "t-1", For: pawl.Caller{Principal: "alice"}, Intent: payout{}})
 	unwarned, _ := c.Review(ctx, bob, "t-1")
 	_, _ = c.Ask(ctx, approvals.Request{ID: "t-2", For: bob, Intent: payout{}})
@@ -116,7 +119,8 @@ func TestApprovals_OverHTTP(t *testing.T) {
 		t.Errorf("the counts are %+v, with the error %v", counts, err)
 	}
 	list, next, err := c.List(ctx, bob, approvals.Filter{Order: approvals.ByExpiry, Limit: 1})
-	if err != nil || next == "" || list[0].ID != "t-1" || len(list[0].SameAction) != 1 || list[0].SameAction[0].ID != "t-2" {
+	if err != nil || next == "" || list[0].ID != "t-1" ||
+		len(list[0].SameAction) != 1 || list[0].SameAction[0].ID != "t-2" {
 		t.Fatalf("the list is %+v, with the error %v", list, err)
 	}
 	if _, err := c.Approve(ctx, bob, list[0].Seen, ""); err != nil {
@@ -124,9 +128,11 @@ func TestApprovals_OverHTTP(t *testing.T) {
 	}
 }
 
-// TestApprovals_ExpiryAndChat: a client that waits learns of the expiry, and doesn't ask again. A chat is told both events.
-func TestApprovals_ExpiryAndChat(t *testing.T) {
-	t.Run("own link", func(t *testing.T) { expiryAndChat(t, `link: "https://office.example/{id}"`, "https://office.example/") })
+// A waiting client gets ErrExpired and doesn't resubmit the request. The chat is notified of both events.
+func TestApprovals_ExpiryReachesClientAndChat(t *testing.T) {
+	t.Run("own link", func(t *testing.T) {
+		expiryAndChat(t, `link: "https://office.example/{id}"`, "https://office.example/")
+	})
 	t.Run("console", func(t *testing.T) { expiryAndChat(t, "", "https://pawl.example/console/requests/") })
 }
 
@@ -137,17 +143,18 @@ func expiryAndChat(t *testing.T, setting, link string) {
 		texts <- body
 	}))
 	defer chat.Close()
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("chat.url", chat.URL+"\r\n")
-	c := office(t, d.folder, `store: sqlite:pawl.db
+	c := startPayoutServer(t, d.dir, `store: sqlite:pawl.db
 approvals: [{kind: payout, answer_within: 200ms}]
 console: {url: "https://pawl.example/console", tokens: true}
 notify: {format: slack, url_file: chat.url, allow_addresses: [127.0.0.0/8], `+setting+"}", nil)
-	_, err := c.Ask(t.Context(), approvals.Request{ID: "t-1", For: pawl.Caller{Principal: "alice"}, Intent: payout{}, Wait: time.Minute})
+	_, err := c.Ask(t.Context(),
+		approvals.Request{ID: "t-1", For: pawl.Caller{Principal: "alice"}, Intent: payout{}, Wait: time.Minute})
 	if !errors.Is(err, pawl.ErrExpired) {
 		t.Fatalf("the error is %v", err)
 	}
-	for expired := false; !expired; { // the question comes first only if the sender sees it while it waits
+	for expired := false; !expired; { // the request's own notification is sent only if it is still pending
 		text := <-texts
 		expired = strings.Contains(string(text), "has expired")
 		if !regexp.MustCompile(`^\{"text":".*t-1.*` + link + `[-\w]{36}"`).Match(text) {
@@ -171,13 +178,14 @@ func TestApprovals_Guide(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?s)```\\w+\n(.*?)\n *```").FindAllStringSubmatch(string(guide), -1) {
 		blocks = append(blocks, m[1])
 	}
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	run := func(want string, lines ...string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		shell := exec.CommandContext(ctx, "bash", "-ec", strings.Join(lines, "\n"))
-		shell.Dir, shell.Env, shell.Stdin, shell.WaitDelay = d.folder, append(os.Environ(), "PAWL_SERVER="+d.url), strings.NewReader("yes\n"), time.Second
+		shell.Dir, shell.Env, shell.Stdin, shell.WaitDelay = d.dir, append(os.Environ(), "PAWL_SERVER="+d.url),
+			strings.NewReader("yes\n"), time.Second
 		if out, err := shell.CombinedOutput(); err != nil || !regexp.MustCompile(want).Match(out) {
 			t.Fatalf("want %s, got the error %v and:\n%s", want, err, out)
 		}
@@ -185,8 +193,10 @@ func TestApprovals_Guide(t *testing.T) {
 	run("^$", blocks[0])
 	d.write("pawl.yaml", blocks[1]+"\n   listen: 127.0.0.1:0")
 	d.start()
-	run(`"waiting".* 202\n.* 200\n.*"status":"approved".* 200\n\{"grant":"ticket-42"\} 200\n.* 201\n.* 200\n.*"status":"succeeded".* 200\n$`, blocks[2:7]...)
-	run(`(?s)waiting for you.*deploying 1.4`, "mkfifo waits; "+blocks[7]+" 2>waits &", "exec 3<waits; read -u 3", blocks[8], "wait $!")
+	run(`"waiting".* 202\n.* 200\n.*"status":"approved".* 200\n`+
+		`\{"grant":"ticket-42"\} 200\n.* 201\n.* 200\n.*"status":"succeeded".* 200\n$`, blocks[2:7]...)
+	run(`(?s)waiting for you.*deploying 1.4`,
+		"mkfifo waits; "+blocks[7]+" 2>waits &", "exec 3<waits; read -u 3", blocks[8], "wait $!")
 }
 
 // TestPackagesConfiguration checks the configuration that the page of the packages recommends.
@@ -195,19 +205,19 @@ func TestPackagesConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := t.TempDir()
+	dir := t.TempDir()
 	files := map[string][]byte{"pawl.yaml": regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]}
 	for _, name := range []string{"shop", "bob", "carol"} {
 		files[name+".token"] = []byte(rand.Text() + rand.Text())
 	}
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(folder, name), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var out []byte
 	for _, name := range []string{"migrate", "check"} {
-		c := command(t, folder, name, "--config", filepath.Join(folder, "pawl.yaml"))
+		c := command(t, dir, name, "--config", filepath.Join(dir, "pawl.yaml"))
 		c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, "PAWL_") })
 		if out, err = c.Output(); err != nil {
 			t.Fatalf("%s: %v\n%s%s", name, err, out, c.Stderr)

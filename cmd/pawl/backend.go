@@ -27,21 +27,22 @@ import (
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
-// backendFlags name what a command works on: a store, or a server.
+// backendFlags select a command's backend: a store that this process opens directly, or a Pawl server.
 type backendFlags struct {
 	storeFlags
 	Server string `placeholder:"URL" help:"Use this server instead of a store. The default is PAWL_SERVER. Set PAWL_TOKEN to your bearer token."`
 
-	// A server has these in its configuration.
-	keys    string        // the file with the keys that sign grants
-	timeout time.Duration // how long an action may take
-	agents  bool          // the built-in rule of pawl mcp applies
+	// Commands set these fields for direct access to a store. A server uses its own configuration instead.
+	signingKeysFile string        // keys that sign grants; optional
+	callTimeout     time.Duration // how long an action may take
+	useMCPRule      bool          // whether to add the built-in approval rule of pawl mcp
 }
 
-// server returns the server's URL, or "" for a store.
-func (f backendFlags) server() (string, error) {
+// serverURL returns the server's URL, or "" if the command should open a store. A flag that selects a store overrides
+// PAWL_SERVER, and conflicts with --server.
+func (f backendFlags) serverURL() (string, error) {
 	switch {
-	case f.Store == "" && !f.Dev && f.Config == os.Getenv("PAWL_CONFIG"): // no flag names a store
+	case f.Store == "" && !f.Dev && f.Config == os.Getenv("PAWL_CONFIG"): // no flag selects a store
 		return cmp.Or(f.Server, os.Getenv("PAWL_SERVER")), nil
 	case f.Server != "":
 		return "", driver.Errorf(driver.ErrInvalid, "name either a server or a store")
@@ -49,16 +50,16 @@ func (f backendFlags) server() (string, error) {
 	return "", nil
 }
 
-// open calls do with the store or server.
-func (f backendFlags) open(ctx context.Context, do func(backend) error) error {
-	server, err := f.server()
+// withBackend calls do with the selected backend. Requests to a server are authenticated with PAWL_TOKEN.
+func (f backendFlags) withBackend(ctx context.Context, do func(backend) error) error {
+	server, err := f.serverURL()
 	if err != nil {
 		return err
 	}
 	if server == "" {
-		return f.with(ctx, func(s driver.Store) error { return f.direct(ctx, s, do) })
+		return f.withStore(ctx, func(s driver.Store) error { return f.withDirectSession(ctx, s, do) })
 	}
-	if f.keys != "" {
+	if f.signingKeysFile != "" {
 		return driver.Errorf(driver.ErrInvalid, "a server signs with its own keys; use --signed")
 	}
 	token := os.Getenv("PAWL_TOKEN")
@@ -73,25 +74,26 @@ func (f backendFlags) open(ctx context.Context, do func(backend) error) error {
 	return do(c)
 }
 
-// direct calls do with a session on the store.
-func (f backendFlags) direct(ctx context.Context, s driver.Store, do func(backend) error) error {
-	policy, err := f.policy()
+// withDirectSession calls do with an in-process session on s. The session needs no credential and has all permissions,
+// so access to the database is the security boundary.
+func (f backendFlags) withDirectSession(ctx context.Context, s driver.Store, do func(backend) error) error {
+	policy, err := f.loadPolicy()
 	if err != nil {
 		return err
 	}
-	options := access.DirectOptions{User: username(), Policy: policy, CallTimeout: f.timeout}
-	if f.keys != "" {
-		if options.Signer, err = server.OpenKeys(f.keys); err != nil {
+	options := access.DirectOptions{User: username(), Policy: policy, CallTimeout: f.callTimeout}
+	if f.signingKeysFile != "" {
+		if options.Signer, err = server.OpenKeys(f.signingKeysFile); err != nil {
 			return err
 		}
 	}
 	return do(access.Direct(ctx, s, options))
 }
 
-// policy returns the configuration's policy. If the command knows the built-in rule of pawl mcp, the policy includes it,
-// unless the configuration has its own rule for that kind.
-func (f backendFlags) policy() (access.Policy, error) {
-	settings, err := f.gateSettings()
+// loadPolicy returns the configured policy, which includes the approval rules. If useMCPRule is set, it adds the
+// built-in rule of pawl mcp, unless the configuration has its own rule for that kind.
+func (f backendFlags) loadPolicy() (access.Policy, error) {
+	settings, err := f.loadConfigOrDefault()
 	if err != nil {
 		return access.Policy{}, err
 	}
@@ -100,13 +102,14 @@ func (f backendFlags) policy() (access.Policy, error) {
 		return access.Policy{}, err
 	}
 	builtIn := desk.Rule(toolcall.LocalRule())
-	if f.agents && !slices.ContainsFunc(policy.Rules, func(r desk.Rule) bool { return r.Kind == builtIn.Kind }) {
+	if f.useMCPRule && !slices.ContainsFunc(policy.Rules, func(r desk.Rule) bool { return r.Kind == builtIn.Kind }) {
 		policy.Rules = append(policy.Rules, builtIn)
 	}
 	return policy, nil
 }
 
-// backend has the calls of an access.Session: in this process, or on a server.
+// A backend is the API that commands call. access.Session implements it in this process, and the client in package
+// remote implements it over HTTP.
 type backend interface {
 	Issue(context.Context, api.Approval) (api.Issued, error)
 	Revoke(context.Context, api.Revocation) error
@@ -134,48 +137,50 @@ type backend interface {
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
 }
 
-// target names an operation by its own ID or by its grant's.
-type target struct {
+// An operationRef identifies an operation by its own ID, which is a UUID, or by the ID of its grant.
+type operationRef struct {
 	ID     string `arg:"" help:"The operation ID or grant ID, such as ticket-42."`
 	Tenant string `help:"The grant's tenant."`
 }
 
-// history returns the operation that the target names, of any caller.
-func (t target) history(ctx context.Context, b backend) (api.History, error) {
-	if id, err := uuid.Parse(t.ID); err == nil { // first, so that no approval with this name hides the operation
+// findHistory returns the operation and its events. This is the operator's view, which isn't limited to one caller.
+func (ref operationRef) findHistory(ctx context.Context, b backend) (api.History, error) {
+	// Try the operation ID first. Users choose grant IDs, so a grant could otherwise shadow another operation.
+	if id, err := uuid.Parse(ref.ID); err == nil {
 		if h, err := b.History(ctx, id.String()); !errors.Is(err, driver.ErrNotFound) {
 			return h, err
 		}
 	}
-	o, err := b.Find(ctx, t.Tenant, t.ID)
+	o, err := b.Find(ctx, ref.Tenant, ref.ID)
 	if err != nil {
 		return api.History{}, err
 	}
 	return b.History(ctx, o.ID)
 }
 
-// request returns the request for approval that the target names, or the zero value if there is none.
-func (t target) request(ctx context.Context, b backend) (approvals.Review, error) {
-	r, err := b.Review(ctx, t.ID, api.By(pawl.Caller{Tenant: t.Tenant}).Caller)
+// findRequest returns the approval request with this ID. It returns the zero value and no error if Pawl definitively
+// rejects the lookup, for example as not found, or if the backend doesn't support approval requests.
+func (ref operationRef) findRequest(ctx context.Context, b backend) (approvals.Review, error) {
+	r, err := b.Review(ctx, ref.ID, api.By(pawl.Caller{Tenant: ref.Tenant}).Caller)
 	if rules.IsVerdict(err) || rules.IsUnsupported(err) {
 		return approvals.Review{}, nil
 	}
 	return r, err
 }
 
-// named is a target with its caller.
-type named struct {
-	target
+// A callerOperationRef is an operationRef that can also specify the caller that the operation runs for.
+type callerOperationRef struct {
+	operationRef
 	For string `placeholder:"PRINCIPAL" help:"On a server, the operation's caller, if it isn't the one that your bearer token identifies."`
 }
 
-// status returns the operation as its caller sees it.
-func (n named) status(ctx context.Context, b backend) (api.Operation, error) {
-	from := api.By(pawl.Caller{Principal: n.For, Tenant: n.Tenant})
-	if id, err := uuid.Parse(n.ID); err == nil {
+// findStatus returns the caller's view of the operation. Like findHistory, it tries the operation ID first.
+func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Operation, error) {
+	from := api.By(pawl.Caller{Principal: ref.For, Tenant: ref.Tenant})
+	if id, err := uuid.Parse(ref.ID); err == nil {
 		if o, err := b.Get(ctx, id.String(), from.Caller); !errors.Is(err, driver.ErrNotFound) {
 			return o, err
 		}
 	}
-	return b.Status(ctx, api.Request{Under: api.Under{"grant": n.ID}, From: from})
+	return b.Status(ctx, api.Request{Under: api.Under{"grant": ref.ID}, From: from})
 }

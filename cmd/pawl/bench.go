@@ -12,11 +12,11 @@ import (
 
 type benchCommand struct {
 	storeFlags
-	output
+	outputFlags
 	Time time.Duration `default:"10s" help:"How long to run the benchmark."`
 }
 
-// Run measures a new store beside the named one: in the same folder, or in the same database.
+// Run benchmarks a temporary store in the same directory or database as the selected store, and then deletes it.
 func (c *benchCommand) Run(ctx context.Context) error {
 	if c.Time <= 0 {
 		return driver.Errorf(driver.ErrInvalid, "--time is %v; it must be over zero", c.Time)
@@ -25,21 +25,21 @@ func (c *benchCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	beside, remove, err := a.Beside()
+	scratch, remove, err := a.Beside()
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if place, err := remove(); err != nil {
-			display.Errorf("The %s can't be deleted: %v. If it exists, delete it yourself.\n", place, err)
+		if location, err := remove(); err != nil {
+			display.Errorf("The %s can't be deleted: %v. If it exists, delete it yourself.\n", location, err)
 		} else {
 			display.Errorf("The store that was measured is deleted. It was a new one beside yours.\n")
 		}
 	}()
-	var v bench.Report
-	err = beside.Create(ctx, func(s driver.Store) error { return v.Measure(ctx, s, c.Time, os.Stderr) })
+	var report bench.Report
+	err = scratch.Create(ctx, func(s driver.Store) error { return report.Measure(ctx, s, c.Time, os.Stderr) })
 	if err != nil {
 		return err
 	}
-	return c.print(v, display.Benchmark(v))
+	return c.print(report, display.Benchmark(report))
 }

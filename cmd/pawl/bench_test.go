@@ -11,19 +11,21 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// TestBench measures for a moment, and checks that nothing is left.
-func TestBench(t *testing.T) {
-	folder := t.TempDir()
-	c := benchCommand{storeFlags: storeFlags{Store: "sqlite:" + filepath.Join(folder, "pawl.db")}, Time: 50 * time.Millisecond}
+func TestBench_RemovesItsSQLiteStore(t *testing.T) {
+	dir := t.TempDir()
+	c := benchCommand{
+		storeFlags: storeFlags{Store: "sqlite:" + filepath.Join(dir, "pawl.db")},
+		Time:       50 * time.Millisecond,
+	}
 	if err := c.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the command left %v, %v", left, err)
 	}
 }
 
-func TestBench_Postgres(t *testing.T) {
+func TestBench_RemovesItsPostgresSchema(t *testing.T) {
 	dsn := pgtest.Start(t, pgtest.Newest(t), nil).Database(t)
 	c := benchCommand{storeFlags: storeFlags{Store: dsn}, Time: 50 * time.Millisecond}
 	if err := c.Run(t.Context()); err != nil {
@@ -35,7 +37,8 @@ func TestBench_Postgres(t *testing.T) {
 	}
 	defer conn.Close(t.Context())
 	var left int
-	if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pawl%'").Scan(&left); err != nil || left > 0 {
+	if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pawl%'").
+		Scan(&left); err != nil || left > 0 {
 		t.Errorf("the command left %d schemas, %v", left, err)
 	}
 }

@@ -16,13 +16,14 @@ import (
 
 type checkCommand struct {
 	storeFlags
-	output
+	outputFlags
 	PrintConfig bool `help:"Print the effective configuration, without passwords, instead of the report on the store."`
 	Ready       bool `help:"Check only whether the running server can accept new operations, for example as a container health check."`
 	PrintSchema bool `help:"Print the configuration's JSON Schema for use in an editor, without running any checks."`
 }
 
-// Run changes no data, and also reads a store that refuses to open.
+// Run prints a report on the store and the configuration, and returns an error if it finds a problem. It changes no
+// data, and can also report on a store that fails to open.
 func (c *checkCommand) Run(ctx context.Context) error {
 	switch {
 	case c.PrintSchema:
@@ -30,88 +31,98 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	case c.Ready && c.Config == "":
 		return driver.Errorf(driver.ErrInvalid, "--ready needs --config or PAWL_CONFIG")
 	case c.Ready:
-		settings, err := c.settings("")
+		settings, err := c.loadConfig("")
 		if err != nil {
 			return err
 		}
 		return server.AskReady(ctx, settings)
-	case c.PrintConfig && !c.configured():
+	case c.PrintConfig && !c.usesConfigFile():
 		return driver.Errorf(driver.ErrInvalid, "--print-config needs --config or PAWL_CONFIG")
 	}
-	f, err := c.facts(ctx)
-	var unable error // why a store with the right settings admits nothing
+	report, err := c.buildReport(ctx)
+	var probeErr error // why a correctly configured store can't be used
 	var backlog *access.Backlog
-	if err == nil && len(f.Problems) == 0 && !c.PrintConfig {
-		unable, err = c.try(ctx, &f.Facts, func(b access.Backlog) { backlog = &b })
+	if err == nil && len(report.Problems) == 0 && !c.PrintConfig {
+		probeErr, err = c.probeStore(ctx, &report.Facts, func(b access.Backlog) { backlog = &b })
 	}
-	if unable != nil {
-		f.Problems = append(f.Problems, unable.Error())
+	if probeErr != nil {
+		report.Problems = append(report.Problems, probeErr.Error())
 	}
 	if err != nil || c.PrintConfig {
-		display.Warn(slices.Concat(f.Problems, f.Warnings)...)
+		display.Warn(slices.Concat(report.Problems, report.Warnings)...)
 	}
 	if err != nil {
 		return err
 	}
-	v := map[string]any{
-		"guarantee": f.Guarantee, "problems": f.Problems, "warnings": f.Warnings, "settings": f.Settings, "declared": f.Declared,
-		"unsettled": f.Unsettled, "waiting": f.Waiting, "stalled": f.Stalled, "oldest": f.Oldest.String(),
+	view := map[string]any{
+		"guarantee": report.Guarantee, "problems": report.Problems, "warnings": report.Warnings,
+		"settings": report.Settings, "declared": report.Declared,
+		"unsettled": report.Unsettled, "waiting": report.Waiting, "stalled": report.Stalled,
+		"oldest": report.Oldest.String(),
 	}
 	if backlog != nil {
-		v["requests"] = map[string]any{
+		view["requests"] = map[string]any{
 			"waiting":  backlog.Waiting,
 			"oldest":   backlog.Oldest.String(),
 			"expiring": backlog.Expiring,
 			"expired":  backlog.Expired,
 		}
-		v["undelivered_notices"] = backlog.Undelivered
+		view["undelivered_notices"] = backlog.Undelivered
 	}
-	if f.Survey != nil {
-		v["rules"], v["rules_fingerprint"] = f.Survey.Rules, f.Survey.Fingerprint
+	if report.Survey != nil {
+		view["rules"], view["rules_fingerprint"] = report.Survey.Rules, report.Survey.Fingerprint
 	}
 	if !c.PrintConfig {
-		err = c.print(v, display.Check(f, backlog))
+		err = c.print(view, display.Check(report, backlog))
 	}
-	if err == nil && unable != nil {
-		return unable
+	if err == nil && probeErr != nil {
+		return probeErr
 	}
-	if err == nil && len(f.Problems) > 0 {
+	if err == nil && len(report.Problems) > 0 {
 		return driver.Errorf(driver.ErrMisconfigured, "the store doesn't give its guarantees, or clients can't use the server; change what pawl check marks as a problem")
 	}
 	return err
 }
 
-// facts checks the server with its store, or without a configuration, only the store.
-func (c *checkCommand) facts(ctx context.Context) (f server.Report, err error) {
-	if !c.configured() {
+// buildReport checks the server's configuration and its store. Without a configuration file, it checks only the store.
+// With --print-config, it first prints the configuration.
+func (c *checkCommand) buildReport(ctx context.Context) (report server.Report, err error) {
+	if !c.usesConfigFile() {
 		store, err := c.address()
 		if err != nil {
-			return f, err
+			return report, err
 		}
-		f.Facts, err = store.Inspect(ctx)
-		return f, err
+		report.Facts, err = store.Inspect(ctx)
+		return report, err
 	}
-	settings, err := c.settings("")
+	settings, err := c.loadConfig("")
 	if err != nil {
-		return f, err
+		return report, err
 	}
 	if c.PrintConfig {
 		if err := display.Raw(settings.String()); err != nil {
-			return f, err
+			return report, err
 		}
 	}
-	slog.SetDefault(slog.New(slog.DiscardHandler)) // the facts have the same warnings
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // the report contains the same warnings
 	return server.Check(ctx, settings)
 }
 
-// try opens the store, finds out whether it can admit an operation, and looks at its names and its backlog.
-func (c *checkCommand) try(ctx context.Context, f *driver.Facts, counted func(access.Backlog)) (unable, err error) {
-	settings, err := c.gateSettings()
+// probeStore opens the store and checks that it can create operations. It adds its findings to f, and passes the counts
+// of pending requests and undelivered notifications to onBacklog.
+//
+// probeErr is a failure of the store, which belongs in the report. err means that the flags or the configuration are
+// invalid.
+func (c *checkCommand) probeStore(
+	ctx context.Context, f *driver.Facts, onBacklog func(access.Backlog),
+) (probeErr, err error) {
+	settings, err := c.loadConfigOrDefault()
 	if err != nil {
 		return nil, err
 	}
 	if !settings.StrictNames {
-		f.Warnings = append(f.Warnings, `an action can run under "ticket-42 " and again under "ticket-42"; set strict_names: true, PAWL_STRICT_NAMES=true, or Config.StrictNames for all instances`)
+		f.Warnings = append(f.Warnings, `an action can run under "ticket-42 " and again under "ticket-42"; `+
+			`set strict_names: true, PAWL_STRICT_NAMES=true, or Config.StrictNames for all instances`)
 	}
 	store, err := c.address()
 	if err != nil {
@@ -121,39 +132,45 @@ func (c *checkCommand) try(ctx context.Context, f *driver.Facts, counted func(ac
 		if _, err := access.CanAdmit(ctx, s); err != nil {
 			return err
 		}
-		warnOfRejections(ctx, s, f)
-		countNames(ctx, s, f)
+		warnOfRejectedCredentials(ctx, s, f)
+		warnOfNonNormalizedNames(ctx, s, f)
 		backlog, err := access.CountBacklog(ctx, s, 24*time.Hour)
 		if err != nil {
 			f.Warnings = append(f.Warnings, "requests and notices can't be counted: "+err.Error())
 		} else {
-			counted(backlog)
+			onBacklog(backlog)
 		}
 		return access.DescribeRetentions(ctx, s, f)
 	}), nil
 }
 
-// warnOfRejections adds a warning for each kind whose operations wait for working credentials.
-func warnOfRejections(ctx context.Context, s driver.Store, f *driver.Facts) {
+// warnOfRejectedCredentials adds a warning for each kind whose operations are blocked because the provider rejected
+// Pawl's credentials.
+func warnOfRejectedCredentials(ctx context.Context, s driver.Store, f *driver.Facts) {
 	rejections, err := access.FindRejections(ctx, s)
 	if err != nil {
 		f.Warnings = append(f.Warnings, "the reasons of unsettled operations can't be read: "+err.Error())
 	}
 	for _, r := range rejections {
-		f.Warnings = append(f.Warnings, fmt.Sprintf("the provider's credentials for %q didn't work at the last attempt of "+
-			"the operation %s; write a valid secret into its file, which needs no restart", r.Kind, r.Operation))
+		f.Warnings = append(f.Warnings, fmt.Sprintf(
+			"the provider's credentials for %q didn't work at the last attempt of the operation %s; "+
+				"write a valid secret into its file, which needs no restart", r.Kind, r.Operation))
 	}
 }
 
-// countNames adds warnings about keys and approvals' IDs that can look like others.
-func countNames(ctx context.Context, s driver.Store, f *driver.Facts) {
+// warnOfNonNormalizedNames adds a warning if stored idempotency keys or grant IDs aren't normalized. Such a name can
+// look identical to another one, but identify a separate action. The scan stops after five seconds.
+func warnOfNonNormalizedNames(ctx context.Context, s driver.Store, f *driver.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	n, err := access.CountNames(ctx, s)
 	if n.Unclean > 0 {
-		f.Warnings = append(f.Warnings, fmt.Sprintf("%d of %d keys and approvals' IDs have something invisible at an end, or aren't in Unicode's form NFC; they keep working; repair the program that sends them", n.Unclean, n.All))
+		f.Warnings = append(f.Warnings, fmt.Sprintf(
+			"%d of %d keys and approvals' IDs have something invisible at an end, or aren't in Unicode's form NFC; "+
+				"they keep working; repair the program that sends them", n.Unclean, n.All))
 	}
 	if n.Partial || err != nil {
-		f.Settings = append(f.Settings, fmt.Sprintf("only the newest %d keys and approvals' IDs could be read, and %d of them aren't clean", n.All, n.Unclean))
+		f.Settings = append(f.Settings, fmt.Sprintf(
+			"only the newest %d keys and approvals' IDs could be read, and %d of them aren't clean", n.All, n.Unclean))
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// ends runs a command on a store, and checks its exit code and the words in its output.
-func ends(t *testing.T, store, line string, code int, words ...string) {
+// wantExit runs a command on a store, and checks its exit code and the words in its output.
+func wantExit(t *testing.T, store, line string, code int, words ...string) {
 	t.Helper()
 	c := command(t, t.TempDir(), append(strings.Fields(line), "--store", store)...)
 	var out strings.Builder
 	c.Stdout, c.Stderr = &out, &out
-	_ = c.Run() // the exit code says it
+	_ = c.Run() // the exit code is checked below
 	if got := c.ProcessState.ExitCode(); got != code {
 		t.Errorf("pawl %s ended with %d, want %d:\n%s", line, got, code, &out)
 	}
@@ -29,12 +29,12 @@ func ends(t *testing.T, store, line string, code int, words ...string) {
 
 const admitKey = "task admit --key order-17 --for ci --kind k"
 
-// TestCheck_OtherSecret: no command calls a store sound whose rows were written with another secret.
-func TestCheck_OtherSecret(t *testing.T) { // [A2]
+// No command reports a store as healthy if its rows were written with another secret.
+func TestCheck_DetectsChangedSecret(t *testing.T) { // [A2]
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store := "sqlite:" + path
-	ends(t, store, "migrate", 0)
-	ends(t, store, admitKey, 0)
+	wantExit(t, store, "migrate", 0)
+	wantExit(t, store, admitKey, 0)
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
 		t.Fatal(err)
@@ -43,15 +43,15 @@ func TestCheck_OtherSecret(t *testing.T) { // [A2]
 	if _, err := db.ExecContext(t.Context(), "UPDATE pawl_meta SET secret = randomblob(32)"); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, store, "check", 78, "PROBLEM", "secret")
-	ends(t, store, "migrate", 78, "the migration is complete", "secret")
+	wantExit(t, store, "check", 78, "PROBLEM", "secret")
+	wantExit(t, store, "migrate", 78, "the migration is complete", "secret")
 }
 
-func TestCheck_RejectedCredentials(t *testing.T) {
+func TestCheck_WarnsOfRejectedCredentials(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store := "sqlite:" + path
-	ends(t, store, "migrate", 0)
-	ends(t, store, admitKey, 0)
+	wantExit(t, store, "migrate", 0)
+	wantExit(t, store, admitKey, 0)
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
 		t.Fatal(err)
@@ -61,37 +61,37 @@ func TestCheck_RejectedCredentials(t *testing.T) {
 	if _, err := db.ExecContext(t.Context(), "UPDATE pawl_operations SET reason = ?", reason); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, store, "check", 0, "the provider's credentials for", "write a valid secret")
+	wantExit(t, store, "check", 0, "the provider's credentials for", "write a valid secret")
 }
 
-func TestCheck_Postgres(t *testing.T) {
+func TestCheck_DetectsPostgresProblems(t *testing.T) {
 	t.Parallel()
 	primary := pgtest.Start(t, pgtest.Newest(t), nil)
 	standby, store := primary.Standby(t), primary.DSN("postgres", "postgres")
-	ends(t, store, "migrate --replicated --adopt-timings ReplicationWaitBound=1s", 0, "WARN", "created a new store")
-	ends(t, store, admitKey, 0)
-	ends(t, store, "check", 0)
+	wantExit(t, store, "migrate --replicated --adopt-timings ReplicationWaitBound=1s", 0, "WARN", "created a new store")
+	wantExit(t, store, admitKey, 0)
+	wantExit(t, store, "check", 0)
 
 	standby.Stop(t)
-	ends(t, store, "check", 4, "PROBLEM", "can't admit", "waits for a standby")
+	wantExit(t, store, "check", 4, "PROBLEM", "can't admit", "waits for a standby")
 	standby.Restart(t)
 	primary.AwaitStandby(t)
-	ends(t, store, "check", 0)
+	wantExit(t, store, "check", 0)
 
 	primary.Exec(t, "DELETE FROM pawl.meta")
 	for _, line := range []string{"migrate", "check", "serve --dev --listen 127.0.0.1:0"} {
-		ends(t, store, line, 78, "restore a backup")
+		wantExit(t, store, line, 78, "restore a backup")
 	}
 }
 
-func TestCheck_MongoDB(t *testing.T) {
+func TestCheck_DetectsMongoDBWriteFailures(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Lab{TB: t}.Set("set", 1, "--setParameter=enableTestCommands=1").Members[0]
 	store := mongotest.URI(server)
-	ends(t, store, "migrate", 0, "WARN", "created a new store")
+	wantExit(t, store, "migrate", 0, "WARN", "created a new store")
 	for code, name := range map[int]string{13: "Unauthorized", 14031: "OutOfDiskSpace"} {
 		server.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 			"data": {"failCommands": ["bulkWrite"], "errorCode": %d}}`, code)
-		ends(t, store, "check --json", 78, `"problems": [`, name)
+		wantExit(t, store, "check --json", 78, `"problems": [`, name)
 	}
 }

@@ -14,7 +14,7 @@ type completionCommand struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"The shell: bash, zsh, or fish."`
 }
 
-// Help says where the script goes.
+// Help returns the installation instructions that kong adds to --help.
 func (completionCommand) Help() string {
 	return `Add the matching line to your shell's startup file:
 
@@ -23,7 +23,7 @@ func (completionCommand) Help() string {
   ~/.config/fish/config.fish  pawl completion fish | source`
 }
 
-// Run prints a line that lets the shell ask this program.
+// Run prints a script that makes the shell call the hidden command "pawl complete" for completions.
 func (c completionCommand) Run() error {
 	const bash = "complete -o default -C 'pawl complete' pawl"
 	return display.Raw(map[string]string{
@@ -33,12 +33,12 @@ func (c completionCommand) Run() error {
 	}[c.Shell] + "\n")
 }
 
-// completeCommand prints what can come next in the command line that the shell passes in COMP_LINE.
+// completeCommand prints the completions for the command line that the shell passes in COMP_LINE.
 type completeCommand struct {
-	Words []string `arg:"" optional:"" passthrough:"partial"` // what bash adds
+	Words []string `arg:"" optional:"" passthrough:"partial"` // arguments that bash adds; ignored
 }
 
-// Run prints one word a line.
+// Run prints one completion per line. It offers flags only if the current word starts with "-".
 func (completeCommand) Run(k *kong.Kong) error {
 	words := strings.Split(os.Getenv("COMP_LINE"), " ")
 	last, before := words[len(words)-1], words[:len(words)-1]
@@ -48,7 +48,7 @@ func (completeCommand) Run(k *kong.Kong) error {
 			node = node.Children[i]
 		}
 	}
-	for _, word := range following(node, before) {
+	for _, word := range listCompletions(node, before) {
 		if word != "" && strings.HasPrefix(word, last) && strings.HasPrefix(word, "-") == strings.HasPrefix(last, "-") {
 			display.Printf("%s\n", word)
 		}
@@ -56,8 +56,9 @@ func (completeCommand) Run(k *kong.Kong) error {
 	return nil
 }
 
-// following returns the words that can come after others, of which the last command is node.
-func following(node *kong.Node, before []string) (words []string) {
+// listCompletions returns the flags, subcommands, and values that can follow the words in before. node is the
+// subcommand that those words select.
+func listCompletions(node *kong.Node, before []string) (words []string) {
 	for _, flags := range node.AllFlags(true) {
 		for _, f := range flags {
 			if !f.IsBool() && slices.Contains(before[max(0, len(before)-1):], "--"+f.Name) {
@@ -79,7 +80,7 @@ func following(node *kong.Node, before []string) (words []string) {
 
 type manCommand struct{}
 
-// Run prints the manual page, from the same texts as --help.
+// Run prints the man page, which is generated from the same text as --help.
 func (manCommand) Run(k *kong.Kong) error {
 	return display.Raw(display.ManPage(k.Model))
 }

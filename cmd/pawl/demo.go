@@ -22,12 +22,14 @@ func (c *demoCommand) Run(ctx context.Context) error {
 	return demo.Play(ctx)
 }
 
+// demoToolsCommand is the hidden command that the approvals demo starts as its MCP server.
 type demoToolsCommand struct {
 	Ledger string `arg:""`
 }
 
 func (c *demoToolsCommand) Run() error { return demo.ServeTools(c.Ledger) }
 
+// demoServerCommand is the hidden command that the credit demo starts for each of its application servers.
 type demoServerCommand struct {
 	Store, Billing string `arg:""`
 }

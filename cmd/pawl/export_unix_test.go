@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// An export whose reader has left is logged, and then ends as any command in a pipeline does [L3].
-func TestExport_BrokenPipe(t *testing.T) {
-	folder := newStore(t)
+// An export into a closed pipe is logged, and then dies of SIGPIPE like any command in a pipeline [L3].
+func TestExport_IsLoggedAfterBrokenPipe(t *testing.T) {
+	dir := newStore(t)
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func TestExport_BrokenPipe(t *testing.T) {
 	if err := reader.Close(); err != nil {
 		t.Fatal(err)
 	}
-	c := command(t, folder, "operations", "--csv", "--store", "sqlite:"+folder+"/pawl.db")
+	c := command(t, dir, "operations", "--csv", "--store", "sqlite:"+dir+"/pawl.db")
 	c.Stdout = writer
 	err = c.Run()
 	status, _ := c.ProcessState.Sys().(syscall.WaitStatus)

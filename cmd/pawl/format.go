@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// commandRequestID returns the ID under which pawl run --ask asks without --grant. The format is frozen: with another
-// ID, a command that has run would be a new request after an upgrade.
+// commandRequestID returns the request ID that pawl run --ask uses without --grant. The format is frozen: if the ID
+// changed, a command that has already run would count as a new request after an upgrade.
 func commandRequestID(kind, canonicalDetails string) string {
 	return fmt.Sprintf("run-%.6x", sha256.Sum256([]byte(kind+canonicalDetails)))
 }

@@ -2,13 +2,13 @@ package main
 
 import "testing"
 
-// The values are those of the released versions. If the test fails, change the code, not the values.
+// Older versions have stored these values. If the test fails, change the code, not the values.
 func TestFormatOfCommandRequest(t *testing.T) {
 	c := &runCommand{}
 	c.Ask = true
 	c.Command = []string{"./deploy.sh", "caf\u00e9 <1>"}
 	c.Details = `{"version": "1.2"}`
-	err := c.describe()
+	err := c.addCommandToIntent()
 	if err != nil {
 		t.Fatal(err)
 	}

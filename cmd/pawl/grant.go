@@ -10,15 +10,15 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// actor is the person who runs a command that is recorded.
-type actor struct {
+// actorFlags identify the user to record as having run a command.
+type actorFlags struct {
 	By string `env:"PAWL_BY" help:"The user to record as performing this command. The default is your username or, on a server, the caller that your bearer token identifies."`
 }
 
 type issueCommand struct {
 	backendFlags
-	output
-	actor
+	outputFlags
+	actorFlags
 	ID               string        `arg:"" help:"An ID that you choose for the grant, such as ticket-42. Never reuse an ID for a different action."`
 	For              string        `required:"" help:"The principal (user or service) that may use the grant."`
 	Tenant           string        `help:"The principal's tenant."`
@@ -37,18 +37,18 @@ type grantView struct {
 	Token     display.Token `json:"token,omitempty"`
 }
 
-// Run prints the grant. The same command prints the same grant again.
+// Run issues a grant and prints it. It is idempotent: running the same command again prints the same grant.
 func (c *issueCommand) Run(ctx context.Context) error {
 	intent, err := pawl.NewIntent(c.Kind, []byte(c.Details))
-	approval, wrong := api.ApprovalOf(pawl.Approval{
+	approval, approvalErr := api.ApprovalOf(pawl.Approval{
 		ID: c.ID, By: c.By, Intent: intent, Lifetime: c.Lifetime,
 		For: pawl.Caller{Principal: c.For, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider},
 	}, c.Signed || c.Keys != "")
-	if err = cmp.Or(err, wrong); err != nil {
+	if err = cmp.Or(err, approvalErr); err != nil {
 		return err
 	}
-	c.keys = c.Keys
-	return c.open(ctx, func(b backend) error {
+	c.signingKeysFile = c.Keys
+	return c.withBackend(ctx, func(b backend) error {
 		issued, err := b.Issue(ctx, approval)
 		if err != nil {
 			return err
@@ -60,16 +60,20 @@ func (c *issueCommand) Run(ctx context.Context) error {
 
 type revokeCommand struct {
 	backendFlags
-	actor
+	actorFlags
 	ID     string `arg:"" help:"The grant ID, such as ticket-42."`
 	Tenant string `help:"The grant's tenant."`
 	Reason string `required:"" aliases:"why" help:"The reason, which is recorded."`
 }
 
-// Run returns an error if the grant was used already.
+// Run revokes the grant. It returns an error if the grant was already used.
 func (c *revokeCommand) Run(ctx context.Context) error {
-	return c.orAgents().open(ctx, func(b backend) error {
-		err := b.Revoke(ctx, api.Revocation{Under: api.Under{"grant": c.ID}, Reason: c.Reason, From: api.By(pawl.Caller{Principal: c.By, Tenant: c.Tenant})})
+	return c.withMCPDefaults().withBackend(ctx, func(b backend) error {
+		err := b.Revoke(ctx, api.Revocation{
+			Under:  api.Under{"grant": c.ID},
+			Reason: c.Reason,
+			From:   api.By(pawl.Caller{Principal: c.By, Tenant: c.Tenant}),
+		})
 		if err == nil {
 			display.Printf("The grant %q is revoked: nothing ran under it, and nothing will.\n", c.ID)
 		}
@@ -79,17 +83,18 @@ func (c *revokeCommand) Run(ctx context.Context) error {
 
 type grantsCommand struct {
 	backendFlags
-	output
+	outputFlags
 	Status []string `help:"Filter by status: open, expired, or invalidated."`
 	listFlags
 }
 
-// Run prints about a hundred grants.
+// Run prints unused grants. It reads pages until it has at least 100 grants or reaches the end.
 func (c *grantsCommand) Run(ctx context.Context) error {
-	return c.open(ctx, func(b backend) error {
+	return c.withBackend(ctx, func(b backend) error {
 		list := api.GrantList{Grants: []api.Grant{}, Next: c.Cursor}
 		for more := true; more; more = list.Next != "" && len(list.Grants) < 100 {
-			page, err := b.UnusedGrants(ctx, api.GrantFilter{Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant, Cursor: list.Next})
+			page, err := b.UnusedGrants(ctx,
+				api.GrantFilter{Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant, Cursor: list.Next})
 			if err != nil {
 				return err
 			}

@@ -49,7 +49,8 @@ func usageError(err error, parsed *kong.Context) error {
 	if match := unknownName.FindStringSubmatch(err.Error()); match != nil {
 		message, name := match[1], match[2]
 		if meant := suggestName(node, name); meant != "" {
-			return driver.Errorf(driver.ErrInvalid, "%s, did you mean %q? See %s --help", message, meant, node.FullPath())
+			return driver.Errorf(driver.ErrInvalid,
+				"%s, did you mean %q? See %s --help", message, meant, node.FullPath())
 		}
 		err = errors.New(message)
 	}

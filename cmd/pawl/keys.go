@@ -11,13 +11,13 @@ import (
 )
 
 type keysCommand struct {
-	output
+	outputFlags
 	Action string `arg:"" enum:"create,list,rotate,withdraw,public" help:"One of create, list, rotate (start signing with the next key), withdraw (reject all grants that a key signed), or public (print the public keys)."`
 	File   string `arg:"" help:"The key file."`
 	ID     string `arg:"" optional:"" help:"The ID of the key to withdraw."`
 }
 
-// Run prints the keys as they are afterwards.
+// Run applies the action to the key file, and then lists the keys. It never prints private keys.
 func (c *keysCommand) Run() error {
 	open := server.OpenKeys
 	if c.Action == "create" {
@@ -33,7 +33,8 @@ func (c *keysCommand) Run() error {
 	case "withdraw":
 		err = keys.Withdraw(c.ID)
 		if errors.Is(err, driver.ErrNotFound) {
-			err = driver.Errorf(driver.ErrNotFound, "%s has no key %q; pawl keys list %s shows its keys", c.File, c.ID, c.File)
+			err = driver.Errorf(driver.ErrNotFound,
+				"%s has no key %q; pawl keys list %s shows its keys", c.File, c.ID, c.File)
 		}
 	case "public":
 		set, err := keys.PublicSet()

@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"pawl": main, "perform": perform})
 }
 
-// TestScripts runs the commands as a person does. The scripts show texts and exit codes.
-func TestScripts(t *testing.T) {
+// TestScriptsRunOnSQLite runs the commands as a user does. The scripts check output and exit codes.
+func TestScriptsRunOnSQLite(t *testing.T) {
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", "sqlite:pawl.db") })
 }
 
@@ -35,11 +35,12 @@ func TestScripts(t *testing.T) {
 func TestScripts_Postgres(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", server.Database(t)) },
-		"absent", "adminlog", "approvals", "audit", "grant", "migrate", "names", "people", "resolve", "revoke", "run", "task")
+		"absent", "adminlog", "approvals", "audit", "grant", "migrate",
+		"names", "people", "resolve", "revoke", "run", "task")
 }
 
-// TestScripts_Server runs each script that has a command with --server again, on a server of its own. The bearer token is that
-// of the pipeline "ci". A line that begins with [!server] shows a power that only --store has.
+// TestScripts_Server reruns each script whose commands accept --server, on its own server. The bearer token belongs to
+// the pipeline "ci". A line that begins with [!server] requires direct access to the store.
 func TestScripts_Server(t *testing.T) {
 	files, _ := filepath.Glob("testdata/script/*.txtar") // the pattern is valid
 	var names []string
@@ -57,18 +58,18 @@ func TestScripts_Server(t *testing.T) {
 		if !takesServer.Match(text) || bytes.Contains(text, []byte("\n# Only on a store: ")) {
 			continue
 		}
-		d := &deployment{T: t, folder: t.TempDir()}
+		d := &deployment{T: t, dir: t.TempDir()}
 		d.write("ci.token", "the-token-of-the-pipeline")
 		d.write("pawl.yaml", `{store: "sqlite:pawl.db", listen: "127.0.0.1:0", signing_keys: server.keys, strict_names: true,
   kinds: {db.migrate: {call_timeout: 31m}, report.send: {call_timeout: 11m}, k: {call_timeout: 11m}, command.run: {call_timeout: 11m}},
   approvals: [{kind: payout, up_to: "20.00", free: true}, {kind: payout, people: 2, role: lead}, {kind: command.run}],
   credentials: {ci: {token_file: ci.token, principal: ci, rights: [issue, revoke, execute, operate, on_behalf, approve], signs_people_in: true}}}`)
-		if err := command(t, d.folder, "keys", "create", filepath.Join(d.folder, "server.keys")).Run(); err != nil {
+		if err := command(t, d.dir, "keys", "create", filepath.Join(d.dir, "server.keys")).Run(); err != nil {
 			t.Fatal(err)
 		}
 		d.start()
 		runScripts(t, func(e *testscript.Env) {
-			e.Setenv("PAWL_STORE", "sqlite:"+filepath.Join(d.folder, "pawl.db")) // for the commands that need the store
+			e.Setenv("PAWL_STORE", "sqlite:"+filepath.Join(d.dir, "pawl.db")) // for the commands that need the store
 			e.Setenv("PAWL_SERVER", d.url)
 			e.Setenv("PAWL_TOKEN", "the-token-of-the-pipeline")
 		}, strings.TrimSuffix(filepath.Base(file), ".txtar"))
@@ -85,7 +86,9 @@ func runScripts(t *testing.T, name func(*testscript.Env), names ...string) {
 		},
 		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
 		RequireExplicitExec: true,
-		Condition:           func(name string) (bool, error) { return strings.EqualFold(t.Name(), "TestScripts_"+name), nil },
+		Condition: func(name string) (bool, error) {
+			return strings.EqualFold(t.Name(), "TestScripts_"+name), nil
+		},
 	}
 	for _, name := range names {
 		p.Files = append(p.Files, "testdata/script/"+name+".txtar")
@@ -110,19 +113,20 @@ func exits(ts *testscript.TestScript, _ bool, args []string) {
 // unknown.
 func perform() {
 	ctx := context.Background()
-	err := storeFlags{}.with(ctx, func(s driver.Store) error {
+	err := storeFlags{}.withStore(ctx, func(s driver.Store) error {
 		gate, err := pawl.New(ctx, s, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			return err
 		}
 		request := pawl.Request{Under: pawl.Grant{ID: os.Args[1]}, Caller: pawl.Caller{Principal: "alice"}}
-		op, err := pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-			fmt.Println("performed")
-			if len(os.Args) > 2 {
-				return pawl.Outcome{}, errors.New(os.Args[2])
-			}
-			return pawl.Succeeded("cr_1"), nil
-		})
+		op, err := pawl.ExecuteFunc(ctx, gate, request,
+			func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+				fmt.Println("performed")
+				if len(os.Args) > 2 {
+					return pawl.Outcome{}, errors.New(os.Args[2])
+				}
+				return pawl.Succeeded("cr_1"), nil
+			})
 		fmt.Println(op.Status, op.Result)
 		return err
 	})

@@ -56,7 +56,8 @@ func entriesOf(block string) (all []entry) {
 	return all
 }
 
-// commandsIn returns the arguments of each command pawl on a page: in blocks, in sentences, and in the configuration of a host.
+// commandsIn returns the arguments of each pawl command on a page: in blocks, in sentences, and in an MCP host's
+// configuration.
 func commandsIn(t *testing.T, text string) (all [][]string) {
 	t.Helper()
 	var lines []string
@@ -78,10 +79,12 @@ func commandsIn(t *testing.T, text string) (all [][]string) {
 			}
 		}
 	}
-	for _, found := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(fencedBlock.ReplaceAllString(text, ""), -1) {
+	for _, found := range regexp.MustCompile("`([^`]+)`").
+		FindAllStringSubmatch(fencedBlock.ReplaceAllString(text, ""), -1) {
 		lines = append(lines, strings.ReplaceAll(found[1], "\n", " "))
 	}
-	command := regexp.MustCompile(`(?:^|^until |^[A-Z_]+=\S+ |\) |\$\(|bin/|\./cmd/|-- |-u pawl )pawl ((?:'[^']*'|"[^"]*"|[^'"|;&>#)])*)`)
+	command := regexp.MustCompile(`(?:^|^until |^[A-Z_]+=\S+ |\) |\$\(|bin/|\./cmd/|-- |-u pawl )` +
+		`pawl ((?:'[^']*'|"[^"]*"|[^'"|;&>#)])*)`)
 	word := regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
 	for _, line := range lines {
 		for _, found := range command.FindAllStringSubmatch(line, -1) {
@@ -95,7 +98,7 @@ func commandsIn(t *testing.T, text string) (all [][]string) {
 	return all
 }
 
-// TestManual_Commands: the parser knows each command and flag that the manual names. A sentence can leave arguments out.
+// The parser accepts each command and flag that the manual mentions. A sentence can omit arguments.
 func TestManual_Commands(t *testing.T) {
 	pages := []string{"../../README.md"}
 	for _, pattern := range []string{"../../docs/*.md", "../../docs/*/*.md"} {
@@ -140,7 +143,7 @@ func TestManual_Commands(t *testing.T) {
 func newReader(t *testing.T) *deployment {
 	t.Helper()
 	needtest.Programs(t, "sh", "openssl", "curl")
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("bob.token", "the-token-of-the-reader")
 	d.write("pawl.yaml", `
 store: sqlite:pawl.db
@@ -152,7 +155,8 @@ approvals: [{kind: payout.send}]
 	return d
 }
 
-// TestManual_Sessions runs the commands of the pages that need only a SQLite store. A table must have the columns that its page shows.
+// TestManual_Sessions runs the commands of the pages that need only a SQLite store. A table must have the columns that
+// its page shows.
 func TestManual_Sessions(t *testing.T) {
 	const grant = "pawl migrate; pawl issue ticket-42 --by bob --for ann --kind credit.create --details '{}'"
 	for page, before := range map[string]string{
@@ -182,8 +186,8 @@ func TestManual_Sessions(t *testing.T) {
 	}
 }
 
-// TestHTTPPage sends the page's requests, and compares each response with the page's. An ellipsis matches any text.
-func TestHTTPPage(t *testing.T) {
+// The test sends the page's requests, and compares each response with the page's. An ellipsis matches any text.
+func TestHTTPPageMatchesResponses(t *testing.T) {
 	d := newReader(t)
 	d.start()
 	var variables, id, token string
@@ -205,7 +209,8 @@ func TestHTTPPage(t *testing.T) {
 			if !regexp.MustCompile(shown).MatchString(printed) {
 				t.Errorf("%s printed\n%s\nbut the page shows\n%s", e.typed, printed, e.shown)
 			}
-			if task := regexp.MustCompile(`"id":"([^"]+)".*"token":"([^"]+)"`).FindStringSubmatch(printed); task != nil {
+			if task := regexp.MustCompile(`"id":"([^"]+)".*"token":"([^"]+)"`).
+				FindStringSubmatch(printed); task != nil {
 				id, token = task[1], task[2]
 			}
 			responses++
@@ -220,7 +225,8 @@ func TestObservationsPage(t *testing.T) {
 	d := newReader(t)
 	d.start()
 	t.Setenv("PAWL_TOKEN", "the-token-of-the-reader")
-	task := d.run("pawl task admit --server " + d.url + ` --key k --kind refund.create --details '{"order": "1187", "amount": "250.00"}'`)
+	task := d.run("pawl task admit --server " + d.url +
+		` --key k --kind refund.create --details '{"order": "1187", "amount": "250.00"}'`)
 	t.Setenv("OPERATION", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(task))
 	t.Setenv("PAWL_SERVER", d.url)
 	d.run(strings.Join(blocksIn(t, "reference/observations.md", "sh"), "\n"))
@@ -234,7 +240,10 @@ func TestPostgresPage(t *testing.T) {
 	d := newReader(t)
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	t.Setenv("PATH", pgtest.Programs(pgtest.Newest(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
-	for _, statement := range []string{"CREATE ROLE app LOGIN", "CREATE ROLE owner LOGIN", "CREATE DATABASE own OWNER app", "CREATE DATABASE app OWNER owner"} {
+	for _, statement := range []string{
+		"CREATE ROLE app LOGIN", "CREATE ROLE owner LOGIN",
+		"CREATE DATABASE own OWNER app", "CREATE DATABASE app OWNER owner",
+	} {
 		server.Exec(t, statement)
 	}
 	here := strings.NewReplacer(
@@ -259,7 +268,8 @@ func TestBackupPage(t *testing.T) {
 	if len(blocks) != 5 {
 		t.Fatalf("the page has %d blocks, and this test knows 5", len(blocks))
 	}
-	backUpPostgres, backUpSQLite, restorePostgres, restoreSQLite, invalidate := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4]
+	backUpPostgres, backUpSQLite, restorePostgres, restoreSQLite, invalidate := blocks[0], blocks[1],
+		blocks[2], blocks[3], blocks[4]
 	try := func(d *deployment, backup, restore string) {
 		d.run("pawl migrate; pawl issue t-1 --by bob --for alice --kind k --details '{}'")
 		d.run(backup)

@@ -25,6 +25,8 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
+// mcpCommand runs a proxy between an AI agent and a Model Context Protocol (MCP) server. Package mcpproxy handles the
+// protocol, and a toolcall.Holder holds tool calls until they are approved.
 type mcpCommand struct {
 	Command []string `arg:"" optional:"" passthrough:"partial" help:"The command that starts the MCP server, after --."`
 
@@ -49,23 +51,23 @@ type mcpCommand struct {
 	backendFlags
 }
 
-// Run serves until the client leaves, or until a signal, and then waits for the tools that run.
+// Run serves until the client disconnects or a signal arrives, and then waits for in-flight tool calls.
 func (c *mcpCommand) Run(ctx context.Context) error {
-	outliveReaders() // the outcome must be recorded also if the client has left
-	target, err := c.target()
+	surviveBrokenPipe() // record outcomes even after the client disconnects
+	target, err := c.parseTarget()
 	if err != nil {
 		return err
 	}
-	o := c.options(target)
-	if c.unnamed() && !c.NoDesktop && os.Getenv("PAWL_NO_DESKTOP") == "" {
-		defer notifyDesktop(&o)()
+	o := c.buildOptions(target)
+	if c.isUnset() && !c.NoDesktop && os.Getenv("PAWL_NO_DESKTOP") == "" {
+		defer startDesktopNotifier(&o)()
 	}
 	return c.connect(ctx, &o, func(b toolcall.Backend) error {
 		holder, err := toolcall.New(ctx, b, o)
 		if err != nil {
 			return err
 		}
-		ctx, stop := untilSignal(ctx)
+		ctx, stop := cancelOnSignal(ctx)
 		defer stop()
 		if c.Listen == "" {
 			return mcpproxy.Serve(ctx, holder, target, os.Stdin, os.Stdout)
@@ -74,19 +76,21 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 	})
 }
 
-// untilSignal returns a context that ends when a host or a terminal ends the proxy. Later signals do nothing, because
-// hosts and launchers send several, and a running tool's outcome must still be recorded.
-func untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnSignal returns a context that SIGINT, SIGTERM, or SIGHUP cancels. Unlike main's handler, which it replaces,
+// it ignores further signals: MCP hosts and launchers send several, and a running tool's outcome must still be
+// recorded.
+func cancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	signal.Reset(signals...)
-	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signal.NotifyContext(ctx, signals...)
 }
 
-func (c *mcpCommand) target() (t mcpproxy.Target, err error) {
-	if !isWebAddress(c.URL) { // otherwise, it stays as typed, because the server's name is computed from it
+// parseTarget validates the connection flags, and returns the upstream MCP server.
+func (c *mcpCommand) parseTarget() (t mcpproxy.Target, err error) {
+	if !isEmptyOrHTTPURL(c.URL) { // never change a valid URL, because the server's default name is derived from it
 		c.URL = strings.TrimSpace(c.URL)
 	}
 	if len(c.Command) > 0 && c.Command[0] == "--" {
@@ -100,16 +104,20 @@ func (c *mcpCommand) target() (t mcpproxy.Target, err error) {
 		return t, driver.Errorf(driver.ErrInvalid, "--header needs --url, and --token-file needs --listen")
 	case c.Listen != "" && !local && c.TokenFile == "":
 		return t, driver.Errorf(driver.ErrInvalid, "--listen is %q; use an address of this host only, such as 127.0.0.1:7296, or add --token-file", c.Listen)
-	case !isWebAddress(c.URL) || !isWebAddress(c.Console) || strings.ContainsAny(c.Console, "?@"): // a link that signs in has a query
+	case !isEmptyOrHTTPURL(c.URL) || !isEmptyOrHTTPURL(c.Console) || strings.ContainsAny(c.Console, "?@"):
+		// The agent receives the console's URL, so it must not be a sign-in link, which has a query, or contain
+		// credentials.
 		return t, driver.Errorf(driver.ErrInvalid, "--url must be like https://tools.example/mcp, and --console like https://pawl.example/console")
 	case c.URL == "":
 		_, err := exec.LookPath(c.Command[0])
 		if err != nil && slices.Contains(c.Command, "--") {
 			return t, driver.Errorf(driver.ErrInvalid,
-				"%q comes before --, and belongs to no flag; separate several tools with commas, as in --free a,b", c.Command[0])
+				"%q comes before --, and belongs to no flag; "+
+					"separate several tools with commas, as in --free a,b", c.Command[0])
 		}
 		if err != nil {
-			return t, driver.Errorf(driver.ErrInvalid, "cannot start the MCP server: %v; check the command after --, or give its full path", err)
+			return t, driver.Errorf(driver.ErrInvalid,
+				"cannot start the MCP server: %v; check the command after --, or give its full path", err)
 		}
 	}
 	for _, header := range c.Header {
@@ -125,13 +133,12 @@ func (c *mcpCommand) target() (t mcpproxy.Target, err error) {
 	return t, nil
 }
 
-// isWebAddress is also true for a flag that isn't set.
-func isWebAddress(text string) bool {
+func isEmptyOrHTTPURL(text string) bool {
 	u, err := url.Parse(text)
 	return text == "" || err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
-func (c *mcpCommand) options(t mcpproxy.Target) toolcall.Options {
+func (c *mcpCommand) buildOptions(t mcpproxy.Target) toolcall.Options {
 	o := toolcall.Options{
 		Name:             c.Name,
 		Free:             c.Free,
@@ -147,7 +154,7 @@ func (c *mcpCommand) options(t mcpproxy.Target) toolcall.Options {
 		Console:          c.Console,
 		Command:          "`pawl approvals`",
 	}
-	if !c.unnamed() { // the agent needn't know which
+	if !c.isUnset() { // don't reveal the backend's location to the agent
 		o.Command += " with this proxy's store or server"
 	}
 	if c.Name == "" {
@@ -156,23 +163,24 @@ func (c *mcpCommand) options(t mcpproxy.Target) toolcall.Options {
 	return o
 }
 
-// connect calls do with the server or the store. Without a configuration, it sets the kind of the built-in rule.
+// connect calls do with the selected server or store. On a store without a configuration file, it sets o.Kind so that
+// the built-in approval rule applies.
 func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(toolcall.Backend) error) error {
-	if server, err := c.server(); server != "" || err != nil {
-		return c.open(ctx, func(b backend) error { return do(b) })
+	if server, err := c.serverURL(); server != "" || err != nil {
+		return c.withBackend(ctx, func(b backend) error { return do(b) })
 	}
 	open, err := c.storeOpener()
 	if err != nil {
 		return err
 	}
-	if !c.configured() {
+	if !c.usesConfigFile() {
 		if len(c.Kind) > 0 {
 			return driver.Errorf(driver.ErrInvalid, "--kind needs rules; add --config or --server")
 		}
-		c.agents = true
+		c.useMCPRule = true
 		o.Kind = toolcall.LocalRule().Kind
 	}
-	policy, err := c.policy()
+	policy, err := c.loadPolicy()
 	if err != nil {
 		return err
 	}
@@ -182,6 +190,7 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 			return err
 		}
 		defer gate.Close()
+		// Enable the rules in the store, so that it rejects unapproved actions of their kinds.
 		if err := core.Unseal(desk).Guard(ctx); err != nil {
 			return err
 		}
@@ -195,14 +204,15 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 
 // storeOpener returns the function that opens the proxy's store. Only the default store is created if it doesn't exist.
 func (c *mcpCommand) storeOpener() (func(context.Context, func(driver.Store) error) error, error) {
-	if c.unnamed() {
-		path, err := agentsStore()
+	if c.isUnset() {
+		path, err := defaultMCPStorePath()
 		return storeurl.Address{Path: path}.Create, err
 	}
 	address, err := c.address()
 	return address.With, err
 }
 
+// listen serves MCP clients over HTTP. It fails if the token file is empty, rather than serve without authentication.
 func (c *mcpCommand) listen(ctx context.Context, holder *toolcall.Holder, t mcpproxy.Target) (err error) {
 	var tokens []string
 	if c.TokenFile != "" {

@@ -17,50 +17,56 @@ import (
 
 type migrateCommand struct {
 	storeFlags
-	actor
+	actorFlags
 	Print        bool                     `help:"Print the SQL that creates the tables, without changing anything."`
 	AdoptTimings map[string]time.Duration `placeholder:"FIELD=DURATION" help:"Change a stored duration that all instances share, such as PurgeMargin=1m. Stop all instances first."`
 	AdoptClock   bool                     `help:"SQLite only. Accept the host's clock even though it is behind the store's last write, and invalidate all grants issued before now."`
 	Replicated   *bool                    `negatable:"" help:"PostgreSQL only. Start or stop requiring that a standby has each write before Pawl confirms it. Stop all instances first."`
 }
 
-// Run creates the store if there is none, and adds missing tables. Otherwise, it changes only what its flags name.
+// Run creates the store if it doesn't exist, adds missing tables, and checks that the store can create operations. It
+// changes a stored setting only if a flag specifies it.
 func (c *migrateCommand) Run(ctx context.Context) error {
-	ctx = c.acting(ctx)
-	a, err := c.address()
+	ctx = c.contextWithActor(ctx)
+	store, err := c.address()
 	if err != nil {
 		return err
 	}
-	t, err := timings.Agreed(c.AdoptTimings).Timings()
+	adopted, err := timings.Agreed(c.AdoptTimings).Timings()
 	replicated := c.Replicated != nil && *c.Replicated
 	switch {
 	case err != nil:
 		return driver.Errorf(driver.ErrInvalid, "--adopt-timings: %w", err)
-	case a.Mongo() && replicated:
-		return driver.Errorf(driver.ErrInvalid, "--replicated needs a PostgreSQL store; on MongoDB, a majority always confirms each write")
-	case a.Mongo() && c.Print:
+	case store.Mongo() && replicated:
+		return driver.Errorf(driver.ErrInvalid,
+			"--replicated needs a PostgreSQL store; on MongoDB, a majority always confirms each write")
+	case store.Mongo() && c.Print:
 		return driver.Errorf(driver.ErrInvalid, "--print shows SQL, and MongoDB has none; run pawl migrate without it")
-	case a.Mongo():
-		err = mongostore.Migrate(ctx, a.URL, &mongostore.Options{Collection: a.Schema, Timings: t, AdoptTimings: true})
-	case a.URL == "" && replicated:
+	case store.Mongo():
+		err = mongostore.Migrate(ctx, store.URL,
+			&mongostore.Options{Collection: store.Schema, Timings: adopted, AdoptTimings: true})
+	case store.URL == "" && replicated: // a store without a URL is SQLite
 		return driver.Errorf(driver.ErrInvalid, "--replicated needs a PostgreSQL store, and this is an SQLite file")
-	case a.URL == "" && c.Print:
+	case store.URL == "" && c.Print:
 		return display.Raw(sqlitestore.Migration())
-	case c.Print && spelling.Stray(a.Schema) != "":
-		return driver.Errorf(driver.ErrMisconfigured, "the schema's name %q has %s; remove the character", a.Schema, spelling.Stray(a.Schema))
+	case c.Print && spelling.Stray(store.Schema) != "":
+		return driver.Errorf(driver.ErrMisconfigured,
+			"the schema's name %q has %s; remove the character", store.Schema, spelling.Stray(store.Schema))
 	case c.Print:
-		return display.Raw(pgstore.Migration(a.Schema))
-	case a.URL == "":
-		err = sqlitestore.Migrate(ctx, a.Path, &sqlitestore.Options{Timings: t, AdoptTimings: true, AdoptClock: c.AdoptClock})
+		return display.Raw(pgstore.Migration(store.Schema))
+	case store.URL == "":
+		err = sqlitestore.Migrate(ctx, store.Path,
+			&sqlitestore.Options{Timings: adopted, AdoptTimings: true, AdoptClock: c.AdoptClock})
 	default:
-		err = pgstore.Migrate(ctx, a.URL, &pgstore.Options{
-			Schema: a.Schema, Timings: t, AdoptTimings: true, Replicated: replicated, AdoptReplicated: c.Replicated != nil,
+		err = pgstore.Migrate(ctx, store.URL, &pgstore.Options{
+			Schema: store.Schema, Timings: adopted, AdoptTimings: true,
+			Replicated: replicated, AdoptReplicated: c.Replicated != nil,
 		})
 	}
 	if err != nil {
 		return err
 	}
-	err = a.With(ctx, func(s driver.Store) error {
+	err = store.With(ctx, func(s driver.Store) error {
 		f, err := access.CanAdmit(ctx, s)
 		if err != nil {
 			return err

@@ -21,25 +21,31 @@ func TestScripts_MongoDB(t *testing.T) {
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
 		"absent", "audit", "grant", "migrate", "names", "resolve", "revoke", "run", "task")
 	quick := mongotest.URI(server) // each new rule waits for these bounds
-	if err := mongostore.Migrate(t.Context(), quick, &mongostore.Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second, ClockStepBound: timings.None}}); err != nil {
+	if err := mongostore.Migrate(t.Context(), quick, &mongostore.Options{
+		Timings: timings.Timings{AdmissionBound: 2 * time.Second, ClockStepBound: timings.None},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", quick) }, "approvals")
 
 	server.Insist(`{"createUser": "pawl", "pwd": "p@ss/word", "roles": []}`)
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("token", "the-token-of-the-operator")
 	d.write("password", "p@ss/word\n")
 	d.write("pawl.yaml", fmt.Sprintf(`{store: "mongodb://pawl@%s/shop?authSource=admin", store_password_file: password, schema: once, listen: "127.0.0.1:0",
   credentials: {ops: {token_file: token, principal: ops, rights: [operate]}}}`, server.Address))
 	d.start()
-	if out := d.run("pawl bench --time 50ms; pawl purge; pawl check"); !strings.Contains(out, "collection = shop.once") {
+	if out := d.run("pawl bench --time 50ms; pawl purge; pawl check"); !strings.Contains(out,
+		"collection = shop.once") {
 		t.Errorf("check doesn't show the collection:\n%s", out)
 	}
-	if left, err := server.Client.Database("shop").ListCollectionNames(t.Context(), bson.M{"name": bson.Regex{Pattern: "bench"}}); err != nil || len(left) > 0 {
+	if left, err := server.Client.Database("shop").
+		ListCollectionNames(t.Context(), bson.M{"name": bson.Regex{Pattern: "bench"}}); err != nil || len(left) > 0 {
 		t.Errorf("bench left the collections %v; error = %v", left, err)
 	}
-	if out := d.run(`pawl check --print-config --store "mongodb://127.0.0.1:1,127.0.0.1:2/?tlsCertificateKeyFilePassword=hunter2" || true`); strings.Contains(out, "hunter2") || !strings.Contains(out, "xxxxx") {
+	if out := d.run(`pawl check --print-config --store ` +
+		`"mongodb://127.0.0.1:1,127.0.0.1:2/?tlsCertificateKeyFilePassword=hunter2" ` +
+		`|| true`); strings.Contains(out, "hunter2") || !strings.Contains(out, "xxxxx") {
 		t.Errorf("check doesn't hide the password of a key:\n%s", out)
 	}
 }

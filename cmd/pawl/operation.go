@@ -17,15 +17,15 @@ import (
 
 type statusCommand struct {
 	backendFlags
-	output
-	named
+	outputFlags
+	callerOperationRef
 	Wait time.Duration `placeholder:"30s" help:"How long to wait for the outcome."`
 }
 
-// Run returns an error unless the action happened, as the gate's Status does.
+// Run prints the operation. Like Gate.Status, it returns an error unless the action succeeded.
 func (c *statusCommand) Run(ctx context.Context) error {
-	return c.open(ctx, func(b backend) error {
-		o, err := api.Await(ctx, c.Wait, func() (api.Operation, error) { return c.status(ctx, b) })
+	return c.withBackend(ctx, func(b backend) error {
+		o, err := api.Await(ctx, c.Wait, func() (api.Operation, error) { return c.findStatus(ctx, b) })
 		if err != nil {
 			return err
 		}
@@ -35,23 +35,23 @@ func (c *statusCommand) Run(ctx context.Context) error {
 
 type operationsCommand struct {
 	backendFlags
-	output
+	outputFlags
 	Stalled bool     `help:"Show only stalled operations, which no process is recovering."`
 	Status  []string `help:"Filter by status."`
 	listFlags
 	periodFlags
-	actor
+	actorFlags
 	CSV bool `help:"Export all pages as CSV, including the approver, caller, times, and outcome."`
 }
 
-// listFlags select from a list.
+// listFlags filter and paginate a list.
 type listFlags struct {
 	Kind   []string `help:"Filter by kind."`
 	Tenant []string `sep:"none" help:"Filter by tenant."`
 	Cursor string   `help:"Show the page that starts at this cursor."`
 }
 
-// Run prints one page, or all of them as CSV.
+// Run prints one page of operations, or exports all pages as CSV.
 func (c *operationsCommand) Run(ctx context.Context) error {
 	since, until, err := c.period()
 	if err != nil {
@@ -60,13 +60,16 @@ func (c *operationsCommand) Run(ctx context.Context) error {
 	if c.CSV && c.JSON {
 		return driver.Errorf(driver.ErrInvalid, "use either --csv or --json")
 	}
-	return c.open(ctx, func(b backend) error {
-		f := admin.Filter{Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant, Cursor: c.Cursor, Since: since, Until: until}
+	return c.withBackend(ctx, func(b backend) error {
+		f := admin.Filter{
+			Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant,
+			Cursor: c.Cursor, Since: since, Until: until,
+		}
 		if c.Stalled {
-			f.StalledFor = rules.StalledAfter(timings.Timings{}.Filled()) // a command doesn't know a server's timings
+			f.StalledFor = rules.StalledAfter(timings.Timings{}.Filled()) // defaults: the server's timings are unknown
 		}
 		if c.CSV {
-			return c.export(ctx, b, api.ExportOfOperations(f), func(w io.Writer) (int, error) {
+			return c.exportCSV(ctx, b, api.ExportOfOperations(f), func(w io.Writer) (int, error) {
 				return api.WriteCSV(ctx, w, b.Operations, f)
 			})
 		}
@@ -80,14 +83,15 @@ func (c *operationsCommand) Run(ctx context.Context) error {
 
 type historyCommand struct {
 	backendFlags
-	output
-	named
+	outputFlags
+	callerOperationRef
 }
 
-// Run prints the operation and its events. For an unused grant or request, it prints that, and returns ErrNotFound.
+// Run prints the operation and its events. If the ID belongs to an unused grant or an approval request without an
+// operation, Run prints that record and returns ErrNotFound.
 func (c *historyCommand) Run(ctx context.Context) error {
-	return c.orAgents().open(ctx, func(b backend) error {
-		h, err := c.history(ctx, b)
+	return c.withMCPDefaults().withBackend(ctx, func(b backend) error {
+		h, err := c.findHistory(ctx, b)
 		if errors.Is(err, driver.ErrNotFound) && c.ID != "" {
 			return c.printUnused(ctx, b, err)
 		}
@@ -95,8 +99,8 @@ func (c *historyCommand) Run(ctx context.Context) error {
 			return err
 		}
 		if !c.JSON {
-			if rules.IsToolKind(h.Operation.Kind) { // only the request has the order in which the tool got the fields
-				r, err := target{ID: h.Operation.ID, Tenant: c.Tenant}.request(ctx, b)
+			if rules.IsToolKind(h.Operation.Kind) { // only the request keeps the field order that the tool received
+				r, err := operationRef{ID: h.Operation.ID, Tenant: c.Tenant}.findRequest(ctx, b)
 				if err == nil && r.Kind == h.Operation.Kind {
 					h.Operation.Details = r.Details
 				}
@@ -112,7 +116,7 @@ func (c *historyCommand) Run(ctx context.Context) error {
 
 // printUnused prints the request or grant of an ID that has no operation. If there is neither, it returns notFound.
 func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound error) error {
-	r, err := c.request(ctx, b)
+	r, err := c.findRequest(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -137,24 +141,25 @@ func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound er
 
 type resolveCommand struct {
 	backendFlags
-	output
-	named
-	actor
+	outputFlags
+	callerOperationRef
+	actorFlags
 	Outcome     string `arg:"" enum:"succeeded,failed" help:"The outcome that you verified: succeeded or failed."`
 	Reason      string `required:"" help:"How you verified the outcome, such as \"invoice 1187 exists\"."`
 	Result      string `help:"The result of a successful action, such as the credit's ID."`
 	MayStillRun bool   `help:"With failed, accept the risk that a paused process can still perform the action, no matter how long you've waited."`
 }
 
-// Run records the decision, and prints the operation.
+// Run records the outcome that the operator has verified, and prints the operation.
 func (c *resolveCommand) Run(ctx context.Context) error {
-	return c.orAgents().open(ctx, func(b backend) error {
-		h, err := c.history(ctx, b)
+	return c.withMCPDefaults().withBackend(ctx, func(b backend) error {
+		h, err := c.findHistory(ctx, b)
 		if err != nil {
 			return err
 		}
 		o, err := b.Resolve(ctx, h.Operation.ID, api.ResolutionOf(admin.Resolution{
-			Succeeded: c.Outcome == "succeeded", Result: c.Result, By: c.By, Reason: c.Reason, MayStillRun: c.MayStillRun,
+			Succeeded: c.Outcome == "succeeded", Result: c.Result,
+			By: c.By, Reason: c.Reason, MayStillRun: c.MayStillRun,
 		}))
 		if err != nil {
 			return err

@@ -6,23 +6,23 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// output is the flag that selects between text for users and JSON for programs.
-type output struct {
+// outputFlags select between text for users and JSON for scripts.
+type outputFlags struct {
 	JSON bool `help:"Print the output as JSON."`
 }
 
-// print prints v as JSON, or else the table.
-func (o output) print(v any, table display.Table) error { return o.printText(v, table.String()) }
+// print prints v with --json, and the table otherwise.
+func (o outputFlags) print(v any, table display.Table) error { return o.printText(v, table.String()) }
 
 // printFields prints a struct as JSON, or else as a table with a row for each field.
-func (o output) printFields(v any) error { return o.print(v, display.Fields(v)) }
+func (o outputFlags) printFields(v any) error { return o.print(v, display.Fields(v)) }
 
-// printReview prints all of an approval request.
-func (o output) printReview(r approvals.Review) error { return o.printText(r, display.Request(r)) }
+// printReview prints an approval request in full.
+func (o outputFlags) printReview(r approvals.Review) error { return o.printText(r, display.Request(r)) }
 
-// printText prints v as JSON, or else a text that package display has formatted. Commands print last, so the error
-// points out that their changes were made.
-func (o output) printText(v any, text string) error {
+// printText prints v with --json, and text otherwise. Package display must already have escaped the text. Printing is a
+// command's last step, so a write error states that the command's changes were made.
+func (o outputFlags) printText(v any, text string) error {
 	const done = "the command has done its work"
 	if o.JSON {
 		return rules.After(done, display.JSON(v))

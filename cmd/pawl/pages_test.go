@@ -15,15 +15,17 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// steps returns the code of a page in docs/operating, each with its language. What has none is for the reader only.
-func steps(t *testing.T, page string) (all [][2]string) {
+// pageSteps returns the language and code of each block on a page in docs/operating. It skips blocks without a
+// language.
+func pageSteps(t *testing.T, page string) (all [][2]string) {
 	t.Helper()
 	for _, tool := range []string{"sh", "openssl", "curl", "sha256sum"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			needtest.Missing(t, "%v", err)
 		}
 	}
-	for _, step := range regexp.MustCompile("(?s) *```(sh|yaml|sql)\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/operating/"+page), -1) {
+	for _, step := range regexp.MustCompile("(?s) *```(sh|yaml|sql)\n(.*?)```").
+		FindAllStringSubmatch(read(t, "../../docs/operating/"+page), -1) {
 		all = append(all, [2]string{step[1], regexp.MustCompile("(?m)^ {3}").ReplaceAllString(step[2], "")})
 	}
 	return all
@@ -33,7 +35,7 @@ func steps(t *testing.T, page string) (all [][2]string) {
 func (d *deployment) run(script string) string {
 	d.Helper()
 	c := exec.CommandContext(d.Context(), "sh", "-euc", script)
-	c.Dir, c.Env = d.folder, append(os.Environ(), "PAWL_CONFIG=pawl.yaml")
+	c.Dir, c.Env = d.dir, append(os.Environ(), "PAWL_CONFIG=pawl.yaml")
 	out, err := c.CombinedOutput()
 	if err != nil {
 		d.Fatalf("%v\n%s\n%s", err, script, out)
@@ -43,9 +45,9 @@ func (d *deployment) run(script string) string {
 
 // TestConfigurePage does what the page says.
 func TestConfigurePage(t *testing.T) {
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
-	for _, step := range steps(t, "configure.md") {
+	for _, step := range pageSteps(t, "configure.md") {
 		switch text := step[1]; {
 		case step[0] == "yaml":
 			d.write("pawl.yaml", text)
@@ -53,7 +55,7 @@ func TestConfigurePage(t *testing.T) {
 			d.start()
 		case strings.Contains(text, "sha256sum"):
 			hash, _, _ := strings.Cut(d.run(text), " ")
-			token := read(t, filepath.Join(d.folder, "support-app.token"))
+			token := read(t, filepath.Join(d.dir, "support-app.token"))
 			if want := service.HashToken(strings.TrimSpace(token)); hash != hex.EncodeToString(want[:]) {
 				t.Errorf("the hash is %s, want %x", hash, want)
 			}
@@ -71,12 +73,12 @@ func TestDeployPage(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		needtest.Missing(t, "only Linux trusts the certificate in SSL_CERT_FILE")
 	}
-	all := steps(t, "deploy.md")
+	all := pageSteps(t, "deploy.md")
 	database := pgtest.Start(t, pgtest.Newest(t), nil)
-	first := &deployment{T: t, folder: t.TempDir()}
-	second := &deployment{T: t, folder: first.folder}
-	first.certify()
-	t.Setenv("SSL_CERT_FILE", filepath.Join(first.folder, "tls.crt"))
+	first := &deployment{T: t, dir: t.TempDir()}
+	second := &deployment{T: t, dir: first.dir}
+	first.writeCertificate()
+	t.Setenv("SSL_CERT_FILE", filepath.Join(first.dir, "tls.crt"))
 	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
 	t.Setenv("PAWL_MONITORING_LISTEN", "127.0.0.1:0")
 	credits := 0
@@ -94,7 +96,9 @@ func TestDeployPage(t *testing.T) {
 			second.start()
 		case strings.Contains(text, "check --ready"): // start waits, and the port is random
 		default:
-			here := strings.NewReplacer("https://pawl-1.example.com:7295", first.url, "https://pawl-2.example.com:7295", second.url)
+			here := strings.NewReplacer(
+				"https://pawl-1.example.com:7295", first.url,
+				"https://pawl-2.example.com:7295", second.url)
 			credits += strings.Count(first.run(here.Replace(text)), "credited\n")
 		}
 	}

@@ -20,17 +20,17 @@ import (
 )
 
 // command returns a pawl process whose data and temporary files are in a folder.
-func command(t *testing.T, folder string, args ...string) *exec.Cmd {
+func command(t *testing.T, dir string, args ...string) *exec.Cmd {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), "pawl", args...)
-	c.Env = append(os.Environ(), "XDG_DATA_HOME="+folder, "TMPDIR="+folder, "PAWL_DEV_TOKEN=")
+	c.Env = append(os.Environ(), "XDG_DATA_HOME="+dir, "TMPDIR="+dir, "PAWL_DEV_TOKEN=")
 	c.Stderr = &bytes.Buffer{}
 	return c
 }
 
-func TestDemo(t *testing.T) {
-	folder := t.TempDir()
-	demo := command(t, folder, "demo")
+func TestDemoPreventsDuplicateCredit(t *testing.T) {
+	dir := t.TempDir()
+	demo := command(t, dir, "demo")
 	out, err := demo.Output()
 	if err != nil {
 		t.Fatalf("%v\n%s\n%s", err, out, demo.Stderr)
@@ -39,14 +39,14 @@ func TestDemo(t *testing.T) {
 	if !strings.Contains(without, "Credited: 2 ×") || !strings.Contains(with, "Credited: 1 ×") {
 		t.Errorf("the demo doesn't show two credits and then one:\n%s", out)
 	}
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the demo left %v, %v", left, err)
 	}
 	checkDemoInREADME(t, string(out))
 }
 
-// TestServe_DevOutput: scripts read the URL and the token by their line and column.
-func TestServe_DevOutput(t *testing.T) {
+// Scripts read the URL and the token by line and column.
+func TestServe_DevOutputKeepsItsLayout(t *testing.T) {
 	server := command(t, t.TempDir(), "serve", "--dev", "--listen", "127.0.0.1:0")
 	var out bytes.Buffer
 	notes, stderr := io.Pipe()
@@ -73,9 +73,10 @@ type devServer struct {
 	Console   string
 }
 
-func serve(t *testing.T, folder string, flags ...string) *devServer {
+func serve(t *testing.T, dir string, flags ...string) *devServer {
 	t.Helper()
-	s := &devServer{Cmd: command(t, folder, append([]string{"serve", "--dev", "--json", "--listen", "127.0.0.1:0"}, flags...)...)}
+	s := &devServer{Cmd: command(t, dir,
+		append([]string{"serve", "--dev", "--json", "--listen", "127.0.0.1:0"}, flags...)...)}
 	out, err := s.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -104,8 +105,8 @@ func (s *devServer) call(ctx context.Context, method, path, body string, v any) 
 	return json.NewDecoder(response.Body).Decode(v)
 }
 
-// TestServe_Signals: each signal ends the server with exit code 0, also during a long poll.
-func TestServe_Signals(t *testing.T) {
+// Each signal stops the server with exit code 0, even during a long poll.
+func TestServe_ExitsCleanlyOnSignal(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send signals to another process")
 	}
@@ -117,7 +118,8 @@ func TestServe_Signals(t *testing.T) {
 		if err := s.call(t.Context(), "POST", "/v1/grants", grant, &ignored); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.call(t.Context(), "POST", "/v1/tasks", `{"under": {"grant": "ticket-42"}}`, &started); err != nil || started.Operation.ID == "" {
+		if err := s.call(t.Context(), "POST", "/v1/tasks",
+			`{"under": {"grant": "ticket-42"}}`, &started); err != nil || started.Operation.ID == "" {
 			t.Fatalf("no operation: %v", err)
 		}
 		sent := make(chan struct{})
@@ -137,15 +139,14 @@ func TestServe_Signals(t *testing.T) {
 	}
 }
 
-// TestServe_Again: the next server has the same token, and a port that is in use is named.
-func TestServe_Again(t *testing.T) {
-	folder := t.TempDir()
-	first, second := serve(t, folder), serve(t, folder)
+func TestServe_KeepsTokenAndReportsBusyPort(t *testing.T) {
+	dir := t.TempDir()
+	first, second := serve(t, dir), serve(t, dir)
 	if first.Token == "" || first.Token != second.Token {
 		t.Errorf("tokens %q and %q", first.Token, second.Token)
 	}
 	address := strings.TrimPrefix(first.URL, "http://")
-	third := command(t, folder, "serve", "--dev", "--listen", address)
+	third := command(t, dir, "serve", "--dev", "--listen", address)
 	err := third.Run()
 	text := third.Stderr.(*bytes.Buffer).String()
 	if third.ProcessState.ExitCode() != 78 || !strings.Contains(text, address) || !strings.Contains(text, "--listen") {
@@ -153,14 +154,14 @@ func TestServe_Again(t *testing.T) {
 	}
 }
 
-// TestSecondSignal: a command that hangs, here because a file doesn't respond, ends with the second signal.
-func TestSecondSignal(t *testing.T) {
-	folder := t.TempDir()
-	path := folder + "/pipe"
+// The command hangs here because it reads from a named pipe.
+func TestSecondSignalForcesExit(t *testing.T) {
+	dir := t.TempDir()
+	path := dir + "/pipe"
 	if err := exec.CommandContext(t.Context(), "mkfifo", "-m", "600", path).Run(); err != nil {
 		t.Skipf("this system has no named pipes: %v", err)
 	}
-	c := command(t, folder, "keys", "list", path)
+	c := command(t, dir, "keys", "list", path)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}

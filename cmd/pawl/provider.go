@@ -15,11 +15,12 @@ type providerCommand struct {
 }
 
 type providerTestCommand struct {
-	output
+	outputFlags
 	File     string `arg:"" help:"The provider file."`
 	Response string `placeholder:"FILE" help:"Also check the field paths under record against this response body of a successful or pending call, from the provider's sandbox or documentation."`
 }
 
+// Run dry-runs the provider file against a simulated provider. It prints the report even if the dry run fails.
 func (c *providerTestCommand) Run(ctx context.Context) error {
 	p, err := providerfile.Load(c.File, display.Warn)
 	if err != nil {
@@ -28,8 +29,11 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 	for _, advice := range p.Advice() {
 		display.Warn(c.File + ": " + advice)
 	}
-	last := providerfile.Section{Title: "Not tested", Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."}}
-	report, failed := p.Try(ctx)
+	caveat := providerfile.Section{
+		Title: "Not tested",
+		Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."},
+	}
+	report, dryRunErr := p.Try(ctx)
 	if c.Response != "" {
 		body, err := secret.ReadText(c.Response)
 		if err != nil {
@@ -41,6 +45,6 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 		}
 		report = append(report, providerfile.Section{Title: "The saved response", Lines: []string{found}})
 	}
-	report = append(report, last)
-	return cmp.Or(c.print(report, display.ProviderTest(report)), failed)
+	report = append(report, caveat)
+	return cmp.Or(c.print(report, display.ProviderTest(report)), dryRunErr)
 }

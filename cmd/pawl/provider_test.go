@@ -50,10 +50,10 @@ func TestProvidersGuide(t *testing.T) {
 	billing := &billingSystem{}
 	provider := httptest.NewServer(billing)
 	defer provider.Close()
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
 	files, output := map[string]string{}, ""
-	for _, step := range steps(t, "../guides/providers.md") {
+	for _, step := range pageSteps(t, "../guides/providers.md") {
 		switch text := step[1]; {
 		case step[0] == "yaml":
 			name := regexp.MustCompile(`\w+\.yaml`).FindString(text)
@@ -71,15 +71,18 @@ func TestProvidersGuide(t *testing.T) {
 			t.Fatalf("want %s in:\n%s", want, got)
 		}
 	}
-	for _, shown := range regexp.MustCompile("(?s)```text(.*?)```").FindAllStringSubmatch(read(t, "../../docs/guides/providers.md"), -1) {
+	for _, shown := range regexp.MustCompile("(?s)```text(.*?)```").
+		FindAllStringSubmatch(read(t, "../../docs/guides/providers.md"), -1) {
 		has(output, strings.ReplaceAll(shown[1], "\n   ", "\n"))
 	}
 	has(output, `"result":"cr_1"`)
 
 	curl := func(rest string) string {
-		return d.run(`curl -s -H "Authorization: Bearer $(cat support-app.token)" -H "Pawl-Principal: alice" ` + d.url + rest)
+		return d.run(`curl -s -H "Authorization: Bearer $(cat support-app.token)" -H "Pawl-Principal: alice" ` +
+			d.url + rest)
 	}
-	const request = ` -d '{"under": {"key": "k"}, "intent": {"kind": "credit.create", "details": {"account": "A-1187", "amount": "1.00"}}}'`
+	const request = ` -d '{"under": {"key": "k"}, ` +
+		`"intent": {"kind": "credit.create", "details": {"account": "A-1187", "amount": "1.00"}}}'`
 	const noTasks = "itself, so it has no tasks"
 	has(curl(`/v1/operations -d '{"under": {"grant": "ticket-42"}}'`), `"result":"cr_1"`)
 	has(curl("/v1/tasks"+request), noTasks)
@@ -91,26 +94,28 @@ func TestProvidersGuide(t *testing.T) {
 	lost := curl("/v1/operations" + request)
 	has(lost, `"status":"unknown"`)
 	billing.setDown(false)
-	has(curl("/v1/operations/"+regexp.MustCompile(`[0-9a-f-]{36}`).FindString(lost)+"?wait=60s"), `"status":"succeeded"`)
+	has(curl("/v1/operations/"+regexp.MustCompile(`[0-9a-f-]{36}`).FindString(lost)+"?wait=60s"),
+		`"status":"succeeded"`)
 	if n := billing.setDown(false); n != 2 {
 		t.Errorf("two operations made %d credits", n)
 	}
 
 	tried := func(edit string) string { return "sed '" + edit + "' billing.yaml > other.yaml; " }
-	has(d.run(tried("s/ Idempotency-Key:/ Request-Id:/")+"! pawl provider test other.yaml 2>&1"), "doesn't send {{operation_id}} in headers")
+	has(d.run(tried("s/ Idempotency-Key:/ Request-Id:/")+"! pawl provider test other.yaml 2>&1"),
+		"doesn't send {{operation_id}} in headers")
 	has(d.run(tried("/idempotency_key/d")+"pawl provider test other.yaml 2>&1"), "set request.idempotency_key")
 
 	has(d.run("rm billing.key; ! pawl check"), "billing.key")
 	has(d.run("echo '    call_timeout: 5s' >> pawl.yaml; ! pawl check"), "move call_timeout")
 }
 
-// TestProviderPerformsApproved: the asker only asks, and the server calls the provider after the yes.
-func TestProviderPerformsApproved(t *testing.T) {
-	file := steps(t, "../guides/providers.md")[0][1]
+// The requester only submits the request. The server calls the provider after the approval.
+func TestServerCallsProviderAfterApproval(t *testing.T) {
+	file := pageSteps(t, "../guides/providers.md")[0][1]
 	billing := &billingSystem{}
 	provider := httptest.NewServer(billing)
 	defer provider.Close()
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("billing.yaml", regexp.MustCompile(`host: .*`).ReplaceAllString(file, "host: "+provider.URL))
 	d.write("billing.key", "the-key-of-your-sandbox")
 	d.write("alice", "the-long-token-of-alice")
@@ -122,7 +127,8 @@ func TestProviderPerformsApproved(t *testing.T) {
 	as := func(name, rest string) string {
 		return d.run(`curl -s -H "Authorization: Bearer $(cat ` + name + `)" ` + d.url + rest)
 	}
-	const ask = `/v1/approvals -d '{"id": "t", "intent": {"kind": "credit.create", "details": {"account": "A-1187", "amount": "1.00"}}}'`
+	const ask = `/v1/approvals -d '{"id": "t", ` +
+		`"intent": {"kind": "credit.create", "details": {"account": "A-1187", "amount": "1.00"}}}'`
 	if got := as("alice", strings.Replace(ask, "A-1187", "../A", 1)); !strings.Contains(got, "fit the provider file") {
 		t.Fatalf("a request that can never run got %s", got)
 	}
@@ -138,8 +144,9 @@ func TestProviderPerformsApproved(t *testing.T) {
 	}
 }
 
-// TestShippedStripe runs the shipped file and the sample webhook of deploy/pawl.yaml, from an expired key to Stripe's event.
-func TestShippedStripe(t *testing.T) {
+// The test runs the shipped provider file and the sample webhook of deploy/pawl.yaml, from an expired key to Stripe's
+// event.
+func TestShippedStripeFileSettlesRefund(t *testing.T) {
 	const secret = "whsec_" + "made-up-for-this-test"
 	refund := func(status, operation string) string {
 		const form = `{"id": "re_1", "object": "refund", "amount": 2500, "currency": "usd", "payment_intent": "pi_1",
@@ -149,7 +156,8 @@ func TestShippedStripe(t *testing.T) {
 	stripe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Header.Get("Authorization") != "Bearer the-new-key":
-			http.Error(w, `{"error": {"type": "invalid_request_error", "code": "api_key_expired"}}`, http.StatusUnauthorized)
+			http.Error(w, `{"error": {"type": "invalid_request_error", "code": "api_key_expired"}}`,
+				http.StatusUnauthorized)
 		case r.Method == http.MethodPost:
 			fmt.Fprint(w, refund("pending", r.PostFormValue("metadata[operation]")))
 		default: // so that only the webhook can tell
@@ -157,10 +165,12 @@ func TestShippedStripe(t *testing.T) {
 		}
 	}))
 	defer stripe.Close()
-	sample := regexp.MustCompile(`(?m)^#webhooks:\n#  payments:.*\n(#    .*\n)+`).FindString(read(t, "../../deploy/pawl.yaml"))
+	sample := regexp.MustCompile(`(?m)^#webhooks:\n#  payments:.*\n(#    .*\n)+`).
+		FindString(read(t, "../../deploy/pawl.yaml"))
 	sample = strings.ReplaceAll(regexp.MustCompile(`(?m)^#`).ReplaceAllString(sample, ""), "secrets/", "")
-	d := &deployment{T: t, folder: t.TempDir()}
-	d.write("stripe.yaml", strings.Replace(read(t, "../../deploy/providers/stripe-refund.yaml"), "https://api.stripe.com", stripe.URL, 1))
+	d := &deployment{T: t, dir: t.TempDir()}
+	d.write("stripe.yaml",
+		strings.Replace(read(t, "../../deploy/providers/stripe-refund.yaml"), "https://api.stripe.com", stripe.URL, 1))
 	d.write("stripe.key", "the-old-key")
 	d.write("payments-webhook", secret)
 	d.write("alice", "the-long-token-of-alice")
@@ -173,7 +183,8 @@ credentials: {alice: {token_file: alice, principal: alice, rights: [execute]}}
 	until := func(want, rest string) (got string) {
 		t.Helper()
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			if got = d.run(`curl -s -H "Authorization: Bearer $(cat alice)" ` + d.url + rest); strings.Contains(got, want) {
+			if got = d.run(`curl -s -H "Authorization: Bearer $(cat alice)" ` +
+				d.url + rest); strings.Contains(got, want) {
 				return got
 			}
 		}
@@ -191,6 +202,7 @@ credentials: {alice: {token_file: alice, principal: alice, rights: [execute]}}
 	signature := hmac.New(sha256.New, []byte(secret))
 	signature.Write([]byte(now + "." + event))
 	d.write("event", event)
-	d.run(fmt.Sprintf(`curl -sf -H "Stripe-Signature: t=%s,v1=%x" --data-binary @event %s/webhooks/payments`, now, signature.Sum(nil), d.url))
+	d.run(fmt.Sprintf(`curl -sf -H "Stripe-Signature: t=%s,v1=%x" --data-binary @event %s/webhooks/payments`,
+		now, signature.Sum(nil), d.url))
 	until(`"result":"re_1"`, request)
 }

@@ -44,7 +44,8 @@ func TestPageOfDurations(t *testing.T) {
 			if command.Name == "mcp" { // its zero values stand for the defaults, which the placeholders show
 				initial = flag.PlaceHolder
 			}
-			lines = append(lines, pagetest.Row(fmt.Sprintf("`pawl %s --%s`", command.Path(), flag.Name), initial, flag.Help))
+			lines = append(lines,
+				pagetest.Row(fmt.Sprintf("`pawl %s --%s`", command.Path(), flag.Name), initial, flag.Help))
 		}
 	}
 	pagetest.Check(t, "../../docs/reference/durations.md", "flags", lines)

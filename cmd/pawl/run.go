@@ -22,13 +22,13 @@ import (
 
 type runCommand struct {
 	backendFlags
-	useFlags
+	actionFlags
 	askFlags
 	Timeout time.Duration `default:"10m" help:"How long the command may run before it gets SIGTERM. SIGKILL follows five seconds later."`
 	Command []string      `arg:"" passthrough:"partial" help:"The command and its arguments."`
 }
 
-// Help is the part of the help that is too long for one line.
+// Help returns the long description that kong adds to --help.
 func (c *runCommand) Help() string {
 	return `The command runs only if no earlier run with the same grant or idempotency key could have started it. Pawl records the outcome based on the command's exit status:
 
@@ -41,21 +41,25 @@ Pawl passes the approved action in environment variables: PAWL_OPERATION (the op
 }
 
 const (
-	// nothingHappened is the exit status of a command that did nothing. No common program ends with it, and so no
-	// tool that stops a script does so by accident.
-	nothingHappened = 119
-	// killAfter is how long a command has between SIGTERM and SIGKILL.
-	killAfter = 5 * time.Second
+	// exitNothingHappened is the exit status with which a command declares that it had no effect. No common program
+	// uses it, so a tool that aborts a script won't make that claim by accident.
+	exitNothingHappened = 119
+	// killGracePeriod is the time between SIGTERM and SIGKILL.
+	killGracePeriod = 5 * time.Second
 )
 
-// Run returns nil only if the action happened, now or in an earlier run.
+// Run runs the command at most once for its grant or idempotency key. It returns nil only if the action succeeded, now
+// or in an earlier run.
+//
+// It first checks that the command can start and is approved. Only then does it use up the grant or key by creating
+// ("admitting") the operation. The one process that receives the operation's owner token runs the command.
 func (c *runCommand) Run(ctx context.Context) error {
 	if c.Command[0] == "--" {
 		c.Command = c.Command[1:]
 	}
-	err := c.describe()
-	r, wrong := c.request()
-	if err = cmp.Or(err, wrong, checkTimeout(c.Timeout)); err != nil {
+	err := c.addCommandToIntent()
+	request, requestErr := c.buildRequest()
+	if err = cmp.Or(err, requestErr, checkTimeout(c.Timeout)); err != nil {
 		return err
 	}
 	if len(c.Command) == 0 {
@@ -63,27 +67,27 @@ func (c *runCommand) Run(ctx context.Context) error {
 	}
 	command := exec.Command(c.Command[0], c.Command[1:]...)
 	if command.Err != nil {
-		return cantRun(command.Err)
+		return cannotRunError(command.Err)
 	}
-	c.timeout = c.Timeout + killAfter
-	return c.open(ctx, func(b backend) error {
+	c.callTimeout = c.Timeout + killGracePeriod
+	return c.withBackend(ctx, func(b backend) error {
 		if command.Err = program.Check(command.Path); command.Err != nil {
-			switch _, err := b.Status(ctx, r); { // if an earlier run started the command, its outcome is the answer
+			switch _, err := b.Status(ctx, request); { // if an earlier run exists, continue and report its outcome
 			case errors.Is(err, driver.ErrNotFound):
-				return cantRun(command.Err)
+				return cannotRunError(command.Err)
 			case err != nil:
 				return err
 			}
 		}
-		if err := c.approved(ctx, b, r); err != nil {
+		if err := c.awaitApproval(ctx, b, request); err != nil {
 			return err
 		}
-		t, err := worker.Admit(ctx, b, r)
-		if t.Operation.ID != "" && t.Task.Token == "" {
-			if c.Ask && t.Operation.Status == pawl.StatusSucceeded {
+		admitted, err := worker.Admit(ctx, b, request)
+		if admitted.Operation.ID != "" && admitted.Task.Token == "" { // the operation exists, but isn't ours
+			if c.Ask && admitted.Operation.Status == pawl.StatusSucceeded {
 				defer display.Errorf("pawl: to run it as another action, give that a new ID with --grant\n")
 			}
-			return before(taskOf(t))
+			return reportEarlierRun(newTaskView(admitted))
 		}
 		if c.Ask {
 			err = rules.KeepUncertain(err) // [C2] the request is approved, and can still run
@@ -94,32 +98,35 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := c.checkTask(ctx, b, t, r.Caller); err != nil {
+		if err := c.recheckAdmittedTask(ctx, b, admitted, request.Caller); err != nil {
 			return err
 		}
-		// From now on, the command decides what a signal means. Otherwise, the second one would end this process.
+		// From here on, forward signals to the command. main's handler would exit on the second signal, and lose the
+		// outcome.
 		signal.Reset(os.Interrupt, syscall.SIGTERM)
 		signals := make(chan os.Signal, 8)
 		signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
-		outliveReaders()
-		if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		surviveBrokenPipe()
+		if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 			signal.Notify(signals, syscall.SIGHUP)
 		}
-		x := execution{task: taskOf(t), command: command, signals: signals, timeout: c.Timeout}
-		return x.perform(ctx, worker.Owner{Backend: b, Task: t})
+		x := execution{task: newTaskView(admitted), command: command, signals: signals, timeout: c.Timeout}
+		return x.perform(ctx, worker.Owner{Backend: b, Task: admitted})
 	})
 }
 
-func cantRun(why error) error {
-	return driver.Errorf(driver.ErrInvalid, "the command can't be run: %w; nothing ran, and the grant or key can still be used", why)
+func cannotRunError(why error) error {
+	return driver.Errorf(driver.ErrInvalid,
+		"the command can't be run: %w; nothing ran, and the grant or key can still be used", why)
 }
 
-// outliveReaders keeps this process alive when its output has no reader any more. Otherwise, the next line would end it, and
-// what only this process knows would be lost.
-func outliveReaders() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+// surviveBrokenPipe catches SIGPIPE. Otherwise, writing to a closed pipe would kill this process, and lose an outcome
+// that it hasn't recorded yet.
+func surviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
-// before answers a run whose operation an earlier one started.
-func before(t task) error {
+// reportEarlierRun reports the state of an operation that an earlier run created. It returns nil only if that run
+// succeeded.
+func reportEarlierRun(t taskView) error {
 	switch t.Status {
 	case pawl.StatusSucceeded:
 		display.Errorf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
@@ -129,7 +136,7 @@ func before(t task) error {
 		}
 		return driver.Errorf(driver.ErrPending, "an earlier run may have started the command, and hasn't reported its end; if it still runs, wait with: pawl status %s --wait 10m; if it died, repeat this command after its --timeout, which is safe; if the command still doesn't run then, find out what happened, and record it with pawl resolve", t.ID)
 	case pawl.StatusUnknown, pawl.StatusNeedsReconciliation:
-		return unknown(t.ID, "an earlier run ended, and")
+		return unknownOutcomeError(t.ID, "an earlier run ended, and")
 	}
 	return api.StatusError(t.Operation.Operation)
 }

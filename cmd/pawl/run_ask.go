@@ -15,15 +15,16 @@ import (
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
-// askFlags make pawl run ask for its own grant.
+// askFlags make pawl run request approval itself, instead of using an existing grant.
 type askFlags struct {
 	Ask  bool          `help:"Request approval for the command, and wait for the decision. --grant sets the request ID. Without --grant, identical commands count as one action, which runs only once. The default --kind is command.run."`
 	Why  string        `help:"With --ask, the reason, which approvers see."`
 	Wait time.Duration `placeholder:"1h" help:"With --ask, how long to wait for a decision. The default is until the request expires."`
 }
 
-// describe adds the command to the details, so that people approve exactly what runs.
-func (c *runCommand) describe() error {
+// addCommandToIntent validates the --ask flags. With --ask, it adds the command line to the action's details, so that
+// the approval covers the exact arguments, and derives the default request ID from the result.
+func (c *runCommand) addCommandToIntent() error {
 	if !c.Ask && c.askFlags != (askFlags{}) || c.Ask && c.Key != "" {
 		return driver.Errorf(driver.ErrInvalid, "--why and --wait need --ask, and --ask names its request with --grant, not with --key")
 	}
@@ -31,22 +32,23 @@ func (c *runCommand) describe() error {
 		return nil
 	}
 	intent, err := rules.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
-	var members map[string]json.RawMessage
-	if err != nil || json.Unmarshal([]byte(intent.Details), &members) != nil || members["command"] != nil {
+	var fields map[string]json.RawMessage
+	if err != nil || json.Unmarshal([]byte(intent.Details), &fields) != nil || fields["command"] != nil {
 		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "with --ask, the field command of --details is for the command itself; use another name"))
 	}
-	members["command"], _ = json.Marshal(c.Command)
-	details, _ := json.Marshal(members)
+	fields["command"], _ = json.Marshal(c.Command)
+	details, _ := json.Marshal(fields)
 	intent, err = rules.NewIntent(intent.Kind, details)
 	c.Kind, c.Details = intent.Kind, intent.Details
 	c.Grant = cmp.Or(c.Grant, commandRequestID(c.Kind, c.Details))
 	return err
 }
 
-// approved waits until people have approved the command. Without --ask, it only compares the command with the approved one.
-func (c *runCommand) approved(ctx context.Context, b backend, r api.Request) error {
+// awaitApproval requests approval and waits for the decision. Without --ask, it only checks that the grant wasn't
+// approved for a different command.
+func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request) error {
 	if !c.Ask {
-		return c.asApproved(ctx, b, c.Grant, r.Caller)
+		return c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
 	}
 	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From}
 	review, err := b.Ask(ctx, body)
@@ -54,7 +56,7 @@ func (c *runCommand) approved(ctx context.Context, b backend, r api.Request) err
 		return err
 	}
 	id := c.Grant
-	if !display.IsSafeToPaste(id) { // the approver's shell must not run the asker's text
+	if !display.IsSafeToPaste(id) { // prevent shell injection when the approver pastes the suggested command
 		id = review.OperationID
 	}
 	display.Errorf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
@@ -63,9 +65,9 @@ func (c *runCommand) approved(ctx context.Context, b backend, r api.Request) err
 	return rules.KeepUncertain(err) // [C2] the request exists, and can still be approved
 }
 
-// asApproved rejects a grant whose request for approval names another command. id is that of the grant or its operation.
-// The details of other grants mean nothing here.
-func (c *runCommand) asApproved(ctx context.Context, b backend, id string, caller *api.Caller) error {
+// checkApprovedCommand rejects a grant whose approval request specifies a different command. id is the grant ID or the
+// operation ID. A grant that was issued directly always passes, because Pawl doesn't interpret its details.
+func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id string, caller *api.Caller) error {
 	if c.Grant == "" {
 		return nil
 	}
@@ -76,24 +78,27 @@ func (c *runCommand) asApproved(ctx context.Context, b backend, id string, calle
 	if err != nil {
 		return err
 	}
-	if !c.namesOtherCommand(review.Details) {
+	if !c.hasDifferentCommand(review.Details) {
 		return nil
 	}
-	const text = "the approvers approved another command as %q, and nothing ran; run the one that pawl approvals %s shows"
+	const text = "the approvers approved another command as %q, and nothing ran; " +
+		"run the one that pawl approvals %s shows"
 	return rules.Refused(rules.ReasonIntent, text, c.Grant, review.OperationID)
 }
 
-// checkTask repeats asApproved for the admitted operation, and releases the task if that fails. The first check can miss a
-// request that was created just after it, or whose ID a proxy has changed, as nginx does when it decodes %2F [C1].
-func (c *runCommand) checkTask(ctx context.Context, b backend, t api.Task, caller *api.Caller) error {
-	if !c.namesOtherCommand(t.Task.Intent.Details) {
+// recheckAdmittedTask calls checkApprovedCommand again, by operation ID, once the operation exists. If the check fails,
+// it gives up ownership of the operation. The first check can miss a request that was created just after it, or whose
+// ID a proxy has changed, as nginx does when it decodes %2F [C1].
+func (c *runCommand) recheckAdmittedTask(ctx context.Context, b backend, t api.Task, caller *api.Caller) error {
+	if !c.hasDifferentCommand(t.Task.Intent.Details) {
 		return nil
 	}
-	err := c.asApproved(ctx, b, t.Operation.ID, caller)
+	err := c.checkApprovedCommand(ctx, b, t.Operation.ID, caller)
 	if err == nil {
 		return nil
 	}
-	// If this report fails, the lease expires instead. The task has no permit, so the approved command can still run.
+	// If this report fails, the lease expires instead. No call permit marks the action as possibly started, so the
+	// approved command can still run.
 	owner := worker.Owner{Backend: b, Task: t}
 	_, _ = owner.GiveBack(context.WithoutCancel(ctx), "the command wasn't confirmed as the approved one")
 	if rules.IsVerdict(err) {
@@ -102,8 +107,8 @@ func (c *runCommand) checkTask(ctx context.Context, b backend, t api.Task, calle
 	return rules.KeepUncertain(err)
 }
 
-// namesOtherCommand reports whether an intent's details have a command that differs from this one.
-func (c *runCommand) namesOtherCommand(details []byte) bool {
+// hasDifferentCommand reports whether the "command" field of details is an argument list other than c.Command.
+func (c *runCommand) hasDifferentCommand(details []byte) bool {
 	var fields map[string]json.RawMessage
 	var command []string
 	if json.Unmarshal(details, &fields) != nil || json.Unmarshal(fields["command"], &command) != nil {

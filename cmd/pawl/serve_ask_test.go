@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestServe_Ask: only the browser that signed in can approve [Q3], even after a restart, and the store of --dev gets no rule.
-func TestServe_Ask(t *testing.T) {
-	folder := t.TempDir()
+// Only the browser that signed in can approve [Q3], even after a restart, and the store of --dev gets no rule.
+func TestServe_AskRequiresApprovalInBrowser(t *testing.T) {
+	dir := t.TempDir()
 	flags := []string{"--ask", "refund.create", "--ask", "mail.send", "--ask", "mail.send"}
 	type response struct {
 		OperationID string `json:"operation_id"`
@@ -30,7 +30,7 @@ func TestServe_Ask(t *testing.T) {
 	const refund = `"intent": {"kind": "refund.create", "details": {}}`
 	const ask, once = `{"id": "refund-17", ` + refund + `}`, `{"under": {"key": "k"}, ` + refund + `}`
 
-	first := serve(t, folder, flags...)
+	first := serve(t, dir, flags...)
 	asked := post(first, "/v1/approvals", ask)
 	mail := post(first, "/v1/approvals", `{"id": "mail-17", "intent": {"kind": "mail.send", "details": {}}}`)
 	if asked.Status != "waiting" || mail.Status != "waiting" {
@@ -52,14 +52,15 @@ func TestServe_Ask(t *testing.T) {
 	visit(t, browser, first.Console, nil, "none")
 	_, _ = first.Process.Kill(), first.Wait()
 
-	second := serve(t, folder, flags...)
+	second := serve(t, dir, flags...)
 	if second.Token != first.Token {
 		t.Errorf("the token has changed from %s to %s", first.Token, second.Token)
 	}
 	address := second.URL + "/console/requests/" + asked.OperationID
 	form := url.Values{"decision": {"approve"}}
 	page := visit(t, browser, address, nil, "none")
-	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {
+	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).
+		FindAllStringSubmatch(page, -1) {
 		form.Set(field[1], field[2])
 	}
 	visit(t, browser, address, form, "cross-site")
@@ -71,7 +72,7 @@ func TestServe_Ask(t *testing.T) {
 		t.Errorf("after the click: got %+v", got)
 	}
 
-	if got := post(serve(t, folder), "/v1/tasks", once); got.Type != "" {
+	if got := post(serve(t, dir), "/v1/tasks", once); got.Type != "" {
 		t.Errorf("without --ask: got %+v", got)
 	}
 }
@@ -100,12 +101,13 @@ func visit(t *testing.T, browser *http.Client, address string, form url.Values, 
 	return string(page)
 }
 
-func TestShellWord(t *testing.T) {
+func TestQuoteForShellPreservesValue(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("this system has no sh")
 	}
 	for _, value := range []string{"http://127.0.0.1:7295", "http://[::1]:7295", `it's "$HOME" ~ *`} {
-		got, err := exec.CommandContext(t.Context(), "sh", "-c", "export V="+shellWord(value)+`; printf %s "$V"`).Output()
+		got, err := exec.CommandContext(t.Context(),
+			"sh", "-c", "export V="+quoteForShell(value)+`; printf %s "$V"`).Output()
 		if err != nil || string(got) != value {
 			t.Errorf("%s became %s, %v", value, got, err)
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
 
-// TestServe_Race: of 50 requests for each grant over two servers, one may perform the action, although one of the
-// servers is killed half-way [A2].
-func TestServe_Race(t *testing.T) {
+// Of 50 requests for each grant on two servers, at most one may perform the action, even though one server is killed
+// halfway through [A2].
+func TestServe_ConcurrentRequestsUseGrantOnce(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { race(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) {
 		race(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t))
@@ -24,17 +24,19 @@ func TestServe_Race(t *testing.T) {
 
 func race(t *testing.T, store string) {
 	const grants, racers = 20, 50
-	folder := t.TempDir()
+	dir := t.TempDir()
 	var servers []*deployment
 	for range 2 {
-		d := &deployment{T: t, folder: folder}
+		d := &deployment{T: t, dir: dir}
 		d.write("app.token", "0123456789abcdef")
-		d.write("pawl.yaml", "store: "+store+"\nlisten: 127.0.0.1:0\ncredentials:\n  app: {token_file: app.token, rights: [issue, execute], principal: alice}\n")
+		d.write("pawl.yaml", "store: "+store+"\nlisten: 127.0.0.1:0\ncredentials:\n"+
+			"  app: {token_file: app.token, rights: [issue, execute], principal: alice}\n")
 		d.start()
 		servers = append(servers, d)
 	}
 	postOnce := func(d *deployment, path, body string, args ...any) int {
-		r, err := http.NewRequestWithContext(context.WithoutCancel(t.Context()), http.MethodPost, d.url+path, strings.NewReader(fmt.Sprintf(body, args...)))
+		r, err := http.NewRequestWithContext(context.WithoutCancel(t.Context()),
+			http.MethodPost, d.url+path, strings.NewReader(fmt.Sprintf(body, args...)))
 		if err != nil {
 			t.Error(err)
 			return 0
@@ -78,7 +80,8 @@ func race(t *testing.T, store string) {
 	racing.Wait()
 	for g := range grants {
 		// A first use whose response died with the server is a use too.
-		if again := post(servers[1], "/v1/tasks", `{"under": {"grant": "ticket-%d"}}`, g); again != 409 || first[g].Load() > 1 {
+		if again := post(servers[1], "/v1/tasks", `{"under": {"grant": "ticket-%d"}}`, g); again != 409 ||
+			first[g].Load() > 1 {
 			t.Errorf("ticket-%d was used %d times, and then the status is %d", g, first[g].Load(), again)
 		}
 	}

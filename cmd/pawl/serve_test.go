@@ -28,10 +28,10 @@ import (
 	"time"
 )
 
-// deployment is the folder of a server with a configuration, and the server if it runs.
+// A deployment is a directory with a server's configuration, and the server's process once it has started.
 type deployment struct {
 	*testing.T
-	folder string
+	dir string
 	*exec.Cmd
 	log *bufio.Scanner
 	url string
@@ -39,19 +39,23 @@ type deployment struct {
 
 func (d *deployment) write(name, text string) {
 	d.Helper()
-	if err := os.WriteFile(filepath.Join(d.folder, name), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(d.dir, name), []byte(text), 0o600); err != nil {
 		d.Fatal(err)
 	}
 }
 
-// certify writes a new certificate, and returns a client that trusts only this one and has it itself.
-func (d *deployment) certify() *http.Client {
+// writeCertificate writes a new certificate, and returns a client that trusts only it and also presents it.
+func (d *deployment) writeCertificate() *http.Client {
 	d.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		d.Fatal(err)
 	}
-	template := x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	template := x509.Certificate{
+		SerialNumber: big.NewInt(1),
+		NotAfter:     time.Now().Add(time.Hour),
+		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
+	}
 	certificate, err := x509.CreateCertificate(rand.Reader, &template, &template, &key.PublicKey, key)
 	if err != nil {
 		d.Fatal(err)
@@ -66,7 +70,10 @@ func (d *deployment) certify() *http.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(text)
 	own := []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: key}}
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: own}, ForceAttemptHTTP2: true}
+	transport := &http.Transport{
+		TLSClientConfig:   &tls.Config{RootCAs: roots, Certificates: own},
+		ForceAttemptHTTP2: true,
+	}
 	d.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
@@ -74,12 +81,12 @@ func (d *deployment) certify() *http.Client {
 // start creates the store and starts the server.
 func (d *deployment) start() {
 	d.Helper()
-	path := filepath.Join(d.folder, "pawl.yaml")
-	migrate := command(d.T, d.folder, "migrate", "--config", path)
+	path := filepath.Join(d.dir, "pawl.yaml")
+	migrate := command(d.T, d.dir, "migrate", "--config", path)
 	if err := migrate.Run(); err != nil {
 		d.Fatalf("%v: %s", err, migrate.Stderr)
 	}
-	d.Cmd = command(d.T, d.folder, "serve", "--config", path)
+	d.Cmd = command(d.T, d.dir, "serve", "--config", path)
 	d.Stderr = nil
 	log, err := d.StderrPipe()
 	if err != nil {
@@ -90,11 +97,11 @@ func (d *deployment) start() {
 	}
 	d.Cleanup(func() { _ = d.Process.Kill(); _ = d.Wait() }) // before its folder is deleted
 	d.log = bufio.NewScanner(log)
-	d.url = d.logged("pawl: ready")["url"].(string)
+	d.url = d.awaitLog("pawl: ready")["url"].(string)
 }
 
-// logged waits for a message, and returns its line.
-func (d *deployment) logged(message string) map[string]any {
+// awaitLog waits for a message, and returns its line.
+func (d *deployment) awaitLog(message string) map[string]any {
 	d.Helper()
 	for d.log.Scan() {
 		var line map[string]any
@@ -142,13 +149,13 @@ credentials:
   carol: {token_file: carol.token, rights: [audit]}
 `
 
-// TestServe_Reload: SIGHUP replaces tokens and certificates, and a mistake elsewhere keeps them working.
-func TestServe_Reload(t *testing.T) {
+// SIGHUP replaces tokens and certificates. They keep working if another part of the configuration is invalid.
+func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send signals to another process")
 	}
-	d := &deployment{T: t, folder: t.TempDir()}
-	oldClient := d.certify()
+	d := &deployment{T: t, dir: t.TempDir()}
+	oldClient := d.writeCertificate()
 	d.write("carol.token", "the-first-token-1\n")
 	d.write("pawl.yaml", configured)
 	d.start()
@@ -161,10 +168,10 @@ func TestServe_Reload(t *testing.T) {
 	want(oldClient, "the-first-token-1", 200)
 	want(oldClient, "the-second-token-2", 401)
 
-	newClient := d.certify()
+	newClient := d.writeCertificate()
 	d.write("carol.token", "the-second-token-2\n")
 	d.signal(syscall.SIGHUP)
-	d.logged("pawl: the configuration is reloaded")
+	d.awaitLog("pawl: the configuration is reloaded")
 	want(oldClient, "the-second-token-2", 200) // its connection stays
 	want(newClient, "the-second-token-2", 200)
 	want(newClient, "the-first-token-1", 401)
@@ -179,14 +186,14 @@ func TestServe_Reload(t *testing.T) {
 	} {
 		mistake()
 		d.signal(syscall.SIGHUP)
-		d.logged("pawl: the configuration can't be reloaded")
+		d.awaitLog("pawl: the configuration can't be reloaded")
 		newClient.CloseIdleConnections()
 		want(newClient, "the-second-token-2", 200)
 	}
-	d.certify()
+	d.writeCertificate()
 	d.write("pawl.yaml", strings.Replace(configured, "2s", "0s", 1))
 	d.signal(syscall.SIGHUP)
-	if keys := d.logged("pawl: restart the server")["keys"].([]any); len(keys) != 1 || keys[0] != "shutdown_delay" {
+	if keys := d.awaitLog("pawl: restart the server")["keys"].([]any); len(keys) != 1 || keys[0] != "shutdown_delay" {
 		t.Errorf("the server must be restarted for %v", keys)
 	}
 }
@@ -202,8 +209,8 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// TestServe_Stop: the server is red first, still answers, sends its last traces, and exits with code 0.
-func TestServe_Stop(t *testing.T) {
+// The server first fails its readiness check while it still serves. It then flushes its traces and exits with 0.
+func TestServe_ShutsDownGracefully(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send signals to another process")
 	}
@@ -216,13 +223,13 @@ func TestServe_Stop(t *testing.T) {
 	defer collector.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "team=a,malformed")
-	d := &deployment{T: t, folder: t.TempDir()}
-	client := d.certify()
+	d := &deployment{T: t, dir: t.TempDir()}
+	client := d.writeCertificate()
 	d.write("carol.token", "the-first-token-1")
 	d.write("pawl.yaml", configured+"tls_client_ca: tls.crt\nmonitoring_listen: "+freeAddress(t)+"\n")
 	ready := func(want int) {
 		t.Helper()
-		c := command(t, d.folder, "check", "--ready", "--config", filepath.Join(d.folder, "pawl.yaml"))
+		c := command(t, d.dir, "check", "--ready", "--config", filepath.Join(d.dir, "pawl.yaml"))
 		if _ = c.Run(); c.ProcessState.ExitCode() != want {
 			t.Errorf("check --ready ends with %v, want %d: %s", c.ProcessState, want, c.Stderr)
 		}
@@ -250,7 +257,7 @@ func TestServe_Stop(t *testing.T) {
 		t.Errorf("a red server doesn't answer: %d", got)
 	}
 	ready(4)
-	d.logged("pawl: stopping")
+	d.awaitLog("pawl: stopping")
 	if err := d.Wait(); err != nil {
 		t.Errorf("after SIGTERM: %v", err)
 	}
@@ -259,17 +266,17 @@ func TestServe_Stop(t *testing.T) {
 	}
 }
 
-// TestServe_ClientMistakes: a command names what is wrong with its token, and how to trust a private authority.
-func TestServe_ClientMistakes(t *testing.T) {
+// A command explains what is wrong with its token, and how to trust a private certificate authority.
+func TestServe_ClientExplainsSetupErrors(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("this system may not read SSL_CERT_FILE")
 	}
-	d := &deployment{T: t, folder: t.TempDir()}
-	d.certify()
+	d := &deployment{T: t, dir: t.TempDir()}
+	d.writeCertificate()
 	d.write("carol.token", "the-first-token-1")
 	d.write("pawl.yaml", configured)
 	d.start()
-	var running sync.WaitGroup // a command repeats its request for ten seconds
+	var running sync.WaitGroup // each command retries for ten seconds
 	defer running.Wait()
 	for _, c := range []struct{ authority, token, want string }{
 		{"tls.crt", "\ufeffthe-first-token-1\r\n", "^$"},
@@ -278,8 +285,8 @@ func TestServe_ClientMistakes(t *testing.T) {
 		{"", "the-first-token-1", "set SSL_CERT_FILE"},
 		{"tls.crt\r", "the-first-token-1", "SSL_CERT_FILE can't be used.*a carriage return"},
 	} {
-		list := command(t, d.folder, "operations", "--server", d.url)
-		list.Dir, list.Env = d.folder, append(list.Env, "SSL_CERT_FILE="+c.authority, "PAWL_TOKEN="+c.token)
+		list := command(t, d.dir, "operations", "--server", d.url)
+		list.Dir, list.Env = d.dir, append(list.Env, "SSL_CERT_FILE="+c.authority, "PAWL_TOKEN="+c.token)
 		running.Go(func() {
 			if _ = list.Run(); !regexp.MustCompile(c.want).MatchString(fmt.Sprint(list.Stderr)) {
 				t.Errorf("%q: %s", c, list.Stderr)

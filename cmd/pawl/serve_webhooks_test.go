@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// TestServe_Webhooks: a provider's webhook settles an operation whose response was lost, and the receiver is told.
-func TestServe_Webhooks(t *testing.T) {
+// A provider's webhook settles an operation whose response was lost, and the receiver gets a notification.
+func TestServe_WebhookSettlesOperation(t *testing.T) {
 	told := make(chan string, 1)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var notice struct {
@@ -27,7 +27,7 @@ func TestServe_Webhooks(t *testing.T) {
 		told <- notice.Type + " " + notice.Data.ID
 	}))
 	defer receiver.Close()
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("token", "0123456789abcdef")
 	d.write("notify", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
 	d.write("pawl.yaml", `store: sqlite:pawl.db
@@ -44,7 +44,8 @@ notify: {url: "`+receiver.URL+`", secret_file: notify, events: [settled], allow_
 	d.start()
 	post := func(path, body string, v any) int {
 		t.Helper()
-		r, err := http.NewRequestWithContext(context.WithoutCancel(t.Context()), http.MethodPost, d.url+path, strings.NewReader(body))
+		r, err := http.NewRequestWithContext(context.WithoutCancel(t.Context()),
+			http.MethodPost, d.url+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,15 +62,20 @@ notify: {url: "`+receiver.URL+`", secret_file: notify, events: [settled], allow_
 		return response.StatusCode
 	}
 	var task struct{ Operation struct{ ID string } }
-	if status := post("/v1/tasks", `{"under": {"key": "return-7"}, "intent": {"kind": "refund", "details": {"order": "1187"}}}`, &task); status != 201 {
+	if status := post("/v1/tasks",
+		`{"under": {"key": "return-7"}, "intent": {"kind": "refund", "details": {"order": "1187"}}}`,
+		&task); status != 201 {
 		t.Fatalf("the task has the status %d", status)
 	}
 	declined := fmt.Sprintf(`{"type": "declined", "key": %q, "order": "1187", "user": "eve"}`, task.Operation.ID)
-	if status := post("/webhooks/payments", declined, nil); status != 204 { // if it counted, the success would contradict it
+	// If this webhook counted, the later success would contradict it.
+	if status := post("/webhooks/payments", declined, nil); status != 204 {
 		t.Errorf("the webhook for another caller gets the status %d", status)
 	}
 	for _, name := range []string{"credits", "payments"} { // the provider sends it to both, and one is for another kind
-		if status := post("/webhooks/"+name, fmt.Sprintf(`{"type": "done", "key": %q, "order": "1187", "id": "re_1", "user": "alice"}`, task.Operation.ID), nil); status != 204 {
+		if status := post("/webhooks/"+name,
+			fmt.Sprintf(`{"type": "done", "key": %q, "order": "1187", "id": "re_1", "user": "alice"}`,
+				task.Operation.ID), nil); status != 204 {
 			t.Errorf("the webhook gets the status %d", status)
 		}
 	}

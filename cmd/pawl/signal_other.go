@@ -7,9 +7,9 @@ import (
 	"os/exec"
 )
 
-// signalsTo returns how to send signals to a command. Ctrl-C reaches it without help, and other signals don't
-// exist here, so they end it.
-func signalsTo(c *exec.Cmd) func(os.Signal) {
+// newSignalForwarder returns a function that forwards a signal to c. The child receives Ctrl-C directly from the
+// console. This platform can't deliver other signals, so they kill the child.
+func newSignalForwarder(c *exec.Cmd) func(os.Signal) {
 	return func(s os.Signal) {
 		if s != os.Interrupt {
 			_ = c.Process.Kill()

@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// signalsTo returns how to send signals to a command that isn't started yet.
+// newSignalForwarder returns a function that forwards a signal to c. Call it before starting c.
 //
-// The command gets a process group of its own, so that a signal also reaches what it started. At a terminal, it
-// stays in the group of this process, because otherwise it couldn't read from the terminal. Then the terminal's own
-// signals reach it without help.
-func signalsTo(c *exec.Cmd) func(os.Signal) {
+// Without a terminal, the child gets its own process group, so that a signal also reaches its descendants. With a
+// terminal, it must stay in this process's group to read input. It then receives SIGINT, SIGHUP, and SIGQUIT directly
+// from the terminal, so those aren't forwarded.
+func newSignalForwarder(c *exec.Cmd) func(os.Signal) {
 	if terminal, err := os.Open("/dev/tty"); err == nil {
 		_ = terminal.Close()
 		return func(s os.Signal) {

@@ -27,7 +27,7 @@ func slowCommits(t *testing.T, commit time.Duration) {
 	database := pgtest.Start(t, pgtest.Newest(t), nil)
 	link := database.DistantStandby(t)
 	store := database.DSN("postgres", "postgres")
-	server := &deployment{T: t, folder: t.TempDir()}
+	server := &deployment{T: t, dir: t.TempDir()}
 	server.write("ci.token", token)
 	server.write("pawl.yaml", fmt.Sprintf(`{store: %q, listen: "127.0.0.1:0", kinds: {db.migrate: {call_timeout: 11m}},
   credentials: {ci: {token_file: ci.token, principal: ci, rights: [execute, on_behalf]}}}`, store))
@@ -64,9 +64,9 @@ func slowCommits(t *testing.T, commit time.Duration) {
 			name := name + ", " + way
 			running.Go(func() {
 				t.Run(name, func(t *testing.T) {
-					d := &deployment{T: t, folder: t.TempDir()}
+					d := &deployment{T: t, dir: t.TempDir()}
 					d.run(fmt.Sprintf("unset PAWL_CONFIG; NAME='%s'; %s%s", name, environment, script))
-					if calls := read(t, filepath.Join(d.folder, "calls")); calls != "ran\n" {
+					if calls := read(t, filepath.Join(d.dir, "calls")); calls != "ran\n" {
 						t.Errorf("the calls are %q, want one", calls)
 					}
 				})

@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// storeFlags name the store that a command works on.
+// storeFlags select the store, the database that a command opens directly.
 type storeFlags struct {
 	Store  string `placeholder:"URL" help:"The store URL: sqlite:PATH, postgres://…, or mongodb://… The default is PAWL_STORE."`
 	Schema string `env:"PAWL_SCHEMA" help:"The store's PostgreSQL schema or MongoDB collection. The default is pawl."`
@@ -23,26 +23,27 @@ type storeFlags struct {
 	Dev    bool   `help:"Use the development store in your user data directory."`
 }
 
-func (f storeFlags) configured() bool { return f.Config != "" && !f.Dev }
+func (f storeFlags) usesConfigFile() bool { return f.Config != "" && !f.Dev }
 
-// settings returns the configuration, with the flags over it.
-func (f storeFlags) settings(listen string) (config.Config, error) {
+// loadConfig loads the configuration file. --store, --schema, and listen override its values if they are set.
+func (f storeFlags) loadConfig(listen string) (config.Config, error) {
 	return config.Load(f.Config, map[string]string{"store": f.Store, "schema": f.Schema, "listen": listen})
 }
 
-// address returns the store that the flags, the configuration, or the environment name.
+// address returns the location of the selected store. Without a configuration file, the order of precedence is --store,
+// --dev, and PAWL_STORE.
 func (f storeFlags) address() (storeurl.Address, error) {
 	name := cmp.Or(f.Store, os.Getenv("PAWL_STORE"))
 	switch {
-	case f.configured():
-		c, err := f.settings("")
+	case f.usesConfigFile():
+		c, err := f.loadConfig("")
 		if err != nil {
 			return storeurl.Address{}, err
 		}
 		return c.StoreAddress(display.Warn)
 	case f.Store == "" && f.Dev:
-		folder, err := dataFolder()
-		return storeurl.Address{Path: filepath.Join(folder, "dev.db")}, err
+		dir, err := ensureDataDir()
+		return storeurl.Address{Path: filepath.Join(dir, "dev.db")}, err
 	case name == "" && os.Getenv("PAWL_SERVER") != "":
 		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid,
 			"this command needs the store, and can't use PAWL_SERVER; name the store with --config, --store, or PAWL_STORE")
@@ -52,10 +53,11 @@ func (f storeFlags) address() (storeurl.Address, error) {
 	return storeurl.Parse(name, f.Schema)
 }
 
-// gateSettings returns the configuration. Without one, only the environment can turn on strict names, and there are no rules.
-func (f storeFlags) gateSettings() (c config.Config, err error) {
-	if f.configured() {
-		return f.settings("")
+// loadConfigOrDefault loads the configuration file, if there is one. The default configuration has no approval rules,
+// and takes only StrictNames from the environment.
+func (f storeFlags) loadConfigOrDefault() (c config.Config, err error) {
+	if f.usesConfigFile() {
+		return f.loadConfig("")
 	}
 	text := cmp.Or(os.Getenv("PAWL_STRICT_NAMES"), "false")
 	if c.StrictNames, err = strconv.ParseBool(text); err != nil {
@@ -64,8 +66,8 @@ func (f storeFlags) gateSettings() (c config.Config, err error) {
 	return c, nil
 }
 
-// with opens a store that exists, calls do, and closes it.
-func (f storeFlags) with(ctx context.Context, do func(driver.Store) error) error {
+// withStore opens the selected store, calls do, and closes the store. It never creates a store.
+func (f storeFlags) withStore(ctx context.Context, do func(driver.Store) error) error {
 	a, err := f.address()
 	if err != nil {
 		return err
@@ -73,8 +75,8 @@ func (f storeFlags) with(ctx context.Context, do func(driver.Store) error) error
 	return a.With(ctx, do)
 }
 
-// dataFolder returns the user's folder for Pawl's data. It creates the folder.
-func dataFolder() (string, error) {
+// ensureDataDir returns Pawl's per-user data directory, and creates it if necessary.
+func ensureDataDir() (string, error) {
 	base, err := os.Getenv("XDG_DATA_HOME"), error(nil)
 	switch {
 	case base != "":
@@ -84,12 +86,12 @@ func dataFolder() (string, error) {
 		base, err = os.UserHomeDir()
 		base = filepath.Join(base, ".local", "share")
 	}
-	folder := filepath.Join(base, "pawl")
+	dir := filepath.Join(base, "pawl")
 	if err == nil {
-		err = os.MkdirAll(folder, 0o700)
+		err = os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
 		return "", driver.Errorf(driver.ErrMisconfigured, "cannot use the folder for Pawl's data: %w%s; set XDG_DATA_HOME, or use --store", err, spelling.Hint(base))
 	}
-	return folder, nil
+	return dir, nil
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// TestHostedDatabase runs commands and a server on a database without fsync, and changes its password.
-func TestHostedDatabase(t *testing.T) {
+// The test runs commands and a server on a database without fsync, and changes its password.
+func TestHostedDatabaseAllowsPasswordRotation(t *testing.T) {
 	database := pgtest.Start(t, pgtest.Newest(t), map[string]string{"fsync": "off"})
 	role := database.Role(t, "PASSWORD 'first'")
 	store := pgtest.With(database.Database(t, "OWNER", role), role, "pawl_durable_storage=true", "pool_max_conns=2")
 	database.Exec(t, `DO $$ BEGIN EXECUTE format('COPY (VALUES (%L), (%L)) TO %L',
 		'local all postgres trust', 'local all all scram-sha-256', current_setting('hba_file')); END $$`)
 	database.Restart(t)
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	const token = "the-token-of-the-operator"
 	d.write("token", token)
 	d.write("password", "first\n")
@@ -43,12 +43,14 @@ func TestHostedDatabase(t *testing.T) {
 	}
 }
 
-// TestMissingTables: check warns about a capability without its tables and changes nothing, and migrate adds them.
-func TestMissingTables(t *testing.T) {
+// pawl check warns about a feature's missing tables and changes nothing. pawl migrate adds them.
+func TestMigrateAddsMissingTables(t *testing.T) {
 	repair := func(t *testing.T, store string, drop func()) {
-		d := &deployment{T: t, folder: t.TempDir()}
+		d := &deployment{T: t, dir: t.TempDir()}
 		d.write("token", "the-token-of-the-operator")
-		d.write("pawl.yaml", fmt.Sprintf("{store: %q, credentials: {ops: {token_file: token, principal: ops, rights: [operate]}}}", store))
+		d.write("pawl.yaml",
+			fmt.Sprintf("{store: %q, credentials: {ops: {token_file: token, principal: ops, rights: [operate]}}}",
+				store))
 		d.run("pawl migrate")
 		drop()
 		for i, script := range []string{"pawl check", "pawl check", "pawl migrate; pawl check"} {

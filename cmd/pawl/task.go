@@ -16,7 +16,12 @@ import (
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
-// taskCommand has the commands for scripts that perform the action themselves.
+// taskCommand groups the commands for scripts that perform an action themselves. Such an operation is a task.
+//
+// "admit" creates the operation, which uses up the grant or key, and makes the script its owner for the duration of a
+// lease. Before it acts, the script needs a call permit, a durable record that the action may have started. It gets the
+// permit from "admit" or "start", and saves the outcome with "report". If the lease expires first, another script can
+// take over with "recover".
 type taskCommand struct {
 	Admit   admitCommand   `cmd:"" help:"Use a grant or key and print the task. Exits with 0 only if you may perform the action now."`
 	Recover recoverCommand `cmd:"" help:"Take over one operation whose owner crashed, and print the task."`
@@ -24,30 +29,31 @@ type taskCommand struct {
 	Report  reportCommand  `cmd:"" help:"Record the action's outcome."`
 }
 
-// task is an operation whose action the user of this command performs.
-type task struct {
+// A taskView is a task in the JSON form that the commands print, and read back from PAWL_TASK.
+type taskView struct {
 	api.Operation
 	Principal         string `json:"principal,omitempty"`
 	Tenant            string `json:"tenant,omitempty"`
 	IdentityProvider  string `json:"identity_provider,omitempty"`
-	Token             string `json:"token,omitempty"` // a secret: who has it owns the operation
+	Token             string `json:"token,omitempty"` // secret that proves ownership of the operation
 	Attempt           int    `json:"attempt,omitempty"`
-	MayHaveBeenCalled bool   `json:"may_have_been_called"`       // an earlier attempt can have performed the action
-	Overdue           bool   `json:"overdue,omitzero"`           // the time for attempts is over
-	FinishWithin      int64  `json:"finish_within_ms,omitempty"` // the action must end by then
+	MayHaveBeenCalled bool   `json:"may_have_been_called"`       // an earlier attempt may have performed the action
+	Overdue           bool   `json:"overdue,omitzero"`           // the deadline for starting attempts has passed
+	FinishWithin      int64  `json:"finish_within_ms,omitempty"` // time left to finish the action
 }
 
-// taskOf returns a task as the commands print it.
-func taskOf(body api.Task) task {
+func newTaskView(body api.Task) taskView {
 	t := body.Task
-	return task{
-		Operation: body.Operation, Principal: t.Caller.Principal, Tenant: t.Caller.Tenant, IdentityProvider: t.Caller.IdentityProvider,
-		Token: t.Token, Attempt: t.Attempt, MayHaveBeenCalled: t.MayHaveBeenCalled, Overdue: t.Overdue, FinishWithin: t.FinishWithin,
+	return taskView{
+		Operation: body.Operation,
+		Principal: t.Caller.Principal, Tenant: t.Caller.Tenant, IdentityProvider: t.Caller.IdentityProvider,
+		Token: t.Token, Attempt: t.Attempt, MayHaveBeenCalled: t.MayHaveBeenCalled,
+		Overdue: t.Overdue, FinishWithin: t.FinishWithin,
 	}
 }
 
-// useFlags say what an action runs under, and for whom.
-type useFlags struct {
+// actionFlags specify an action, its caller, and its grant or idempotency key.
+type actionFlags struct {
 	Grant            string `xor:"use" placeholder:"ID" help:"The grant that authorizes the action, such as ticket-42."`
 	Key              string `xor:"use" placeholder:"NAME" help:"An idempotency key that you choose for an action that requires no approval, such as order-17."`
 	For              string `placeholder:"PRINCIPAL" help:"The principal that the action runs for. On a store, the grant already specifies it. On a server, the default is the caller that your bearer token identifies."`
@@ -57,7 +63,7 @@ type useFlags struct {
 	Details          string `placeholder:"JSON" help:"The details of the action, as a JSON object. A grant already specifies them."`
 }
 
-func (f useFlags) request() (body api.Request, err error) {
+func (f actionFlags) buildRequest() (body api.Request, err error) {
 	r := pawl.Request{Caller: pawl.Caller{Principal: f.For, Tenant: f.Tenant, IdentityProvider: f.IdentityProvider}}
 	switch {
 	case f.Grant != "":
@@ -81,7 +87,7 @@ func (f useFlags) request() (body api.Request, err error) {
 	return api.RequestOf(r)
 }
 
-// checkTimeout refuses a --timeout that leaves no time for the action.
+// checkTimeout rejects a --timeout that leaves no time for the action.
 func checkTimeout(d time.Duration) error {
 	if d > 0 {
 		return nil
@@ -91,53 +97,55 @@ func checkTimeout(d time.Duration) error {
 
 type admitCommand struct {
 	backendFlags
-	useFlags
+	actionFlags
 	Timeout time.Duration `default:"10s" help:"The timeout for the action."`
 	NoStart bool          `help:"Don't get a call permit yet. Run pawl task start just before you perform the action."`
 }
 
-// Run prints the operation also if it was used before.
+// Run creates the operation and prints the task. If the grant or key was already used, it prints the existing operation
+// and returns an error.
 func (c *admitCommand) Run(ctx context.Context) error {
-	r, err := c.request()
+	r, err := c.buildRequest()
 	if err = cmp.Or(err, checkTimeout(c.Timeout)); err != nil {
 		return err
 	}
-	outliveReaders()
-	c.timeout = c.Timeout
-	return c.open(ctx, func(b backend) error {
+	surviveBrokenPipe()
+	c.callTimeout = c.Timeout
+	return c.withBackend(ctx, func(b backend) error {
 		t, err := worker.Admit(ctx, b, r)
 		if err != nil {
-			return cmp.Or(taskOf(t).print(), ctx.Err(), err)
+			return cmp.Or(newTaskView(t).print(), ctx.Err(), err)
 		}
-		owner, work := worker.Owner{Backend: b, Task: t, Repeat: repeatUntil(ctx.Done())}, context.WithoutCancel(ctx)
+		owner, detachedCtx := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())},
+			context.WithoutCancel(ctx)
 		if !c.NoStart {
-			if err := owner.Permit(work, c.Timeout); err != nil {
+			if err := owner.Permit(detachedCtx, c.Timeout); err != nil {
 				return err
 			}
 		}
-		lost := taskOf(owner.Task).print()
-		if lost == nil {
-			lost = ctx.Err()
+		deliveryErr := newTaskView(owner.Task).print()
+		if deliveryErr == nil {
+			deliveryErr = ctx.Err()
 		}
-		if lost != nil { // the same command must get the task again
-			_, _ = owner.GiveBack(work, "the task couldn't be printed")
+		if deliveryErr != nil { // the script won't act, so release the task for a retry of this command
+			_, _ = owner.GiveBack(detachedCtx, "the task couldn't be printed")
 		}
-		return rules.After("the operation is admitted, and waits for you to repeat this command", lost)
+		return rules.After("the operation is admitted, and waits for you to repeat this command", deliveryErr)
 	})
 }
 
-// print prints the task for programs, unless it is empty.
-func (t task) print() error {
+// print prints the task as JSON, unless it is empty.
+func (t taskView) print() error {
 	if t.ID == "" {
 		return nil
 	}
 	return display.JSON(t)
 }
 
-// currentTask returns the task that an earlier command printed. It has a secret, so no argument names it: other
-// users can read those.
-func currentTask() (body api.Task, _ error) {
-	var t task
+// readTaskFromEnv returns the task that an earlier command printed. The task contains the owner token, so it is passed
+// in PAWL_TASK: other users on the host can read command-line arguments.
+func readTaskFromEnv() (body api.Task, _ error) {
+	var t taskView
 	if json.Unmarshal([]byte(os.Getenv("PAWL_TASK")), &t) != nil || t.Token == "" {
 		return body, driver.Errorf(driver.ErrInvalid, `the environment variable PAWL_TASK must have the output of pawl task admit or recover: export PAWL_TASK="$(pawl task admit …)"`)
 	}
@@ -150,39 +158,39 @@ type startCommand struct {
 	backendFlags
 }
 
-// Help is the part of the help that is too long for one line.
+// Help returns the long description that kong adds to --help.
 func (c *startCommand) Help() string {
 	return `Perform the action only if the exit code is 0. Don't run this command concurrently for the same task.
 If the response is lost, the command releases the call permit, unless the task already had one.`
 }
 
-// Run prints the task again, with the time that is left.
+// Run acquires a call permit, and prints the task with the remaining time.
 func (c *startCommand) Run(ctx context.Context) error {
-	t, err := currentTask()
+	t, err := readTaskFromEnv()
 	if err != nil {
 		return err
 	}
-	return c.open(ctx, func(b backend) error {
-		owner := worker.Owner{Backend: b, Task: t, Repeat: repeatUntil(ctx.Done())}
+	return c.withBackend(ctx, func(b backend) error {
+		owner := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())}
 		if err := owner.Start(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
-		return rules.After("the permission is recorded", taskOf(owner.Task).print())
+		return rules.After("the permission is recorded", newTaskView(owner.Task).print())
 	})
 }
 
 type reportCommand struct {
 	backendFlags
-	output
+	outputFlags
 	Outcome    string `arg:"" enum:"succeeded,failed,not_sent,unknown,needs_reconciliation" help:"One of succeeded, failed (the action didn't happen and never will), not_sent (you didn't start it), unknown (pawl task recover returns the task again), or needs_reconciliation (an operator must determine the outcome)."`
 	Result     string `xor:"result" help:"The result of a successful action, such as the credit's ID."`
 	ResultFile []byte `xor:"result" type:"filecontent" placeholder:"FILE" help:"Read the result from a file, or from standard input if FILE is -."`
 	Reason     string `help:"Why the action failed, or why its outcome is unknown."`
 }
 
-// Run returns nil if the outcome was recorded, whatever it is.
+// Run returns nil if the outcome was recorded, even if the action failed.
 func (c *reportCommand) Run(ctx context.Context) error {
-	t, err := currentTask()
+	t, err := readTaskFromEnv()
 	if err != nil {
 		return err
 	}
@@ -192,7 +200,7 @@ func (c *reportCommand) Run(ctx context.Context) error {
 	} else if len(result) > 0 {
 		return driver.Errorf(driver.ErrInvalid, "only a success has a result; use --reason")
 	}
-	return c.open(ctx, func(b backend) error {
+	return c.withBackend(ctx, func(b backend) error {
 		owner := worker.Owner{Backend: b, Task: t}
 		reported, err := owner.Report(ctx, out)
 		if err != nil {
@@ -208,18 +216,23 @@ type recoverCommand struct {
 	Timeout time.Duration `default:"10s" help:"The timeout for the action. A server uses its configured timeout instead."`
 }
 
-// Run takes over one task at a time, because its lease runs from now on.
+// Run takes over one stalled task. It never takes several, because each lease starts running immediately.
 func (c *recoverCommand) Run(ctx context.Context) error {
 	if err := cmp.Or(rules.CheckKind(c.Kind), checkTimeout(c.Timeout)); err != nil {
 		return err
 	}
-	c.timeout = c.Timeout
-	return c.open(ctx, func(b backend) error {
-		taken, err := b.RecoverTasks(ctx, api.Recovery{Kinds: []string{c.Kind}, Limit: 1, From: api.By(pawl.Caller{Principal: "pawl task recover"})})
+	c.callTimeout = c.Timeout
+	return c.withBackend(ctx, func(b backend) error {
+		taken, err := b.RecoverTasks(ctx, api.Recovery{
+			Kinds: []string{c.Kind},
+			Limit: 1,
+			From:  api.By(pawl.Caller{Principal: "pawl task recover"}),
+		})
 		if len(taken) == 0 {
 			return cmp.Or(err, driver.Errorf(driver.ErrNotFound, "no operation of the kind %s is stalled now", c.Kind))
 		}
-		// The task is the caller's, even along with an error.
-		return rules.After("the operation "+taken[0].Operation.ID+" is taken over until its lease ends", taskOf(taken[0]).print())
+		// The caller now owns the task, even if RecoverTasks also returned an error.
+		return rules.After("the operation "+taken[0].Operation.ID+" is taken over until its lease ends",
+			newTaskView(taken[0]).print())
 	})
 }

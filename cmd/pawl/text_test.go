@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// TestInvalidUTF8: two IDs that differ in invalid bytes must not become one [A5].
-func TestInvalidUTF8(t *testing.T) {
+// Two IDs that differ only in invalid bytes must not become the same ID [A5].
+func TestInvalidUTF8IsRejected(t *testing.T) {
 	missing := t.TempDir() + "/missing"
 	if code := run(t.Context(), []string{"keys", "list", missing}); code != 78 {
 		t.Fatalf("a missing file: exit code %d, want 78", code)
@@ -29,8 +29,7 @@ func TestInvalidUTF8(t *testing.T) {
 	}
 }
 
-// TestTarget: an approval that is named like an operation's ID doesn't hide that operation.
-func TestTarget(t *testing.T) {
+func TestGrantIDDoesNotShadowOperationID(t *testing.T) {
 	store, err := memstore.New(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -52,9 +51,10 @@ func TestTarget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		op, err := pawl.ExecuteFunc(t.Context(), gate, pawl.Request{Under: grant, Caller: alice}, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
-			return pawl.Succeeded(id), nil
-		})
+		op, err := pawl.ExecuteFunc(t.Context(), gate, pawl.Request{Under: grant, Caller: alice},
+			func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+				return pawl.Succeeded(id), nil
+			})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,8 @@ func TestTarget(t *testing.T) {
 	first := use("ticket-42")
 	second := use(first)
 	for name, want := range map[string]string{"ticket-42": first, first: first, second: second} {
-		if o, err := (target{ID: name}).history(t.Context(), access.Direct(t.Context(), store, access.DirectOptions{})); err != nil || o.Operation.ID != want {
+		if o, err := (operationRef{ID: name}).findHistory(t.Context(),
+			access.Direct(t.Context(), store, access.DirectOptions{})); err != nil || o.Operation.ID != want {
 			t.Errorf("%s is the operation %s, %v; want %s", name, o.Operation.ID, err, want)
 		}
 	}
@@ -78,8 +79,8 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestReference: the page has the same commands and texts as pawl --help, and each environment variable.
-func TestReference(t *testing.T) {
+// The page has the same commands and descriptions as pawl --help, and every environment variable.
+func TestReferencePageMatchesHelp(t *testing.T) {
 	page := read(t, "../../docs/reference/command-line.md")
 	commands := newParser(t.Context()).Model.Leaves(true)
 	for _, c := range commands {
@@ -104,17 +105,23 @@ func TestReference(t *testing.T) {
 	}
 }
 
-// TestGuides: a script runs each line of code in a guide. Below a prompt, the other lines are output.
-func TestGuides(t *testing.T) {
+// A script must run each line of code in a guide. In a block with prompts, the other lines are output.
+func TestScriptsCoverGuideCommands(t *testing.T) {
 	id := regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
-	for guide, name := range map[string]string{"../quickstarts/shell": "shell", "../reference/command-line": "shell", "resolve-operations": "resolve"} {
+	for guide, name := range map[string]string{
+		"../quickstarts/shell":      "shell",
+		"../reference/command-line": "shell",
+		"resolve-operations":        "resolve",
+	} {
 		script := read(t, "testdata/script/"+name+".txtar")
-		for _, block := range regexp.MustCompile("(?s)```(.*?)```").FindAllStringSubmatch(read(t, "../../docs/guides/"+guide+".md"), -1) {
+		for _, block := range regexp.MustCompile("(?s)```(.*?)```").
+			FindAllStringSubmatch(read(t, "../../docs/guides/"+guide+".md"), -1) {
 			_, code, _ := strings.Cut(block[1], "\n")
 			prompt := strings.HasPrefix(strings.TrimSpace(code), "$ ")
 			for line := range strings.Lines(code) {
 				line, isCommand := strings.CutPrefix(strings.TrimSpace(line), "$ ")
-				if line = id.ReplaceAllLiteralString(line, "$ID"); isCommand == prompt && !strings.Contains(script, line) {
+				if line = id.ReplaceAllLiteralString(line, "$ID"); isCommand == prompt &&
+					!strings.Contains(script, line) {
 					t.Errorf("no script runs the line %q of %s.md", line, guide)
 				}
 			}

@@ -17,48 +17,55 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// The pace of pawl approvals --watch.
+// Timings of pawl approvals --watch.
 const (
-	watchEvery = 500 * time.Millisecond
-	retryEvery = time.Second
+	watchPollInterval  = 500 * time.Millisecond
+	watchRetryInterval = time.Second
 
-	// A request is on the screen this long before the person can answer it. After one has vanished, the person can
-	// still be about to answer that one.
-	leastShown         = 400 * time.Millisecond
-	leastShownAfterOne = 2 * time.Second
+	// A request is displayed for minDisplayTime before input is accepted. After a displayed request becomes stale,
+	// input is ignored for minDelayAfterStale, because the user may still be typing a decision for that request.
+	minDisplayTime     = 400 * time.Millisecond
+	minDelayAfterStale = 2 * time.Second
 )
 
 const watchPrompt = "Approve this? Type yes or no, and optionally a reason. Enter skips: "
 
-// watcher puts each request to the person at the terminal.
+// A watcher implements pawl approvals --watch. It polls for pending requests, and prompts for a decision on each.
+//
+// Input meant for one request must never decide another. The watcher therefore discards typed-ahead input before it
+// prompts, and cancels the prompt if the request changes. Review.Seen identifies the displayed version of a request,
+// and is empty if the user can't decide it.
 type watcher struct {
 	*approvalsCommand
-	skipped   map[string]time.Time // by operation: when the request was asked
-	explained bool                 // why the person can't answer a request
-	vanished  *wait.Stopwatch      // since a request ended while it was shown
-	said      string               // the last line about the state of the watch
+	skipped    map[string]time.Time // AskedAt by operation ID, so that a resubmitted request is shown again
+	explained  bool                 // whether the note about requests that the user can't decide was printed
+	sinceStale *wait.Stopwatch      // started when a displayed request last became stale; may be nil
+	lastStatus string               // most recent status line
 }
 
-// watch runs until a signal or Ctrl-D. It ends with an error only if the command or the credential is wrong.
+// watch runs until a signal or Ctrl-D. It reconnects after errors, unless they indicate invalid usage or a rejected
+// credential.
 func (c *approvalsCommand) watch(ctx context.Context) error {
 	if c.JSON || c.CSV || c.Open || c.ID != "" || c.Cursor != "" || c.periodFlags != (periodFlags{}) {
-		return driver.Errorf(driver.ErrInvalid, "use --watch without --json, --csv, --open, --cursor, a period, or an ID")
+		return driver.Errorf(driver.ErrInvalid,
+			"use --watch without --json, --csv, --open, --cursor, a period, or an ID")
 	}
 	if _, isTerminal := terminal.Width(); !isTerminal || !terminal.HasInput() {
-		return driver.Errorf(driver.ErrInvalid, "--watch needs a terminal; in a script, use pawl approvals --json and pawl approve --seen")
+		return driver.Errorf(driver.ErrInvalid,
+			"--watch needs a terminal; in a script, use pawl approvals --json and pawl approve --seen")
 	}
 	w := &watcher{approvalsCommand: c, skipped: map[string]time.Time{}}
 	for {
-		err := w.connect(ctx)
+		err := w.connectAndPoll(ctx)
 		switch class := driver.ClassOf(err); {
 		case errors.Is(err, errInputEnded):
 			return nil
 		case ctx.Err() != nil || class == driver.ErrInvalid || class == driver.ErrRefused:
 			return err
 		case err != nil:
-			w.say(fmt.Sprintf("Cannot read the requests: %s. Pawl keeps trying; press Ctrl-C to stop.", err))
+			w.printStatus(fmt.Sprintf("Cannot read the requests: %s. Pawl keeps trying; press Ctrl-C to stop.", err))
 		}
-		if !wait.Sleep(ctx, retryEvery) {
+		if !wait.Sleep(ctx, watchRetryInterval) {
 			return ctx.Err()
 		}
 	}
@@ -66,96 +73,96 @@ func (c *approvalsCommand) watch(ctx context.Context) error {
 
 var errInputEnded = errors.New("the input has ended")
 
-// say prints a line, unless it was the last one.
-func (w *watcher) say(line string) {
-	if line != w.said {
+// printStatus prints a status line, unless it duplicates the previous one.
+func (w *watcher) printStatus(line string) {
+	if line != w.lastStatus {
 		display.Printf("%s\n", line)
 	}
-	w.said = line
+	w.lastStatus = line
 }
 
-// connect watches until an error. It returns nil if there is no store yet.
-func (w *watcher) connect(ctx context.Context) error {
-	f := w.orAgents()
-	if f.unnamed() {
-		w.say("Waiting for pawl mcp to create its store. Press Ctrl-C to stop.")
+// connectAndPoll polls the backend until an error occurs. It returns nil if the default store doesn't exist yet.
+func (w *watcher) connectAndPoll(ctx context.Context) error {
+	f := w.withMCPDefaults()
+	if f.isUnset() {
+		w.printStatus("Waiting for pawl mcp to create its store. Press Ctrl-C to stop.")
 		return nil
 	}
-	return f.open(ctx, func(b backend) error {
+	return f.withBackend(ctx, func(b backend) error {
 		for {
-			if err := w.round(ctx, b); err != nil {
+			if err := w.pollOnce(ctx, b); err != nil {
 				return err
 			}
 		}
 	})
 }
 
-// round asks about the first request, or else pauses.
-func (w *watcher) round(ctx context.Context, b backend) error {
-	reading := wait.Start()
-	list, err := w.waiting(ctx, b, w.filter())
+// pollOnce prompts for the first request that the user can decide and hasn't skipped. If there is none, it sleeps.
+func (w *watcher) pollOnce(ctx context.Context, b backend) error {
+	sinceQuery := wait.Start()
+	list, err := w.listPending(ctx, b, w.filter())
 	if err != nil {
 		return err
 	}
 	for _, r := range list {
 		if r.Seen != "" && !w.skipped[r.OperationID].Equal(r.AskedAt) {
-			return w.ask(ctx, b, r.OperationID)
+			return w.reviewRequest(ctx, b, r.OperationID)
 		}
 		if r.Seen == "" && r.YourAnswer == "" && !w.explained {
 			w.explained = true
-			w.say(fmt.Sprintf("You can't answer %q: %s. Such requests are left out.", r.ID, r.Note))
+			w.printStatus(fmt.Sprintf("You can't answer %q: %s. Such requests are left out.", r.ID, r.Note))
 		}
 	}
-	w.say("Waiting for requests. Press Ctrl-C to stop.")
-	wait.Sleep(ctx, max(watchEvery, 4*reading.Elapsed())) // a long list must not keep the store busy
+	w.printStatus("Waiting for requests. Press Ctrl-C to stop.")
+	wait.Sleep(ctx, max(watchPollInterval, 4*sinceQuery.Elapsed())) // poll a slow query less often, to limit load
 	return ctx.Err()
 }
 
-// ask shows one request, and sends the person's answer.
-func (w *watcher) ask(ctx context.Context, b backend, operationID string) error {
+// reviewRequest displays one request and submits the user's decision.
+func (w *watcher) reviewRequest(ctx context.Context, b backend, operationID string) error {
 	r, err := b.Review(ctx, operationID, w.from().Caller)
 	if err != nil || r.Seen == "" {
 		return err
 	}
-	w.said = ""
-	if err := w.show(ctx, r); err != nil {
+	w.lastStatus = ""
+	if err := w.showRequest(ctx, r); err != nil {
 		return err
 	}
-	answer, why, err := w.awaitAnswer(ctx, b, r)
-	if gone, ok := errors.AsType[goneError](err); ok {
-		w.vanished = new(wait.Start())
-		display.Printf("\n%s\n", gone)
+	decision, why, err := w.readDecision(ctx, b, r)
+	if stale, ok := errors.AsType[staleRequestError](err); ok {
+		w.sinceStale = new(wait.Start())
+		display.Printf("\n%s\n", stale)
 		return nil
 	}
 	if err != nil {
 		display.Printf("\n")
 		return err
 	}
-	if answer == "" {
+	if decision == "" {
 		w.skipped[r.OperationID] = r.AskedAt
 		display.Printf("%q still waits. To answer it later, start this command again.\n", r.ID)
 		return nil
 	}
-	_, report, err := w.answer(ctx, b, r, answer, why)
-	if err != nil { // if the request still waits, it comes again
+	_, report, err := w.sendDecision(ctx, b, r, decision, why)
+	if err != nil { // if the request is still pending, the next poll shows it again
 		display.Printf("Your answer to %q isn't confirmed: %s.\n", r.ID, err)
 		return nil
 	}
 	return display.Raw(report.String())
 }
 
-// show prints a request, and then drops all that was typed before the person could have seen it.
-func (w *watcher) show(ctx context.Context, r approvals.Review) error {
+// showRequest prints a request, waits briefly, and discards the input typed before the user could have seen it.
+func (w *watcher) showRequest(ctx context.Context, r approvals.Review) error {
 	display.Printf("\n=== Request ===\n")
 	r.Seen = ""
 	if err := w.printReview(r); err != nil {
 		return err
 	}
-	pause := leastShown
-	if w.vanished != nil {
-		pause = max(pause, leastShownAfterOne-w.vanished.Elapsed())
+	delay := minDisplayTime
+	if w.sinceStale != nil {
+		delay = max(delay, minDelayAfterStale-w.sinceStale.Elapsed())
 	}
-	if !wait.Sleep(ctx, pause) {
+	if !wait.Sleep(ctx, delay) {
 		return ctx.Err()
 	}
 	if err := terminal.Discard(); err != nil {
@@ -165,25 +172,26 @@ func (w *watcher) show(ctx context.Context, r approvals.Review) error {
 	return nil
 }
 
-// goneError says that a request can no longer be answered as it was shown.
-type goneError string
+// A staleRequestError reports that the displayed request was deleted, has changed, or is no longer pending.
+type staleRequestError string
 
-// Error returns a sentence for the person.
-func (e goneError) Error() string { return string(e) }
+// Error returns a sentence to show to the user.
+func (e staleRequestError) Error() string { return string(e) }
 
-// awaitAnswer returns "yes" or "no" with its reason, or "" if the person skips the request.
-func (w *watcher) awaitAnswer(ctx context.Context, b backend, r approvals.Review) (answer, why string, _ error) {
-	var following sync.WaitGroup
-	defer following.Wait()
+// readDecision prompts for "yes" or "no" and an optional reason. The decision is "" if the user skips the request. If
+// the request becomes stale in the meantime, the error is a staleRequestError.
+func (w *watcher) readDecision(ctx context.Context, b backend, r approvals.Review) (decision, why string, _ error) {
+	var polling sync.WaitGroup
+	defer polling.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	following.Go(func() { cancel(w.follow(ctx, b, r)) })
+	polling.Go(func() { cancel(w.pollUntilStale(ctx, b, r)) })
 	for {
 		display.Printf(watchPrompt)
 		line, err := terminal.ReadLine(ctx)
 		switch {
 		case ctx.Err() != nil:
-			_ = terminal.Discard() // a half-typed answer must not reach the shell; show checks this call
+			_ = terminal.Discard() // keep partial input from the shell; showRequest discards again and checks errors
 			return "", "", context.Cause(ctx)
 		case errors.Is(err, io.EOF):
 			return "", "", errInputEnded
@@ -202,19 +210,19 @@ func (w *watcher) awaitAnswer(ctx context.Context, b backend, r approvals.Review
 	}
 }
 
-// follow returns a goneError when a request is no longer as it was shown. It returns nil when ctx ends.
-func (w *watcher) follow(ctx context.Context, b backend, shown approvals.Review) error {
+// pollUntilStale returns a staleRequestError once the request differs from shown, or nil when ctx is canceled.
+func (w *watcher) pollUntilStale(ctx context.Context, b backend, shown approvals.Review) error {
 	canceled := display.IsCanceled(shown)
-	for wait.Sleep(ctx, watchEvery) {
+	for wait.Sleep(ctx, watchPollInterval) {
 		r, err := b.Review(ctx, shown.OperationID, w.from().Caller)
 		switch {
 		case driver.ClassOf(err) == driver.ErrNotFound:
-			return goneError(fmt.Sprintf("%q is gone, and needs no answer.", shown.ID))
-		case err != nil: // an answer reports the outage
+			return staleRequestError(fmt.Sprintf("%q is gone, and needs no answer.", shown.ID))
+		case err != nil: // keep polling; submitting a decision reports a lasting outage
 		case r.Status != rules.RequestWaiting:
-			return goneError(fmt.Sprintf("%q needs no answer anymore. Its status is %s.", r.ID, r.Status))
+			return staleRequestError(fmt.Sprintf("%q needs no answer anymore. Its status is %s.", r.ID, r.Status))
 		case r.Seen != shown.Seen:
-			return goneError(fmt.Sprintf("%q has changed since it was shown.", r.ID))
+			return staleRequestError(fmt.Sprintf("%q has changed since it was shown.", r.ID))
 		case display.IsCanceled(r) && !canceled:
 			canceled = true
 			display.Printf("\n%s\n%s", display.CanceledRemark, watchPrompt)

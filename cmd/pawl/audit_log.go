@@ -13,21 +13,22 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// acting returns a context that names the actor for the admin log. A container's user often has no name.
-func (a actor) acting(ctx context.Context) context.Context {
+// contextWithActor returns a context that carries the user to record in the audit log. It falls back to the numeric
+// user ID, because a container's user often has no name.
+func (a actorFlags) contextWithActor(ctx context.Context) context.Context {
 	return admin.WithActor(ctx, cmp.Or(a.By, username(), fmt.Sprint("uid ", os.Getuid())))
 }
 
 type adminLogCommand struct {
 	backendFlags
-	output
+	outputFlags
 	listFlags
 	periodFlags
-	actor
+	actorFlags
 	CSV bool `help:"Export all pages as CSV."`
 }
 
-// Run prints one page, or all of them as CSV.
+// Run prints one page of the audit log, or exports all pages as CSV.
 func (c *adminLogCommand) Run(ctx context.Context) error {
 	since, until, err := c.period()
 	if err != nil {
@@ -37,9 +38,9 @@ func (c *adminLogCommand) Run(ctx context.Context) error {
 		return driver.Errorf(driver.ErrInvalid, "use either --csv or --json")
 	}
 	f := admin.LogFilter{Kinds: c.Kind, Tenants: c.Tenant, Cursor: c.Cursor, Since: since, Until: until}
-	return c.open(ctx, func(b backend) error {
+	return c.withBackend(ctx, func(b backend) error {
 		if c.CSV {
-			return c.export(ctx, b, api.ExportOfAdminLog(f), func(w io.Writer) (int, error) {
+			return c.exportCSV(ctx, b, api.ExportOfAdminLog(f), func(w io.Writer) (int, error) {
 				return api.WriteAdminLogCSV(ctx, w, b.AdminLog, f)
 			})
 		}

@@ -13,7 +13,7 @@ import (
 
 type noticesCommand struct {
 	storeFlags
-	output
+	outputFlags
 	Retry bool `help:"Resend all undelivered notifications now, for example after you fix the receiver."`
 	Limit int  `default:"100" help:"The maximum number of notifications to list."`
 }
@@ -27,12 +27,12 @@ type noticeView struct {
 	DueAt     time.Time `json:"due_at"`
 }
 
-// Run prints the next notices.
+// Run lists undelivered notifications. With --retry, it marks them all as due now instead, for a sender to deliver.
 func (c *noticesCommand) Run(ctx context.Context) error {
 	if c.Limit < 1 {
 		return driver.Errorf(driver.ErrInvalid, "--limit is %d; it must be at least 1", c.Limit)
 	}
-	return c.with(ctx, func(s driver.Store) error {
+	return c.withStore(ctx, func(s driver.Store) error {
 		if c.Retry {
 			n, err := access.RetryNotices(ctx, s)
 			if err != nil {

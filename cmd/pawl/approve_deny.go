@@ -17,10 +17,16 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-type answerFlags struct {
+// decisionFlags implements pawl approve and pawl deny. A decision is rules.EntryYes or rules.EntryNo.
+//
+// Each decision carries a "seen" value (Review.Seen), which starts with the request's operation ID and identifies the
+// content that the approver reviewed. The backend uses it to reject a decision on a request that has changed since.
+// Either the command displays the request and prompts for confirmation, or a script passes the value with --seen.
+// Review.Seen is empty if the user can't decide the request now.
+type decisionFlags struct {
 	backendFlags
-	output
-	approver
+	outputFlags
+	approverFlags
 	ID   string   `arg:"" help:"The request ID, such as ticket-42."`
 	More []string `arg:"" optional:"" sep:"none" help:"Additional request IDs, to decide several requests at once."`
 	Why  string   `aliases:"reason" help:"The reason for your decision, which is recorded."`
@@ -28,34 +34,34 @@ type answerFlags struct {
 }
 
 type (
-	approveCommand struct{ answerFlags }
-	denyCommand    struct{ answerFlags }
+	approveCommand struct{ decisionFlags }
+	denyCommand    struct{ decisionFlags }
 )
 
-// Run says yes.
+// Run approves the requests.
 func (c *approveCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryYes) }
 
-// Run says no.
+// Run denies the requests.
 func (c *denyCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryNo) }
 
-// wordsFor returns how people say a yes or a no.
-func wordsFor(answer string) (verb, done string) {
-	if answer == rules.EntryYes {
+// decisionVerbs returns the words for a decision in the prompt and in the summary.
+func decisionVerbs(decision string) (verb, done string) {
+	if decision == rules.EntryYes {
 		return "Approve", "approved"
 	}
 	return "Deny", "denied"
 }
 
-func (c answerFlags) run(ctx context.Context, answer string) error {
-	return c.orAgents().open(ctx, func(b backend) error {
+func (c decisionFlags) run(ctx context.Context, decision string) error {
+	return c.withMCPDefaults().withBackend(ctx, func(b backend) error {
 		if len(c.More) > 0 {
-			return c.answerSeveral(ctx, b, answer)
+			return c.decideSeveral(ctx, b, decision)
 		}
-		return c.answerOne(ctx, b, answer)
+		return c.decideOne(ctx, b, decision)
 	})
 }
 
-func (c answerFlags) answerOne(ctx context.Context, b backend, answer string) error {
+func (c decisionFlags) decideOne(ctx context.Context, b backend, decision string) error {
 	r, err := b.Review(ctx, c.ID, c.from().Caller)
 	if err != nil {
 		return err
@@ -68,21 +74,21 @@ func (c answerFlags) answerOne(ctx context.Context, b backend, answer string) er
 		return driver.Errorf(driver.ErrInvalid, "--seen belongs to another request than %q; nothing was answered", r.ID)
 	}
 	if seen == "" && r.Seen != "" {
-		if err := c.confirm(ctx, []approvals.Review{r}, answer); err != nil {
+		if err := c.confirm(ctx, []approvals.Review{r}, decision); err != nil {
 			return err
 		}
 	}
 	r.Seen = cmp.Or(seen, r.Seen)
-	r, report, err := c.answer(ctx, b, r, answer, c.Why)
+	r, report, err := c.sendDecision(ctx, b, r, decision, c.Why)
 	if err != nil {
 		return err
 	}
 	return c.print(r, report)
 }
 
-// answerSeveral continues after a request that it can't decide. Its error has the class of the first such request, unless
-// a decision isn't confirmed.
-func (c answerFlags) answerSeveral(ctx context.Context, b backend, answer string) error {
+// decideSeveral applies one decision to several requests, oldest first, and continues if one of them fails. The
+// returned error has the class of the first failure, or ErrNotConfirmed if a failed decision may have been saved.
+func (c decisionFlags) decideSeveral(ctx context.Context, b backend, decision string) error {
 	var failures []error
 	fail := func(id string, err error) {
 		failures = append(failures, err)
@@ -94,47 +100,50 @@ func (c answerFlags) answerSeveral(ctx context.Context, b backend, answer string
 		switch class := driver.ClassOf(err); {
 		case class == driver.ErrNotFound || class == driver.ErrInvalid:
 			fail(id, err)
-		case err != nil: // it isn't about this request
+		case err != nil: // the error isn't specific to this request
 			return err
-		case !slices.ContainsFunc(list, func(other approvals.Review) bool { return other.OperationID == r.OperationID }):
+		case !slices.ContainsFunc(list, func(other approvals.Review) bool {
+			return other.OperationID == r.OperationID
+		}):
 			list = append(list, r)
 		}
 	}
-	named := len(list) + len(failures)
-	slices.SortFunc(list, byAsking)
-	if err := c.settleSeen(ctx, list, answer); err != nil {
+	total := len(list) + len(failures)
+	slices.SortFunc(list, compareRequestTime)
+	if err := c.applySeenOrConfirm(ctx, list, decision); err != nil {
 		return err
 	}
-	answered := api.ReviewList{Approvals: []approvals.Review{}}
+	decided := api.ReviewList{Approvals: []approvals.Review{}}
 	for _, shown := range list {
-		r, report, err := c.answer(ctx, b, shown, answer, c.Why)
-		if len(answered.Approvals) > 0 && !rules.IsVerdict(err) {
+		r, report, err := c.sendDecision(ctx, b, shown, decision, c.Why)
+		if len(decided.Approvals) > 0 && !rules.IsVerdict(err) {
 			err = rules.KeepUncertain(err) // [C2] this isn't the command's first write
 		}
 		if err != nil {
 			fail(shown.ID, err)
 			continue
 		}
-		answered.Approvals = append(answered.Approvals, r)
+		decided.Approvals = append(decided.Approvals, r)
 		if !c.JSON {
 			_ = display.Raw(report.String()) // the decision is saved, so continue with the other requests
 		}
 	}
-	if err := c.print(answered, nil); err != nil || len(failures) == 0 {
+	if err := c.print(decided, nil); err != nil || len(failures) == 0 {
 		return err
 	}
 	class := driver.ClassOf(failures[0])
-	if slices.ContainsFunc(failures, rules.IsTemporary) { // [C2] a final error would hide that a decision may count
+	if slices.ContainsFunc(failures, rules.IsTemporary) { // [C2] a final error would imply that nothing was saved
 		class = driver.ErrNotConfirmed
 	}
-	return driver.Errorf(class, "the answer failed for %d of %d requests; see the lines above", len(failures), named)
+	return driver.Errorf(class, "the answer failed for %d of %d requests; see the lines above", len(failures), total)
 }
 
-// settleSeen gives each request its value from --seen. Without that flag, it asks the person.
-func (c answerFlags) settleSeen(ctx context.Context, list []approvals.Review, answer string) error {
+// applySeenOrConfirm sets each request's Seen to the matching --seen value, and fails if a request that the user can
+// decide has none. Without --seen, it prompts for confirmation instead.
+func (c decisionFlags) applySeenOrConfirm(ctx context.Context, list []approvals.Review, decision string) error {
 	if len(c.Seen) == 0 {
 		if slices.ContainsFunc(list, func(r approvals.Review) bool { return r.Seen != "" }) {
-			return c.confirm(ctx, list, answer)
+			return c.confirm(ctx, list, decision)
 		}
 		return nil
 	}
@@ -149,8 +158,8 @@ func (c answerFlags) settleSeen(ctx context.Context, list []approvals.Review, an
 	return nil
 }
 
-// confirm shows requests, so that the person answers what was seen.
-func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answer string) error {
+// confirm displays the requests, and returns an error unless the user then types "yes".
+func (c decisionFlags) confirm(ctx context.Context, list []approvals.Review, decision string) error {
 	if c.JSON {
 		return driver.Errorf(driver.ErrInvalid, "with --json, pass --seen from pawl approvals ID --json")
 	}
@@ -163,56 +172,58 @@ func (c answerFlags) confirm(ctx context.Context, list []approvals.Review, answe
 			return err
 		}
 	}
-	if len(list) > 1 { // the warnings may have left the screen
+	if len(list) > 1 { // the duplicate warnings may have scrolled off the screen
 		if err := display.Raw(display.DuplicatesWarning(list)); err != nil {
 			return err
 		}
 	}
-	verb, _ := wordsFor(answer)
+	verb, _ := decisionVerbs(decision)
 	if len(list) == 1 {
 		display.Printf("\n%s this? Type yes: ", verb)
 	} else {
 		display.Printf("\n%s these %d requests? Type yes: ", verb, len(list))
 	}
-	stop := context.AfterFunc(ctx, func() { os.Exit(exitInterrupted) }) // nothing else ends a read from a terminal
+	stop := context.AfterFunc(ctx, func() { os.Exit(exitInterrupted) }) // the read below can't be canceled
 	defer stop()
-	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // the line can lack its end
+	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // accept input without a final newline
 	if !strings.EqualFold(strings.TrimSpace(line), "yes") {
 		return driver.Errorf(driver.ErrInvalid, "nothing was answered; type yes, or in a script, pass --seen from pawl approvals ID --json")
 	}
 	return nil
 }
 
-// answer answers a request as the person saw it. It returns the request as it is then, and a report for the person.
-func (a approver) answer(
-	ctx context.Context, b backend, shown approvals.Review, answer, why string,
+// sendDecision submits a decision on the request as it was shown. It returns the updated request and a summary to
+// print.
+func (a approverFlags) sendDecision(
+	ctx context.Context, b backend, shown approvals.Review, decision, why string,
 ) (_ approvals.Review, report display.Table, _ error) {
 	r, err := b.Answer(ctx, api.Answer{
-		Seen:    cmp.Or(shown.Seen, shown.OperationID), // without Seen, the refusal says why
-		Approve: new(answer == rules.EntryYes),
+		Seen:    cmp.Or(shown.Seen, shown.OperationID), // without Seen, the backend's rejection explains why
+		Approve: new(decision == rules.EntryYes),
 		Why:     why,
 		From:    a.from(),
 	})
 	if err != nil {
 		return r, nil, err
 	}
-	_, done := wordsFor(answer)
-	if shown.YourAnswer == answer {
+	_, done := decisionVerbs(decision)
+	if shown.YourAnswer == decision {
 		done = "already " + done
 	}
 	const summary = "%q is %s by you. Its status is %s, with %d of %d approvals."
 	report = display.Table{{fmt.Sprintf(summary, r.ID, done, r.Status, len(r.Approved), r.People)}}
-	if r.After != "" && answer == rules.EntryYes && r.Status != rules.RequestWaiting {
-		report = append(report, a.reportOnEarlier(ctx, b, r)...)
+	if r.After != "" && decision == rules.EntryYes && r.Status != rules.RequestWaiting {
+		report = append(report, a.describeEarlierCall(ctx, b, r)...)
 	}
 	return r, report, nil
 }
 
-// reportOnEarlier says how a yes has left the call that a request follows.
-func (a approver) reportOnEarlier(ctx context.Context, b backend, r approvals.Review) display.Table {
+// describeEarlierCall describes how approving r, which retries an agent's tool call, affected the earlier call
+// (r.After). It returns nil if there is nothing to report.
+func (a approverFlags) describeEarlierCall(ctx context.Context, b backend, r approvals.Review) display.Table {
 	earlier, err := b.Review(ctx, r.After, a.from().Caller)
 	switch {
-	case err != nil: // the answer counts all the same
+	case err != nil: // the decision is already saved, so only omit this line
 	case api.ResolvedBy(earlier, r):
 		return display.Table{{fmt.Sprintf("The earlier call %q is now recorded as failed.", earlier.ID)}}
 	case earlier.Status == string(pawl.StatusNeedsReconciliation):
@@ -221,9 +232,9 @@ func (a approver) reportOnEarlier(ctx context.Context, b backend, r approvals.Re
 	return nil
 }
 
-// waiting returns the requests of all pages that wait for an answer, without details. Unless the filter has an order, they
-// are in the order of asking.
-func (a approver) waiting(ctx context.Context, b backend, f approvals.Filter) ([]approvals.Review, error) {
+// listPending returns the pending requests from all pages, without their details. They are sorted oldest first, unless
+// the filter specifies an order.
+func (a approverFlags) listPending(ctx context.Context, b backend, f approvals.Filter) ([]approvals.Review, error) {
 	var all []approvals.Review
 	f.Waiting = true
 	f.Limit = 100
@@ -242,12 +253,12 @@ func (a approver) waiting(ctx context.Context, b backend, f approvals.Filter) ([
 		f.Cursor = page.Next
 	}
 	if f.Order == "" {
-		slices.SortFunc(all, byAsking)
+		slices.SortFunc(all, compareRequestTime)
 	}
 	return all, nil
 }
 
-// byAsking compares requests by when they were asked. A proxy runs approved calls in that order.
-func byAsking(a, b approvals.Review) int {
+// compareRequestTime orders requests oldest first, which is the order in which pawl mcp runs approved calls.
+func compareRequestTime(a, b approvals.Review) int {
 	return cmp.Or(a.AskedAt.Compare(b.AskedAt), strings.Compare(a.OperationID, b.OperationID))
 }

@@ -11,22 +11,23 @@ import (
 
 type retainKeysCommand struct {
 	storeFlags
-	actor
+	actorFlags
 	Kind      string        `arg:"" help:"The kind of action. The Idempotency-Key middleware uses http.request."`
 	Retention time.Duration `arg:"" help:"How long to keep the kind's operations that use idempotency keys after they settle, such as 24h. Use 0 to revert to RetainOperations."`
 }
 
-// Run sets the retention. Instances can keep running.
+// Run sets the retention period of the kind's idempotency keys. Running instances don't have to be stopped.
 func (c *retainKeysCommand) Run(ctx context.Context) error {
-	return c.with(ctx, func(s driver.Store) error {
-		if err := admin.RetainKeys(c.acting(ctx), s, c.Kind, c.Retention); err != nil {
+	return c.withStore(ctx, func(s driver.Store) error {
+		if err := admin.RetainKeys(c.contextWithActor(ctx), s, c.Kind, c.Retention); err != nil {
 			return err
 		}
 		if c.Retention == 0 {
 			display.Printf("Keys of the kind %s are kept for RetainOperations, like other operations.\n", c.Kind)
 			return nil
 		}
-		display.Printf("Keys of the kind %s are kept for %v after their outcome. Then the same key runs a new action.\n", c.Kind, c.Retention)
+		display.Printf("Keys of the kind %s are kept for %v after their outcome. "+
+			"Then the same key runs a new action.\n", c.Kind, c.Retention)
 		return nil
 	})
 }

@@ -13,7 +13,7 @@ import (
 
 type purgeCommand struct {
 	storeFlags
-	output
+	outputFlags
 }
 
 type purgeView struct {
@@ -22,15 +22,16 @@ type purgeView struct {
 	Requests   int `json:"deleted_requests,omitempty"`
 }
 
-// Run returns an error if the store keeps rows that are due.
+// Run deletes the records that are past their retention period. It returns an error if the store holds some back.
 func (c *purgeCommand) Run(ctx context.Context) error {
-	return c.with(ctx, func(s driver.Store) error {
+	return c.withStore(ctx, func(s driver.Store) error {
 		r, err := admin.Purge(ctx, s)
 		if err == nil && r.Held != "" {
 			err = driver.Errorf(driver.ErrMisconfigured, "nothing more can be deleted: %s", r.Held)
 		}
 		if err != nil {
-			done := fmt.Sprintf("at least %d operations, %d grants, and %d requests were deleted", r.Operations, r.Grants, r.Requests)
+			done := fmt.Sprintf("at least %d operations, %d grants, and %d requests were deleted",
+				r.Operations, r.Grants, r.Requests)
 			return rules.After(done, err)
 		}
 		return c.printFields(purgeView{r.Operations, r.Grants, r.Requests})
@@ -39,13 +40,13 @@ func (c *purgeCommand) Run(ctx context.Context) error {
 
 type invalidateGrantsCommand struct {
 	storeFlags
-	actor
+	actorFlags
 }
 
-// Run invalidates the grants.
+// Run invalidates all grants issued before now. After a restore from backup, used grants could otherwise run again.
 func (c *invalidateGrantsCommand) Run(ctx context.Context) error {
-	return c.with(ctx, func(s driver.Store) error {
-		if err := admin.InvalidateGrants(c.acting(ctx), s); err != nil {
+	return c.withStore(ctx, func(s driver.Store) error {
+		if err := admin.InvalidateGrants(c.contextWithActor(ctx), s); err != nil {
 			return err
 		}
 		display.Printf("All grants issued before now are rejected. To renew one, issue the same approval again.\n")
@@ -55,17 +56,17 @@ func (c *invalidateGrantsCommand) Run(ctx context.Context) error {
 
 type eraseCommand struct {
 	storeFlags
-	target
-	actor
+	operationRef
+	actorFlags
 }
 
-// Run erases one operation.
+// Run erases the personal data of one operation, or of an approval request that has no operation.
 func (c *eraseCommand) Run(ctx context.Context) error {
-	return c.with(ctx, func(s driver.Store) error {
+	return c.withStore(ctx, func(s driver.Store) error {
 		session := access.Direct(ctx, s, access.DirectOptions{User: "operator"})
-		h, err := c.history(ctx, session)
+		h, err := c.findHistory(ctx, session)
 		if driver.ClassOf(err) == driver.ErrNotFound {
-			r, readErr := c.request(ctx, session)
+			r, readErr := c.findRequest(ctx, session)
 			if r.ID != "" || readErr != nil {
 				h.Operation.ID, err = r.OperationID, readErr
 			}
@@ -73,7 +74,7 @@ func (c *eraseCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := admin.Erase(c.acting(ctx), s, h.Operation.ID); err != nil {
+		if err := admin.Erase(c.contextWithActor(ctx), s, h.Operation.ID); err != nil {
 			return err
 		}
 		display.Printf("The personal data of operation %s is erased. The grant or key stays used.\n", h.Operation.ID)

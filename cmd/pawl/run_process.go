@@ -1,0 +1,201 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/internal/worker"
+)
+
+// An execution runs the child process of pawl run, for an operation that this process owns. Start at perform.
+type execution struct {
+	task        taskView
+	command     *exec.Cmd
+	signals     <-chan os.Signal // signals that this process receives, to forward to the child
+	timeout     time.Duration
+	cannotStart bool // starting the child failed permanently, so a retry won't help
+}
+
+// runProcess runs the child process and returns the action's outcome. Exit status 0 is a success, and
+// exitNothingHappened is a failure. After any other exit, the outcome is unknown, because the child may have performed
+// part of the action. If the child doesn't start, the outcome is "not sent", which allows a retry.
+func (x *execution) runProcess() rules.Outcome {
+	notSent := func(err error) rules.Outcome {
+		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the command couldn't be started: " + err.Error()}
+	}
+	file, err := os.CreateTemp("", "pawl-result-")
+	if err != nil {
+		return notSent(err)
+	}
+	defer os.Remove(file.Name())
+	_ = file.Close()
+	c := x.command
+	// The child inherits the streams directly. With a pipe to this process, killing pawl would also kill the child at
+	// its next write.
+	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
+	c.Env = append(buildEnvironment(x.task), "PAWL_RESULT="+file.Name())
+	send := newSignalForwarder(c)
+	if err := c.Start(); err != nil {
+		errno, _ := errors.AsType[syscall.Errno](err)
+		x.cannotStart = !errno.Temporary() && errno != syscall.ENOMEM && errno != syscall.ETXTBSY
+		return notSent(err)
+	}
+	err = x.waitForExit(send)
+	result, _ := os.ReadFile(file.Name()) // a command that deletes the file has no result
+	result = []byte(strings.TrimSuffix(string(result), "\n"))
+	var exit *exec.ExitError
+	switch {
+	case err == nil:
+		return rules.Outcome{Type: rules.OutcomeSucceeded, Result: result}.Bounded()
+	case errors.As(err, &exit) && exit.ExitCode() == exitNothingHappened:
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: string(result)}.Bounded()
+	}
+	return rules.Outcome{ // the zero Type is OutcomeUnknown
+		Reason: strings.TrimSuffix(fmt.Sprintf("the command ended with %v: %s", err, result), ": "),
+	}.Bounded()
+}
+
+// waitForExit forwards signals to the child until it exits. After the timeout, it sends SIGTERM, followed by SIGKILL
+// after killGracePeriod.
+func (x *execution) waitForExit(send func(os.Signal)) error {
+	ended := make(chan error, 1)
+	go func() { ended <- x.command.Wait() }()
+	timer := time.NewTimer(x.timeout)
+	defer timer.Stop()
+	stop := os.Signal(syscall.SIGTERM)
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case s := <-x.signals:
+			send(s)
+		case <-timer.C:
+			display.Errorf("pawl: the command took longer than --timeout %v, and gets the signal %v\n", x.timeout, stop)
+			send(stop)
+			stop = os.Kill
+			timer.Reset(killGracePeriod)
+		}
+	}
+}
+
+// buildEnvironment returns this process's environment, plus variables that describe the approved action. Each scalar
+// field of the details gets a variable if its name is valid for one. Inherited variables with that prefix are removed,
+// so that the child can't mistake them for approved values.
+func buildEnvironment(t taskView) []string {
+	const detailPrefix = "PAWL_DETAIL_"
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, detailPrefix) })
+	env = append(env, "PAWL_OPERATION="+t.ID, "PAWL_KIND="+t.Kind, "PAWL_DETAILS="+string(t.Details))
+	var details map[string]json.RawMessage
+	_ = json.Unmarshal(t.Details, &details) // details are always a JSON object
+	validName := regexp.MustCompile(`^\w+$`)
+	for _, field := range slices.Sorted(maps.Keys(details)) {
+		value := details[field]
+		var text string
+		if json.Unmarshal(value, &text) != nil {
+			text = string(value)
+		}
+		if validName.MatchString(field) && value[0] != '{' && value[0] != '[' && string(value) != "null" {
+			env = append(env, detailPrefix+field+"="+text)
+		}
+	}
+	return env
+}
+
+// perform runs the child process and records the outcome. It returns nil only if the action succeeded.
+//
+// owner.Run starts the child only under a call permit, a durable record that the action may have started. It runs
+// without ctx's cancellation, so that the outcome is still recorded after Ctrl-C.
+func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
+	owner.Repeat = retryUntilSignal(x.signals)
+	var out rules.Outcome
+	ended, err := owner.Run(context.WithoutCancel(ctx), worker.Action{
+		Timeout: x.timeout + killGracePeriod,
+		Whole:   true,
+		Call: func(context.Context, time.Duration) api.Outcome {
+			out = rules.Outcome{Type: rules.OutcomeNotSent, Reason: "interrupted before the command started"}
+			if ctx.Err() == nil && len(x.signals) == 0 {
+				out = x.runProcess()
+			}
+			report := api.OutcomeOf(out)
+			if out.Type == rules.OutcomeUnknown { // escalate: Pawl can't look up what a command did
+				report.Status = api.NeedsReconciliation
+			}
+			return report
+		},
+	})
+	switch {
+	case ended.Uncalled != nil && err != nil:
+		return err
+	case ended.Uncalled != nil:
+		return ended.Uncalled
+	case out.Type == rules.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
+		return unknownOutcomeError(x.task.ID, fmt.Sprintf("the command ended with %v, and", x.command.ProcessState))
+	case err != nil:
+		return x.unrecordedOutcomeError(out, err)
+	case x.cannotStart:
+		return driver.Errorf(driver.ErrInvalid, "%s; nothing ran; repair the command, and run it under the same grant or key", out.Reason)
+	case out.Type == rules.OutcomeNotSent:
+		return driver.Errorf(driver.ErrUnavailable, "%s; nothing ran; repeat the same command in a few seconds", out.Reason)
+	}
+	return api.StatusError(ended.Operation.Operation)
+}
+
+// maxSetupRetries limits the retries after an error about the server's URL or the token. A proxy can return such an
+// error briefly, but if it lasts, only the user can correct it.
+const maxSetupRetries = 2
+
+// retryUntilSignal returns the retry policy for acquiring call permits and reporting outcomes. The returned function
+// sleeps with backoff, and reports whether to retry. Except for setup errors, it retries until a signal arrives,
+// because only this process knows the outcome, or that the action never started [G3].
+func retryUntilSignal[T any](signals <-chan T) func(api.Outcome, error) bool {
+	backoff := wait.Backoff{First: time.Second, Longest: 5 * time.Second}
+	stopped := false
+	setupErrors := 0
+	return func(out api.Outcome, err error) bool {
+		if rules.IsSetupError(err) {
+			setupErrors++
+		}
+		if stopped || setupErrors > maxSetupRetries {
+			return false
+		}
+		state := fmt.Sprintf("the command's outcome is %q, and isn't recorded yet", out.Status)
+		if out.Status == "" || out.Status == api.NotSent {
+			state = "nothing has run"
+		}
+		delay := backoff.Next()
+		display.Errorf("pawl: %v; %s; trying again in %v\n", err, state, delay)
+		select {
+		case <-time.After(delay):
+		case <-signals:
+			stopped = true
+		}
+		return !stopped
+	}
+}
+
+// unrecordedOutcomeError reports that an outcome couldn't be saved, for example because the bearer token expired during
+// the run. Its class is ErrPending, because the class of err would imply that nothing ran.
+func (x *execution) unrecordedOutcomeError(out rules.Outcome, err error) error {
+	return driver.Errorf(driver.ErrPending, "the command's outcome is %q, and isn't recorded: %w; "+
+		"don't approve the action again, and record the outcome with: pawl resolve %s", out.Type, err, x.task.ID)
+}
+
+// unknownOutcomeError reports that a command started and may have performed the action. prefix begins the sentence.
+func unknownOutcomeError(id, prefix string) error {
+	return driver.Errorf(driver.ErrPending, "%s may have performed the action, or a part of it; find out, and record it with: pawl resolve %s succeeded --reason … (or failed)", prefix, id)
+}

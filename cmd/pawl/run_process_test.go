@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/worker"
+)
+
+// If the outcome can't be recorded, the error includes it, and doesn't imply that nothing ran.
+func TestRun_ReportsUnrecordedOutcome(t *testing.T) {
+	permitted := api.Task{Elapsed: func() time.Duration { return 0 }}
+	permitted.Task.CallWithin, permitted.Task.FinishWithin = 1_000, 3_600_000
+	x := execution{command: exec.Command("go", "version"), timeout: time.Minute}
+	err := x.perform(t.Context(), worker.Owner{Backend: expiredTokenBackend{}, Task: permitted})
+	if driver.ClassOf(err) != driver.ErrPending ||
+		!strings.Contains(err.Error(), `"succeeded"`) || !strings.Contains(err.Error(), "expired") {
+		t.Errorf("got %q, %v", driver.ClassOf(err), err)
+	}
+}
+
+// expiredTokenBackend is a server whose bearer token expired.
+type expiredTokenBackend struct{ backend }
+
+func (expiredTokenBackend) ReportTask(context.Context, string, api.TaskReport) (api.Operation, error) {
+	return api.Operation{}, driver.Errorf(driver.ErrRefused, "the token has expired")
+}
