@@ -71,7 +71,8 @@ func (c decisionFlags) decideOne(ctx context.Context, b backend, decision string
 		seen = c.Seen[len(c.Seen)-1]
 	}
 	if seen != "" && !strings.HasPrefix(seen, r.OperationID) {
-		return driver.Errorf(driver.ErrInvalid, "--seen belongs to another request than %q; nothing was answered", r.ID)
+		return driver.Errorf(driver.ErrInvalid,
+			"--seen belongs to another request, not %q; no decision was recorded", r.ID)
 	}
 	if seen == "" && r.Seen != "" {
 		if err := c.confirm(ctx, []approvals.Review{r}, decision); err != nil {
@@ -135,7 +136,7 @@ func (c decisionFlags) decideSeveral(ctx context.Context, b backend, decision st
 	if slices.ContainsFunc(failures, rules.IsTemporary) { // [C2] a final error would imply that nothing was saved
 		class = driver.ErrNotConfirmed
 	}
-	return driver.Errorf(class, "the answer failed for %d of %d requests; see the lines above", len(failures), total)
+	return driver.Errorf(class, "the decision failed for %d of %d requests; see the lines above", len(failures), total)
 }
 
 // applySeenOrConfirm sets each request's Seen to the matching --seen value, and fails if a request that the user can
@@ -152,7 +153,8 @@ func (c decisionFlags) applySeenOrConfirm(ctx context.Context, list []approvals.
 		if at >= 0 {
 			list[i].Seen = c.Seen[at]
 		} else if r.Seen != "" {
-			return driver.Errorf(driver.ErrInvalid, "no --seen belongs to %q; nothing was answered; pass it for each request", r.ID)
+			return driver.Errorf(driver.ErrInvalid,
+				"no --seen value matches %q; no decision was recorded; pass --seen for each request", r.ID)
 		}
 	}
 	return nil
@@ -187,7 +189,8 @@ func (c decisionFlags) confirm(ctx context.Context, list []approvals.Review, dec
 	defer stop()
 	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // accept input without a final newline
 	if !strings.EqualFold(strings.TrimSpace(line), "yes") {
-		return driver.Errorf(driver.ErrInvalid, "nothing was answered; type yes, or in a script, pass --seen from pawl approvals ID --json")
+		return driver.Errorf(driver.ErrInvalid,
+			"no decision was recorded; type yes, or in a script, pass --seen from pawl approvals ID --json")
 	}
 	return nil
 }
@@ -227,7 +230,9 @@ func (a approverFlags) describeEarlierCall(ctx context.Context, b backend, r app
 	case api.ResolvedBy(earlier, r):
 		return display.Table{{fmt.Sprintf("The earlier call %q is now recorded as failed.", earlier.ID)}}
 	case earlier.Status == string(pawl.StatusNeedsReconciliation):
-		return display.Table{{fmt.Sprintf("The earlier call %q stays open for an operator, and blocks nothing.", earlier.ID)}}
+		return display.Table{{
+			fmt.Sprintf("The earlier call %q stays open for an operator, and blocks nothing.", earlier.ID),
+		}}
 	}
 	return nil
 }

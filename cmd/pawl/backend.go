@@ -45,7 +45,7 @@ func (f backendFlags) serverURL() (string, error) {
 	case f.Store == "" && !f.Dev && f.Config == os.Getenv("PAWL_CONFIG"): // no flag selects a store
 		return cmp.Or(f.Server, os.Getenv("PAWL_SERVER")), nil
 	case f.Server != "":
-		return "", driver.Errorf(driver.ErrInvalid, "name either a server or a store")
+		return "", driver.Errorf(driver.ErrInvalid, "specify either a server or a store")
 	}
 	return "", nil
 }
@@ -64,7 +64,8 @@ func (f backendFlags) withBackend(ctx context.Context, do func(backend) error) e
 	}
 	token := os.Getenv("PAWL_TOKEN")
 	if token == "" {
-		return driver.Errorf(driver.ErrInvalid, "set PAWL_TOKEN to your bearer token for the server %s, or name a store with --store", server)
+		return driver.Errorf(driver.ErrInvalid,
+			"set PAWL_TOKEN to your bearer token for the server %s, or specify a store with --store", server)
 	}
 	c, err := remote.New(server, token, nil, nil)
 	if err != nil {

@@ -19,7 +19,7 @@ type benchCommand struct {
 // Run benchmarks a temporary store in the same directory or database as the selected store, and then deletes it.
 func (c *benchCommand) Run(ctx context.Context) error {
 	if c.Time <= 0 {
-		return driver.Errorf(driver.ErrInvalid, "--time is %v; it must be over zero", c.Time)
+		return driver.Errorf(driver.ErrInvalid, "--time is %v; it must be positive", c.Time)
 	}
 	a, err := c.address()
 	if err != nil {
@@ -33,7 +33,7 @@ func (c *benchCommand) Run(ctx context.Context) error {
 		if location, err := remove(); err != nil {
 			display.Errorf("The %s can't be deleted: %v. If it exists, delete it yourself.\n", location, err)
 		} else {
-			display.Errorf("The store that was measured is deleted. It was a new one beside yours.\n")
+			display.Errorf("The benchmark used a temporary store next to yours, which is now deleted.\n")
 		}
 	}()
 	var report bench.Report

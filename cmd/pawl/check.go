@@ -79,7 +79,9 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		return probeErr
 	}
 	if err == nil && len(report.Problems) > 0 {
-		return driver.Errorf(driver.ErrMisconfigured, "the store doesn't give its guarantees, or clients can't use the server; change what pawl check marks as a problem")
+		return driver.Errorf(driver.ErrMisconfigured,
+			"the store can't provide its guarantees, or clients can't use the server; "+
+				"fix the problems that pawl check reports")
 	}
 	return err
 }

@@ -43,7 +43,7 @@ func (a actorFlags) exportCSV(
 	reportCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if reportErr := b.ReportExport(reportCtx, entry); reportErr != nil {
-		display.Warn(fmt.Sprintf("the log may have no line for this export of %d rows: %v", rows, reportErr))
+		display.Warn(fmt.Sprintf("the log may have no entry for this export of %d rows: %v", rows, reportErr))
 	}
 	if errors.Is(err, syscall.EPIPE) {
 		// Scripts expect termination by SIGPIPE. Restore the default handling, and trigger it with another write.

@@ -99,15 +99,18 @@ func (c *mcpCommand) parseTarget() (t mcpproxy.Target, err error) {
 	t = mcpproxy.Target{Command: c.Command, URL: c.URL, Header: http.Header{}}
 	switch local, _ := config.Loopback(c.Listen); {
 	case (len(c.Command) == 0) == (c.URL == ""):
-		return t, driver.Errorf(driver.ErrInvalid, "name the MCP server either by its command, as in pawl mcp -- COMMAND, or with --url")
+		return t, driver.Errorf(driver.ErrInvalid,
+			"specify the MCP server either by its command, as in pawl mcp -- COMMAND, or with --url")
 	case c.Header != nil && c.URL == "" || c.TokenFile != "" && c.Listen == "":
 		return t, driver.Errorf(driver.ErrInvalid, "--header needs --url, and --token-file needs --listen")
 	case c.Listen != "" && !local && c.TokenFile == "":
-		return t, driver.Errorf(driver.ErrInvalid, "--listen is %q; use an address of this host only, such as 127.0.0.1:7296, or add --token-file", c.Listen)
+		return t, driver.Errorf(driver.ErrInvalid,
+			"--listen is %q; use a loopback address, such as 127.0.0.1:7296, or add --token-file", c.Listen)
 	case !isEmptyOrHTTPURL(c.URL) || !isEmptyOrHTTPURL(c.Console) || strings.ContainsAny(c.Console, "?@"):
 		// The agent receives the console's URL, so it must not be a sign-in link, which has a query, or contain
 		// credentials.
-		return t, driver.Errorf(driver.ErrInvalid, "--url must be like https://tools.example/mcp, and --console like https://pawl.example/console")
+		return t, driver.Errorf(driver.ErrInvalid,
+			"--url must be a URL like https://tools.example/mcp, and --console like https://pawl.example/console")
 	case c.URL == "":
 		_, err := exec.LookPath(c.Command[0])
 		if err != nil && slices.Contains(c.Command, "--") {
@@ -127,7 +130,8 @@ func (c *mcpCommand) parseTarget() (t mcpproxy.Target, err error) {
 			return os.Getenv(variable)
 		})))
 		if !ok {
-			return t, driver.Errorf(driver.ErrInvalid, "--header must be like 'Authorization: Bearer $TOKEN', and its variables must be set")
+			return t, driver.Errorf(driver.ErrInvalid,
+				"--header must have the form 'Authorization: Bearer $TOKEN', and its variables must be set")
 		}
 	}
 	return t, nil
@@ -217,7 +221,7 @@ func (c *mcpCommand) listen(ctx context.Context, holder *toolcall.Holder, t mcpp
 	var tokens []string
 	if c.TokenFile != "" {
 		if tokens, err = server.TokensIn(c.TokenFile, display.Warn); err != nil || len(tokens) == 0 {
-			return cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must have a token", c.TokenFile))
+			return cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must contain a token", c.TokenFile))
 		}
 	}
 	listener, err := net.Listen("tcp", c.Listen)

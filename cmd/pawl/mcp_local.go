@@ -91,7 +91,8 @@ func startDesktopNotifier(o *toolcall.Options) (stop func()) {
 func (c *approvalsCommand) serveConsole(ctx context.Context) error {
 	f := c.withMCPDefaults()
 	if server, err := f.serverURL(); server != "" || err != nil || c.JSON || c.CSV || c.ID != "" {
-		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "use --open on a store, and without --json, --csv, or an ID; a server has its own console"))
+		return cmp.Or(err, driver.Errorf(driver.ErrInvalid,
+			"use --open on a store, and without --json, --csv, or an ID; a server has its own console"))
 	}
 	policy, err := f.loadPolicy()
 	if err != nil {

@@ -63,7 +63,8 @@ func (c *runCommand) Run(ctx context.Context) error {
 		return err
 	}
 	if len(c.Command) == 0 {
-		return driver.Errorf(driver.ErrInvalid, "name the command, such as: pawl run --grant ticket-42 -- ./migrate.sh")
+		return driver.Errorf(driver.ErrInvalid,
+			"specify the command, such as: pawl run --grant ticket-42 -- ./migrate.sh")
 	}
 	command := exec.Command(c.Command[0], c.Command[1:]...)
 	if command.Err != nil {
@@ -85,7 +86,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 		admitted, err := worker.Admit(ctx, b, request)
 		if admitted.Operation.ID != "" && admitted.Task.Token == "" { // the operation exists, but isn't ours
 			if c.Ask && admitted.Operation.Status == pawl.StatusSucceeded {
-				defer display.Errorf("pawl: to run it as another action, give that a new ID with --grant\n")
+				defer display.Errorf("pawl: to run it again as a separate action, pass a new ID with --grant\n")
 			}
 			return reportEarlierRun(newTaskView(admitted))
 		}
@@ -132,9 +133,14 @@ func reportEarlierRun(t taskView) error {
 		display.Errorf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
 	case pawl.StatusAdmitted:
 		if t.Reason != "" {
-			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; repeat the same command in a few seconds", t.ID)
+			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; "+
+				"retry the same command in a few seconds", t.ID)
 		}
-		return driver.Errorf(driver.ErrPending, "an earlier run may have started the command, and hasn't reported its end; if it still runs, wait with: pawl status %s --wait 10m; if it died, repeat this command after its --timeout, which is safe; if the command still doesn't run then, find out what happened, and record it with pawl resolve", t.ID)
+		return driver.Errorf(driver.ErrPending,
+			"an earlier run may have started the command, and hasn't reported an outcome; "+
+				"if it is still running, wait with: pawl status %s --wait 10m; "+
+				"if it crashed, you can safely retry this command after its --timeout; "+
+				"if the command still doesn't run then, determine the outcome, and record it with pawl resolve", t.ID)
 	case pawl.StatusUnknown, pawl.StatusNeedsReconciliation:
 		return unknownOutcomeError(t.ID, "an earlier run ended, and")
 	}

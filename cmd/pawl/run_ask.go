@@ -26,7 +26,8 @@ type askFlags struct {
 // the approval covers the exact arguments, and derives the default request ID from the result.
 func (c *runCommand) addCommandToIntent() error {
 	if !c.Ask && c.askFlags != (askFlags{}) || c.Ask && c.Key != "" {
-		return driver.Errorf(driver.ErrInvalid, "--why and --wait need --ask, and --ask names its request with --grant, not with --key")
+		return driver.Errorf(driver.ErrInvalid,
+			"--why and --wait need --ask, and --ask takes its request ID from --grant, not --key")
 	}
 	if !c.Ask {
 		return nil
@@ -34,7 +35,8 @@ func (c *runCommand) addCommandToIntent() error {
 	intent, err := rules.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
 	var fields map[string]json.RawMessage
 	if err != nil || json.Unmarshal([]byte(intent.Details), &fields) != nil || fields["command"] != nil {
-		return cmp.Or(err, driver.Errorf(driver.ErrInvalid, "with --ask, the field command of --details is for the command itself; use another name"))
+		return cmp.Or(err, driver.Errorf(driver.ErrInvalid,
+			"with --ask, the command field of --details is reserved for the command itself; use another name"))
 	}
 	fields["command"], _ = json.Marshal(c.Command)
 	details, _ := json.Marshal(fields)

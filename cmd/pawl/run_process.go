@@ -85,7 +85,8 @@ func (x *execution) waitForExit(send func(os.Signal)) error {
 		case s := <-x.signals:
 			send(s)
 		case <-timer.C:
-			display.Errorf("pawl: the command took longer than --timeout %v, and gets the signal %v\n", x.timeout, stop)
+			display.Errorf("pawl: the command took longer than --timeout %v, so Pawl sends it the signal %v\n",
+				x.timeout, stop)
 			send(stop)
 			stop = os.Kill
 			timer.Reset(killGracePeriod)
@@ -148,9 +149,11 @@ func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
 	case err != nil:
 		return x.unrecordedOutcomeError(out, err)
 	case x.cannotStart:
-		return driver.Errorf(driver.ErrInvalid, "%s; nothing ran; repair the command, and run it under the same grant or key", out.Reason)
+		return driver.Errorf(driver.ErrInvalid,
+			"%s; nothing ran; fix the command, and run it with the same grant or key", out.Reason)
 	case out.Type == rules.OutcomeNotSent:
-		return driver.Errorf(driver.ErrUnavailable, "%s; nothing ran; repeat the same command in a few seconds", out.Reason)
+		return driver.Errorf(driver.ErrUnavailable,
+			"%s; nothing ran; retry the same command in a few seconds", out.Reason)
 	}
 	return api.StatusError(ended.Operation.Operation)
 }
@@ -197,5 +200,6 @@ func (x *execution) unrecordedOutcomeError(out rules.Outcome, err error) error {
 
 // unknownOutcomeError reports that a command started and may have performed the action. prefix begins the sentence.
 func unknownOutcomeError(id, prefix string) error {
-	return driver.Errorf(driver.ErrPending, "%s may have performed the action, or a part of it; find out, and record it with: pawl resolve %s succeeded --reason … (or failed)", prefix, id)
+	return driver.Errorf(driver.ErrPending, "%s may have performed the action, or a part of it; "+
+		"determine the outcome, and record it with: pawl resolve %s succeeded --reason … (or failed)", prefix, id)
 }

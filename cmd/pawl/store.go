@@ -46,9 +46,11 @@ func (f storeFlags) address() (storeurl.Address, error) {
 		return storeurl.Address{Path: filepath.Join(dir, "dev.db")}, err
 	case name == "" && os.Getenv("PAWL_SERVER") != "":
 		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid,
-			"this command needs the store, and can't use PAWL_SERVER; name the store with --config, --store, or PAWL_STORE")
+			"this command needs direct access to the store, and can't use PAWL_SERVER; "+
+				"specify the store with --config, --store, or PAWL_STORE")
 	case name == "":
-		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid, "name the store with --store or PAWL_STORE, or add --dev for the development store")
+		return storeurl.Address{}, driver.Errorf(driver.ErrInvalid,
+			"specify the store with --store or PAWL_STORE, or add --dev for the development store")
 	}
 	return storeurl.Parse(name, f.Schema)
 }
@@ -91,7 +93,8 @@ func ensureDataDir() (string, error) {
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
-		return "", driver.Errorf(driver.ErrMisconfigured, "cannot use the folder for Pawl's data: %w%s; set XDG_DATA_HOME, or use --store", err, spelling.Hint(base))
+		return "", driver.Errorf(driver.ErrMisconfigured,
+			"cannot use Pawl's data directory: %w%s; set XDG_DATA_HOME, or use --store", err, spelling.Hint(base))
 	}
 	return dir, nil
 }

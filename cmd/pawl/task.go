@@ -71,7 +71,8 @@ func (f actionFlags) buildRequest() (body api.Request, err error) {
 	case f.Key != "":
 		r.Under = pawl.Key(f.Key)
 	default:
-		return body, driver.Errorf(driver.ErrInvalid, "name the grant with --grant, or an action that needs no approval with --key")
+		return body, driver.Errorf(driver.ErrInvalid,
+			"specify the grant with --grant, or an action that needs no approval with --key")
 	}
 	switch {
 	case f.Key != "":
@@ -79,7 +80,8 @@ func (f actionFlags) buildRequest() (body api.Request, err error) {
 	case f.Kind != "" && f.Details != "":
 		r.Intent, err = pawl.NewIntent(f.Kind, []byte(f.Details))
 	case f.Kind+f.Details != "":
-		err = driver.Errorf(driver.ErrInvalid, "under a grant, leave out both --kind and --details, or name both to compare them with what was approved")
+		err = driver.Errorf(driver.ErrInvalid,
+			"with --grant, omit both --kind and --details, or pass both to compare them with what was approved")
 	}
 	if err != nil {
 		return body, err
@@ -130,7 +132,7 @@ func (c *admitCommand) Run(ctx context.Context) error {
 		if deliveryErr != nil { // the script won't act, so release the task for a retry of this command
 			_, _ = owner.GiveBack(detachedCtx, "the task couldn't be printed")
 		}
-		return rules.After("the operation is admitted, and waits for you to repeat this command", deliveryErr)
+		return rules.After("the operation was created, so retry this command to get its task", deliveryErr)
 	})
 }
 
@@ -147,7 +149,9 @@ func (t taskView) print() error {
 func readTaskFromEnv() (body api.Task, _ error) {
 	var t taskView
 	if json.Unmarshal([]byte(os.Getenv("PAWL_TASK")), &t) != nil || t.Token == "" {
-		return body, driver.Errorf(driver.ErrInvalid, `the environment variable PAWL_TASK must have the output of pawl task admit or recover: export PAWL_TASK="$(pawl task admit …)"`)
+		return body, driver.Errorf(driver.ErrInvalid,
+			`the environment variable PAWL_TASK must contain the output of pawl task admit or recover: `+
+				`export PAWL_TASK="$(pawl task admit …)"`)
 	}
 	body.Operation, body.Task.Token = t.Operation, t.Token
 	body.Elapsed = wait.Start().Elapsed
@@ -175,7 +179,7 @@ func (c *startCommand) Run(ctx context.Context) error {
 		if err := owner.Start(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
-		return rules.After("the permission is recorded", newTaskView(owner.Task).print())
+		return rules.After("the call permit is recorded", newTaskView(owner.Task).print())
 	})
 }
 

@@ -90,7 +90,7 @@ func (n *Notifier) run(ctx context.Context) {
 		cancel()
 		if err != nil && !logged && ctx.Err() == nil {
 			logged = true
-			n.logger.Info("pawl: the desktop shows no notification; use pawl approvals --watch", "error", err)
+			n.logger.Info("pawl: cannot show a desktop notification; use pawl approvals --watch", "error", err)
 		}
 		wait.Sleep(ctx, minInterval)
 	}
@@ -137,13 +137,13 @@ func (n *Notifier) takeBurst() burst {
 // formatNotification omits the calls' arguments, because a notification can appear on a locked screen. The title and
 // the body start with fixed text, so a helper process can't mistake them for flags.
 func (b burst) formatNotification() (title, body string) {
-	title = "Pawl: a tool call waits for you"
+	title = "Pawl: a tool call needs your approval"
 	if b.calls > 1 {
-		title = fmt.Sprintf("Pawl: %d tool calls wait for you", b.calls)
+		title = fmt.Sprintf("Pawl: %d tool calls need your approval", b.calls)
 	}
 	tools := strings.Join(b.tools[:min(len(b.tools), maxListedTools)], ", ")
 	if len(b.tools) > maxListedTools {
 		tools += ", and more"
 	}
-	return title, fmt.Sprintf("The agent calls %s. To answer, run: pawl approvals --watch", tools)
+	return title, fmt.Sprintf("The agent calls %s. To review, run: pawl approvals --watch", tools)
 }

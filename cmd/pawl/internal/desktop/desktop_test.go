@@ -16,7 +16,7 @@ import (
 func shownFor(t *testing.T, calls func(*Notifier)) (shown []string) {
 	synctest.Test(t, func(*testing.T) {
 		n := start(func(_ context.Context, title, body string) error {
-			shown = append(shown, title+" | "+strings.TrimSuffix(body, ". To answer, run: pawl approvals --watch"))
+			shown = append(shown, title+" | "+strings.TrimSuffix(body, ". To review, run: pawl approvals --watch"))
 			return nil
 		}, slog.New(slog.DiscardHandler))
 		calls(n)
@@ -36,8 +36,8 @@ func TestBurstIsOneNotification(t *testing.T) {
 		n.Waiting("later")
 	})
 	want := []string{
-		"Pawl: 7 tool calls wait for you | The agent calls write, edit, move, and more",
-		"Pawl: a tool call waits for you | The agent calls later",
+		"Pawl: 7 tool calls need your approval | The agent calls write, edit, move, and more",
+		"Pawl: a tool call needs your approval | The agent calls later",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -58,7 +58,7 @@ func TestEndlessBurstIsStillShown(t *testing.T) {
 
 func TestToolNameIsSanitized(t *testing.T) {
 	got := shownFor(t, func(n *Notifier) { n.Waiting("<b>\"\\’$(a)`&\n" + strings.Repeat("x", 1000)) })
-	want := "Pawl: a tool call waits for you | The agent calls _b______a____" + strings.Repeat("x", 27)
+	want := "Pawl: a tool call needs your approval | The agent calls _b______a____" + strings.Repeat("x", 27)
 	if diff := cmp.Diff([]string{want}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -60,7 +60,7 @@ func checkInterpreter(path, line string) error {
 		}
 	}
 	if strings.HasSuffix(line, "\r") && (err != nil || slices.Contains([]string{"sh", "bash", "dash"}, name)) {
-		return fmt.Errorf("%s has the line ends of Windows (a carriage return); save it with those of Unix", path)
+		return fmt.Errorf("%s has Windows line endings (a carriage return); save it with Unix line endings", path)
 	}
 	if err != nil {
 		return fmt.Errorf("the interpreter of %s can't be run: %w", path, err)

@@ -132,7 +132,7 @@ func (a Address) Beside() (_ Address, remove func() (location string, err error)
 				"cannot create a store beside %s: %w", a.Path, err)
 		}
 		return Address{Path: filepath.Join(dir, "pawl.db")},
-			func() (string, error) { return "folder " + dir, os.RemoveAll(dir) }, nil
+			func() (string, error) { return "directory " + dir, os.RemoveAll(dir) }, nil
 	}
 	a.Schema = "pawl_bench_" + uuid.NewString()[:8]
 	if a.Mongo() {
