@@ -11,23 +11,24 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// action is what identical calls have in common. Its requests have the IDs NAME, NAME/2, NAME/3, and so on.
+// An action is what identical tool calls have in common. Its name includes a hash of the caller and the call, so every
+// process derives the same IDs for its approval requests: NAME, and for reruns NAME/2, NAME/3, and so on.
 type action struct {
 	name   string
 	tool   string
 	from   api.From
-	intent api.Intent // its details have the order of the call
+	intent api.Intent // the details keep the call's field order
 }
 
-// ids returns the IDs that the request with a number can have.
-func (a action) ids(number int) []string {
+// candidateIDs returns the IDs that the action's request with this number can have.
+func (a action) candidateIDs(number int) []string {
 	if number == 1 {
 		return []string{requestID(a.name, 1)}
 	}
-	return []string{requestID(a.name, number), requestID(a.name, number) + unknownToReleases}
+	return []string{requestID(a.name, number), requestID(a.name, number) + rerunSuffix}
 }
 
-// actionOf returns the action with these details.
+// actionOf returns a caller's action with the details d. The order of the fields doesn't affect its name.
 func (h *Holder) actionOf(from api.From, d details) (action, error) {
 	kind := h.options.kindOf(d.Tool)
 	written := JSON(d)
@@ -43,30 +44,31 @@ func (h *Holder) actionOf(from api.From, d details) (action, error) {
 	}, nil
 }
 
-// question is what one call asks for.
-type question struct {
+// A parsedCall is a call's action, plus the parts of the call that don't affect deduplication.
+type parsedCall struct {
 	action
-	again   string   // the value of the againArgument
-	dropped []string // the names in _meta that the tool won't get
+	rerunOf     string   // the request ID in the pawl_again argument, if any
+	droppedMeta []string // the _meta fields that the tool won't receive
 }
 
-// questionOf returns what a call asks for.
-func (h *Holder) questionOf(c Call) (q question, err error) {
+// parseCall validates a call's arguments and derives its action. Missing or null arguments count as an empty object.
+func (h *Holder) parseCall(c Call) (call parsedCall, err error) {
 	d := details{Server: h.options.Name, Tool: Read[string](c.Params["name"]), Arguments: c.Params["arguments"]}
 	if len(d.Arguments) == 0 || d.Arguments.Kind() == 'n' {
 		d.Arguments = jsontext.Value("{}")
 	}
-	if _, err := rules.NewIntent(h.options.kindOf(d.Tool), d.Arguments); err != nil { // Members would accept more
-		return q, err
+	// Validate strictly first, because Members and withoutField are lenient.
+	if _, err := rules.NewIntent(h.options.kindOf(d.Tool), d.Arguments); err != nil {
+		return call, err
 	}
-	q.again = Read[string](Members(d.Arguments)[againArgument])
-	d.Arguments = without(d.Arguments, againArgument)
-	d.Meta, q.dropped = h.splitMeta(Members(c.Params["_meta"]))
-	q.action, err = h.actionOf(c.From, d)
-	return q, err
+	call.rerunOf = Read[string](Members(d.Arguments)[againArgument])
+	d.Arguments = withoutField(d.Arguments, againArgument)
+	d.Meta, call.droppedMeta = h.splitMeta(Members(c.Params["_meta"]))
+	call.action, err = h.actionOf(c.From, d)
+	return call, err
 }
 
-// sameIntent ignores the order of fields, and which characters are escaped.
+// sameIntent reports whether two intents are valid and equal, ignoring field order and JSON escapes.
 func sameIntent(a, b api.Intent) bool {
 	first, err := rules.NewIntent(a.Kind, a.Details)
 	if err != nil {
@@ -82,7 +84,7 @@ func statusOf(r approvals.Review) driver.Status {
 	return s
 }
 
-// inProgress reports whether a holder has more to do for a request.
+// inProgress reports whether a request is pending, is approved, or has an open operation.
 func inProgress(r approvals.Review) bool {
 	return r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved || statusOf(r).Open()
 }

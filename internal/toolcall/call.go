@@ -14,7 +14,7 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Call is a tools/call that isn't free. Params and Server are required.
+// A Call is a tools/call request for a tool that requires approval. Params and Server are required.
 type Call struct {
 	Params   Object
 	Server   Server
@@ -22,62 +22,65 @@ type Call struct {
 	Client   Client
 	Progress *Progress
 
-	// Asked is called when the call has its place in the order of asking, or can't get one.
+	// Asked, if not nil, is called once the approval request has been submitted, or submitting it has failed. The
+	// call's position in the execution order is then fixed, so the next call can be submitted.
 	Asked func()
 }
 
-// Call returns the result of a call: the tool's, or one that says why there is none yet. If ctx ends, the request stays
-// open, because clients also cancel a call when they are tired of waiting.
+// Call finds or creates the approval request for c, and waits up to Options.Wait for its outcome. It returns the tool's
+// result, the tool's question for the client, or a result that explains why there is neither. If ctx ends, the request
+// stays open, because clients also cancel calls on timeout.
 //
-// The error is an *Error that the client itself must act on, such as the server's with a page for signing in.
+// The error is an [*Error] that the client must handle itself, such as the server's error with a sign-in URL.
 func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
-	v := visit{
-		waited: wait.Start(),
-		limit:  cmp.Or(h.options.Wait, c.Client.waitsFor(c.Progress != nil)),
-		server: c.Server,
-		params: c.Params,
+	attempt := clientAttempt{
+		waited:      wait.Start(),
+		holdTimeout: cmp.Or(h.options.Wait, c.Client.holdTimeout(c.Progress != nil)),
+		server:      c.Server,
+		params:      c.Params,
 	}
-	waiting, cancel := context.WithTimeout(ctx, v.limit)
+	waiting, cancel := context.WithTimeout(ctx, attempt.holdTimeout)
 	defer cancel()
-	v.waiting = waiting
+	attempt.waiting = waiting
 
-	var r present
+	var resolved resolvedRequest
 	var j *job
-	q, err := h.questionOf(c)
+	parsed, err := h.parseCall(c)
 	if err == nil {
-		r, err = h.ask(ctx, q)
+		resolved, err = h.resolveRequest(ctx, parsed)
 	}
-	if err == nil && inProgress(r.Review) {
-		j = h.follow(q.action, r.Review, v)
+	if err == nil && inProgress(resolved.Review) {
+		j = h.ensureJob(parsed.action, resolved.Review, attempt)
 	}
 	if c.Asked != nil {
 		c.Asked()
 	}
 	if err != nil {
-		return h.refusal(err).encode(c.Params)
+		return h.buildErrorReply(err).encode(c.Params)
 	}
-	s := status{request: r.Review}
+	s := jobStatus{request: resolved.Review}
 	if j != nil {
-		if err := j.dialog.hear(c.Params); err != nil {
+		if err := j.dialog.acceptAnswer(c.Params); err != nil {
 			return nil, err
 		}
-		if question := h.hold(waiting, j, c); question != nil {
+		if question := h.awaitJob(waiting, j, c); question != nil {
 			return question, nil
 		}
 		s = j.status()
 	}
-	return h.deliver(ctx, q, s, r.stays).encode(c.Params)
+	return h.deliver(ctx, parsed, s, resolved.rerunErr).encode(c.Params)
 }
 
-// hold waits until a job is done or waiting ends. It returns earlier if the tool has a question.
-func (h *Holder) hold(waiting context.Context, j *job, c Call) (question jsontext.Value) {
-	ticker := time.NewTicker(progressEvery)
+// awaitJob sends progress notifications until the job is done or waiting ends, and then returns nil. If the tool
+// requests input from the client, awaitJob returns that question immediately.
+func (h *Holder) awaitJob(waiting context.Context, j *job, c Call) (question jsontext.Value) {
+	ticker := time.NewTicker(progressInterval)
 	defer ticker.Stop()
 	if r := j.status().request; r.Status == rules.RequestWaiting {
 		c.Progress.Send(h.progressOf(r))
 	}
 	for {
-		question, next := j.dialog.open()
+		question, next := j.dialog.pendingQuestion()
 		if question != nil {
 			return question
 		}
@@ -93,37 +96,42 @@ func (h *Holder) hold(waiting context.Context, j *job, c Call) (question jsontex
 	}
 }
 
-// deliver returns the answer to a call whose wait is over. stays is that of a present request.
-func (h *Holder) deliver(ctx context.Context, q question, s status, stays error) answer {
+// deliver builds the reply to a call that has finished waiting. If the request has ended and the client hasn't
+// canceled, it marks the outcome as delivered. rerunErr, if not nil, is why the call couldn't become a new request.
+func (h *Holder) deliver(ctx context.Context, call parsedCall, s jobStatus, rerunErr error) agentReply {
 	r, canceled := s.request, ctx.Err() != nil
 	if canceled && r.Status == rules.RequestWaiting {
-		h.annotate(h.open, q.action, api.Ask{ID: r.ID, Canceled: true}) // the approver sees that the client no longer waits
+		// Show the approver that the client has stopped waiting.
+		h.annotate(h.lifetime, call.action, api.Ask{ID: r.ID, Canceled: true})
 	}
 	if inProgress(r) {
-		h.undelivered.expect(r.OperationID)
+		h.deliveries.markPending(r.OperationID)
 	}
-	e := end{status: s, stays: stays}
-	if inProgress(r) || canceled { // a client doesn't read the answer to a call that it has canceled
-		return h.answer(e)
+	input := replyInput{jobStatus: s, rerunErr: rerunErr}
+	if inProgress(r) || canceled { // a client doesn't read the reply to a call that it has canceled
+		return h.buildReply(input)
 	}
-	e.response = h.undelivered.take(r.OperationID, statusOf(r) == driver.Succeeded)
+	input.toolResponse = h.deliveries.takeResponse(r.OperationID, statusOf(r) == driver.Succeeded)
 	if statusOf(r) == driver.NeedsReconciliation {
-		state, _ := h.backend.ResumeTask(ctx, r.OperationID, q.from) // without it, the answer lacks a hint, and can be returned again
-		e.answered = state.Answered
+		// Ignoring the error is safe: the reply then lacks the rerun hint, and the outcome can be delivered again.
+		state, _ := h.backend.ResumeTask(ctx, r.OperationID, call.from)
+		input.toolErrored = state.Answered
 	}
-	if statusOf(r) == driver.Succeeded || e.answered {
-		h.recordDelivery(q.action, r)
+	if statusOf(r) == driver.Succeeded || input.toolErrored {
+		h.recordDelivery(call.action, r)
 	}
-	return h.answer(e)
+	return h.buildReply(input)
 }
 
-// recordDelivery stores that a call has received a result or a tool's error, for other processes and for restarts [T3]. It
-// writes in the background: if it delayed the response, the client could cancel the call and never see the result. Close
-// waits for it.
+// recordDelivery stores that a call has received a result or a tool's error, for other processes and for restarts [T3].
+// It writes in the background: if it delayed the response, the client could cancel the call and never see the result.
+// Close waits for the write.
 func (h *Holder) recordDelivery(a action, r approvals.Review) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.open.Err() == nil {
-		h.work.Go(func() { h.annotate(context.WithoutCancel(h.open), a, api.Ask{ID: r.ID, Delivered: r.Status}) })
+	if h.lifetime.Err() == nil {
+		h.goroutines.Go(func() {
+			h.annotate(context.WithoutCancel(h.lifetime), a, api.Ask{ID: r.ID, Delivered: r.Status})
+		})
 	}
 }

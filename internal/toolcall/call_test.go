@@ -15,10 +15,11 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-func TestToolGetsTheOrderOfTheFirstAsking(t *testing.T) {
+func TestToolGetsTheFieldOrderOfTheFirstCall(t *testing.T) {
 	inWorld(t, func(w *world) {
 		const first = `{"table":"t","keys":{"tenant":1,"created":-1},"rows":[{"z":1,"a":"A"}]}`
-		const written = `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, "rows": [{"z": 1, "a": "\u0041"}]}`
+		const written = `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, ` +
+			`"rows": [{"z": 1, "a": "\u0041"}]}`
 		id := w.call("waiting", "write", written).id
 		w.has(string(w.review(id).Details), first)
 		const sorted = `{"keys":{"created":-1,"tenant":1},"rows":[{"a":"A","z":1}],"table":"t"}`
@@ -62,7 +63,8 @@ func TestListedMetaIsPartOfTheCall(t *testing.T) {
 
 func TestUnlistedMetaGetsAWarning(t *testing.T) {
 	inWorld(t, func(w *world) {
-		id := w.withMeta(`{"tenant":"secret","progressToken":1,"traceparent":"t","io.modelcontextprotocol/logLevel":"info"}`).id
+		id := w.withMeta(`{"tenant":"secret","progressToken":1,"traceparent":"t",` +
+			`"io.modelcontextprotocol/logLevel":"info"}`).id
 		w.equal("the warning", w.review(id).Why, `Warning: the call has "tenant" in _meta, which the tool won't get.`)
 		w.approve(id)
 		w.pass(time.Minute)
@@ -91,22 +93,22 @@ func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
 }
 
 func TestUndeliveredResultsAreBounded(t *testing.T) {
-	var u undelivered
+	var u deliveryTracker
 	result := text(strings.Repeat("x", 12<<20))
 	for i := range 4 {
-		u.keep(fmt.Sprint(i), identity{}, response{own: true, result: result})
+		u.saveResponse(fmt.Sprint(i), identity{}, toolResponse{ranHere: true, result: result})
 	}
 	for i, forgotten := range []bool{true, true, false, false} {
-		r := u.take(fmt.Sprint(i), true)
-		if !r.own || r.forgotten != forgotten || (r.result == nil) != forgotten {
-			t.Errorf("result %d has %d bytes, and forgotten is %v", i, len(r.result), r.forgotten)
+		r := u.takeResponse(fmt.Sprint(i), true)
+		if !r.ranHere || r.evicted != forgotten || (r.result == nil) != forgotten {
+			t.Errorf("result %d has %d bytes, and forgotten is %v", i, len(r.result), r.evicted)
 		}
 	}
-	for i := range 2 * mostUndelivered {
-		u.expect(fmt.Sprint(i))
+	for i := range 2 * maxUndelivered {
+		u.markPending(fmt.Sprint(i))
 	}
-	if len(u.all) != mostUndelivered || u.has("0") {
-		t.Errorf("%d deliveries are kept", len(u.all))
+	if len(u.pending) != maxUndelivered || u.isPending("0") {
+		t.Errorf("%d deliveries are kept", len(u.pending))
 	}
 }
 
@@ -157,14 +159,14 @@ func TestClientGetsTheAddressForSigningIn(t *testing.T) {
 			w.equal("the status", w.review(id).Status, status)
 			w.lacks(w.review(id).Reason, "accounts.example")
 
-			// The client itself repeats the call, and knows nothing of pawl_again.
+			// The client retries the call by itself, without pawl_again.
 			w.behave(nil)
 			w.run("succeeded", "write", writeA)
 		})
 	}
 }
 
-func TestRefusedRequestFailsOnlyByTheOperatorsPromise(t *testing.T) {
+func TestRejectedCallFailsOnlyWithErrorMeansFailed(t *testing.T) {
 	for status, errorMeansFailed := range map[string][]string{open: nil, "failed": {"write"}} {
 		inWorld(t, func(w *world) {
 			w.options.ErrorMeansFailed = errorMeansFailed
@@ -180,7 +182,10 @@ func askTwice(_ context.Context, params Object) (jsontext.Value, error) {
 	if state == "++" {
 		return text(string(params["inputResponses"])), nil
 	}
-	return JSON(Object{"requestState": JSON(state + "+"), "inputRequests": JSON(Object{"q" + state: []byte("{}")})}), nil
+	return JSON(Object{
+		"requestState":  JSON(state + "+"),
+		"inputRequests": JSON(Object{"q" + state: []byte("{}")}),
+	}), nil
 }
 
 func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
@@ -204,7 +209,7 @@ func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 	})
 }
 
-func TestUnansweredQuestionIsNoLostResponse(t *testing.T) {
+func TestUnansweredQuestionIsNotALostResponse(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.behave(askTwice)
 		id := w.call("waiting", "write", writeA).id
@@ -229,7 +234,8 @@ func TestHeldCallSendsProgress(t *testing.T) {
 		progress.Send(Object{"progress": JSON(0), "total": JSON(100)})
 		progress.Send(Object{"progress": JSON(50), "total": JSON(100)})
 		for i := 1; i < len(sent); i++ {
-			w.equal("the value increases", Read[float64](sent[i]["progress"]) > Read[float64](sent[i-1]["progress"]), true)
+			w.equal("the value increases",
+				Read[float64](sent[i]["progress"]) > Read[float64](sent[i-1]["progress"]), true)
 		}
 		w.equal("the tool's own", string(JSON(sent[5])), `{"progress":50,"progressToken":7,"total":100}`)
 	})
@@ -257,7 +263,7 @@ func TestRequestShowsThatItsCallWasCanceled(t *testing.T) {
 	})
 }
 
-func TestOperatorHasTheLastWord(t *testing.T) {
+func TestAlwaysFreeAndRefusedOverrideTheServer(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.lists = `[{"name": "write"}, {"name": "click", "annotations": {"destructiveHint": true}},
 			{"name": "close", "annotations": {"destructiveHint": true}}]`
@@ -276,7 +282,7 @@ func TestOperatorHasTheLastWord(t *testing.T) {
 	})
 }
 
-func TestWrongOptions(t *testing.T) {
+func TestNewRejectsInvalidOptions(t *testing.T) {
 	for want, o := range map[string]Options{
 		"is a pattern":    {AlwaysFree: []string{"browser_*"}},
 		"is refused":      {AlwaysFree: []string{"click"}, Refused: []string{"c*"}},

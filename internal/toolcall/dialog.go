@@ -9,19 +9,23 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// dialog carries the questions of a running tool to the client. A question stays until it is answered, because a
-// client can drop it. The zero value has no question.
+// A dialog relays a running tool's requests for input (questions) to the client. The zero value is ready to use.
+//
+// The goroutine that runs the tool publishes a question with askClient, and blocks. A held call gets it from
+// pendingQuestion and returns it as its result. The client answers by calling the tool again with the question's
+// requestState, and acceptAnswer unblocks askClient. A question stays pending until it is answered, because a client
+// can drop it.
 type dialog struct {
 	mu       sync.Mutex
-	states   []string       // name the questions so far in the calls that answer them
-	question jsontext.Value // nil unless one is open
-	answer   chan Object    // for the open question
-	next     chan struct{}  // is closed at the next question
+	states   []string       // the requestState of each question so far
+	question jsontext.Value // the pending question, or nil
+	answer   chan Object    // receives the answer to the pending question
+	next     chan struct{}  // closed when the next question is published
 }
 
-// ask returns the params of the call that answers a question. The server's own requestState stays in this process, so
-// that the client can neither change nor replay it.
-func (d *dialog) ask(ctx context.Context, operation string, question Object) (Object, error) {
+// askClient publishes a question, and returns the params of the call that answers it, or errNoAnswer if ctx ends. It
+// replaces the server's requestState with its own, so that the client can neither alter nor replay the server's.
+func (d *dialog) askClient(ctx context.Context, operation string, question Object) (Object, error) {
 	answer := make(chan Object, 1)
 	d.mu.Lock()
 	state := fmt.Sprintf("%s/%d", operation, len(d.states)+1)
@@ -46,9 +50,9 @@ func (d *dialog) ask(ctx context.Context, operation string, question Object) (Ob
 	}
 }
 
-// hear passes a call on if it answers the open question. A call without a state, or with that of an earlier question,
-// only repeats. The error is an *Error for any other state, which MCP demands.
-func (d *dialog) hear(params Object) error {
+// acceptAnswer passes a call's params to askClient if they answer the pending question. A call with no requestState, or
+// with that of an earlier question, is only a retry. Any other state gets an *Error, as MCP requires.
+func (d *dialog) acceptAnswer(params Object) error {
 	state := Read[string](params["requestState"])
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,8 +67,8 @@ func (d *dialog) hear(params Object) error {
 	return nil
 }
 
-// open returns the open question. If there is none, it returns a channel that is closed when one comes.
-func (d *dialog) open() (jsontext.Value, <-chan struct{}) {
+// pendingQuestion returns the pending question or nil, and a channel that is closed when the next one is published.
+func (d *dialog) pendingQuestion() (jsontext.Value, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.next == nil {

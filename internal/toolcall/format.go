@@ -16,10 +16,10 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// The formats in this file are frozen. Released proxies on the same store write and parse them too. If a name or the
-// details changed, a repeated call would become a new request, and could run a second time.
+// The formats in this file are frozen, because older proxies on the same store also write and parse them. If an
+// action's name or details changed, a retry would become a new approval request, and could run the tool a second time.
 
-// details are what people approve. The fields have the canonical order.
+// details describes a tool call as approvers see and approve it. The fields are in canonical (sorted) order.
 type details struct {
 	Arguments jsontext.Value `json:"arguments"`
 	Meta      Object         `json:"meta,omitempty"` // the fields of _meta that the operator has listed
@@ -27,7 +27,7 @@ type details struct {
 	Tool      string         `json:"tool"`
 }
 
-// needsQuotes matches what a person couldn't paste into a shell.
+// needsQuotes matches the characters that would keep a user from pasting a request ID into a shell.
 var needsQuotes = regexp.MustCompile(`^-|[^\w.-]`)
 
 // actionName returns the name that identical calls share. caller is nil if the credential is the caller.
@@ -49,26 +49,26 @@ func requestID(name string, number int) string {
 	return name + "/" + strconv.Itoa(number)
 }
 
-// unknownToReleases ends the ID of a request that needs a person although its rule is free. A released instance
-// approves such a request when it is asked for, and a released proxy never asks for this ID.
-const unknownToReleases = "-again"
+// rerunSuffix ends the ID of a rerun that requires human approval although an auto-approval rule covers it. Version 0.2
+// would auto-approve such a request if it were resubmitted, but a version 0.2 proxy never submits this ID.
+const rerunSuffix = "-again"
 
-func isUnknownToReleases(id string) bool {
-	return strings.Contains(id, "/") && strings.HasSuffix(id, unknownToReleases)
+func hasRerunSuffix(id string) bool {
+	return strings.Contains(id, "/") && strings.HasSuffix(id, rerunSuffix)
 }
 
 // splitRequestID returns the action's name and the request's number. The number is 0 if the ID has none.
 func splitRequestID(id string) (name string, number int) {
 	name, suffix, _ := strings.Cut(id, "/")
-	number, err := strconv.Atoi(strings.TrimSuffix(suffix, unknownToReleases))
+	number, err := strconv.Atoi(strings.TrimSuffix(suffix, rerunSuffix))
 	if err != nil {
 		return name, 0
 	}
 	return name, number
 }
 
-// whyOf returns the Why of a request. It reads like prose, but proxies parse the warning and the origin. Only people
-// read the notes, which are cut to fit. Each part can be empty.
+// whyOf builds a request's Why field. It reads like prose, but proxies parse the warning and the origin, so only the
+// notes are truncated to fit. Each part can be empty.
 func whyOf(warning, notes, origin string) string {
 	const cut = "… "
 	if room := rules.MaxReason - len(warning) - len(origin); len(notes) > room {
@@ -80,60 +80,60 @@ func whyOf(warning, notes, origin string) string {
 	return strings.TrimSpace(warning + notes + origin)
 }
 
-// isFrom reports whether a proxy with this origin asked for a request.
-func isFrom(r approvals.Review, origin string) bool {
+// hasOrigin reports whether a proxy with this origin created r. An empty origin matches every request.
+func hasOrigin(r approvals.Review, origin string) bool {
 	return strings.HasSuffix(r.Why, origin)
 }
 
-// oneMoreRun ends the warning about an earlier request.
-const oneMoreRun = "This request is for a new run."
+// newRunMarker ends the warning about an earlier request.
+const newRunMarker = "This request is for a new run."
 
-// onlyAPerson follows the warning of a request that no free rule may approve. Unlike the request's After, it survives a
-// write of a released instance.
-const onlyAPerson = "Only a person can approve it. "
+// humanApprovalMarker follows the warning of a request that must not be auto-approved. Unlike the request's After
+// field, it survives a write by version 0.2.
+const humanApprovalMarker = "Only a person can approve it. "
 
-func needsPerson(r approvals.Review) bool {
-	return r.After != "" || strings.Contains(r.Why, oneMoreRun+" "+strings.TrimSpace(onlyAPerson))
+func requiresHumanApproval(r approvals.Review) bool {
+	return r.After != "" || strings.Contains(r.Why, newRunMarker+" "+strings.TrimSpace(humanApprovalMarker))
 }
 
-// lastRun finds the request that succeeded in a warning.
-var lastRun = regexp.MustCompile(`^Warning: [^(]*(as \S+ at \S+ \(succeeded\))`)
+// lastRunPattern extracts the description of the successful request from a warning.
+var lastRunPattern = regexp.MustCompile(`^Warning: [^(]*(as \S+ at \S+ \(succeeded\))`)
 
-// warningAfter returns the warning for the request that follows r. It keeps naming the last run, which a denial would
-// hide otherwise.
+// warningAfter returns the duplicate warning for the request that follows r. It carries over the last successful run
+// from r's own warning. Otherwise, a denial in between would hide that run from the approver.
 func warningAfter(r approvals.Review) string {
-	earlier := mention(r)
-	run := lastRun.FindStringSubmatch(r.Why)
+	earlier := describeRequest(r)
+	run := lastRunPattern.FindStringSubmatch(r.Why)
 	if run != nil && statusOf(r) != driver.Succeeded {
 		earlier = run[1] + ", and " + earlier
 	}
-	return fmt.Sprintf("Warning: the agent made the same call before, %s. %s ", earlier, oneMoreRun)
+	return fmt.Sprintf("Warning: the agent made the same call before, %s. %s ", earlier, newRunMarker)
 }
 
 // warningOf returns the warning in a request's Why, or "". The agent gets it too, because it may have missed the
 // earlier request's result.
 func warningOf(r approvals.Review) string {
-	warning, _, found := strings.Cut(r.Why, oneMoreRun)
+	warning, _, found := strings.Cut(r.Why, newRunMarker)
 	if !found {
 		return ""
 	}
-	return warning + oneMoreRun
+	return warning + newRunMarker
 }
 
-func mention(r approvals.Review) string {
+func describeRequest(r approvals.Review) string {
 	return fmt.Sprintf("as %s at %s (%s)", r.ID, r.AskedAt.UTC().Format(time.RFC3339), r.Status)
 }
 
-// refusalReason returns the reason of a call that the server answered with an error.
-func refusalReason(e *Error) string {
+// reasonForRPCError returns the operation's stored reason for a call to which the server responded with e.
+func reasonForRPCError(e *Error) string {
 	if e.Status != 0 {
 		return rules.ToolServerError + e.Message
 	}
 	return fmt.Sprintf("%scode %d: %s", rules.ToolServerError, e.Code, e.Message)
 }
 
-// refusalCode returns the code in such a reason, or 0.
-func refusalCode(reason string) (code int64) {
+// parseRPCErrorCode returns the JSON-RPC code in a reason from reasonForRPCError, or 0.
+func parseRPCErrorCode(reason string) (code int64) {
 	_, _ = fmt.Sscanf(reason, rules.ToolServerError+"code %d:", &code) // other reasons have none
 	return code
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
-// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+// Older versions depend on the values in this file. If a test fails, change the code, not the value.
 
 func TestFormatOfAction(t *testing.T) {
 	h := &Holder{options: Options{Name: "billing", Kind: "mcp.call", Kinds: map[string]string{"credit": "mcp.credit"}}}
@@ -43,7 +43,7 @@ func TestFormatOfAction(t *testing.T) {
 		},
 	} {
 		params := Object{"name": JSON(c.tool), "arguments": []byte(c.arguments), "_meta": []byte(`{"unlisted": 1}`)}
-		q, err := h.questionOf(Call{From: api.From{Caller: c.caller}, Params: params})
+		q, err := h.parseCall(Call{From: api.From{Caller: c.caller}, Params: params})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,9 +51,9 @@ func TestFormatOfAction(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		formattest.Frozen(t, q.ids(1)[0], c.name)
+		formattest.Frozen(t, q.candidateIDs(1)[0], c.name)
 		formattest.Frozen(t, intent.Details, c.details)
-		formattest.Frozen(t, q.ids(12)[0], c.name+"/12")
+		formattest.Frozen(t, q.candidateIDs(12)[0], c.name+"/12")
 		name, number := splitRequestID(c.name + "/12")
 		if name != c.name || number != 12 {
 			t.Errorf("%s/12 is read as %s and %d", c.name, name, number)
@@ -112,7 +112,7 @@ func TestFormatOfWhy(t *testing.T) {
 		formattest.Frozen(t, warningOf(r), c.warning)
 		formattest.Frozen(t, r.Why, warningOf(r)+" "+origin)
 		formattest.Frozen(t, whyOf(warning, "", ""), warningOf(r))
-		if !isFrom(r, origin) || isFrom(r, "Asked through pawl mcp (headers ffffffff).") {
+		if !hasOrigin(r, origin) || hasOrigin(r, "Asked through pawl mcp (headers ffffffff).") {
 			t.Errorf("the origin of %q is read wrongly", r.Why)
 		}
 	}

@@ -30,7 +30,7 @@ func TestOnlyKnownHostsGetALongWait(t *testing.T) {
 		{name: "opencode", version: "1.19.5", want: usual},
 		{progress: true, want: usual},
 	} {
-		if got := (Client{Name: c.name, Version: c.version}).waitsFor(c.progress); got != c.want {
+		if got := (Client{Name: c.name, Version: c.version}).holdTimeout(c.progress); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -14,80 +14,86 @@ import (
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
-// job brings one request to its end, whether or not an agent waits for it.
+// A job drives one approval request to its end, whether or not an agent is waiting for it. Its goroutine polls the
+// request, calls the tool after the approval, and closes done.
+//
+// Identical calls share the job, and the latest call supplies the connection to the MCP server. Several processes can
+// have a job for the same request, but the store lets only one of them own the operation and call the tool.
 type job struct {
 	action
-	operation string
+	operation string // operation ID
 	caller    identity
-	number    int // orders jobs that were asked at the same time
-	yielded   int // how often it has let the process that asked go first
-	wake      chan struct{}
+	sequence  int           // orders jobs whose requests have the same creation time
+	yielded   int           // polls skipped so far; see headStartPolls
+	wake      chan struct{} // interrupts the sleep between polls
 	done      chan struct{}
 	dialog    dialog
 
-	mu     sync.Mutex
-	visit  visit
-	latest status
+	mu      sync.Mutex
+	attempt clientAttempt
+	latest  jobStatus
 }
 
-// visit is the latest call for a job. An adopted job has only a server.
-type visit struct {
-	waiting context.Context // ends when the call is answered
-	waited  wait.Stopwatch
-	limit   time.Duration
-	server  Server
-	params  Object
+// A clientAttempt is the client's latest call for a job. If the job was adopted from another process and has had no
+// call, only server is set.
+type clientAttempt struct {
+	waiting     context.Context // ends when the call stops waiting
+	waited      wait.Stopwatch
+	holdTimeout time.Duration
+	server      Server
+	params      Object
 }
 
-func (v visit) waits() bool { return v.waiting != nil && v.waiting.Err() == nil }
+func (a clientAttempt) isWaiting() bool { return a.waiting != nil && a.waiting.Err() == nil }
 
-// status is what a job can tell an agent.
-type status struct {
+// A jobStatus is the snapshot of a job from which replies are built.
+type jobStatus struct {
 	request approvals.Review
-	problem error // why the job doesn't advance
+	lastErr error // why the last poll made no progress, or nil
 }
 
-// set takes a newer view of the request. The details stay, because a released instance drops their order when it writes.
-func (s *status) set(r approvals.Review) {
+// setRequest replaces the request with a newer copy. It keeps the original details, because version 0.2 loses their
+// field order when it writes the request.
+func (s *jobStatus) setRequest(r approvals.Review) {
 	r.Details = s.request.Details
 	s.request = r
 }
 
-// The pace at which a job reads its request.
+// Intervals at which a job polls its request.
 const (
-	pauseWhileHeld  = 200 * time.Millisecond
-	pauseOtherwise  = time.Second
-	pausePerJob     = 50 * time.Millisecond // so that all jobs without a call read 20 times a second at most
-	pauseAfterError = 2 * time.Second
+	heldPollInterval   = 200 * time.Millisecond
+	idlePollInterval   = time.Second
+	pollIntervalPerJob = 50 * time.Millisecond // limits all idle jobs together to 20 reads per second
+	errorRetryDelay    = 2 * time.Second
 )
 
-// follow returns the job of a request. It starts one if there is none.
-func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
+// ensureJob returns the job for r, and starts it if there is none. After Close, a new job is returned already done.
+func (h *Holder) ensureJob(a action, r approvals.Review, attempt clientAttempt) *job {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	j := h.jobs[r.OperationID]
-	if r.Status == rules.RequestWaiting && v.waiting != nil && (j == nil || j.lastVisit().waiting == nil) {
+	if r.Status == rules.RequestWaiting && attempt.waiting != nil && (j == nil || j.lastAttempt().waiting == nil) {
 		h.options.OnWaiting(r)
 	}
 	if j != nil {
-		if v.waiting != nil {
-			j.visitedBy(v)
-			j.learn(r)
+		if attempt.waiting != nil {
+			j.setAttempt(attempt)
+			j.refreshRequest(r)
 		}
 		return j
 	}
-	h.started++
+	h.jobsStarted++
 	j = &job{
 		action:    a,
 		operation: r.OperationID,
 		caller:    identityOf(r),
-		number:    h.started,
+		sequence:  h.jobsStarted,
 		wake:      make(chan struct{}, 1),
 		done:      make(chan struct{}),
-		visit:     v,
-		latest:    status{request: r},
+		attempt:   attempt,
+		latest:    jobStatus{request: r},
 	}
-	if h.open.Err() != nil {
+	if h.lifetime.Err() != nil {
 		close(j.done)
 		return j
 	}
@@ -95,13 +101,13 @@ func (h *Holder) follow(a action, r approvals.Review, v visit) *job {
 		h.options.Logger.Info("pawl: a tool call waits for approval", "request", r.ID, "operation", r.OperationID)
 	}
 	h.jobs[j.operation] = j
-	h.work.Go(func() { h.finish(j) })
+	h.goroutines.Go(func() { h.runJob(j) })
 	return j
 }
 
-// finish advances a job until its request has ended, or the holder is closed.
-func (h *Holder) finish(j *job) {
-	for h.advance(j) && h.rest(j) {
+// runJob polls until the job's request has ended or the holder is closed.
+func (h *Holder) runJob(j *job) {
+	for h.advanceJob(j) && h.awaitNextPoll(j) {
 	}
 	h.mu.Lock()
 	delete(h.jobs, j.operation)
@@ -110,62 +116,64 @@ func (h *Holder) finish(j *job) {
 	close(j.done)
 }
 
-// advance does what a job can do now, and reports whether there is more to do.
-func (h *Holder) advance(j *job) bool {
-	r, err := h.read(j)
+// advanceJob reads the request once, runs the tool if possible, and reports whether the job should continue.
+func (h *Holder) advanceJob(j *job) bool {
+	r, err := h.readRequest(j)
 	if err == nil {
-		j.update(func(s *status) { s.set(r) })
-		err = h.run(j, r)
+		j.update(func(s *jobStatus) { s.setRequest(r) })
+		err = h.performIfReady(j, r)
 	}
-	if h.open.Err() != nil {
+	if h.lifetime.Err() != nil {
 		return false
 	}
-	j.update(func(s *status) {
-		if err != nil && !sameProblem(err, s.problem) {
+	j.update(func(s *jobStatus) {
+		if err != nil && !isSameError(err, s.lastErr) {
 			h.options.Logger.Warn("pawl: a tool call is delayed", "operation", j.operation, "error", err)
 		}
-		s.problem = err
+		s.lastErr = err
 	})
 	return inProgress(j.status().request) && !isNotFound(err)
 }
 
-// awaiter is a [Backend] that can wait for people, so that all calls that wait share their reads.
+// An awaiter is a [Backend] that can block until a request is decided, so that held calls share their store reads.
 type awaiter interface {
-	AwaitReview(ctx context.Context, id string, c *api.Caller, patience time.Duration) (approvals.Review, error)
+	AwaitReview(ctx context.Context, id string, c *api.Caller, timeout time.Duration) (approvals.Review, error)
 }
 
-// read returns a job's request. While a call waits for people, the backend waits for them too. Jobs without a call
-// don't make it wait, because there can be many of them, for days.
-func (h *Holder) read(j *job) (approvals.Review, error) {
-	v, s := j.lastVisit(), j.status()
+// readRequest returns the current state of a job's request. While a client is waiting for the approval, it blocks in
+// the backend if that is supported. Jobs without a client only poll, because many of them can be pending for days.
+func (h *Holder) readRequest(j *job) (approvals.Review, error) {
+	attempt, s := j.lastAttempt(), j.status()
 	backend, canWait := h.backend.(awaiter)
-	// After a problem, the call must hear soon that it is over.
-	if !canWait || !v.waits() || s.request.Status != rules.RequestWaiting || s.problem != nil {
-		return h.backend.Review(h.open, j.operation, j.from.Caller)
+	// Don't block after an error. Otherwise, the reply would still report the error after it has cleared.
+	if !canWait || !attempt.isWaiting() || s.request.Status != rules.RequestWaiting || s.lastErr != nil {
+		return h.backend.Review(h.lifetime, j.operation, j.from.Caller)
 	}
-	return backend.AwaitReview(h.open, j.operation, j.from.Caller, v.limit-v.waited.Elapsed())
+	return backend.AwaitReview(h.lifetime, j.operation, j.from.Caller, attempt.holdTimeout-attempt.waited.Elapsed())
 }
 
-// sameProblem reports whether an agent reads the same of two errors, so that the log needs only the first.
-func sameProblem(err, before error) bool {
+// isSameError reports whether two errors have the same agent-facing text, so that only the first needs to be logged.
+func isSameError(err, before error) bool {
 	if before == nil {
 		return false
 	}
-	text, _ := explain(err)
-	earlier, _ := explain(before)
+	text, _ := explainError(err)
+	earlier, _ := explainError(before)
 	return text == earlier
 }
 
-// headStart is for how many pauses the process that asked goes first, because its server can have state.
-const headStart = 2
+// headStartPolls is the number of polls that an adopted job skips after the approval. That lets the process that
+// created the request go first, because its MCP server may have state that the call depends on.
+const headStartPolls = 2
 
-// run calls the tool of a request that is approved or has stalled, if it is the job's turn.
-func (h *Holder) run(j *job, r approvals.Review) error {
+// performIfReady calls the tool if the request is approved or its operation has stalled, and it is the job's turn among
+// its caller's jobs.
+func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 	approved := r.Status == rules.RequestApproved
 	if !approved && !statusOf(r).Open() {
 		return nil
 	}
-	if approved && j.lastVisit().waiting == nil && j.yielded < headStart {
+	if approved && j.lastAttempt().waiting == nil && j.yielded < headStartPolls {
 		j.yielded++
 		return nil
 	}
@@ -175,22 +183,23 @@ func (h *Holder) run(j *job, r approvals.Review) error {
 	}
 	defer h.endTurn(j)
 	if approved {
-		return h.admit(j, r.ID)
+		return h.admitAndPerform(j, r.ID)
 	}
-	resumed, err := h.backend.ResumeTask(h.open, j.operation, j.from)
+	resumed, err := h.backend.ResumeTask(h.lifetime, j.operation, j.from)
 	if err != nil || resumed.Task == nil {
 		return err
 	}
 	return h.perform(j, *resumed.Task)
 }
 
-// admit runs an approved call, unless another process is faster.
-func (h *Holder) admit(j *job, id string) error {
-	if _, err := h.reach(j); err != nil { // the approval stays unused, and can be revoked
+// admitAndPerform uses the approval's grant to create the operation, and calls the tool. It returns nil without a call
+// if another process has used the grant first.
+func (h *Holder) admitAndPerform(j *job, id string) error {
+	if _, err := h.probeTool(j); err != nil { // the grant stays unused, and can still be revoked
 		return err
 	}
 	request := api.Request{Under: api.Under{"grant": id}, Intent: &j.intent, From: j.from}
-	t, err := worker.Admit(h.open, h.backend, request)
+	t, err := worker.Admit(h.lifetime, h.backend, request)
 	switch {
 	case err == nil:
 		return h.perform(j, t)
@@ -200,11 +209,12 @@ func (h *Holder) admit(j *job, id string) error {
 	return err
 }
 
-// reach returns a job's tool, if its server answers. The error has none of the server's text [S2].
-func (h *Holder) reach(j *job) (tool, error) {
-	t, err := h.lookUp(h.open, j.lastVisit().server, j.tool)
-	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Status != 0 {
-		return t, api.Unavailable(fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", refusal.Status))
+// probeTool checks that the MCP server responds and still lists the job's tool, and returns the tool. The error
+// contains none of the server's text [S2].
+func (h *Holder) probeTool(j *job) (tool, error) {
+	t, err := h.fetchTool(h.lifetime, j.lastAttempt().server, j.tool)
+	if rpcErr, ok := errors.AsType[*Error](err); ok && rpcErr.Status != 0 {
+		return t, api.Unavailable(fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", rpcErr.Status))
 	}
 	if errors.Is(err, errUnlisted) {
 		return t, rules.Refused(rules.ReasonKind, "the MCP server no longer lists the tool")
@@ -215,18 +225,18 @@ func (h *Holder) reach(j *job) (tool, error) {
 	return t, nil
 }
 
-// rest pauses a job, and reports false if the holder is closed.
-func (h *Holder) rest(j *job) bool {
+// awaitNextPoll sleeps until the next poll is due or the job is woken. It returns false if the holder is closed.
+func (h *Holder) awaitNextPoll(j *job) bool {
 	h.mu.Lock()
-	pause := max(pauseOtherwise, time.Duration(len(h.jobs))*pausePerJob)
+	delay := max(idlePollInterval, time.Duration(len(h.jobs))*pollIntervalPerJob)
 	h.mu.Unlock()
-	if j.status().problem != nil {
-		pause = max(pause, pauseAfterError)
-	} else if j.lastVisit().waits() {
-		pause = pauseWhileHeld
+	if j.status().lastErr != nil {
+		delay = max(delay, errorRetryDelay)
+	} else if j.lastAttempt().isWaiting() {
+		delay = heldPollInterval
 	}
-	wait.SleepUnless(h.open, j.wake, pause)
-	return h.open.Err() == nil
+	wait.SleepUnless(h.lifetime, j.wake, delay)
+	return h.lifetime.Err() == nil
 }
 
 func (j *job) wakeUp() {
@@ -236,36 +246,37 @@ func (j *job) wakeUp() {
 	}
 }
 
-func (j *job) visitedBy(v visit) {
+func (j *job) setAttempt(attempt clientAttempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.visit = v
+	j.attempt = attempt
 	j.wakeUp()
 }
 
-// learn tells a job that waits for people what another reader has seen of its request.
-func (j *job) learn(r approvals.Review) {
-	j.update(func(s *status) {
+// refreshRequest wakes the job. If the job's request still appears pending, it first applies r, which another goroutine
+// has read.
+func (j *job) refreshRequest(r approvals.Review) {
+	j.update(func(s *jobStatus) {
 		if s.request.Status == rules.RequestWaiting && inProgress(r) {
-			s.set(r)
+			s.setRequest(r)
 		}
 	})
 	j.wakeUp()
 }
 
-func (j *job) lastVisit() visit {
+func (j *job) lastAttempt() clientAttempt {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.visit
+	return j.attempt
 }
 
-func (j *job) status() status {
+func (j *job) status() jobStatus {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.latest
 }
 
-func (j *job) update(change func(*status)) {
+func (j *job) update(change func(*jobStatus)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	change(&j.latest)

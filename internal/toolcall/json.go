@@ -8,15 +8,21 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Object is a JSON object whose members stay as their sender wrote them, also those that only a later version of MCP knows.
+// Object is a JSON object with raw field values, so that fields from later versions of MCP pass through unchanged.
 type Object map[string]jsontext.Value
 
-// Lenient accepts what JavaScript writes, such as half of a surrogate pair, and leaves it unchanged.
+// Lenient returns JSON options that accept duplicate names and whatever JavaScript writes, such as an unpaired
+// surrogate, and that leave raw strings unchanged.
 func Lenient() json.Options {
-	return json.JoinOptions(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true), jsontext.PreserveRawStrings(true), json.Deterministic(true))
+	return json.JoinOptions(
+		jsontext.AllowInvalidUTF8(true),
+		jsontext.AllowDuplicateNames(true),
+		jsontext.PreserveRawStrings(true),
+		json.Deterministic(true),
+	)
 }
 
-// Read returns a value as a T. If it is missing or has another type, the result is the zero value.
+// Read decodes v leniently as a T. It returns the zero value if v is empty, is invalid, or has another type.
 func Read[T any](v []byte) (t T) {
 	if len(v) > 0 && json.Unmarshal(v, &t, Lenient()) != nil {
 		return *new(T)
@@ -24,7 +30,7 @@ func Read[T any](v []byte) (t T) {
 	return t
 }
 
-// Members returns the members of a value, and never nil.
+// Members returns the fields of the JSON object v. For any other value, it returns an empty Object, never nil.
 func Members(v []byte) Object {
 	if o := Read[Object](v); o != nil {
 		return o
@@ -32,24 +38,26 @@ func Members(v []byte) Object {
 	return Object{}
 }
 
-// JSON writes a value on one line. It is for texts, numbers, and JSON that was read before, which can't fail.
+// JSON encodes v on one line. It ignores errors, so use it only for values that always encode, such as strings,
+// numbers, and previously parsed JSON.
 func JSON(v any) jsontext.Value {
 	b, _ := json.Marshal(v, Lenient())
 	return b
 }
 
-// without returns an object without one member. The others keep their order.
-func without(object jsontext.Value, name string) jsontext.Value {
-	return objectOf(membersBut(object, name))
+// withoutField returns object without the named field. The other fields keep their order.
+func withoutField(object jsontext.Value, name string) jsontext.Value {
+	return objectOf(fieldsExcept(object, name))
 }
 
-// with returns an object with one member at its end. The others keep their order, in which models write arguments.
-func with(object jsontext.Value, name string, value jsontext.Value) jsontext.Value {
-	return objectOf(append(membersBut(object, name), slices.Concat(JSON(name), []byte(":"), value)))
+// withField returns object with the named field set, as its last field. The other fields keep their order, because
+// models write arguments in the order of the schema.
+func withField(object jsontext.Value, name string, value jsontext.Value) jsontext.Value {
+	return objectOf(append(fieldsExcept(object, name), slices.Concat(JSON(name), []byte(":"), value)))
 }
 
-// membersBut returns the members of an object as they were written, except for one. Any other value has none.
-func membersBut(object jsontext.Value, name string) (members [][]byte) {
+// fieldsExcept returns the raw "key":value pairs of object, except the named one. It returns nil for a non-object.
+func fieldsExcept(object jsontext.Value, name string) (members [][]byte) {
 	d := jsontext.NewDecoder(bytes.NewReader(object), Lenient())
 	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
 		return nil

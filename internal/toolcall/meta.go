@@ -10,21 +10,21 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// Names in _meta.
+// Field names in _meta, the metadata object of MCP requests and results.
 const (
-	MetaProtocol  = "io.modelcontextprotocol/"       // begins the names that MCP defines
-	MetaVersion   = MetaProtocol + "protocolVersion" // only from clients that need no initialize
+	MetaProtocol  = "io.modelcontextprotocol/"       // prefix of the names that MCP defines
+	MetaVersion   = MetaProtocol + "protocolVersion" // sent only by stateless clients, which skip initialize
 	MetaOperation = "pawl/operationId"
 )
 
-// isProtocolMeta reports whether MCP defines a name.
+// isProtocolMeta reports whether MCP defines this _meta field.
 func isProtocolMeta(name string) bool {
 	return strings.HasPrefix(name, MetaProtocol) ||
 		slices.Contains([]string{"progressToken", "traceparent", "tracestate", "baggage"}, name)
 }
 
-// splitMeta returns the fields of a call's _meta that the operator has listed, and the names that the tool won't get
-// although they can change what the call means.
+// splitMeta returns the fields of a call's _meta that are listed in Options.Meta, and the names of unrecognized fields.
+// The tool won't receive the latter, so they need a warning: they could change what the call means.
 func (h *Holder) splitMeta(meta Object) (listed Object, dropped []string) {
 	listed = Object{}
 	for _, name := range slices.Sorted(maps.Keys(meta)) {
@@ -38,20 +38,21 @@ func (h *Holder) splitMeta(meta Object) (listed Object, dropped []string) {
 	return listed, dropped
 }
 
-// meta returns the _meta of a call to the tool. Of the client's, only what people approved and what the protocol needs passes.
-func (v visit) meta(t api.Task, approved Object) jsontext.Value {
+// buildMeta returns the _meta that the tool receives: the approved fields, the operation's ID and caller, and the
+// client's fields that the protocol needs. The client's other fields weren't approved, and are dropped.
+func (a clientAttempt) buildMeta(t api.Task, approved Object) jsontext.Value {
 	meta := Object{}
 	maps.Copy(meta, approved)
 	meta[MetaOperation] = JSON(t.Operation.ID)
 	meta["pawl/caller"] = JSON(t.Task.Caller)
-	for name, value := range Members(v.params["_meta"]) {
+	for name, value := range Members(a.params["_meta"]) {
 		switch name {
 		case MetaVersion, MetaProtocol + "clientInfo", MetaProtocol + "logLevel", "traceparent", "tracestate":
 			meta[name] = value
 		case MetaProtocol + "clientCapabilities":
 			meta[name] = withoutTasks(Members(value))
 		case "progressToken":
-			if v.waits() {
+			if a.isWaiting() {
 				meta[name] = value
 			}
 		}
@@ -59,7 +60,8 @@ func (v visit) meta(t api.Task, approved Object) jsontext.Value {
 	return JSON(meta)
 }
 
-// withoutTasks keeps a server from answering with a task, whose outcome only the client would see.
+// withoutTasks removes the tasks extension from a client's capabilities. Otherwise, the server could respond with an
+// asynchronous task, whose outcome only the client would see.
 func withoutTasks(capabilities Object) jsontext.Value {
 	if extensions := Read[Object](capabilities["extensions"]); extensions != nil {
 		delete(extensions, MetaProtocol+"tasks")

@@ -14,7 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Options are those of mcpgate.Options, and some for the proxy.
+// Options configures a [Holder]. The first group of fields is documented in mcpgate.Options. The others are for the
+// proxy.
 type Options struct {
 	Name                         string
 	Free, AlwaysFree, Refused    []string
@@ -25,16 +26,20 @@ type Options struct {
 	Console                      string
 	Logger                       *slog.Logger
 
-	Kind    string // of the tools that aren't in Kinds; the default is mcp.call
-	Command string // with which people find the requests
-	Origin  string // ends each request's Why; a request from another origin runs here only if the agent calls again
+	Kind    string // kind of the tools that aren't in Kinds; the default is mcp.call
+	Command string // shell command that lists the requests, for messages to the user
 
-	// OnWaiting hears each request that waits for a person, at its first call to this holder. It must not block.
+	// Origin identifies the proxy's directory and environment, or its HTTP headers, and is appended to each request's
+	// Why. A request from another origin runs in this process only if the agent retries the call here.
+	Origin string
+
+	// OnWaiting is called when this holder receives its first call for a pending approval request. It must not block.
 	OnWaiting func(approvals.Review)
 }
 
-// filled returns the options with their defaults, or ErrMisconfigured. The default of Wait depends on the client.
-func (o Options) filled() (Options, error) {
+// withDefaults fills in the defaults and validates the options. The error is ErrMisconfigured. Wait stays unchanged,
+// because its default depends on the client.
+func (o Options) withDefaults() (Options, error) {
 	o.Kind = cmp.Or(o.Kind, rules.ToolKinds+"call")
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	o.RepeatWithin = cmp.Or(o.RepeatWithin, time.Hour)
@@ -66,7 +71,7 @@ func (o Options) checkTools() error {
 		if strings.ContainsAny(name, `*?[\`) { // a server could add a destructive tool that matches
 			return misconfigured("%q is a pattern; name each tool that is always free by itself", name)
 		}
-		if o.Kinds[name] != "" || matches(name, o.Refused...) {
+		if o.Kinds[name] != "" || matchesAny(name, o.Refused...) {
 			return misconfigured("the tool %q is always free, and also has a kind or is refused; choose one", name)
 		}
 	}
@@ -91,9 +96,9 @@ func (o Options) kindOf(tool string) string { return cmp.Or(o.Kinds[tool], o.Kin
 
 func (o Options) kinds() []string { return append(slices.Sorted(maps.Values(o.Kinds)), o.Kind) }
 
-func matches(tool string, patterns ...string) bool {
+func matchesAny(tool string, patterns ...string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
-		ok, _ := path.Match(p, tool) // filled has checked it
+		ok, _ := path.Match(p, tool) // checkTools has validated the pattern
 		return ok
 	})
 }

@@ -17,53 +17,57 @@ import (
 
 const lostResponse = "the tool may have run, but its response was lost or came too late"
 
-// errNoAnswer ends a call whose tool has asked a question.
+// errNoAnswer ends a call whose tool requested input from the client, and didn't get it in time.
 var errNoAnswer = errors.New(rules.ToolQuestion)
 
-// ending is how one call of a tool ended.
-type ending struct {
+// A callResult is the final response or error of one tool call, which can span several MCP requests.
+type callResult struct {
 	result jsontext.Value
 	err    error
 
-	// The server took the first request, so an error of a later one can't prove that nothing happened.
+	// continued is set if the server accepted the first request. An error from a later request then can't prove that
+	// nothing happened.
 	continued bool
-	// The tool ran as a task. An error can mean that the server has forgotten the task, which still runs.
+	// task is set if the tool ran as an asynchronous MCP task. An error can then mean that the server has lost track of
+	// a task that is still running.
 	task bool
 }
 
-// perform calls the tool of a task if the store permits it, and records the outcome. Close doesn't end the call [E1].
-func (h *Holder) perform(j *job, t api.Task) error {
-	j.update(func(s *status) {
-		s.request.Status = string(t.Operation.Status)
+// perform runs an operation that this process owns: it calls the tool if the store issues a call permit, and saves the
+// outcome. Close doesn't interrupt the call [E1].
+func (h *Holder) perform(j *job, task api.Task) error {
+	j.update(func(s *jobStatus) {
+		s.request.Status = string(task.Operation.Status)
 		s.request.Reason = ""
-		s.problem = nil
+		s.lastErr = nil
 	})
 	var described tool
-	var end ending
-	owner := h.ownerOf(t)
-	ended, err := owner.Run(context.WithoutCancel(h.open), worker.Action{
+	var res callResult
+	owner := h.newOwner(task)
+	ended, err := owner.Run(context.WithoutCancel(h.lifetime), worker.Action{
 		Timeout: h.options.Timeout,
-		Promise: matches(j.tool, h.options.Idempotent...),
+		Promise: matchesAny(j.tool, h.options.Idempotent...),
 		Doubt:   lostResponse,
 		Ready: func() (err error) {
-			described, err = h.reach(j)
+			described, err = h.probeTool(j)
 			return err
 		},
 		Call: func(ctx context.Context, limit time.Duration) api.Outcome {
 			ctx, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
-			end = h.callTool(ctx, j, t, described)
-			h.keep(j, end) // before the report, because a call can read the outcome from the store
-			return h.judge(j.tool, t.Task.MayHaveBeenCalled, end)
+			res = h.callTool(ctx, j, task, described)
+			// Cache the response first, because a client's call can see the outcome as soon as the store has it.
+			h.cacheResponse(j, res)
+			return h.classifyResult(j.tool, task.Task.MayHaveBeenCalled, res)
 		},
 	})
-	if late, ok := errors.AsType[*Late](end.err); ok {
-		h.work.Go(func() { h.awaitLate(j, t, late) })
+	if late, ok := errors.AsType[*Late](res.err); ok {
+		h.goroutines.Go(func() { h.awaitLateResponse(j, task, late) })
 	}
 	if err != nil {
 		return err
 	}
-	j.update(func(s *status) {
+	j.update(func(s *jobStatus) {
 		s.request.Status = string(ended.Operation.Status)
 		s.request.Result = ended.Operation.Result
 		s.request.Reason = ended.Operation.Reason
@@ -71,97 +75,103 @@ func (h *Holder) perform(j *job, t api.Task) error {
 	return nil
 }
 
-func (h *Holder) ownerOf(t api.Task) *worker.Owner {
+// newOwner returns an owner that retries saving the outcome until Close, because only this process has the outcome.
+func (h *Holder) newOwner(t api.Task) *worker.Owner {
 	return &worker.Owner{
 		Backend: h.backend,
 		Task:    t,
-		Repeat: func(api.Outcome, error) bool { // only this process knows the outcome
-			return wait.Sleep(h.open, pauseAfterError)
+		Repeat: func(api.Outcome, error) bool {
+			return wait.Sleep(h.lifetime, errorRetryDelay)
 		},
 	}
 }
 
-// keep keeps what a tool answered, until a call gets it.
-func (h *Holder) keep(j *job, end ending) {
-	if errors.Is(end.err, ErrNotSent) && !end.continued {
+// cacheResponse keeps a tool's response in memory until a client's call collects it.
+func (h *Holder) cacheResponse(j *job, res callResult) {
+	if errors.Is(res.err, ErrNotSent) && !res.continued {
 		return
 	}
-	refusal, _ := errors.AsType[*Error](end.err)
-	h.undelivered.keep(j.operation, j.caller, response{own: true, result: end.result, refusal: refusal})
+	rpcErr, _ := errors.AsType[*Error](res.err)
+	h.deliveries.saveResponse(j.operation, j.caller, toolResponse{ranHere: true, result: res.result, rpcError: rpcErr})
 }
 
-// mostLate is for how many calls the holder waits after their timeout.
-const mostLate = 100
+// maxLateCalls limits the number of timed-out calls whose responses the holder waits for at once.
+const maxLateCalls = 100
 
-// awaitLate records a success that comes after the timeout, so that no person has to find it out [M3]. An error proves
-// nothing, because the tool was told to stop. An idempotent tool is called again in any case.
-func (h *Holder) awaitLate(j *job, t api.Task, late *Late) {
-	ctx, cancel := context.WithCancel(h.open)
+// awaitLateResponse saves a success that arrives after the timeout, which avoids manual reconciliation [M3]. It ignores
+// a late error, which proves nothing because the call was canceled. It also ignores idempotent tools, which are retried
+// anyway.
+func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
+	ctx, cancel := context.WithCancel(h.lifetime)
 	defer cancel()
-	defer h.late.Add(-1)
-	if h.late.Add(1) > mostLate || matches(j.tool, h.options.Idempotent...) {
+	defer h.lateCalls.Add(-1)
+	if h.lateCalls.Add(1) > maxLateCalls || matchesAny(j.tool, h.options.Idempotent...) {
 		cancel()
 	}
 	result, err := late.Wait(ctx)
-	end := ending{result: result, err: err}
-	out := h.judge(j.tool, true, end)
-	if out.Status != api.Succeeded || matches(j.tool, h.options.Idempotent...) {
+	res := callResult{result: result, err: err}
+	out := h.classifyResult(j.tool, true, res)
+	if out.Status != api.Succeeded || matchesAny(j.tool, h.options.Idempotent...) {
 		return
 	}
-	h.keep(j, end)
-	if _, err := h.ownerOf(t).Report(context.WithoutCancel(ctx), out); err != nil {
+	h.cacheResponse(j, res)
+	if _, err := h.newOwner(t).Report(context.WithoutCancel(ctx), out); err != nil {
 		h.options.Logger.Warn("pawl: a tool has succeeded late, and that wasn't recorded", "operation", j.operation, "error", err)
 	}
 }
 
-// judge returns what the end of a call proves. called says that an earlier call can have reached the tool.
-func (h *Holder) judge(name string, called bool, end ending) api.Outcome {
-	members := Members(end.result)
-	refusal, answered := errors.AsType[*Error](end.err)
+// classifyResult returns the outcome that a call of the named tool proves. A tool can take effect and then return an
+// error, so an error counts as a failure only if the tool is in ErrorMeansFailed. calledBefore means that an earlier
+// attempt may have reached the tool, which rules out a definite failure.
+func (h *Holder) classifyResult(name string, calledBefore bool, res callResult) api.Outcome {
+	members := Members(res.result)
+	rpcErr, isRPCError := errors.AsType[*Error](res.err)
 	failure := api.NeedsReconciliation
-	if matches(name, h.options.ErrorMeansFailed...) && !called { // [M3]
+	if matchesAny(name, h.options.ErrorMeansFailed...) && !calledBefore { // [M3]
 		failure = api.Failed
 	}
 	switch {
-	case errors.Is(end.err, ErrNotSent) && !end.continued:
-		return outcome(api.NotSent, ErrNotSent.Error())
-	case answered && end.task:
-		return outcome(api.NeedsReconciliation, "the tool started a task, and its result can't be read: "+refusal.Message)
-	case answered && !end.continued && refusal.refusesRequest():
-		return outcome(failure, refusalReason(refusal))
-	case answered:
-		return outcome(api.NeedsReconciliation, refusalReason(refusal))
-	case errors.Is(end.err, errNoAnswer):
-		return outcome(api.NeedsReconciliation, rules.ToolQuestion)
-	case end.err != nil && matches(name, h.options.Idempotent...):
-		return outcome(api.Unknown, lostResponse)
-	case end.err != nil:
-		return outcome(api.NeedsReconciliation, lostResponse)
+	case errors.Is(res.err, ErrNotSent) && !res.continued:
+		return newOutcome(api.NotSent, ErrNotSent.Error())
+	case isRPCError && res.task:
+		return newOutcome(api.NeedsReconciliation,
+			"the tool started a task, and its result can't be read: "+rpcErr.Message)
+	case isRPCError && !res.continued && rpcErr.isRequestRejection():
+		return newOutcome(failure, reasonForRPCError(rpcErr))
+	case isRPCError:
+		return newOutcome(api.NeedsReconciliation, reasonForRPCError(rpcErr))
+	case errors.Is(res.err, errNoAnswer):
+		return newOutcome(api.NeedsReconciliation, rules.ToolQuestion)
+	case res.err != nil && matchesAny(name, h.options.Idempotent...):
+		return newOutcome(api.Unknown, lostResponse)
+	case res.err != nil:
+		return newOutcome(api.NeedsReconciliation, lostResponse)
 	case Read[bool](members["isError"]):
-		return outcome(failure, rules.ToolError+textOf(members))
+		return newOutcome(failure, rules.ToolError+textOf(members))
 	case !isResult(members):
-		return outcome(api.NeedsReconciliation, "the MCP server answered with something other than a tool's result")
+		return newOutcome(api.NeedsReconciliation, "the MCP server answered with something other than a tool's result")
 	}
-	result := strings.ToValidUTF8(string(end.result), "\ufffd")
+	result := strings.ToValidUTF8(string(res.result), "\ufffd")
 	return api.OutcomeOf(rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)})
 }
 
-// refusesRequest reports whether an error is about the request, and not about something that went wrong in the tool.
-func (e *Error) refusesRequest() bool {
+// isRequestRejection reports whether the server rejected the request itself, as opposed to an error inside the tool.
+func (e *Error) isRequestRejection() bool {
 	return e.Code == CodeParams || e.Status != 0 || IsForClient(e.Code)
 }
 
-func outcome(status, reason string) api.Outcome {
+func newOutcome(status, reason string) api.Outcome {
 	return api.Outcome{Status: status, Reason: rules.Outcome{Reason: reason}.Bounded().Reason}
 }
 
-// isResult is false for a task's handle, and for whatever else only promises a result.
+// isResult reports whether o is a final tool result, and not a task handle or another placeholder.
 func isResult(o Object) bool {
 	kind := Read[string](o["resultType"])
-	return (kind == "" || kind == "complete") && o["task"] == nil && (o["content"] != nil || o["structuredContent"] != nil)
+	return (kind == "" || kind == "complete") && o["task"] == nil &&
+		(o["content"] != nil || o["structuredContent"] != nil)
 }
 
-// approvedDetails returns the details of a task, in the order that people saw.
+// approvedDetails returns the operation's stored details, in the field order that the approver saw if that is known.
 func (j *job) approvedDetails(t api.Task) details {
 	shown := j.status().request.Details
 	if sameIntent(t.Task.Intent, api.Intent{Kind: t.Task.Intent.Kind, Details: []byte(shown)}) {
@@ -170,43 +180,49 @@ func (j *job) approvedDetails(t api.Task) details {
 	return Read[details](t.Task.Intent.Details)
 }
 
-// callTool runs the tool with the arguments that the store has, and passes its questions to the client.
-func (h *Holder) callTool(ctx context.Context, j *job, t api.Task, described tool) (end ending) {
-	v, approved := j.lastVisit(), j.approvedDetails(t)
-	params := Object{"name": JSON(approved.Tool), "arguments": approved.Arguments, "_meta": v.meta(t, approved.Meta)}
+// callTool calls the tool with the stored, approved arguments. It fetches the result of a tool that must run as an MCP
+// task, and relays the tool's questions to the client.
+func (h *Holder) callTool(ctx context.Context, j *job, task api.Task, described tool) (res callResult) {
+	attempt, approved := j.lastAttempt(), j.approvedDetails(task)
+	params := Object{
+		"name":      JSON(approved.Tool),
+		"arguments": approved.Arguments,
+		"_meta":     attempt.buildMeta(task, approved.Meta),
+	}
 	if described.needsTask {
 		params["task"] = JSON(Object{})
 	}
-	end.result, end.err = v.server(ctx, "tools/call", params)
-	if id := Members(Members(end.result)["task"])["taskId"]; id != nil && described.needsTask {
-		end = ending{continued: true, task: true}
-		end.result, end.err = v.server(ctx, "tasks/result", Object{"taskId": id})
+	res.result, res.err = attempt.server(ctx, "tools/call", params)
+	if id := Members(Members(res.result)["task"])["taskId"]; id != nil && described.needsTask {
+		res = callResult{continued: true, task: true}
+		res.result, res.err = attempt.server(ctx, "tasks/result", Object{"taskId": id})
 	}
-	for end.err == nil && asksForInput(Members(end.result)) {
-		question := Members(end.result)
-		end = ending{continued: true}
-		if end.err = h.relay(ctx, j, question, params); end.err != nil {
+	for res.err == nil && asksForInput(Members(res.result)) {
+		question := Members(res.result)
+		res = callResult{continued: true}
+		if res.err = h.relayQuestion(ctx, j, question, params); res.err != nil {
 			break
 		}
-		v = j.lastVisit()
-		params["_meta"] = v.meta(t, approved.Meta)
-		end.result, end.err = v.server(ctx, "tools/call", params)
+		attempt = j.lastAttempt()
+		params["_meta"] = attempt.buildMeta(task, approved.Meta)
+		res.result, res.err = attempt.server(ctx, "tools/call", params)
 	}
-	return end
+	return res
 }
 
 func asksForInput(result Object) bool {
 	return Read[Object](result["inputRequests"]) != nil || Read[string](result["requestState"]) != ""
 }
 
-// relay gives a tool's question to the client, and adds the answer to params. Other calls can run in the meantime.
-func (h *Holder) relay(ctx context.Context, j *job, question, params Object) error {
+// relayQuestion sends a tool's question to the client, and adds the answer to params. It releases the job's turn while
+// it waits, so that the caller's other calls can run.
+func (h *Holder) relayQuestion(ctx context.Context, j *job, question, params Object) error {
 	params["requestState"] = question["requestState"]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(h.open, cancel)() // no answer can come after Close
+	defer context.AfterFunc(h.lifetime, cancel)() // no answer can come after Close
 	h.endTurn(j)
-	answer, err := j.dialog.ask(ctx, j.operation, question)
+	answer, err := j.dialog.askClient(ctx, j.operation, question)
 	if err != nil {
 		return err
 	}

@@ -8,14 +8,15 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// progressEvery is how often a held call sends progress. Some clients wait only as long as they get some.
-const progressEvery = 10 * time.Second
+// progressInterval is how often a held call sends a progress notification. Some clients time out without them.
+const progressInterval = 10 * time.Second
 
-// progressStep is so small that the holder's progress doesn't move a bar that the tool's own progress fills later.
+// progressStep is the minimum increase between notifications. It is tiny, so that waiting for approval doesn't advance
+// a progress bar that the tool fills later.
 const progressStep = 1e-6
 
-// Progress sends the progress of one call: the holder's, and then the tool's. MCP demands that the values increase.
-// A nil *Progress sends nothing.
+// Progress merges the progress notifications of one call, first the holder's and then the tool's, into a sequence of
+// increasing values, as MCP requires. A nil *Progress sends nothing.
 type Progress struct {
 	token jsontext.Value
 	send  func(params Object)
@@ -24,8 +25,8 @@ type Progress struct {
 	next float64 // the lowest value that can be sent
 }
 
-// NewProgress returns the progress of a call with these params, or nil if the client wants none. send gets the params
-// of each notifications/progress.
+// NewProgress returns a Progress for the call with these params, or nil if the call has no progress token. send
+// receives the params of each notifications/progress message.
 func NewProgress(call Object, send func(params Object)) *Progress {
 	token := Members(call["_meta"])["progressToken"]
 	if token.Kind() != '"' && token.Kind() != '0' {
@@ -34,7 +35,7 @@ func NewProgress(call Object, send func(params Object)) *Progress {
 	return &Progress{token: token, send: send}
 }
 
-// Send sends a notification, and raises its value if an earlier one was as high.
+// Send sends a notification. If necessary, it raises the progress value above the previous one.
 func (p *Progress) Send(params Object) {
 	if p == nil {
 		return

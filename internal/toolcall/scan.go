@@ -14,41 +14,43 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file finds the requests of earlier and other processes, so that an approved call runs also if its asker died [Q9].
+// This file finds the approval requests that earlier or concurrent processes created, and adopts them, so that an
+// approved call runs even if its requester has crashed [Q9].
 
-const scanEvery = time.Minute
+const scanInterval = time.Minute
 
-// scanning reads all requests once, and from then on the new ones.
-func (h *Holder) scanning() {
+// runScanLoop scans all requests once, and then periodically scans the new ones, until Close.
+func (h *Holder) runScanLoop() {
 	tried := sync.OnceFunc(func() { close(h.scanned) })
-	pauses := wait.Backoff{First: pauseWhileHeld, Longest: pauseAfterError} // calls fail until the first scan succeeds
+	// Retry quickly, because calls fail until the first scan succeeds.
+	backoff := wait.Backoff{First: heldPollInterval, Longest: errorRetryDelay}
 	complete, failing := false, false
 	for {
-		err := h.scan(h.open)
+		err := h.scan(h.lifetime)
 		if !complete {
 			h.mu.Lock()
-			h.unread = err
+			h.initialScanErr = err
 			h.mu.Unlock()
 		}
 		tried()
-		pause := scanEvery
+		delay := scanInterval
 		if err == nil {
 			complete = true
-			pauses.Reset()
+			backoff.Reset()
 		} else {
-			pause = pauses.Next()
+			delay = backoff.Next()
 		}
-		if err != nil && !failing && h.open.Err() == nil {
+		if err != nil && !failing && h.lifetime.Err() == nil {
 			h.options.Logger.Warn("pawl: cannot read the requests for approval", "error", err)
 		}
 		failing = err != nil
-		if !wait.Sleep(h.open, pause) {
+		if !wait.Sleep(h.lifetime, delay) {
 			return
 		}
 	}
 }
 
-// awaitScan returns nil if the holder has read the earlier requests.
+// awaitScan waits for the first scan attempt, and returns nil if any scan has succeeded.
 func (h *Holder) awaitScan(ctx context.Context) error {
 	select {
 	case <-h.scanned:
@@ -57,15 +59,15 @@ func (h *Holder) awaitScan(ctx context.Context) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.unread
+	return h.initialScanErr
 }
 
-// scan adopts the requests that were asked since the last scan.
+// scan passes pending requests, and those created since the last scan, to adoptRequest.
 func (h *Holder) scan(ctx context.Context) error {
 	h.mu.Lock()
 	newest := h.scannedUpTo
 	h.mu.Unlock()
-	since := newest.Add(-scanEvery) // requests don't commit in the order of their times
+	since := newest.Add(-scanInterval) // overlap, because requests don't commit in timestamp order
 	old := func(r approvals.Review) bool { return r.Status != rules.RequestWaiting && r.AskedAt.Before(since) }
 	f := approvals.Filter{Kinds: h.options.kinds()}
 	for {
@@ -80,7 +82,7 @@ func (h *Holder) scan(ctx context.Context) error {
 			if r.AskedAt.After(newest) {
 				newest = r.AskedAt
 			}
-			h.adopt(r)
+			h.adoptRequest(r)
 		}
 		if page.Next == "" || slices.ContainsFunc(page.Approvals, old) {
 			break
@@ -93,18 +95,23 @@ func (h *Holder) scan(ctx context.Context) error {
 	return nil
 }
 
-// adopt follows a request if this holder would have asked in exactly that way. Any other is for another server, or has a
-// kind whose rules aren't those of its tool.
-func (h *Holder) adopt(r approvals.Review) {
+// adoptRequest starts a job for r if it is in progress, and this holder would have created an identical request with
+// the same origin. Any other request may be for another server, or have a kind whose approval rules aren't those of its
+// tool, so it must not run here.
+//
+// adoptRequest also records request numbers, and identical calls to the same program in other directories.
+func (h *Holder) adoptRequest(r approvals.Review) {
 	d := Read[details](r.Details)
 	ours := d
 	ours.Server = h.options.Name
 	ours.Meta, _ = h.splitMeta(d.Meta)
 	name, number := splitRequestID(r.ID)
 	named := api.By(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})
+	// The action's name covers the caller only if the call named one, so try both forms.
 	for _, from := range []api.From{{}, named} {
 		theirs, err := h.actionOf(from, d)
-		if err != nil || theirs.name != name || !sameIntent(theirs.intent, api.Intent{Kind: r.Kind, Details: []byte(r.Details)}) {
+		if err != nil || theirs.name != name ||
+			!sameIntent(theirs.intent, api.Intent{Kind: r.Kind, Details: []byte(r.Details)}) {
 			continue
 		}
 		a := theirs
@@ -114,50 +121,52 @@ func (h *Holder) adopt(r approvals.Review) {
 		switch {
 		case err != nil:
 		case a.name == name:
-			h.noteNumber(name, number)
-			if inProgress(r) && isFrom(r, h.options.Origin) && !matches(a.tool, h.options.Refused...) {
-				h.follow(a, r, visit{server: h.server})
+			h.recordNumber(name, number)
+			if inProgress(r) && hasOrigin(r, h.options.Origin) && !matchesAny(a.tool, h.options.Refused...) {
+				h.ensureJob(a, r, clientAttempt{server: h.server})
 			}
 		case h.options.Origin != "" && d.Server != ours.Server && programOf(d.Server) == programOf(ours.Server):
-			h.noteElsewhere(a.name, r)
+			h.recordForeignRequest(a.name, r)
 		}
 		return
 	}
 }
 
-// programOf returns a computed name of a server without its hash of the folder and the command.
+// programOf removes the hash of the directory and command from a generated server name.
 func programOf(server string) string {
 	return server[:max(0, strings.LastIndex(server, "-"))]
 }
 
-// sighting is a request for the same call to the same program in another folder.
-type sighting struct {
+// A foreignRequest is a request for an identical call to the same program, run in another directory or with another
+// command line. It isn't deduplicated, but the approver gets a warning.
+type foreignRequest struct {
 	operation string
 	askedAt   time.Time
 	started   bool
 }
 
-// noteElsewhere keeps the request that an approver most needs to know: the newest one that has started, or else the newest.
-func (h *Holder) noteElsewhere(name string, r approvals.Review) {
-	s := sighting{operation: r.OperationID, askedAt: r.AskedAt, started: statusOf(r) != 0}
+// recordForeignRequest keeps the most relevant foreign request for the named action: the newest that has started, or
+// else the newest.
+func (h *Holder) recordForeignRequest(name string, r approvals.Review) {
+	s := foreignRequest{operation: r.OperationID, askedAt: r.AskedAt, started: statusOf(r) != 0}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	kept := h.elsewhere[name]
+	kept := h.foreignRequests[name]
 	if s.started && !kept.started || s.started == kept.started && s.askedAt.After(kept.askedAt) {
-		h.elsewhere[name] = s
+		h.foreignRequests[name] = s
 	}
 }
 
-// askedElsewhere returns the request for an action from another folder, or the zero value.
-func (h *Holder) askedElsewhere(ctx context.Context, a action) (approvals.Review, error) {
-	if h.options.Origin == "" { // a server that the operator named has one name in all folders
+// findForeignRequest scans for new requests, and returns the action's foreign request, or the zero value.
+func (h *Holder) findForeignRequest(ctx context.Context, a action) (approvals.Review, error) {
+	if h.options.Origin == "" { // an explicitly named server has the same name in every directory
 		return approvals.Review{}, nil
 	}
 	if err := h.scan(ctx); err != nil {
 		return approvals.Review{}, err
 	}
 	h.mu.Lock()
-	s, found := h.elsewhere[a.name]
+	s, found := h.foreignRequests[a.name]
 	h.mu.Unlock()
 	if !found {
 		return approvals.Review{}, nil

@@ -1,5 +1,17 @@
-// Package toolcall holds the calls of MCP tools until people approve them, and runs each once. It is what pawl mcp and package
-// mcpgate share, and knows no transport. All that must outlast a crash is in the requests for approval.
+// Package toolcall holds Model Context Protocol (MCP) tool calls until they are approved, and runs each approved call
+// once. It is the transport-independent part of the pawl mcp proxy and of package mcpgate. All state that must survive
+// a crash is stored with the approval requests.
+//
+// The main type is [Holder]. Start with [Holder.Call] in call.go, which maps a call to an approval request (resolve.go,
+// rerun.go), waits for the request's job (job.go, perform.go), and builds the reply (reply.go).
+//
+// The package uses these terms:
+//   - An action is what identical calls have in common: the caller, server, tool, and arguments.
+//   - A retry is an identical call that maps to an existing approval request. A rerun is one that creates a new
+//     request.
+//   - A job is the goroutine that polls one approval request, and calls the tool after the approval.
+//   - An exempt tool ("free" in the API) needs no approval, and its calls aren't recorded.
+//   - A host is an application that runs an agent and acts as its MCP client.
 package toolcall
 
 import (
@@ -19,41 +31,47 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Backend has the calls of an access.Session: in this process, or on a server.
+// Backend is the part of access.Session that a [Holder] uses, either in this process or through a Pawl server.
 type Backend interface {
 	worker.Admitter
 	worker.Backend
 
-	// Ask creates a request, or repeats it.
+	// Ask creates an approval request, or resubmits an existing one.
 	Ask(context.Context, api.Ask) (api.Waiting, error)
-	// Review returns one request.
+	// Review returns one approval request.
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)
-	// Reviews lists requests.
+	// Reviews lists approval requests.
 	Reviews(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error)
-	// ResumeTask takes over a stalled call.
+	// ResumeTask takes over a tool call's operation if it has stalled. It also reports how long ago the operation was
+	// settled and its outcome was delivered.
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
 }
 
-// Agent is the principal that asks, unless a credential or a call names another one.
+// Agent is the requester's principal, unless a credential or a call names another one.
 const Agent = "mcp-agent"
 
-// LocalRule is the rule of a proxy without a configuration. It has a kind of its own, so that it can't replace a stricter rule.
+// LocalRule returns the approval rule of a proxy that has no configuration. The rule has its own kind, so that it can't
+// replace a stricter rule.
 func LocalRule() approvals.Rule {
 	return approvals.Rule{Kind: rules.ToolKinds + "local", StartWithin: time.Hour}
 }
 
-// Local returns the backend for a gate in this process. It can ask for any caller, and can't answer.
+// Local returns the backend for a gate in this process. The backend can request approval on behalf of any caller, but
+// has no permission to approve or deny.
 func Local(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, o Options) (Backend, error) {
-	o, err := o.filled()
+	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	each, kinds := timings.Kind{CallTimeout: o.Timeout}, map[string]timings.Kind{}
-	if len(o.Idempotent) > 0 { // the holder asks for a second permission only for these tools
-		each.Provider = timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Minute}
+	kindTimings, kinds := timings.Kind{CallTimeout: o.Timeout}, map[string]timings.Kind{}
+	if len(o.Idempotent) > 0 { // the holder requests a second call permit only for these tools
+		kindTimings.Provider = timings.Provider{
+			AtomicKeys: true, SameParameters: true,
+			KeepsKeysFor: time.Hour, ClockDifference: time.Minute,
+		}
 	}
 	for _, kind := range o.kinds() {
-		kinds[kind] = each
+		kinds[kind] = kindTimings
 	}
 	gates, err := access.New(ctx, gate, nil, pawl.Config{Logger: o.Logger}, kinds)
 	if err != nil {
@@ -64,73 +82,77 @@ func Local(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, o Options
 		Caller: driver.Caller{Principal: Agent},
 		Rights: []string{access.Execute, access.OnBehalf, access.Audit},
 	})
-	return local{session}, nil
+	return localBackend{session}, nil
 }
 
-// local is the backend for a gate in this process.
-type local struct{ *access.Session }
+// localBackend adapts an in-process session to [Backend] and awaiter.
+type localBackend struct{ *access.Session }
 
 // AwaitReview implements awaiter.
-func (l local) AwaitReview(ctx context.Context, id string, c *api.Caller, patience time.Duration) (approvals.Review, error) {
-	return l.WaitForReview(ctx, id, c, access.Patience{Limit: patience})
+func (l localBackend) AwaitReview(
+	ctx context.Context, id string, c *api.Caller, timeout time.Duration,
+) (approvals.Review, error) {
+	return l.WaitForReview(ctx, id, c, access.Patience{Limit: timeout})
 }
 
-// Holder holds the tool calls of one MCP server. Create it with [New].
+// A Holder holds the tool calls of one MCP server until they are approved, and then runs them. It is safe for
+// concurrent use. Create it with [New].
 type Holder struct {
 	options Options
 	backend Backend
-	server  Server // for the calls of other processes
+	server  Server // runs the requests that were adopted from other processes
 
-	open    context.Context // ends with Close
-	stop    context.CancelFunc
-	work    sync.WaitGroup
-	scanned chan struct{} // is closed after the first attempt to read the earlier requests
-	checked sync.Once     // the names in the options, against the server's tools
+	lifetime       context.Context // canceled by Close
+	stop           context.CancelFunc
+	goroutines     sync.WaitGroup
+	scanned        chan struct{} // closed after the first attempt to scan the existing requests
+	checkNamesOnce sync.Once     // guards warnAboutUnmatchedNames
 
-	undelivered undelivered
-	late        atomic.Int32 // calls whose response can still come after their timeout
+	deliveries deliveryTracker
+	lateCalls  atomic.Int32 // number of timed-out calls whose response is still awaited
 
-	mu          sync.Mutex
-	unread      error               // why the earlier requests haven't been read yet
-	scannedUpTo time.Time           // when the newest request of the last scan was asked
-	tools       map[string]tool     // as the server last listed them
-	jobs        map[string]*job     // by operation
-	started     int                 // jobs so far
-	running     map[identity]*job   // that has each caller's turn
-	latest      map[string]int      // the highest number of each action that has several requests
-	elsewhere   map[string]sighting // by action
+	mu              sync.Mutex
+	initialScanErr  error                     // the latest scan's error, until a scan has succeeded
+	scannedUpTo     time.Time                 // creation time of the newest request in the last scan
+	tools           map[string]tool           // cache of the server's tool list, by name
+	jobs            map[string]*job           // by operation ID
+	jobsStarted     int                       // source of job.sequence
+	running         map[identity]*job         // for each caller, the one job that may call a tool now
+	highestNumber   map[string]int            // by action name; only for actions with several requests
+	foreignRequests map[string]foreignRequest // identical calls from other directories, by action name
 }
 
-// New returns a holder, or ErrMisconfigured. Call Start next.
+// New returns a holder, or ErrMisconfigured if an option is invalid. Call [Holder.Start] next.
 func New(ctx context.Context, b Backend, o Options) (*Holder, error) {
-	o, err := o.filled()
+	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	h := &Holder{
-		options:   o,
-		backend:   b,
-		scanned:   make(chan struct{}),
-		tools:     map[string]tool{},
-		jobs:      map[string]*job{},
-		running:   map[identity]*job{},
-		latest:    map[string]int{},
-		elsewhere: map[string]sighting{},
+		options:         o,
+		backend:         b,
+		scanned:         make(chan struct{}),
+		tools:           map[string]tool{},
+		jobs:            map[string]*job{},
+		running:         map[identity]*job{},
+		highestNumber:   map[string]int{},
+		foreignRequests: map[string]foreignRequest{},
 	}
-	h.open, h.stop = context.WithCancel(context.WithoutCancel(ctx))
+	h.lifetime, h.stop = context.WithCancel(context.WithoutCancel(ctx))
 	return h, nil
 }
 
-// Start finishes the requests of earlier and other processes on a server, until Close.
+// Start scans in the background, until Close, for requests that earlier or concurrent processes created. It runs them
+// on s once they are approved.
 func (h *Holder) Start(s Server) {
 	h.server = s
-	h.work.Go(h.scanning)
+	h.goroutines.Go(h.runScanLoop)
 }
 
-// Close starts no more tools, and waits for those that run. Requests stay open.
+// Close stops starting tools, and waits for running tools for up to Timeout plus a minute. Approval requests stay open.
 func (h *Holder) Close() error {
 	h.mu.Lock()
 	h.stop()
 	h.mu.Unlock()
-	return core.WaitFor(&h.work, h.options.Timeout+time.Minute)
+	return core.WaitFor(&h.goroutines, h.options.Timeout+time.Minute)
 }

@@ -11,66 +11,69 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// tool is what a server says about one of its tools.
+// A tool is the part of a tools/list entry that the holder uses.
 type tool struct {
 	destructive bool
-	needsTask   bool
-	schema      jsontext.Value // of its arguments
+	needsTask   bool           // can run only as an asynchronous MCP task
+	schema      jsontext.Value // inputSchema
 }
 
-// againArgument lets an agent ask for an identical call once more. Its value names the earlier request, so that repeating such a
-// call doesn't ask a third time.
+// againArgument is the extra tool argument with which an agent requests a rerun of an identical call. Its value is the
+// earlier request's ID, so that retrying the rerun doesn't create a third request.
 const againArgument = "pawl_again"
 
-// The limits on reading a server's list of tools.
+// Limits on reading a server's tool list.
 const (
-	mostPages   = 100
-	longestList = 10 * time.Second
+	maxToolListPages = 100
+	toolListTimeout  = 10 * time.Second
 )
 
-// Listed returns a result of tools/list as the agent must see it.
+// Listed caches the tools in a tools/list result, and rewrites the result for the agent. It removes the tools in
+// Options.Refused, and adjusts the schemas of the tools that require approval.
 func (h *Holder) Listed(result jsontext.Value) jsontext.Value {
 	page := Members(result)
 	tools := Read[[]Object](page["tools"])
 	for _, t := range tools {
-		if t != nil && !h.passes(h.note(t)) {
+		if t != nil && !h.isExempt(h.cacheTool(t)) {
 			describeAsHeld(t)
 		}
 	}
 	if tools != nil {
 		page["tools"] = JSON(slices.DeleteFunc(tools, func(t Object) bool {
-			return matches(Read[string](t["name"]), h.options.Refused...)
+			return matchesAny(Read[string](t["name"]), h.options.Refused...)
 		}))
 	}
 	if Read[string](page["nextCursor"]) == "" {
-		h.checked.Do(h.checkNames)
+		h.checkNamesOnce.Do(h.warnAboutUnmatchedNames)
 	}
 	return JSON(page)
 }
 
-// describeAsHeld changes the description of a tool whose calls wait.
+// describeAsHeld adjusts the tools/list entry of a tool that requires approval.
 func describeAsHeld(t Object) {
-	delete(t, "outputSchema") // clients would throw at an answer that says "not yet"
-	delete(t, "execution")    // a client without tasks would take a task's handle for a success
+	delete(t, "outputSchema") // a "not done yet" reply would fail the client's validation
+	delete(t, "execution")    // a client without task support would treat a task handle as a success
 	schema := Members(t["inputSchema"])
-	schema["properties"] = with(schema["properties"], againArgument, JSON(map[string]string{
+	schema["properties"] = withField(schema["properties"], againArgument, JSON(map[string]string{
 		"type":        "string",
 		"description": "Leave this out, unless a result of this tool told you its value.",
 	}))
 	t["inputSchema"] = JSON(schema)
 }
 
-func (h *Holder) note(listed Object) (string, tool) {
+// cacheTool parses and caches a tools/list entry. It logs a warning if a destructive hint overrides Options.Free.
+func (h *Holder) cacheTool(listed Object) (string, tool) {
 	name, hints := Read[string](listed["name"]), Members(listed["annotations"])
 	t := tool{
-		destructive: Read[bool](hints["destructiveHint"]) && !Read[bool](hints["readOnlyHint"]), // MCP defines it only for tools that write
+		// MCP defines destructiveHint only for tools that aren't read-only.
+		destructive: Read[bool](hints["destructiveHint"]) && !Read[bool](hints["readOnlyHint"]),
 		needsTask:   Read[string](Members(listed["execution"])["taskSupport"]) == "required",
 		schema:      listed["inputSchema"],
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	overruled := slices.Contains(h.options.AlwaysFree, name) || matches(name, h.options.Refused...)
-	if t.destructive && !h.tools[name].destructive && matches(name, h.options.Free...) && !overruled {
+	overruled := slices.Contains(h.options.AlwaysFree, name) || matchesAny(name, h.options.Refused...)
+	if t.destructive && !h.tools[name].destructive && matchesAny(name, h.options.Free...) && !overruled {
 		h.options.Logger.Warn("pawl: this tool waits although it is named as free, because its server marks it as destructive; "+
 			"to free it all the same, use --always-free or Options.AlwaysFree", "tool", name)
 	}
@@ -78,89 +81,94 @@ func (h *Holder) note(listed Object) (string, tool) {
 	return name, t
 }
 
-func (h *Holder) passes(name string, t tool) bool {
-	if h.options.Kinds[name] != "" || matches(name, h.options.Refused...) {
+// isExempt reports whether a tool runs without approval. Only the options can exempt a tool, never the server's hints.
+func (h *Holder) isExempt(name string, t tool) bool {
+	if h.options.Kinds[name] != "" || matchesAny(name, h.options.Refused...) {
 		return false
 	}
-	return slices.Contains(h.options.AlwaysFree, name) || matches(name, h.options.Free...) && !t.destructive
+	return slices.Contains(h.options.AlwaysFree, name) || matchesAny(name, h.options.Free...) && !t.destructive
 }
 
-// Forget makes the next call read the server's tools again.
+// Forget clears the tool cache, so that the next call lists the server's tools again.
 func (h *Holder) Forget() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.tools)
 }
 
-func (h *Holder) known(name string) (tool, bool) {
+func (h *Holder) cachedTool(name string) (tool, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	t, ok := h.tools[name]
 	return t, ok
 }
 
-// Schema returns the schema of a tool's arguments, or nil.
+// Schema returns the cached schema of a tool's arguments, or nil.
 func (h *Holder) Schema(name string) jsontext.Value {
-	t, _ := h.known(name)
+	t, _ := h.cachedTool(name)
 	return t.schema
 }
 
-// KnownFree reports whether Free would return true without asking the server.
+// KnownFree reports whether a tool is cached and exempt from approval. Unlike Free, it never queries the server.
 func (h *Holder) KnownFree(name string) bool {
-	t, ok := h.known(name)
-	return ok && h.passes(name, t)
+	t, ok := h.cachedTool(name)
+	return ok && h.isExempt(name, t)
 }
 
-// Free reports whether calls of a tool pass without an approval. If the server has no such tool, or the operator
-// refuses it, the error is an *Error.
+// Free reports whether a tool is exempt from approval. It queries s if the tool isn't cached. The error is an [*Error]
+// if the server has no such tool, or the tool is in Options.Refused.
 func (h *Holder) Free(ctx context.Context, s Server, name string) (free bool, err error) {
-	if matches(name, h.options.Refused...) {
-		return false, &Error{Code: CodeParams, Message: fmt.Sprintf("the operator doesn't allow the tool %.128q; nothing ran", name)}
+	if matchesAny(name, h.options.Refused...) {
+		return false, &Error{
+			Code:    CodeParams,
+			Message: fmt.Sprintf("the operator doesn't allow the tool %.128q; nothing ran", name),
+		}
 	}
-	t, ok := h.known(name)
+	t, ok := h.cachedTool(name)
 	if !ok {
-		t, err = h.lookUp(ctx, s, name)
+		t, err = h.fetchTool(ctx, s, name)
 	}
 	if errors.Is(err, errUnlisted) {
 		return false, &Error{Code: CodeParams, Message: fmt.Sprintf("unknown tool %.128q", name)}
 	}
-	return err == nil && h.passes(name, t), err
+	return err == nil && h.isExempt(name, t), err
 }
 
 var errUnlisted = errors.New("the MCP server doesn't list the tool")
 
-// lookUp asks the server about a tool.
-func (h *Holder) lookUp(ctx context.Context, s Server, name string) (tool, error) {
-	ctx, cancel := context.WithTimeout(ctx, longestList)
+// fetchTool lists and caches the server's tools. It returns the named tool, or errUnlisted.
+func (h *Holder) fetchTool(ctx context.Context, s Server, name string) (tool, error) {
+	ctx, cancel := context.WithTimeout(ctx, toolListTimeout)
 	defer cancel()
 	all, params := map[string]tool{}, Object{}
-	for range mostPages {
+	for range maxToolListPages {
 		result, err := s(ctx, "tools/list", params)
 		if err != nil {
 			return tool{}, err
 		}
 		page := Members(result)
 		for _, listed := range Read[[]Object](page["tools"]) {
-			name, t := h.note(listed)
+			name, t := h.cacheTool(listed)
 			all[name] = t
 		}
 		if params["cursor"] = page["nextCursor"]; Read[string](params["cursor"]) == "" {
 			break
 		}
 	}
-	h.checked.Do(h.checkNames)
+	h.checkNamesOnce.Do(h.warnAboutUnmatchedNames)
 	if t, ok := all[name]; ok {
 		return t, nil
 	}
 	return tool{}, errUnlisted
 }
 
-func (h *Holder) checkNames() {
+// warnAboutUnmatchedNames logs each name or pattern in the options that matches no tool, which suggests a typo.
+func (h *Holder) warnAboutUnmatchedNames() {
 	h.mu.Lock()
 	tools := slices.Collect(maps.Keys(h.tools))
 	h.mu.Unlock()
 	for _, pattern := range append(h.options.patterns(), slices.Sorted(maps.Keys(h.options.Kinds))...) {
-		if slices.ContainsFunc(tools, func(name string) bool { return matches(name, pattern) }) {
+		if slices.ContainsFunc(tools, func(name string) bool { return matchesAny(name, pattern) }) {
 			continue
 		}
 		effect := "its option does nothing"

@@ -22,8 +22,8 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// world is a store, a holder, and an MCP server with the tools write and credit, on the clock of a bubble. A credit of
-// up to 20 is free.
+// world is a store, a holder, and an MCP server with the tools write and credit, on synctest's fake clock. A credit of
+// up to 20 is auto-approved.
 type world struct {
 	*testing.T
 	gate    *pawl.Gate
@@ -124,7 +124,7 @@ func text(s string) jsontext.Value {
 }
 
 func toolError(s string) jsontext.Value {
-	return with(text(s), "isError", JSON(true))
+	return withField(text(s), "isError", JSON(true))
 }
 
 // ran returns the arguments of the calls so far.
@@ -145,7 +145,8 @@ func (w *world) firstMeta() string {
 	return string(w.calls[0]["_meta"])
 }
 
-// pass moves the clock, and waits until the holder rests. A sleep alone races with the holder's timers of the same instant.
+// pass advances the clock, and waits until the holder is idle. A sleep alone would race with the holder's timers for
+// the same instant.
 func (w *world) pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -186,7 +187,7 @@ func (w *world) try(tool, arguments string) reply {
 	return w.send(w.Context(), Call{Params: paramsOf(tool, arguments)})
 }
 
-// call wants a status.
+// call makes a call, and asserts its status.
 func (w *world) call(status, tool, arguments string) reply {
 	w.Helper()
 	r := w.try(tool, arguments)
@@ -196,7 +197,7 @@ func (w *world) call(status, tool, arguments string) reply {
 	return r
 }
 
-// run makes a call that waits, lets Bob approve it, and calls again.
+// run makes a call that requires approval, lets Bob approve it, and calls again.
 func (w *world) run(status, tool, arguments string) reply {
 	w.Helper()
 	w.approve(w.call("waiting", tool, arguments).id)
@@ -208,7 +209,7 @@ func again(id, arguments string) string {
 	return fmt.Sprintf(`{%q:%q,%s`, againArgument, id, arguments[1:])
 }
 
-// bob returns a person who can answer, and has further rights.
+// bob returns an approver with additional permissions.
 func (w *world) bob(rights ...string) *access.Session {
 	gates := must(access.New(w.Context(), w.gate, nil, pawl.Config{}, nil))
 	return gates.WithDesk(w.desk).As(access.Credential{

@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// askInOrder makes calls that wait, and returns their IDs and arguments.
+// askInOrder makes calls that require approval, and returns their IDs and arguments.
 func (w *world) askInOrder(n int) (ids, arguments []string) {
 	for i := range n {
 		arguments = append(arguments, fmt.Sprintf(`{"n":%d}`, i+1))
@@ -26,8 +26,8 @@ func (w *world) askInOrder(n int) (ids, arguments []string) {
 	return ids, arguments
 }
 
-// runsInOrder reports whether eight calls run one at a time and in the order of asking, whenever a person approves them
-// in that order, and with or without a restart.
+// runsInOrder reports whether eight calls run one at a time and in request order if they are approved in that order,
+// with or without a restart.
 func runsInOrder(w *world, seed uint64) bool {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var running, overlapped atomic.Int32
@@ -54,7 +54,7 @@ func runsInOrder(w *world, seed uint64) bool {
 	return w.ran() == strings.Join(arguments, " ") && overlapped.Load() == 0
 }
 
-func TestCallsRunInTheOrderOfAsking(t *testing.T) { // [T1]
+func TestCallsRunInRequestOrder(t *testing.T) { // [T1]
 	for seed := range uint64(40) {
 		inWorld(t, func(w *world) {
 			if !runsInOrder(w, seed) {
@@ -64,20 +64,20 @@ func TestCallsRunInTheOrderOfAsking(t *testing.T) { // [T1]
 	}
 }
 
-// strangers is a wrong backend: with it, a holder takes each request for that of another caller.
-type strangers struct{ Backend }
+// backendWithDistinctCallers is a faulty backend that makes each request appear to have a different caller.
+type backendWithDistinctCallers struct{ Backend }
 
-func (b strangers) Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error) {
+func (b backendWithDistinctCallers) Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error) {
 	r, err := b.Backend.Review(ctx, id, c)
 	r.For = r.ID
 	return r, err
 }
 
-func TestWrongOrderIsNoticed(t *testing.T) {
+func TestWrongOrderIsDetected(t *testing.T) {
 	noticed := false
 	for seed := range uint64(5) {
 		inWorld(t, func(w *world) {
-			w.wrap = func(b Backend) Backend { return strangers{b} }
+			w.wrap = func(b Backend) Backend { return backendWithDistinctCallers{b} }
 			noticed = noticed || !runsInOrder(w, seed)
 		})
 	}
@@ -97,7 +97,7 @@ func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
 	})
 }
 
-func TestWhatBlocksNoOtherCall(t *testing.T) { // [T1]
+func TestCallThatCannotRunBlocksNoOtherCall(t *testing.T) { // [T1]
 	question := jsontext.Value(`{"resultType":"input_required","inputRequests":{"q":{}}}`)
 	for name, first := range map[string]func(w *world, id string){
 		"it waits":    func(*world, string) {},
@@ -128,7 +128,7 @@ func TestWhatBlocksNoOtherCall(t *testing.T) { // [T1]
 	}
 }
 
-func TestCallThatWasNotSentKeepsItsPlace(t *testing.T) {
+func TestUnsentCallKeepsItsQueuePosition(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.behave(func(context.Context, Object) (jsontext.Value, error) {
 			w.behave(nil)
@@ -151,6 +151,7 @@ func TestCallersDontWaitForEachOther(t *testing.T) {
 		w.call("admitted", "credit", `{"amount":1}`)
 		w.call("approved", "credit", `{"amount":2}`)
 		alice := api.By(pawl.Caller{Principal: "alice"})
-		w.equal("another caller's call", w.send(w.Context(), Call{From: alice, Params: paramsOf("credit", `{"amount":3}`)}).status, "succeeded")
+		w.equal("another caller's call",
+			w.send(w.Context(), Call{From: alice, Params: paramsOf("credit", `{"amount":3}`)}).status, "succeeded")
 	})
 }

@@ -21,7 +21,7 @@ const (
 	open        = "needs_reconciliation"
 )
 
-func TestAgentAsksAgainAfterAnError(t *testing.T) { // [T2]
+func TestAgentCanRequestARerunAfterAToolError(t *testing.T) { // [T2]
 	for name, c := range map[string]struct {
 		result jsontext.Value
 		err    error
@@ -54,7 +54,7 @@ func TestAgentAsksAgainAfterAnError(t *testing.T) { // [T2]
 	}
 }
 
-func TestLostResponseIsNeverAskedAgain(t *testing.T) { // [T2]
+func TestLostResponseBlocksReruns(t *testing.T) { // [T2]
 	lost := func(context.Context, Object) (jsontext.Value, error) { return nil, errors.New("the connection broke") }
 	for name, prepare := range map[string]func(*world){
 		"lost":         func(w *world) { w.behave(lost) },
@@ -93,8 +93,8 @@ func TestLostResponseIsNeverAskedAgain(t *testing.T) { // [T2]
 	}
 }
 
-// An asker can name any request, so a yes must resolve only the same call, and only one that has ended.
-func TestYesResolvesNoOtherCall(t *testing.T) {
+// A requester can name any request in After, so an approval must resolve only an identical call that has ended.
+func TestApprovalResolvesNoOtherCall(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.respond(toolError("no"), nil)
 		other := w.run(open, "write", writeB).id
@@ -135,8 +135,8 @@ func TestSameCallAfterAnotherSuccessIsNew(t *testing.T) { // [T2]
 	})
 }
 
-// The agent was told to call again for each result, and that it wouldn't run twice.
-func TestFetchingAResultAsksNothing(t *testing.T) {
+// Pawl instructed the agent to call again for each result, and stated that the tool wouldn't run twice.
+func TestFetchingAResultCreatesNoRequest(t *testing.T) {
 	inWorld(t, func(w *world) {
 		ids, arguments := w.askInOrder(3)
 		w.approve(ids...)
@@ -150,9 +150,9 @@ func TestFetchingAResultAsksNothing(t *testing.T) {
 	})
 }
 
-// needsAPerson reports whether a free call waits for a person when it is asked again: after an error, after a denial
-// of that, and after that has expired.
-func needsAPerson(w *world) bool {
+// rerunsRequireApproval reports whether reruns of an auto-approved call require human approval: after a tool error,
+// after that rerun is denied, and after an expiry.
+func rerunsRequireApproval(w *world) bool {
 	w.respond(toolError("locked"), nil)
 	id := w.call(open, "credit", smallCredit).id
 	w.behave(nil)
@@ -173,11 +173,11 @@ func needsAPerson(w *world) bool {
 	return w.ran() == smallCredit
 }
 
-func TestNoFreeRuleApprovesACallAgain(t *testing.T) { // [T2]
+func TestRerunAfterAnErrorIsNeverAutoApproved(t *testing.T) { // [T2]
 	inWorld(t, func(w *world) {
-		w.equal("a person is needed", needsAPerson(w), true)
+		w.equal("a person is needed", rerunsRequireApproval(w), true)
 		last := w.call("waiting", "credit", smallCredit)
-		w.has(last.id, unknownToReleases)
+		w.has(last.id, rerunSuffix)
 		w.has(w.review(last.id).Why, "locked")
 		w.approve(last.id)
 		w.call("succeeded", "credit", smallCredit)
@@ -190,22 +190,22 @@ func TestNoFreeRuleApprovesACallAgain(t *testing.T) { // [T2]
 	})
 }
 
-// careless is a wrong backend: it ignores that a request follows another one.
-type careless struct{ Backend }
+// backendIgnoringAfter is a faulty backend that ignores that a request follows another one.
+type backendIgnoringAfter struct{ Backend }
 
-func (b careless) Ask(ctx context.Context, ask api.Ask) (api.Waiting, error) {
+func (b backendIgnoringAfter) Ask(ctx context.Context, ask api.Ask) (api.Waiting, error) {
 	ask.After = ""
 	return b.Backend.Ask(ctx, ask)
 }
 
-func TestFreeRuleThatApprovesAgainIsNoticed(t *testing.T) {
+func TestAutoApprovedRerunIsDetected(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.wrap = func(b Backend) Backend { return careless{b} }
-		w.equal("a person is needed", needsAPerson(w), false)
+		w.wrap = func(b Backend) Backend { return backendIgnoringAfter{b} }
+		w.equal("a person is needed", rerunsRequireApproval(w), false)
 	})
 }
 
-func TestCallStaysARepeatIfNoPersonCanApprove(t *testing.T) {
+func TestCallStaysARetryIfNoRuleHasApprovers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.setRules()
 		w.respond(toolError("locked"), nil)
@@ -221,7 +221,7 @@ func TestCallStaysARepeatIfNoPersonCanApprove(t *testing.T) {
 	})
 }
 
-func TestApproverLearnsOfAnotherFolder(t *testing.T) {
+func TestApproverIsWarnedOfSameCallFromAnotherDirectory(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.options.Name, w.options.Origin = "server.py-11111111", "Asked in a."
 		w.respond(nil, errors.New("the connection broke"))
@@ -254,11 +254,11 @@ func TestWarningsAlwaysFit(t *testing.T) {
 		w.respond(toolError(strings.Repeat("é\x01", 1000)), nil)
 		id := w.run(open, tool, writeA).id
 		r := w.review(w.call("waiting", tool, again(id, writeA)).id)
-		w.has(r.Why, id, onlyAPerson, w.options.Origin)
+		w.has(r.Why, id, humanApprovalMarker, w.options.Origin)
 	})
 }
 
-func TestFetchingResultsAfterARestartAsksNothing(t *testing.T) {
+func TestFetchingResultsAfterARestartCreatesNoRequest(t *testing.T) {
 	inWorld(t, func(w *world) {
 		ids, arguments := w.askInOrder(3)
 		w.behave(func(context.Context, Object) (jsontext.Value, error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// failingBackend has one request that waits. It fails in the call whose name is in.
+// failingBackend has one pending request. It fails in the step that its field "in" names.
 type failingBackend struct {
 	Backend
 	in  string
@@ -65,7 +65,8 @@ func TestAgentReadsNoStoreText(t *testing.T) {
 			}
 		}
 	}
-	answer, _ := callOnce(t, failingBackend{in: "asking", err: driver.Errorf(driver.ErrInvalid, "the amount is missing")})
+	answer, _ := callOnce(t,
+		failingBackend{in: "asking", err: driver.Errorf(driver.ErrInvalid, "the amount is missing")})
 	if !strings.Contains(answer, "the amount is missing") {
 		t.Errorf("an error about the call lost its text: %s", answer)
 	}

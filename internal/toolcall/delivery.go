@@ -1,0 +1,154 @@
+package toolcall
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// A toolResponse is what this process received from a tool.
+type toolResponse struct {
+	ranHere   bool           // this process called the tool, so delivering the response isn't a replay
+	result    jsontext.Value // nil if there is none
+	rpcError  *Error
+	evicted   bool // result or rpcError was dropped to stay within maxUndeliveredBytes
+	overtaken bool // another call of the same caller has succeeded since
+}
+
+func (r toolResponse) size() int {
+	if r.rpcError != nil {
+		return len(r.rpcError.Message) + len(r.rpcError.Data)
+	}
+	return len(r.result)
+}
+
+func (r toolResponse) succeeded() bool {
+	members := Members(r.result)
+	return isResult(members) && !Read[bool](members["isError"])
+}
+
+// Limits on a deliveryTracker's memory. Beyond them, the oldest calls get the stored record instead.
+const (
+	maxUndelivered      = 1000
+	maxUndeliveredBytes = 32 << 20
+)
+
+// A deliveryTracker tracks which outcomes this process still owes the agent, and which it has recently delivered. That
+// determines whether an identical call is only collecting an outcome.
+//
+// It also caches each undelivered response in full, because the store keeps only 64 KiB of a result, and only the text
+// of an error. The zero value is ready to use.
+type deliveryTracker struct {
+	mu       sync.Mutex
+	pending  []pendingDelivery // oldest first
+	receipts []receipt         // recent deliveries, oldest first
+}
+
+// A receipt records that this process has returned an outcome to a call.
+type receipt struct {
+	operation string
+	success   bool // if false, the operation can still succeed later, which needs its own delivery
+	age       wait.Stopwatch
+}
+
+// A pendingDelivery is an outcome that no call has collected. Its response is zero until this process calls the tool.
+type pendingDelivery struct {
+	operation string
+	caller    identity
+	toolResponse
+}
+
+// markPending records that the agent was instructed to call again for an operation's outcome.
+func (u *deliveryTracker) markPending(operation string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.index(operation) < 0 {
+		u.add(pendingDelivery{operation: operation})
+	}
+}
+
+// saveResponse caches a tool's response for the next identical call. A success marks the caller's other cached
+// responses as overtaken.
+func (u *deliveryTracker) saveResponse(operation string, caller identity, r toolResponse) {
+	succeeded := r.succeeded()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.remove(operation)
+	for i, d := range u.pending {
+		if succeeded && d.ranHere && d.caller == caller {
+			u.pending[i].overtaken = true
+		}
+	}
+	u.add(pendingDelivery{operation: operation, caller: caller, toolResponse: r})
+}
+
+func (u *deliveryTracker) isPending(operation string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.index(operation) >= 0
+}
+
+// receiptOf returns the first delivery of an operation's latest outcome by this process, if there was one.
+func (u *deliveryTracker) receiptOf(operation string) (_ receipt, found bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	i := slices.IndexFunc(u.receipts, func(r receipt) bool { return r.operation == operation })
+	if i < 0 {
+		return receipt{}, false
+	}
+	return u.receipts[i], true
+}
+
+// addReceipt records a delivery, unless the same outcome was delivered before. The caller must hold mu.
+func (u *deliveryTracker) addReceipt(operation string, success bool) {
+	same := func(r receipt) bool { return r.operation == operation }
+	if i := slices.IndexFunc(u.receipts, same); i >= 0 && u.receipts[i].success == success {
+		return
+	}
+	u.receipts = slices.DeleteFunc(u.receipts, same)
+	kept := u.receipts[max(0, len(u.receipts)+1-maxUndelivered):]
+	u.receipts = append(kept, receipt{operation: operation, success: success, age: wait.Start()})
+}
+
+// takeResponse records a delivery, and removes and returns the cached response, so that only one call receives it. A
+// late success stays cached until the store has recorded it too.
+func (u *deliveryTracker) takeResponse(operation string, recordedAsSuccess bool) toolResponse {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addReceipt(operation, recordedAsSuccess)
+	i := u.index(operation)
+	if i < 0 || !recordedAsSuccess && u.pending[i].succeeded() {
+		return toolResponse{}
+	}
+	r := u.pending[i].toolResponse
+	u.remove(operation)
+	return r
+}
+
+func (u *deliveryTracker) index(operation string) int {
+	return slices.IndexFunc(u.pending, func(d pendingDelivery) bool { return d.operation == operation })
+}
+
+func (u *deliveryTracker) remove(operation string) {
+	u.pending = slices.DeleteFunc(u.pending, func(d pendingDelivery) bool { return d.operation == operation })
+}
+
+// add appends d, and evicts the oldest entry or payloads that exceed the limits. The caller must hold mu.
+func (u *deliveryTracker) add(d pendingDelivery) {
+	if len(u.pending) == maxUndelivered {
+		u.pending = slices.Delete(u.pending, 0, 1)
+	}
+	u.pending = append(u.pending, d)
+	size := 0
+	for i, d := range slices.Backward(u.pending) {
+		size += d.size()
+		if size > maxUndeliveredBytes && d.size() > 0 {
+			u.pending[i].evicted = true
+			u.pending[i].result = nil
+			u.pending[i].rpcError = nil
+		}
+	}
+}

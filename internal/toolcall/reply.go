@@ -1,0 +1,258 @@
+package toolcall
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/canonical"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file builds the replies to held tool calls. Nothing in a reply enables the agent to approve or deny a request.
+
+// An agentReply is the response to a held call. Even a pending call gets an ordinary tool result, because MCP's
+// alternatives don't work: clients give up within milliseconds on a requestState without a question, and clients
+// without task support treat a task handle as an empty success.
+type agentReply struct {
+	request  approvals.Review
+	result   Object // the tool's result; can be nil
+	rpcError *Error // the MCP server's error; can be nil
+	note     string // Pawl's message for the agent
+	replayed bool   // the reply replays an earlier outcome
+}
+
+const callAgain = "Call this tool again with the same arguments to get the result; it won't run twice."
+
+// explainError returns the text that an agent may see for err, and whether details were hidden and should be logged.
+// The text includes neither a store's error message nor the Pawl server's address.
+func explainError(err error) (text string, hidden bool) {
+	if jsonErr, ok := errors.AsType[*canonical.Error](err); ok && jsonErr.Reason == canonical.ReasonTooLarge {
+		const tooLarge = "a call that waits can have at most %d KiB of arguments, or %d KiB with an older Pawl server; " +
+			"split it into smaller calls"
+		return fmt.Sprintf(tooLarge, rules.MaxToolDetails>>10, rules.MaxDetails>>10), false
+	}
+	err = rules.LastError(err)
+	if driver.ReasonOf(err) == rules.ReasonUnauthorized {
+		return "the Pawl server doesn't accept the bearer token; tell an operator", true
+	}
+	return api.Explain(err)
+}
+
+// buildErrorReply builds the reply to a call whose approval request couldn't be created or read.
+func (h *Holder) buildErrorReply(err error) agentReply {
+	text, hidden := explainError(err)
+	if hidden {
+		h.options.Logger.Warn("pawl: a tool call failed", "error", err)
+	}
+	switch {
+	case rules.IsTemporary(err):
+		// Unlike callAgain, this can't rule out another run: after --repeat-within, the call may become a new request.
+		return agentReply{note: fmt.Sprintf("the status of this call can't be read now: %s. Call this tool again with the same "+
+			"arguments. If it has run and you haven't received the result, you then get that result.", text)}
+	case rules.IsVerdict(err):
+		return agentReply{note: fmt.Sprintf("this call can't be put to a person, and started nothing: %s.", text)}
+	}
+	// [C1] The error proves nothing about the request, which this call or an earlier one may have created.
+	return agentReply{note: fmt.Sprintf("the status of this call is unknown: %s. "+
+		"Don't try to get the same effect in another way.", text)}
+}
+
+// replyInput is everything that the holder has about a request when it replies to a call.
+type replyInput struct {
+	jobStatus
+	toolResponse
+	toolErrored bool  // the outcome is unknown only because the tool returned an error
+	rerunErr    error // why the call couldn't become a new request, or nil
+}
+
+func (h *Holder) buildReply(input replyInput) agentReply {
+	a := agentReply{request: input.request, rpcError: input.rpcError}
+	if members := Members(input.result); isResult(members) {
+		a.result = members
+	}
+	switch status := statusOf(input.request); {
+	case status == driver.Succeeded:
+		a = h.buildSuccessReply(input)
+	case inProgress(input.request):
+		a.note = h.describePending(input.request)
+	default:
+		a.replayed = status == driver.Failed && !input.ranHere
+		a.note = h.describeUnsuccessful(input)
+	}
+	if input.lastErr != nil {
+		text, _ := explainError(input.lastErr) // the job has logged it
+		a.note += fmt.Sprintf(" That status can be out of date: %s.", text)
+	}
+	return a
+}
+
+// buildSuccessReply prefers the full result in memory to the stored one. It adds a note if the result is a replay, or
+// if other calls have succeeded since.
+func (h *Holder) buildSuccessReply(input replyInput) agentReply {
+	r := input.request
+	a := agentReply{request: r, result: decodeStoredResult(r.Result)}
+	if input.succeeded() {
+		a.result = Members(input.result)
+	}
+	// If this process got an error or no response, an operator has recorded the success, so it counts as a replay.
+	first := input.succeeded() || input.ranHere && input.evicted
+	switch {
+	case !first:
+		a.replayed = true
+		a.note = fmt.Sprintf("this call is a repeat of the request %s, which was approved and has run once. "+
+			"This is the result of that run; nothing ran now. %s", r.ID, input.rerunHint())
+	case input.overtaken:
+		a.note = fmt.Sprintf("this is the result of the request %s. It ran earlier, and other calls have succeeded since. %s",
+			r.ID, input.rerunHint())
+	}
+	return a
+}
+
+// rerunHint explains to the agent how to request another run, or why it can't.
+func (in replyInput) rerunHint() string {
+	switch driver.ClassOf(in.rerunErr) {
+	case driver.ErrInvalid:
+		return "This Pawl server is too old to put the call to a person again."
+	case driver.ErrRefused:
+		text, _ := explainError(in.rerunErr)
+		return fmt.Sprintf("It can't be put to a person again: %s.", text)
+	}
+	return fmt.Sprintf("Only if the user wants a new run, call again with the additional argument %q: %q.",
+		againArgument, in.request.ID)
+}
+
+func (h *Holder) describePending(r approvals.Review) string {
+	if r.Status != rules.RequestWaiting {
+		return fmt.Sprintf("not done yet. The request %s is approved, and its outcome isn't known yet. %s", r.ID, callAgain)
+	}
+	return fmt.Sprintf("not done yet. The request %s waits for a person's approval, and hasn't run. %s %s %s",
+		r.ID, h.directionsForUser("answer", "requests", r), callAgain, warningOf(r))
+}
+
+// describeUnsuccessful returns the note for a request that has ended without a known success.
+func (h *Holder) describeUnsuccessful(input replyInput) string {
+	switch r := input.request; {
+	case r.Status == rules.RequestExpired:
+		return fmt.Sprintf("the request %s has expired, because %s. It wasn't denied, and nothing ran. "+
+			"To ask again, call again with the same arguments.", r.ID, r.Reason)
+	case r.Status == rules.RequestDenied || r.Status == rules.RequestWithdrawn:
+		return fmt.Sprintf("the request %s was %s, and nothing ran: %q. Don't try to get the same effect in another way. %s",
+			r.ID, r.Status, cmp.Or(r.Reason, "no reason given"), input.rerunHint())
+	case statusOf(r) == driver.Failed:
+		return fmt.Sprintf("the request %s failed, and nothing happened: %q. A repeat of this call gets the same answer. %s",
+			r.ID, r.Reason, input.rerunHint())
+	case input.toolErrored && input.rerunErr == nil:
+		return fmt.Sprintf("the request %s has ended without a success: %q. The action may have happened all the same. "+
+			"To try once more, remove the cause, and call again with the additional argument %q: %q. A person then decides.",
+			r.ID, r.Reason, againArgument, r.ID)
+	}
+	note := fmt.Sprintf("the outcome of the request %s is unknown: %q. The action may have happened, so a repeat of this "+
+		"call runs nothing until a person has found out. %s", input.request.ID, input.request.Reason, h.directionsForUser("resolve", "operations", input.request))
+	if input.rerunErr != nil {
+		note += " " + input.rerunHint()
+	}
+	return note
+}
+
+// progressOf returns the params of a held call's progress notification. Hosts show its message to the user, not to the
+// model.
+func (h *Holder) progressOf(r approvals.Review) Object {
+	text := fmt.Sprintf("Pawl: the request %s waits for approval", r.ID)
+	switch o := h.options; {
+	case r.Status != rules.RequestWaiting:
+		text = fmt.Sprintf("Pawl: the request %s is approved", r.ID)
+	case o.Console != "":
+		text += " at " + h.consoleURL("requests", r)
+	case o.Command != "":
+		text += "; answer it with " + o.Command
+	}
+	return Object{"message": JSON(text)}
+}
+
+func (h *Holder) consoleURL(page string, r approvals.Review) string {
+	return strings.TrimRight(h.options.Console, "/") + "/" + page + "/" + r.OperationID
+}
+
+// directionsForUser instructs the agent to tell the user where to act on a request. page is a path in the web console.
+func (h *Holder) directionsForUser(verb, page string, r approvals.Review) string {
+	switch o := h.options; {
+	case o.Console != "":
+		return fmt.Sprintf("Tell the user that a person can %s it at %s (never do that yourself).", verb, h.consoleURL(page, r))
+	case o.Command != "":
+		return fmt.Sprintf("Tell the user that a person can %s it in a terminal, starting with %s (never do that yourself).", verb, o.Command)
+	}
+	return "Tell the user."
+}
+
+// decodeStoredResult converts an operation's stored result to a tool result. The store may instead contain an
+// operator's text, or the size and hash of an oversized result. Either becomes a text block.
+func decodeStoredResult(result string) Object {
+	members := Members([]byte(result))
+	if isResult(members) {
+		return members
+	}
+	if members["sha256"] != nil {
+		result = "The result was too large to keep: " + result
+	}
+	return Object{"content": JSON([]jsontext.Value{textBlock(cmp.Or(result, "No result was recorded."))})}
+}
+
+func textBlock(text string) jsontext.Value {
+	return JSON(map[string]string{"type": "text", "text": text})
+}
+
+func textOf(result Object) string {
+	var texts []string
+	for _, block := range Read[[]Object](result["content"]) {
+		texts = append(texts, Read[string](block["text"]))
+	}
+	return strings.Join(texts, " ")
+}
+
+// encode returns the MCP result for the call with these params. The result omits isError only if the action succeeded.
+// If the server's error is one that the client must handle itself, encode returns that error instead.
+func (a agentReply) encode(params Object) (jsontext.Value, error) {
+	if a.rpcError != nil && IsForClient(a.rpcError.Code) {
+		return nil, a.rpcError
+	}
+	result, r := a.result, a.request
+	if result == nil {
+		result = Object{}
+	}
+	if a.rpcError != nil { // the stored reason has only the start of the message
+		result["content"] = JSON([]jsontext.Value{textBlock(string(JSON(a.rpcError)))})
+		result["_meta"] = JSON(Object{"pawl/error": JSON(a.rpcError)})
+	}
+	if a.note != "" {
+		result["content"] = JSON(append(Read[[]jsontext.Value](result["content"]),
+			textBlock("Pawl: "+strings.TrimSpace(a.note))))
+		// Some clients show the model only the structured content, so add the note there too.
+		if structured := Read[Object](result["structuredContent"]); structured != nil {
+			structured["pawl_note"] = JSON(a.note)
+			result["structuredContent"] = JSON(structured)
+		}
+	}
+	if statusOf(r) != driver.Succeeded {
+		result["isError"] = JSON(true)
+	}
+	if Members(params["_meta"])[MetaVersion] != nil {
+		result["resultType"] = JSON("complete")
+	}
+	if r.ID != "" {
+		meta := Members(result["_meta"])
+		delete(meta, MetaProtocol+"related-task") // the client didn't start a task
+		meta[MetaOperation] = JSON(r.OperationID)
+		meta["pawl/requestId"] = JSON(r.ID)
+		meta["pawl/status"] = JSON(r.Status)
+		meta["pawl/repeat"] = JSON(a.replayed)
+		result["_meta"] = JSON(meta)
+	}
+	return JSON(result), nil
+}

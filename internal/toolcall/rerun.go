@@ -1,0 +1,190 @@
+package toolcall
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file decides whether an identical tool call is a retry, which gets the outcome of the existing approval request,
+// or a rerun, which needs a new request [T2].
+
+// A successor describes an approval request that has yet to be created. The zero value describes an action's first
+// request.
+type successor struct {
+	previous approvals.Review // the request with the preceding number
+	after    approvals.Review // the earlier run that makes human approval mandatory; zero allows auto-approval
+}
+
+// warning returns the duplicate warning that begins the new request's Why, or "" for a first request.
+func (s successor) warning() string {
+	switch {
+	case s.previous.ID == "":
+		return ""
+	case s.after.ID == "":
+		return warningAfter(s.previous)
+	}
+	return warningAfter(s.previous) + humanApprovalMarker
+}
+
+// note describes for the approver how the earlier run ended.
+func (s successor) note() string {
+	switch r := s.after; statusOf(r) {
+	case driver.NeedsReconciliation:
+		return fmt.Sprintf("%s may have had an effect: %.200q. "+
+			"On your own machine, or with the right operate, your yes records that call as failed. ", r.ID, r.Reason)
+	case driver.Failed:
+		return fmt.Sprintf("%s failed: %.200q. ", r.ID, r.Reason)
+	case driver.Succeeded:
+		return fmt.Sprintf("Another call has succeeded since %s. ", r.ID)
+	}
+	return ""
+}
+
+// successorOf reports whether the call needs a later request than r, and if so, describes that request.
+//
+// The call is always a retry while r is in progress, has conflicting outcomes, or has an unknown outcome without an
+// error from the tool. Otherwise, it needs a later request in these cases:
+//   - The call names r in its pawl_again argument.
+//   - r has expired, or its outcome is known and was delivered at least RepeatWithin ago.
+//   - Another process has already created the next request.
+//   - r's outcome was delivered, and is outdated.
+func (h *Holder) successorOf(
+	ctx context.Context, call parsedCall, r approvals.Review, number int,
+) (_ successor, superseded bool, _ error) {
+	status := statusOf(r)
+	if inProgress(r) || status == driver.Conflict {
+		return successor{}, false, nil
+	}
+	state, err := h.backend.ResumeTask(ctx, r.OperationID, call.from)
+	if isNotFound(err) { // the request has just expired
+		return successor{}, false, nil
+	}
+	unknown := status == driver.NeedsReconciliation
+	if err != nil || unknown && !state.Answered {
+		return successor{}, false, err
+	}
+	delivered, age := h.deliveryOf(r, state)
+	tooOld := r.Status == rules.RequestExpired || delivered && age >= h.options.RepeatWithin
+	if !unknown && (call.rerunOf == r.ID || tooOld) {
+		return h.planRerun(ctx, call.action, r)
+	}
+	superseded = call.rerunOf == r.ID
+	if !superseded {
+		superseded, err = h.hasSuccessor(ctx, call.action, r, number)
+	}
+	if err == nil && !superseded && status != 0 && delivered { // before delivery, the agent is collecting the outcome
+		superseded, err = h.isOutdated(ctx, call.action, r)
+	}
+	return successor{previous: r, after: r}, superseded, err
+}
+
+// deliveryOf reports whether the outcome of r counts as delivered to the agent, and for how long. Until delivery, an
+// identical call is the retry that Pawl instructed the agent to make, however late it arrives [T3].
+func (h *Holder) deliveryOf(r approvals.Review, state api.Resumed) (delivered bool, age time.Duration) {
+	if h.deliveries.isPending(r.OperationID) {
+		return false, 0
+	}
+	status := statusOf(r)
+	if status == driver.Failed || status == driver.Revoked || status == 0 { // a new request can't be a second run
+		return true, time.Duration(state.SettledFor) * time.Millisecond
+	}
+	if state.DeliveredFor != nil {
+		return true, time.Duration(*state.DeliveredFor) * time.Millisecond
+	}
+	// The store lacks the delivery if the server is older, or the write failed.
+	own, found := h.deliveries.receiptOf(r.OperationID)
+	if !found || own.success != (status == driver.Succeeded) {
+		return false, 0
+	}
+	return true, own.age.Elapsed()
+}
+
+// planRerun describes the request that follows r, whose outcome is known. If r required human approval and didn't
+// succeed, its successor does too. Otherwise, the agent could get a denied call auto-approved.
+func (h *Holder) planRerun(ctx context.Context, a action, r approvals.Review) (_ successor, superseded bool, _ error) {
+	if !requiresHumanApproval(r) || statusOf(r) == driver.Succeeded {
+		return successor{previous: r}, true, nil
+	}
+	after, err := h.backend.Review(ctx, cmp.Or(r.After, r.ID), a.from.Caller)
+	if isNotFound(err) {
+		return successor{previous: r, after: r}, true, nil
+	}
+	return successor{previous: r, after: after}, err == nil, err
+}
+
+// hasSuccessor reports whether another process has created the next request for the same principal.
+func (h *Holder) hasSuccessor(ctx context.Context, a action, r approvals.Review, number int) (bool, error) {
+	for _, id := range a.candidateIDs(number + 1) {
+		next, err := h.backend.Review(ctx, id, a.from.Caller)
+		if err != nil && !isNotFound(err) {
+			return false, err
+		}
+		if err == nil && next.For == r.For {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// Limits on the search in succeededSince.
+const (
+	successSearchPageSize = 100
+	maxSuccessSearchPages = 10
+)
+
+// isOutdated reports whether the same call could have a different effect now than when r ran. That is the case if r's
+// error required the client to do something first, such as signing in, or if another of the caller's tool calls has
+// succeeded since.
+func (h *Holder) isOutdated(ctx context.Context, a action, r approvals.Review) (bool, error) {
+	if statusOf(r) != driver.Succeeded && IsForClient(parseRPCErrorCode(r.Reason)) {
+		return true, nil
+	}
+	since := r.SettledAt
+	if statusOf(r) == driver.NeedsReconciliation {
+		since = r.AskedAt
+	}
+	if since.IsZero() { // older servers don't report SettledAt
+		return false, nil
+	}
+	return h.succeededSince(ctx, a, r, since)
+}
+
+// succeededSince reports whether another of the caller's tool calls succeeded after since. It pages back through the
+// requests until it reaches one that is older than r, and returns false if it hits the page limit first.
+func (h *Holder) succeededSince(ctx context.Context, a action, r approvals.Review, since time.Time) (bool, error) {
+	_, delivered := h.deliveries.receiptOf(r.OperationID)
+	later := func(other approvals.Review) bool {
+		if !rules.IsToolKind(other.Kind) || identityOf(other) != identityOf(r) || statusOf(other) != driver.Succeeded {
+			return false
+		}
+		// After a restart, the agent may still be collecting the results of calls that were pending together. They must
+		// not make each other outdated, so they count only once this process has delivered r.
+		return other.AskedAt.After(since) || delivered && other.SettledAt.After(since)
+	}
+	earlier := func(other approvals.Review) bool {
+		return other.Status != rules.RequestWaiting && other.AskedAt.Before(r.AskedAt)
+	}
+	f := approvals.Filter{Limit: successSearchPageSize}
+	for range maxSuccessSearchPages {
+		page, err := h.backend.Reviews(ctx, f, a.from.Caller)
+		if err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(page.Approvals, later) {
+			return true, nil
+		}
+		if page.Next == "" || slices.ContainsFunc(page.Approvals, earlier) {
+			break
+		}
+		f.Cursor = page.Next
+	}
+	return false, nil
+}

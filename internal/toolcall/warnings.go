@@ -1,0 +1,39 @@
+package toolcall
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pawl-go/pawl/approvals"
+)
+
+// This file builds warnings for approvers. They are stored in an approval request's Why field, but never parsed.
+
+// foreignRequestNote warns about r, an identical call from another directory or command. It returns "" if r is zero.
+func foreignRequestNote(r approvals.Review) string {
+	if r.ID == "" {
+		return ""
+	}
+	return fmt.Sprintf("Warning: the same call came from another folder or command, %s. ", describeRequest(r))
+}
+
+// droppedMetaNote warns about the _meta fields that the tool won't receive. It returns "" if there are none.
+func droppedMetaNote(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Warning: the call has %s in _meta, which the tool won't get. ", formatNames(names))
+}
+
+// formatNames quotes and truncates a list of names, which come from the client and are untrusted.
+func formatNames(names []string) string {
+	const maxNames = 3
+	var quoted []string
+	for _, name := range names[:min(maxNames, len(names))] {
+		quoted = append(quoted, fmt.Sprintf("%+.40q", name))
+	}
+	if len(names) > maxNames {
+		quoted = append(quoted, fmt.Sprintf("and %d more", len(names)-maxNames))
+	}
+	return strings.Join(quoted, ", ")
+}
