@@ -11,16 +11,16 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// This file decides where a request may go, and explains an address that doesn't work. An address can have a secret in
-// its path or query, so no error has more than an origin.
+// This file decides which of the MCP server's redirects are safe to follow, and explains HTTP failures. A URL can have
+// a secret in its path or query, so errors include at most its origin.
 
-// parseAddress returns the address that a person meant.
-func parseAddress(typed string) (*url.URL, error) {
-	u, err := url.Parse(strings.TrimSpace(typed))
+// parseAddress parses the server's URL. It tolerates spaces around the URL and in its query.
+func parseAddress(raw string) (*url.URL, error) {
+	u, err := url.Parse(strings.TrimSpace(raw))
 	if err != nil {
 		return nil, errors.New("the MCP server's address must be like https://tools.example/mcp")
 	}
-	u.RawQuery = strings.ReplaceAll(u.RawQuery, " ", "%20") // net/http would send it as it is
+	u.RawQuery = strings.ReplaceAll(u.RawQuery, " ", "%20") // net/http would send the space unescaped
 	return u, nil
 }
 
@@ -42,9 +42,10 @@ func isRedirect(status int) bool {
 	return false
 }
 
-// follow returns the target of a redirect, or an error if that isn't safe. private says that the request has headers
-// that must stay in its origin.
-func follow(from *url.URL, location string, private bool) (*url.URL, error) {
+// resolveRedirect returns the target of a redirect, or an error if following it isn't safe. It allows the same origin,
+// and an upgrade to HTTPS on the same host for a request without credentials. It never downgrades to HTTP. hasSecrets
+// means that the request has headers that must not leave its origin.
+func resolveRedirect(from *url.URL, location string, hasSecrets bool) (*url.URL, error) {
 	to, err := from.Parse(location)
 	if err != nil || location == "" {
 		return nil, errors.New("the MCP server redirects without a valid address; check --url")
@@ -55,60 +56,62 @@ func follow(from *url.URL, location string, private bool) (*url.URL, error) {
 	case sameHost && to.Scheme == from.Scheme && portOf(to) == portOf(from):
 		return to, nil
 	case sameHost && from.Scheme == "https" && to.Scheme == "http" && (to.Port() == "" || to.Port() == portOf(from)):
-		// A server behind a reverse proxy often doesn't know that its clients use TLS.
+		// A server behind a TLS-terminating reverse proxy often redirects to HTTP. Use the new path, but keep HTTPS.
 		to.Scheme = from.Scheme
 		to.Host = from.Host
 		return to, nil
-	case sameHost && from.Scheme == "http" && to.Scheme == "https" && !private && from.User == nil:
+	case sameHost && from.Scheme == "http" && to.Scheme == "https" && !hasSecrets && from.User == nil:
 		return to, nil
 	}
-	return nil, fmt.Errorf("the MCP server redirects to another origin, %.100q; if you trust it, put its address into --url",
+	return nil, fmt.Errorf(
+		"the MCP server redirects to another origin, %.100q; if you trust it, put its address into --url",
 		to.Scheme+"://"+to.Host)
 }
 
-// refusalOf returns the error for 401, 403, and 429, and otherwise nil. answer is the server's own response, if any.
-func refusalOf(r *http.Response, answer message) error {
+// rejectionOf returns the error for HTTP status 401, 403, or 429, and nil for any other status. answer is the JSON-RPC
+// response in the body, if any.
+func rejectionOf(r *http.Response, answer message) error {
 	var advice string
-	switch pause := httpclient.RetryAfter(r.Header); {
+	switch retryAfter := httpclient.RetryAfter(r.Header); {
 	case r.StatusCode == http.StatusUnauthorized:
 		advice = "check the token in --header; a server with OAuth needs a bridge such as mcp-remote"
 	case r.StatusCode == http.StatusForbidden:
 		advice = "check the rights of the token in --header"
 	case r.StatusCode != http.StatusTooManyRequests:
 		return nil
-	case pause > 0:
-		advice = fmt.Sprintf("it takes requests again in %v", pause)
+	case retryAfter > 0:
+		advice = fmt.Sprintf("it takes requests again in %v", retryAfter)
 	default:
 		advice = "it gets too many requests"
 	}
-	refusal := &toolcall.Error{
+	rejection := &toolcall.Error{
 		Code:    toolcall.CodeInternal,
 		Message: fmt.Sprintf("the MCP server refused the request with HTTP status %d; %s", r.StatusCode, advice),
 		Status:  r.StatusCode,
 	}
-	// The client itself acts on the errors that MCP defines, such as one with a page for signing in.
+	// Keep the code and data of an MCP-defined error, such as a sign-in URL, because the client handles those itself.
 	if e := toolcall.Read[toolcall.Error](answer.Error); toolcall.IsForClient(e.Code) {
-		refusal.Code = e.Code
-		refusal.Data = e.Data
+		rejection.Code = e.Code
+		rejection.Data = e.Data
 	}
-	return refusal
+	return rejection
 }
 
-// explain returns the error for an HTTP response without the response to its request.
-func explain(r *http.Response) error {
+// explainHTTPFailure returns an error, with advice, for an HTTP response that has no usable JSON-RPC response.
+func explainHTTPFailure(r *http.Response) error {
 	status, path := r.StatusCode, strings.TrimRight(r.Request.URL.Path, "/")
-	wrongPlace := status == http.StatusNotFound || status == http.StatusMethodNotAllowed
+	wrongPath := status == http.StatusNotFound || status == http.StatusMethodNotAllowed
 	advice := "check --url and --header"
 	switch {
 	case status >= http.StatusInternalServerError:
 		advice = "check the server"
-	case strings.HasSuffix(path, "/sse") && (wrongPlace || status == http.StatusBadRequest):
+	case strings.HasSuffix(path, "/sse") && (wrongPath || status == http.StatusBadRequest):
 		advice = "this address looks like one of the old transport HTTP+SSE; use the server's address for streamable HTTP, " +
 			"which usually ends with /mcp, or a bridge such as mcp-remote"
-	case wrongPlace || strings.HasPrefix(r.Header.Get("Content-Type"), "text/html"):
+	case wrongPath || strings.HasPrefix(r.Header.Get("Content-Type"), "text/html"):
 		advice = "check that --url has the path for streamable HTTP, which usually ends with /mcp"
 	case status < http.StatusMultipleChoices:
-		return fmt.Errorf("the MCP server's response is missing, broken, or larger than %d MiB", largestMessage>>20)
+		return fmt.Errorf("the MCP server's response is missing, broken, or larger than %d MiB", maxMessageBytes>>20)
 	}
 	return fmt.Errorf("the MCP server answered with HTTP status %d, and without a response of MCP; %s", status, advice)
 }

@@ -2,7 +2,7 @@ package mcpproxy
 
 import "testing"
 
-func TestFollow(t *testing.T) {
+func TestOnlySafeRedirectsAreFollowed(t *testing.T) {
 	for _, c := range []struct {
 		from, location string
 		private        bool
@@ -27,7 +27,7 @@ func TestFollow(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := ""
-		if to, err := follow(from, c.location, c.private); err == nil {
+		if to, err := resolveRedirect(from, c.location, c.private); err == nil {
 			got = to.String()
 		}
 		if got != c.want {

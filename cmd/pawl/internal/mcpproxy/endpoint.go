@@ -22,117 +22,130 @@ import (
 )
 
 const (
-	// longestHandshake limits the messages that later ones wait for: initialize, notifications, and responses.
-	longestHandshake = 30 * time.Second
-	// linger is how long a server gets to end a stream after its response, so that the connection can be used again.
-	linger = 100 * time.Millisecond
+	// handshakeTimeout limits the messages that are sent synchronously: initialize, notifications, and responses.
+	handshakeTimeout = 30 * time.Second
+	// drainTimeout is how long the server gets to end a stream after its response, so that the connection can be
+	// reused.
+	drainTimeout = 100 * time.Millisecond
 
-	mostRedirects = 5
+	maxRedirects = 5
 )
 
-// endpoint is an MCP server that speaks streamable HTTP. It sends a call a second time only if the server answered
-// the first POST with "no such session".
+// An endpoint is the transport to an MCP server that uses streamable HTTP. If the server's session expires, the
+// endpoint starts a new one by replaying the client's initialize.
+//
+// A tool call must not run twice, so it follows no redirects, and net/http's automatic retries are disabled for it. It
+// is resent in only one case: its first POST got a 404 for the session, which proves that no tool started.
 type endpoint struct {
-	link   *link
-	client *http.Client
-	header http.Header // the operator's
-	work   sync.WaitGroup
+	link       *link
+	client     *http.Client
+	header     http.Header // from --header
+	goroutines sync.WaitGroup
 
-	typed    *url.URL
-	address  atomic.Pointer[url.URL] // where the last redirects led
-	session  atomic.Pointer[remoteSession]
-	renewing chan struct{} // has a value while a request checks or replaces the session
+	configured *url.URL                // from --url
+	address    atomic.Pointer[url.URL] // where the last redirects led
+	session    atomic.Pointer[remoteSession]
+	renewing   chan struct{} // a cancelable lock, held while checking or replacing the session
 }
 
-// remoteSession is the result of one initialize. Before that, and for servers without sessions, id is empty.
+// A remoteSession is the result of one initialize. id is empty before that, and for servers without sessions.
 type remoteSession struct {
 	id, version string
-	greeting    toolcall.Object // the params of initialize
-	open        context.Context // ends when the session expires
+	initParams  toolcall.Object // the params of initialize
+	lifetime    context.Context // ends when the session expires
 	expire      context.CancelFunc
 }
 
-// errExpired means that the server didn't take a message, because it doesn't know the session.
-var errExpired = errors.New("the MCP server has ended the session")
+// errSessionExpired means that the server rejected a message because it doesn't recognize the session.
+var errSessionExpired = errors.New("the MCP server has ended the session")
 
 func (l *link) useEndpoint(address string, header http.Header) error {
-	typed, err := parseAddress(address)
+	configured, err := parseAddress(address)
 	if err != nil {
 		return driver.Errorf(driver.ErrInvalid, "%v", err)
 	}
-	e := &endpoint{link: l, client: httpclient.New(), header: header, typed: typed, renewing: make(chan struct{}, 1)}
-	e.client.CheckRedirect = httpclient.NoRedirect // postTo follows those that are safe
-	e.address.Store(typed)
-	e.session.Store(&remoteSession{open: l.open})
+	e := &endpoint{
+		link:       l,
+		client:     httpclient.New(),
+		header:     header,
+		configured: configured,
+		renewing:   make(chan struct{}, 1),
+	}
+	e.client.CheckRedirect = httpclient.NoRedirect // postWithRedirects follows the safe ones
+	e.address.Store(configured)
+	e.session.Store(&remoteSession{lifetime: l.lifetime})
 	l.transport = e
 	return nil
 }
 
+// send posts requests other than initialize in the background, and all other messages synchronously.
 func (e *endpoint) send(ctx context.Context, m message) error {
 	if m.isRequest() && m.Method != "initialize" {
-		return e.start(func() {
-			if err := e.request(ctx, m); err != nil {
-				e.link.finish(failure(m.ID, err))
+		return e.startGoroutine(func() {
+			if err := e.sendRequest(ctx, m); err != nil {
+				e.link.completeRequest(errorResponse(m.ID, err))
 			}
 		})
 	}
 	session := e.session.Load()
 	if m.Method == "initialize" {
-		session = &remoteSession{open: e.link.open}
+		session = &remoteSession{lifetime: e.link.lifetime}
 	}
-	if session.open.Err() != nil { // the message is about something that the server has forgotten
+	if session.lifetime.Err() != nil { // drop the message, which refers to an expired session
 		return nil
 	}
-	_, err := e.handshake(ctx, m, session)
-	if errors.Is(err, errExpired) {
+	_, err := e.sendAndWait(ctx, m, session)
+	if errors.Is(err, errSessionExpired) {
 		return nil
 	}
 	return err
 }
 
-// start runs a function that close waits for.
-func (e *endpoint) start(do func()) error {
+// startGoroutine runs do in a goroutine that close waits for. It returns ErrNotSent if the link has shut down.
+func (e *endpoint) startGoroutine(do func()) error {
 	e.link.mu.Lock()
 	defer e.link.mu.Unlock()
-	if e.link.open.Err() != nil {
+	if e.link.lifetime.Err() != nil {
 		return toolcall.ErrNotSent
 	}
-	e.work.Go(do)
+	e.goroutines.Go(do)
 	return nil
 }
 
-// handshake sends a message that later ones wait for.
-func (e *endpoint) handshake(ctx context.Context, m message, session *remoteSession) (*stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, longestHandshake)
+// sendAndWait posts a message synchronously, so that later messages can't overtake it. After notifications/initialized,
+// it opens the session's stream of unsolicited messages.
+func (e *endpoint) sendAndWait(ctx context.Context, m message, session *remoteSession) (*serverStream, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	s := &stream{request: m, session: session}
+	s := &serverStream{request: m, session: session}
 	err := e.post(ctx, ctx, s)
 	if err == nil && m.Method == "notifications/initialized" {
-		err = e.start(func() { e.resume(session.open, &stream{session: session}) })
+		err = e.startGoroutine(func() { e.resumeStream(session.lifetime, &serverStream{session: session}) })
 	}
 	return s, err
 }
 
-// request sends a request, in a new session if the server has forgotten the old one.
-func (e *endpoint) request(ctx context.Context, m message) error {
+// sendRequest posts a request. If the session has expired, it retries once in a new session, unless the request
+// continues a tool call that started in the old one.
+func (e *endpoint) sendRequest(ctx context.Context, m message) error {
 	x := e.link.exchangeOf(m.ID)
 	if x == nil {
 		return nil
 	}
-	wanted := x.wanted
-	if m.meta()[toolcall.MetaVersion] != nil { // only the end of its stream tells such a server to stop
+	awaiting := x.awaiting
+	if m.meta()[toolcall.MetaVersion] != nil { // closing its stream is the only way to cancel a stateless request
 		var stop context.CancelFunc
-		wanted, stop = context.WithCancel(wanted)
+		awaiting, stop = context.WithCancel(awaiting)
 		defer stop()
 		defer context.AfterFunc(ctx, stop)()
 	}
 	for first := true; ; first = false {
 		session, err := e.liveSession(ctx)
 		if err != nil {
-			return notSent(err)
+			return wrapNotSent(err)
 		}
-		err = e.post(ctx, wanted, &stream{request: m, session: session})
-		if !errors.Is(err, errExpired) || !first || continuesCall(m) {
+		err = e.post(ctx, awaiting, &serverStream{request: m, session: session})
+		if !errors.Is(err, errSessionExpired) || !first || continuesCall(m) {
 			return err
 		}
 	}
@@ -144,7 +157,7 @@ func continuesCall(m message) bool {
 		m.Params["requestState"] != nil || m.Params["inputResponses"] != nil
 }
 
-// liveSession returns the session. If that has expired, it repeats the client's initialize first.
+// liveSession returns the current session. If that has expired, it first replays the client's initialize.
 func (e *endpoint) liveSession(ctx context.Context) (*remoteSession, error) {
 	select {
 	case e.renewing <- struct{}{}:
@@ -153,14 +166,14 @@ func (e *endpoint) liveSession(ctx context.Context) (*remoteSession, error) {
 		return nil, ctx.Err()
 	}
 	old := e.session.Load()
-	if old.open.Err() == nil || e.link.open.Err() != nil {
-		return old, context.Cause(e.link.open)
+	if old.lifetime.Err() == nil || e.link.lifetime.Err() != nil {
+		return old, context.Cause(e.link.lifetime)
 	}
 	slog.Info("pawl: the MCP server has ended the session; starting a new one")
-	e.link.questions.expire()
-	e.link.holder.Forget() // the cause can be a new version of the server
-	greeting := message{ID: toolcall.JSON("pawl"), Method: "initialize", Params: old.greeting}
-	s, err := e.handshake(ctx, greeting, &remoteSession{open: e.link.open})
+	e.link.serverRequests.expire()
+	e.link.holder.Forget() // the server may have been upgraded, and have different tools
+	initialize := message{ID: toolcall.JSON("pawl"), Method: "initialize", Params: old.initParams}
+	s, err := e.sendAndWait(ctx, initialize, &remoteSession{lifetime: e.link.lifetime})
 	if err != nil {
 		return nil, err
 	}
@@ -169,66 +182,68 @@ func (e *endpoint) liveSession(ctx context.Context) (*remoteSession, error) {
 		return nil, fmt.Errorf("the MCP server refuses a new session with the error %d",
 			toolcall.Read[toolcall.Error](s.response.Error).Code)
 	}
-	if _, err := e.handshake(ctx, message{Method: "notifications/initialized"}, session); err != nil {
+	if _, err := e.sendAndWait(ctx, message{Method: "notifications/initialized"}, session); err != nil {
 		session.expire()
 		return nil, err
 	}
 	return session, nil
 }
 
-// begin makes the session of a successful initialize the current one.
-func (e *endpoint) begin(s *stream) {
+// activateSession makes the session from a successful initialize the current one.
+func (e *endpoint) activateSession(s *serverStream) {
 	session := &remoteSession{
-		id:       s.session.id,
-		version:  toolcall.Read[string](toolcall.Members(s.response.Result)["protocolVersion"]),
-		greeting: s.request.Params,
+		id:         s.session.id,
+		version:    toolcall.Read[string](toolcall.Members(s.response.Result)["protocolVersion"]),
+		initParams: s.request.Params,
 	}
-	session.open, session.expire = context.WithCancel(e.link.open)
+	session.lifetime, session.expire = context.WithCancel(e.link.lifetime)
 	e.session.Store(session)
 }
 
-// post sends the message of a stream, unless ctx ends first. It then reads until wanted ends. For a request, the error
-// is nil only if the link got its response.
-func (e *endpoint) post(ctx, wanted context.Context, s *stream) error {
+// post sends s.request, and reads the server's messages. ctx can abort it only until the request has been written.
+// After that, it reads until awaiting ends, so that a response after a timeout isn't lost. For a request, it returns
+// nil only if the link received the response.
+func (e *endpoint) post(ctx, awaiting context.Context, s *serverStream) error {
 	if ctx.Err() != nil {
-		return notSent(ctx.Err())
+		return wrapNotSent(ctx.Err())
 	}
-	reading, cancel := context.WithCancel(e.link.open)
+	reading, cancel := context.WithCancel(e.link.lifetime)
 	defer cancel()
 	var written atomic.Bool
-	s.answered = func() { time.AfterFunc(linger, cancel) }
-	defer context.AfterFunc(wanted, s.answered)()
+	s.onResponse = func() { time.AfterFunc(drainTimeout, cancel) }
+	defer context.AfterFunc(awaiting, s.onResponse)()
 	defer context.AfterFunc(ctx, func() {
 		if !written.Load() {
 			cancel()
 		}
 	})()
 	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { written.Store(true) }}
-	r, err := e.postTo(httptrace.WithClientTrace(reading, trace), s)
+	r, err := e.postWithRedirects(httptrace.WithClientTrace(reading, trace), s)
 	if err != nil {
 		return err
 	}
 	if r.StatusCode >= http.StatusMultipleChoices {
-		return e.judge(r, s)
+		return e.handleErrorStatus(r, s)
 	}
 	if s.request.Method == "initialize" {
 		s.session.id = r.Header.Get(sessionHeader)
 	}
-	e.read(r, s)
-	if s.request.isRequest() && s.lastEvent != "" {
-		e.resume(reading, s)
+	e.readMessages(r, s)
+	if s.request.isRequest() && s.lastEventID != "" {
+		e.resumeStream(reading, s)
 	}
 	if s.request.isRequest() && s.response == nil {
-		return explain(r)
+		return explainHTTPFailure(r)
 	}
 	return nil
 }
 
-// judge handles an HTTP error as the answer to a POST. It returns nil if that has the server's own response.
-func (e *endpoint) judge(r *http.Response, s *stream) error {
+// handleErrorStatus handles an unsuccessful HTTP response to a POST, and detects an expired session. It returns nil if
+// it passed a JSON-RPC response from the body to the link.
+func (e *endpoint) handleErrorStatus(r *http.Response, s *serverStream) error {
 	body := readBody(r)
-	answer, answered := responseIn(body, s.request)
-	if err := refusalOf(r, answer); err != nil {
+	answer, answered := parseResponseTo(body, s.request)
+	if err := rejectionOf(r, answer); err != nil {
 		return err
 	}
 	code := toolcall.Read[toolcall.Error](answer.Error).Code
@@ -237,32 +252,34 @@ func (e *endpoint) judge(r *http.Response, s *stream) error {
 		switch {
 		case r.StatusCode == http.StatusNotFound:
 			s.session.expire()
-			return errExpired
+			return errSessionExpired
 		case r.StatusCode == http.StatusBadRequest && bytes.Contains(bytes.ToLower(body), []byte("session")):
-			// Many servers answer so in place of 404. That is enough for a new session, but not to repeat a request.
+			// Many servers send this instead of 404. It justifies a new session, but doesn't prove that resending is
+			// safe.
 			s.session.expire()
-			return fmt.Errorf("%v, with HTTP status 400; the next request starts a new one", errExpired)
+			return fmt.Errorf("%v, with HTTP status 400; the next request starts a new one", errSessionExpired)
 		}
 	}
 	if !answered {
-		return explain(r)
+		return explainHTTPFailure(r)
 	}
-	if r.StatusCode >= http.StatusInternalServerError { // a gateway can write this while the tool still runs
-		answer.lost = explain(r)
+	if r.StatusCode >= http.StatusInternalServerError { // a gateway can send this while the tool is still running
+		answer.localErr = explainHTTPFailure(r)
 	}
 	e.deliver(s, answer, nil)
 	return nil
 }
 
-// postTo sends a message to the server's address. A call follows no redirect, because the server can have acted on it.
-// So the list of tools, which comes before each approved call, finds out where the typed address leads.
-func (e *endpoint) postTo(ctx context.Context, s *stream) (*http.Response, error) {
+// postWithRedirects posts s.request and follows safe redirects, except for a tool call, which the server may already
+// have acted on. Instead, the tools/list that precedes each approved call resolves the configured URL, and the call
+// goes directly to the resulting address.
+func (e *endpoint) postWithRedirects(ctx context.Context, s *serverStream) (*http.Response, error) {
 	m, address := s.request, e.address.Load()
-	if (m.Method == "initialize" || m.Method == "tools/list") && address.Scheme == e.typed.Scheme {
-		address = e.typed
+	if (m.Method == "initialize" || m.Method == "tools/list") && address.Scheme == e.configured.Scheme {
+		address = e.configured
 	}
-	header := e.headersOf(m, s.session)
-	for range mostRedirects + 1 {
+	header := e.messageHeaders(m, s.session)
+	for range maxRedirects + 1 {
 		r, err := e.do(ctx, http.MethodPost, address, header, &m)
 		if err != nil {
 			return nil, err
@@ -274,48 +291,53 @@ func (e *endpoint) postTo(ctx context.Context, s *stream) (*http.Response, error
 			return r, nil
 		}
 		_ = r.Body.Close()
-		address, err = follow(address, r.Header.Get("Location"), len(e.header) > 0 || s.session.id != "")
+		address, err = resolveRedirect(address, r.Header.Get("Location"), len(e.header) > 0 || s.session.id != "")
 		if err != nil {
 			return nil, err
 		}
 		if m.Method == "tools/call" {
-			e.link.holder.Forget() // so that a list comes before the next call
-			return nil, fmt.Errorf("the MCP server redirected a call with HTTP status %d; a call is sent only once", r.StatusCode)
+			e.link.holder.Forget() // forces a tools/list before the next call
+			return nil, fmt.Errorf(
+				"the MCP server redirected a call with HTTP status %d; a call is sent only once", r.StatusCode)
 		}
 	}
-	return nil, fmt.Errorf("the MCP server redirects more than %d times; check --url", mostRedirects)
+	return nil, fmt.Errorf("the MCP server redirects more than %d times; check --url", maxRedirects)
 }
 
-// do sends one HTTP request. m is its body, and can be nil.
-func (e *endpoint) do(ctx context.Context, method string, to *url.URL, h http.Header, m *message) (*http.Response, error) {
+// do sends one HTTP request, whose body m can be nil. The error wraps ErrNotSent if no connection was established.
+func (e *endpoint) do(
+	ctx context.Context, method string, to *url.URL, h http.Header, m *message,
+) (*http.Response, error) {
 	var body []byte
 	if m != nil {
-		body = m.line()
+		body = m.encodeLine()
 	}
 	var connected atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	})
 	request, err := http.NewRequestWithContext(ctx, method, to.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, toolcall.ErrNotSent
 	}
 	request.Header = h.Clone()
 	if m != nil && m.Method == "tools/call" {
-		// [E1] Otherwise, net/http sends the call again after HTTP/2's PROTOCOL_ERROR, or if the operator's headers have an
-		// Idempotency-Key and a used connection breaks.
+		// Disable net/http's retries [E1]. With GetBody, it resends the call after an HTTP/2 PROTOCOL_ERROR, or if the
+		// operator's headers include an Idempotency-Key and a reused connection breaks.
 		request.GetBody = nil
 	}
 	r, err := e.client.Do(request)
-	if failed, ok := errors.AsType[*url.Error](err); ok { // the URL can have a secret
+	if failed, ok := errors.AsType[*url.Error](err); ok { // strip the URL, which can contain a secret
 		err = failed.Err
 		if !connected.Load() {
-			err = notSent(err)
+			err = wrapNotSent(err)
 		}
 	}
 	return r, err
 }
 
-// headersIn returns the headers that each request of a session has.
-func (e *endpoint) headersIn(session *remoteSession) http.Header {
+// sessionHeaders returns the headers that every request in a session carries.
+func (e *endpoint) sessionHeaders(session *remoteSession) http.Header {
 	h := http.Header{}
 	maps.Copy(h, e.header)
 	if session.id != "" {
@@ -327,15 +349,15 @@ func (e *endpoint) headersIn(session *remoteSession) http.Header {
 	return h
 }
 
-// headersOf returns the headers of a message. Since MCP 2026-07-28, they repeat parts of it.
-func (e *endpoint) headersOf(m message, session *remoteSession) http.Header {
-	h := e.headersIn(session)
+// messageHeaders returns the headers for posting m. Since MCP 2026-07-28, they mirror some of its fields.
+func (e *endpoint) messageHeaders(m message, session *remoteSession) http.Header {
+	h := e.sessionHeaders(session)
 	h.Set("Content-Type", "application/json")
 	h.Set("Accept", "application/json, "+eventStream)
 	if m.meta()[toolcall.MetaVersion] == nil {
 		return h
 	}
-	parts := mirrors(m)
+	parts := mirroredFields(m)
 	if m.Method == "tools/call" {
 		schema := e.link.holder.Schema(toolcall.Read[string](m.Params["name"]))
 		parts = append(parts, mirroredArguments(schema, m.Params["arguments"])...)
@@ -347,16 +369,16 @@ func (e *endpoint) headersOf(m message, session *remoteSession) http.Header {
 }
 
 func (e *endpoint) close() {
-	e.link.end(net.ErrClosed)
-	e.work.Wait()
+	e.link.shutDown(net.ErrClosed)
+	e.goroutines.Wait()
 	defer e.client.CloseIdleConnections()
 	session := e.session.Load()
 	if session.id == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
 	defer cancel()
-	if r, err := e.do(ctx, http.MethodDelete, e.address.Load(), e.headersIn(session), nil); err == nil {
+	if r, err := e.do(ctx, http.MethodDelete, e.address.Load(), e.sessionHeaders(session), nil); err == nil {
 		_ = r.Body.Close()
 	}
 }

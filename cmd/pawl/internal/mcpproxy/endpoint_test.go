@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// net/http repeats a request over HTTP/1 and over HTTP/2 by the same means, and only the first can be provoked with its server.
-func TestTransportNeverRepeatsACall(t *testing.T) { // [E1]
+// net/http retries HTTP/1 and HTTP/2 requests through the same mechanism, but its server can provoke only the former.
+func TestTransportNeverResendsAToolCall(t *testing.T) { // [E1]
 	for method, want := range map[string]int32{"tools/call": 1, "resources/list": 2} {
 		var requests atomic.Int32
 		server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -17,7 +17,7 @@ func TestTransportNeverRepeatsACall(t *testing.T) { // [E1]
 			}
 		}))
 		defer server.Close()
-		l := &link{open: t.Context()}
+		l := &link{lifetime: t.Context()}
 		if err := l.useEndpoint(server.URL, http.Header{"Idempotency-Key": {"fixed"}}); err != nil {
 			t.Fatal(err)
 		}
@@ -25,7 +25,7 @@ func TestTransportNeverRepeatsACall(t *testing.T) { // [E1]
 		e.client.Transport = &http.Transport{MaxConnsPerHost: 1}
 		defer e.client.CloseIdleConnections()
 		for _, m := range []message{{Method: "ping"}, {Method: method}} {
-			r, err := e.postTo(t.Context(), &stream{request: m, session: e.session.Load()})
+			r, err := e.postWithRedirects(t.Context(), &serverStream{request: m, session: e.session.Load()})
 			if err == nil {
 				_ = r.Body.Close()
 			}

@@ -12,50 +12,53 @@ import (
 	"strings"
 )
 
-// The formats in this file are frozen. The name is hashed into the ID of each request, and released proxies on the
-// same store compare the origin with the end of a request's Why.
+// The formats in this file are frozen. The server's name is hashed into each approval request's ID, and older proxies
+// on the same store compare the origin with the end of a request's Why field.
 
 var (
-	launcher = regexp.MustCompile(`^(npx|bunx|uvx|node|python[\d.]*)(\.\w+)?$`)
-	program  = regexp.MustCompile(`^\w[\w.@-]{0,60}$`)
+	launcherPattern = regexp.MustCompile(`^(npx|bunx|uvx|node|python[\d.]*)(\.\w+)?$`)
+	programPattern  = regexp.MustCompile(`^\w[\w.@-]{0,60}$`)
 
-	// Codex puts a new folder with links to itself into PATH at each start.
-	codexFolder = regexp.MustCompile(`[/\\]tmp[/\\]arg0(-\w+)?[/\\]codex-arg0\w+$`)
+	// Each time Codex starts, it adds a new directory with links to itself to PATH.
+	codexDirPattern = regexp.MustCompile(`[/\\]tmp[/\\]arg0(-\w+)?[/\\]codex-arg0\w+$`)
 )
 
-// Identify returns the name and the origin of a server that the operator didn't name. Arguments and variables can have secrets, so
-// both have only a short hash of them.
+// Identify derives the name and the origin of a server for which the operator gave no --name. Arguments and environment
+// variables can contain secrets, so both results include only a short hash of them.
 //
-// Variables and headers can select another account, but can also change at each start. So they aren't in the name, which decides
-// whether a call is a repeat. They are in the origin, which decides whether this process runs a call that another one asked for.
+// The name determines whether two calls are duplicates. The origin determines whether this process runs a call that
+// another process requested. Variables and headers can select a different account, but can also change on every start,
+// so they are part of the origin and not of the name.
 func (t Target) Identify() (name, origin string) {
 	u, err := url.Parse(t.URL)
 	if err == nil && t.URL != "" {
 		return u.Hostname() + "-" + digest(t.URL), fmt.Sprintf("Asked through pawl mcp (headers %s).", digest(t.Header))
 	}
-	folder, _ := os.Getwd() // without one, no relative path works
-	return identifyCommand(t.Command, folder, environment())
+	dir, _ := os.Getwd() // if this fails, no relative path works either
+	return identifyCommand(t.Command, dir, environment())
 }
 
-// identifyCommand returns the name and the origin of a server that runs in a folder with these variables.
-func identifyCommand(command []string, folder string, variables []string) (name, origin string) {
+// identifyCommand returns the name and the origin of a command that runs in dir with these environment variables. For a
+// launcher such as npx, the name is based on the launched program.
+func identifyCommand(command []string, dir string, variables []string) (name, origin string) {
 	name = filepath.Base(command[0])
 	arguments := slices.DeleteFunc(slices.Clone(command[1:]), func(a string) bool {
 		return a == "-y" || a == "--yes" || a == "-m"
 	})
-	if launcher.MatchString(name) && len(arguments) > 0 && !strings.HasPrefix(arguments[0], "-") {
+	if launcherPattern.MatchString(name) && len(arguments) > 0 && !strings.HasPrefix(arguments[0], "-") {
 		launched := filepath.Base(arguments[0])
-		if program.MatchString(launched) {
+		if programPattern.MatchString(launched) {
 			name = launched
 		}
 	}
-	shown := strings.ToValidUTF8(folder, "?")
-	origin = fmt.Sprintf("Asked through pawl mcp in %.150s (environment %s).", shown, digest(lasting(variables)))
-	return name + "-" + digest(append([]string{folder}, command...)), origin
+	shown := strings.ToValidUTF8(dir, "?")
+	origin = fmt.Sprintf("Asked through pawl mcp in %.150s (environment %s).",
+		shown, digest(stableVariables(variables)))
+	return name + "-" + digest(append([]string{dir}, command...)), origin
 }
 
-// lasting returns the variables that are part of an origin, sorted.
-func lasting(variables []string) []string {
+// stableVariables returns the environment variables that are part of an origin, sorted.
+func stableVariables(variables []string) []string {
 	var kept []string
 	for _, variable := range variables {
 		name, value, _ := strings.Cut(variable, "=")
@@ -64,8 +67,8 @@ func lasting(variables []string) []string {
 		}
 		if strings.EqualFold(name, "PATH") { // Windows has Path
 			separator := string(os.PathListSeparator)
-			folders := slices.DeleteFunc(strings.Split(value, separator), codexFolder.MatchString)
-			variable = name + "=" + strings.Join(folders, separator)
+			dirs := slices.DeleteFunc(strings.Split(value, separator), codexDirPattern.MatchString)
+			variable = name + "=" + strings.Join(dirs, separator)
 		}
 		kept = append(kept, variable)
 	}
@@ -73,10 +76,11 @@ func lasting(variables []string) []string {
 	return kept
 }
 
-// changesAtEachStart reports whether a variable only names a shell, a process of a host, or a terminal window.
+// changesAtEachStart reports whether a variable only identifies a shell, an MCP host's process, or a terminal window.
 //
 // Never add one that can select an account or a key, such as SSH_AUTH_SOCK or DBUS_SESSION_BUS_ADDRESS: a server with a
-// live key would then run what was asked with a test key. A new name changes the origin of each environment that has it.
+// live key would then run calls that were requested with a test key. Adding a name also changes the origin of every
+// environment that has that variable.
 func changesAtEachStart(name string) bool {
 	switch name {
 	case "_", "SHLVL", "PWD", "OLDPWD":
@@ -84,7 +88,7 @@ func changesAtEachStart(name string) bool {
 	case "CLAUDE_CODE_SESSION_ID", "CLAUDE_CODE_LAUNCHED_BY_SESSION_IDS", "CLAUDE_CODE_CHILD_NOTES_DIR",
 		"CLAUDE_CODE_MESSAGING_SOCKET", "CLAUDE_CODE_MESSAGING_TOKEN": // the token is only for that socket
 		return true
-	case "OPENCODE_PID", "npm_config_user_agent": // opencode has the second only if its npm was faster than the server
+	case "OPENCODE_PID", "npm_config_user_agent": // opencode sets the latter only if its npm ran before the server
 		return true
 	case "TMUX", "TMUX_PANE", "STY", "ZELLIJ_PANE_ID", "ZELLIJ_SESSION_NAME",
 		"TERM_SESSION_ID", "ITERM_SESSION_ID", "WT_SESSION", "WINDOWID", "SSH_TTY",

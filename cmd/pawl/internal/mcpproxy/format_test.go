@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 )
 
-// The values in this file are those of the released versions. If a test fails, change the code, not the value.
+// Older versions depend on the values in this file. If a test fails, change the code, not the value.
 
 func TestFormatOfURL(t *testing.T) {
 	name, origin := Target{URL: "https://mcp.example:8443/caf\u00e9?a=1"}.Identify()
@@ -35,7 +35,8 @@ func TestFormatOfCommand(t *testing.T) {
 	}
 
 	_, origin := identifyCommand([]string{"billing"}, "/\xff"+strings.Repeat("\u00e9", 200), nil)
-	formattest.Frozen(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1), "Asked through pawl mcp in /?* (environment 4f53cda1).")
+	formattest.Frozen(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1),
+		"Asked through pawl mcp in /?* (environment 4f53cda1).")
 }
 
 func originWith(variables ...string) string {
@@ -64,12 +65,16 @@ func TestOriginHasAllThatCanSelectAnAccount(t *testing.T) {
 	}
 }
 
-func TestOriginHasThePathWithoutTheFoldersOfCodex(t *testing.T) {
-	path := func(folders ...string) string { return "PATH=" + strings.Join(folders, string(os.PathListSeparator)) }
+func TestOriginIgnoresCodexDirectoriesInPath(t *testing.T) {
+	path := func(dirs ...string) string { return "PATH=" + strings.Join(dirs, string(os.PathListSeparator)) }
 	const codex = "/ann/.codex/tmp/arg0-linux/codex-arg0"
-	formattest.Frozen(t, originWith(path(codex+"i9o7kL", "/opt", codex+"vNcViS", "/bin")), originWith(path("/opt", "/bin")))
+	formattest.Frozen(t,
+		originWith(path(codex+"i9o7kL", "/opt", codex+"vNcViS", "/bin")),
+		originWith(path("/opt", "/bin")))
 
-	for _, kept := range []string{path(codex+"i9o7kL/live", "/bin"), path("/codex-arg0live", "/bin"), path("", "/bin", ""), "PATH="} {
-		formattest.Frozen(t, strings.Join(lasting([]string{kept}), " "), kept)
+	for _, kept := range []string{
+		path(codex+"i9o7kL/live", "/bin"), path("/codex-arg0live", "/bin"), path("", "/bin", ""), "PATH=",
+	} {
+		formattest.Frozen(t, strings.Join(stableVariables([]string{kept}), " "), kept)
 	}
 }

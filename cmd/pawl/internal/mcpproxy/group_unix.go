@@ -16,23 +16,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// group is a command with all that it starts. It is a process group of its own, so that the proxy can stop a server
-// behind a launcher, and so that Ctrl-C doesn't reach a running tool.
+// A group is the MCP server's command and its descendants, in their own process group. That lets the proxy stop a
+// server behind a launcher such as npx, and keeps Ctrl-C from interrupting a running tool.
+//
+// A background process group is suspended if it reads from the terminal, for example to prompt for a password. wait
+// detects that and lends it the terminal, until the server's next message triggers reclaimTerminal.
 type group struct {
-	id      int
-	leader  *os.Process
-	dismiss func() // ends the watcher
+	id           int
+	leader       *os.Process
+	stopWatchdog func()
 
 	mu       sync.Mutex
-	terminal *os.File // is set while the group has the terminal
+	terminal *os.File // set while the group is in the terminal's foreground
 	stopped  bool
 	warned   bool
 }
 
 const shell = "/bin/sh"
 
-// watcher stops a group after the proxy was killed, which ends the watcher's input. $1 is the grace in seconds.
-const watcher = `trap '' HUP INT TERM
+// watchdogScript stops the group if the proxy is killed. It reads the group's ID, and then blocks until the proxy's
+// death closes its input. $1 is the grace period in seconds.
+const watchdogScript = `trap '' HUP INT TERM
 read -r group || exit
 read -r _
 sleep "$1"
@@ -41,24 +45,24 @@ sleep "$1"
 kill -s KILL -- "-$group"`
 
 func startGroup(cmd *exec.Cmd) (*group, error) {
-	watch, dismiss, err := startWatcher()
+	watch, stopWatchdog, err := startWatchdog()
 	if err != nil {
 		slog.Warn("pawl: if this process is killed, the MCP server can outlive it", "error", err)
-		watch, dismiss = io.Discard, func() {}
+		watch, stopWatchdog = io.Discard, func() {}
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
-		dismiss()
+		stopWatchdog()
 		return nil, err
 	}
 	fmt.Fprintln(watch, cmd.Process.Pid)
-	return &group{id: cmd.Process.Pid, leader: cmd.Process, dismiss: dismiss}, nil
+	return &group{id: cmd.Process.Pid, leader: cmd.Process, stopWatchdog: stopWatchdog}, nil
 }
 
-func startWatcher() (input io.Writer, dismiss func(), err error) {
-	cmd := exec.Command(shell, "-c", watcher, "pawl-watcher", fmt.Sprint(grace.Seconds()))
+func startWatchdog() (input io.Writer, stopWatchdog func(), err error) {
+	cmd := exec.Command(shell, "-c", watchdogScript, "pawl-watcher", fmt.Sprint(gracePeriod.Seconds()))
 	cmd.Env = environment()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a host can kill the proxy's whole group
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // survive an MCP host that kills the proxy's process group
 	if input, err = cmd.StdinPipe(); err != nil {
 		return nil, nil, err
 	}
@@ -71,10 +75,11 @@ func startWatcher() (input io.Writer, dismiss func(), err error) {
 	}, nil
 }
 
-// askAgainAfter is the pause of a command that wants the terminal. If it didn't get it, it then stops again.
-const askAgainAfter = 200 * time.Millisecond
+// terminalRetryDelay is the delay before a suspended command is resumed. If it didn't get the terminal, it is then
+// suspended again.
+const terminalRetryDelay = 200 * time.Millisecond
 
-// wait waits for the command's end, and describes it. Unlike exec.Cmd.Wait, it notices that the command has stopped.
+// wait waits for the command to exit, and describes its exit status. Unlike exec.Cmd.Wait, it detects a suspension.
 func (g *group) wait() string {
 	defer g.leader.Release()
 	for {
@@ -90,13 +95,13 @@ func (g *group) wait() string {
 			return fmt.Sprintf("signal: %v", status.Signal())
 		case status.StopSignal() != syscall.SIGSTOP:
 			g.lendTerminal()
-			time.Sleep(askAgainAfter)
+			time.Sleep(terminalRetryDelay)
 			_ = g.signal(syscall.SIGCONT)
 		}
 	}
 }
 
-// lendTerminal lets a command such as ssh or sudo ask for a password.
+// lendTerminal moves the group to the foreground, so that a command such as ssh or sudo can prompt for a password.
 func (g *group) lendTerminal() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,7 +112,7 @@ func (g *group) lendTerminal() {
 	if err != nil {
 		return
 	}
-	if isFree(terminal) && putInForeground(terminal, g.id) == nil {
+	if canLendTerminal(terminal) && putInForeground(terminal, g.id) == nil {
 		g.terminal = terminal
 		return
 	}
@@ -119,9 +124,9 @@ func (g *group) lendTerminal() {
 	}
 }
 
-// isFree reports whether the proxy is in the foreground, and no host reads single keys. Such a host would be suspended
-// if it lost the terminal.
-func isFree(terminal *os.File) bool {
+// canLendTerminal reports whether the proxy is in the foreground and the terminal is in canonical (line) mode.
+// Otherwise, a full-screen MCP host may be reading keys, and would be suspended if it lost the terminal.
+func canLendTerminal(terminal *os.File) bool {
 	foreground, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	if err != nil || foreground != syscall.Getpgrp() {
 		return false
@@ -130,7 +135,8 @@ func isFree(terminal *os.File) bool {
 	return err == nil && modes.Lflag&unix.ICANON != 0
 }
 
-// putInForeground uses a new process, because the proxy itself would get SIGTTOU while it is in the background.
+// putInForeground makes group the terminal's foreground process group. It uses a helper process, because the proxy
+// would get SIGTTOU if it did that from the background.
 func putInForeground(terminal *os.File, group int) error {
 	cmd := exec.Command(shell, "-c", ":")
 	cmd.Env = environment()
@@ -138,12 +144,13 @@ func putInForeground(terminal *os.File, group int) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	_ = syscall.Kill(cmd.Process.Pid, syscall.SIGKILL) // its work is done, and it can be stopped along with the group
+	// The helper's work is done. Kill it, because Wait would block if it were suspended along with the group.
+	_ = syscall.Kill(cmd.Process.Pid, syscall.SIGKILL)
 	_ = cmd.Wait()
 	return nil
 }
 
-// reclaimTerminal takes the terminal back, so that Ctrl-C reaches the proxy again.
+// reclaimTerminal returns the proxy to the foreground, so that Ctrl-C reaches it again.
 func (g *group) reclaimTerminal() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -155,20 +162,20 @@ func (g *group) reclaimTerminal() {
 	g.terminal = nil
 }
 
-// signal returns an error if no process is left that the proxy may signal.
+// signal sends s to the group. It returns an error if no process remains that the proxy may signal.
 func (g *group) signal(s syscall.Signal) error { return syscall.Kill(-g.id, s) }
 
-// stop ends all processes of the group.
+// stop sends SIGTERM to the group, and SIGKILL if any process remains after gracePeriod.
 func (g *group) stop() {
 	g.mu.Lock()
 	g.stopped = true
 	g.mu.Unlock()
-	defer g.dismiss()
+	defer g.stopWatchdog()
 	defer g.reclaimTerminal()
 	_ = g.signal(syscall.SIGTERM)
 	_ = g.signal(syscall.SIGCONT)
-	for start := time.Now(); g.signal(0) == nil; time.Sleep(pollEvery) {
-		if time.Since(start) > grace {
+	for start := time.Now(); g.signal(0) == nil; time.Sleep(pollInterval) {
+		if time.Since(start) > gracePeriod {
 			_ = g.signal(syscall.SIGKILL)
 			return
 		}

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// group is a command with all that it starts. It is a job object, whose processes Windows ends when the proxy closes
-// it or dies.
+// A group is the MCP server's command and its descendants, in a job object. Windows terminates them when the proxy
+// closes the job's handle or dies.
 type group struct {
 	job    windows.Handle
 	leader *os.Process
@@ -22,7 +22,8 @@ func startGroup(cmd *exec.Cmd) (*group, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A new process group doesn't get Ctrl-C. The command is suspended, so that it starts nothing outside the job.
+	// A new process group doesn't get Ctrl-C. Start the command suspended, so that it can't create a child before it is
+	// in the job.
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP | windows.CREATE_SUSPENDED}
 	if err := cmd.Start(); err != nil {
 		_ = windows.CloseHandle(job)
@@ -43,7 +44,8 @@ func newJob() (windows.Handle, error) {
 		return 0, err
 	}
 	var limits windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
-	limits.BasicLimitInformation.LimitFlags = windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
+	limits.BasicLimitInformation.LimitFlags = windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE |
+		windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
 	_, err = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
 		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits)))
 	if err != nil {
@@ -53,7 +55,7 @@ func newJob() (windows.Handle, error) {
 	return job, nil
 }
 
-// resumeIn puts a suspended process into a job, and lets it run.
+// resumeIn assigns a suspended process to a job, and resumes its threads.
 func resumeIn(job windows.Handle, id uint32) error {
 	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false, id)
 	if err != nil {
@@ -93,7 +95,7 @@ func resumeThread(id uint32) error {
 	return err
 }
 
-// wait waits for the command's end, and describes it.
+// wait waits for the command to exit, and describes its exit status.
 func (g *group) wait() string {
 	state, err := g.leader.Wait()
 	if err != nil {
@@ -105,5 +107,5 @@ func (g *group) wait() string {
 // reclaimTerminal does nothing, because all processes of a console can read from it.
 func (*group) reclaimTerminal() {}
 
-// stop ends all processes of the group.
+// stop terminates all of the group's processes.
 func (g *group) stop() { _ = windows.CloseHandle(g.job) }

@@ -14,13 +14,13 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// This file has the HTTP rules of MCP 2026-07-28, for both directions: headers that repeat parts of a request, and the
-// statuses of errors.
+// This file implements the HTTP rules of MCP 2026-07-28, toward both clients and servers: headers that mirror fields of
+// the request body, and HTTP statuses for JSON-RPC errors.
 
 // statelessSince is the first version of MCP without initialize and sessions.
 const statelessSince = "2026-07-28"
 
-// The names of streamable HTTP.
+// Header names and the media type of streamable HTTP.
 const (
 	sessionHeader = "Mcp-Session-Id"
 	versionHeader = "Mcp-Protocol-Version"
@@ -30,7 +30,7 @@ const (
 	eventStream   = "text/event-stream"
 )
 
-// The codes of errors that have an HTTP status of their own.
+// JSON-RPC error codes that map to an HTTP status.
 const (
 	codeNoMethod       = -32601
 	codeHeaderMismatch = -32020
@@ -43,54 +43,55 @@ func statusOf(m message) int {
 	switch toolcall.Read[toolcall.Error](m.Error).Code {
 	case codeNoMethod:
 		return http.StatusNotFound
-	case toolcall.CodeParse, toolcall.CodeRequest, toolcall.CodeParams, codeHeaderMismatch, codeNoCapability, codeVersion:
+	case toolcall.CodeParse, toolcall.CodeRequest, toolcall.CodeParams,
+		codeHeaderMismatch, codeNoCapability, codeVersion:
 		return http.StatusBadRequest
 	}
 	return http.StatusOK
 }
 
-// mirror is a part of a request that a header repeats.
-type mirror struct {
+// A mirroredField is a field of a request body whose value is also sent in a header.
+type mirroredField struct {
 	header   string
 	value    jsontext.Value
-	optional bool // a client can leave the header out
+	optional bool // a client may omit the header
 }
 
-// mirrors returns the parts of a request that headers repeat, except for a tool's arguments.
-func mirrors(m message) []mirror {
-	all := []mirror{
+// mirroredFields returns a request's mirrored fields, except for a tool's arguments.
+func mirroredFields(m message) []mirroredField {
+	all := []mirroredField{
 		{header: versionHeader, value: m.meta()[toolcall.MetaVersion]},
 		{header: methodHeader, value: toolcall.JSON(m.Method)},
 	}
 	switch {
 	case m.Method == "tools/call" || m.Method == "prompts/get":
-		return append(all, mirror{header: nameHeader, value: m.Params["name"]})
+		return append(all, mirroredField{header: nameHeader, value: m.Params["name"]})
 	case m.Method == "resources/read":
-		return append(all, mirror{header: nameHeader, value: m.Params["uri"]})
+		return append(all, mirroredField{header: nameHeader, value: m.Params["uri"]})
 	}
-	for _, field := range []string{"name", "uri", "taskId"} { // of extensions
+	for _, field := range []string{"name", "uri", "taskId"} { // for methods that extensions define
 		if value := m.Params[field]; value != nil {
-			return append(all, mirror{header: nameHeader, value: value, optional: true})
+			return append(all, mirroredField{header: nameHeader, value: value, optional: true})
 		}
 	}
 	return all
 }
 
-// mirroredArguments returns the arguments that a tool's schema marks with x-mcp-header, also those that are missing.
-func mirroredArguments(schema, value jsontext.Value) (all []mirror) {
+// mirroredArguments returns the arguments that a tool's schema marks with x-mcp-header, including absent ones.
+func mirroredArguments(schema, value jsontext.Value) (all []mirroredField) {
 	described, members := toolcall.Members(schema), toolcall.Members(value)
 	if name := toolcall.Read[string](described["x-mcp-header"]); name != "" {
-		all = append(all, mirror{header: paramHeader + name, value: value})
+		all = append(all, mirroredField{header: paramHeader + name, value: value})
 	}
 	properties := toolcall.Members(described["properties"])
-	for _, name := range slices.Sorted(maps.Keys(properties)) { // two of them can name the same header
+	for _, name := range slices.Sorted(maps.Keys(properties)) { // sorted, because two can name the same header
 		all = append(all, mirroredArguments(properties[name], members[name])...)
 	}
 	return all
 }
 
-// text returns a part's value before any encoding, and whether it has a header.
-func (m mirror) text() (string, bool) {
+// text returns the field's unencoded header value. Only strings, numbers, and booleans have one.
+func (m mirroredField) text() (string, bool) {
 	switch m.value.Kind() {
 	case '0', 't', 'f':
 		return string(m.value), true
@@ -100,7 +101,7 @@ func (m mirror) text() (string, bool) {
 	return "", false
 }
 
-// A value that a header can't carry is in Base64 between these marks.
+// A value that isn't safe in a header is sent as Base64 between these markers.
 const (
 	encodedStart = "=?base64?"
 	encodedEnd   = "?="
@@ -108,7 +109,7 @@ const (
 
 func isUnprintable(r rune) bool { return r < ' ' || r > '~' }
 
-func (m mirror) set(h http.Header) {
+func (m mirroredField) set(h http.Header) {
 	text, ok := m.text()
 	if !ok {
 		return
@@ -119,15 +120,16 @@ func (m mirror) set(h http.Header) {
 	h.Set(m.header, text)
 }
 
-// matches reports whether the headers of a request agree with this part of its body.
-func (m mirror) matches(h http.Header) bool {
-	want, wanted := m.text()
+// matches reports whether a request's headers are consistent with this field of its body.
+func (m mirroredField) matches(h http.Header) bool {
+	want, hasValue := m.text()
 	values := h.Values(m.header)
 	if len(values) == 0 {
-		return !wanted || m.optional
+		return !hasValue || m.optional
 	}
 	got := values[0]
-	if !wanted || len(values) > 1 || strings.ContainsFunc(got, func(r rune) bool { return r != '\t' && isUnprintable(r) }) {
+	if !hasValue || len(values) > 1 ||
+		strings.ContainsFunc(got, func(r rune) bool { return r != '\t' && isUnprintable(r) }) {
 		return false
 	}
 	rest, starts := strings.CutPrefix(got, encodedStart)
@@ -146,12 +148,16 @@ func (m mirror) matches(h http.Header) bool {
 	return got == want
 }
 
-// isPlain reports whether a client doesn't know the headers of MCP 2026-07-28, as a script doesn't. Released proxies serve it.
-func isPlain(h http.Header) bool { return h.Get(versionHeader) == "" && h.Get(methodHeader) == "" }
+// lacksMCPHeaders reports whether a request has neither the version nor the method header, as is typical of scripts.
+// Such requests are accepted for compatibility with older versions of the proxy.
+func lacksMCPHeaders(h http.Header) bool {
+	return h.Get(versionHeader) == "" && h.Get(methodHeader) == ""
+}
 
-// checkMirrors returns an error unless the headers agree with all parts. A gateway before the proxy can decide by them.
-func checkMirrors(h http.Header, all []mirror) error {
-	plain := isPlain(h)
+// checkMirrors returns an error if a header doesn't match its field. A gateway in front of the proxy may make decisions
+// based on the headers, so a mismatch could bypass its policy.
+func checkMirrors(h http.Header, all []mirroredField) error {
+	plain := lacksMCPHeaders(h)
 	for _, m := range all {
 		m.optional = m.optional || plain
 		if !m.matches(h) {
@@ -162,7 +168,7 @@ func checkMirrors(h http.Header, all []mirror) error {
 	return nil
 }
 
-// isStateless reports whether a request over HTTP is from a client that needs no initialize.
+// isStateless reports whether an HTTP request uses a version of MCP without initialize and sessions.
 func isStateless(h http.Header, m message) bool {
 	version := m.meta()[toolcall.MetaVersion]
 	if m.Method == "initialize" || h.Get(sessionHeader) != "" {
@@ -171,16 +177,22 @@ func isStateless(h http.Header, m message) bool {
 	return version != nil || h.Get(versionHeader) >= statelessSince
 }
 
-// checkStateless returns the error for a stateless request that must not reach the server.
+// checkStateless returns an error if a stateless request is invalid and must not reach the server.
 func checkStateless(h http.Header, m message) error {
 	if m.meta()[toolcall.MetaVersion].Kind() != '"' {
-		return &toolcall.Error{Code: toolcall.CodeParams, Message: "pawl: _meta must have the field " + toolcall.MetaVersion}
+		return &toolcall.Error{
+			Code:    toolcall.CodeParams,
+			Message: "pawl: _meta must have the field " + toolcall.MetaVersion,
+		}
 	}
-	if err := checkMirrors(h, mirrors(m)); err != nil {
+	if err := checkMirrors(h, mirroredFields(m)); err != nil {
 		return err
 	}
-	if m.Method == "initialize" { // it would change the session that all such clients share
-		return &toolcall.Error{Code: codeNoMethod, Message: "pawl: this version of MCP has no initialize; use server/discover"}
+	if m.Method == "initialize" { // it would change the session that all stateless clients share
+		return &toolcall.Error{
+			Code:    codeNoMethod,
+			Message: "pawl: this version of MCP has no initialize; use server/discover",
+		}
 	}
 	return nil
 }

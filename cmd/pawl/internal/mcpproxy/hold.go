@@ -8,33 +8,34 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// hold gives a call to the holder, unless its tool is free.
-func (s *session) hold(ctx context.Context, m message, p place, reply func(message)) {
+// holdCall passes a tool call to the holder, which waits for approval, and sends the result to reply. If the tool turns
+// out to be exempt from approval, it forwards the call to the server instead.
+func (s *session) holdCall(ctx context.Context, m message, ticket queueTicket, reply func(message)) {
 	holder := s.link.holder
 	progress := toolcall.NewProgress(m.Params, func(params toolcall.Object) {
-		if ctx.Err() == nil { // otherwise, the client has forgotten the token
+		if ctx.Err() == nil { // the token is valid only while the request is open
 			reply(message{Method: "notifications/progress", Params: params})
 		}
 	})
-	server := s.server(m.meta()[toolcall.MetaVersion], func(about message) {
+	server := s.server(m.meta()[toolcall.MetaVersion], func(related message) {
 		switch {
-		case about.Method == "notifications/progress":
-			progress.Send(about.Params)
+		case related.Method == "notifications/progress":
+			progress.Send(related.Params)
 		case ctx.Err() == nil:
-			reply(about)
+			reply(related)
 		default:
-			s.link.unasked(about)
+			s.link.onUnsolicited(related)
 		}
 	})
-	p.await()
-	defer p.leave()
+	ticket.await()
+	defer ticket.leave()
 	free, err := holder.Free(ctx, server, toolcall.Read[string](m.Params["name"]))
 	if err != nil {
-		reply(failure(m.ID, err))
+		reply(errorResponse(m.ID, err))
 		return
 	}
 	if free {
-		s.link.start(ctx, m, reply)
+		s.link.forwardRequest(ctx, m, reply)
 		return
 	}
 	result, err := holder.Call(ctx, toolcall.Call{
@@ -42,10 +43,10 @@ func (s *session) hold(ctx context.Context, m message, p place, reply func(messa
 		Server:   server,
 		Client:   s.clientOf(m),
 		Progress: progress,
-		Asked:    p.leave,
+		Asked:    ticket.leave,
 	})
 	if err != nil {
-		reply(failure(m.ID, err))
+		reply(errorResponse(m.ID, err))
 		return
 	}
 	reply(message{ID: m.ID, Result: result})
@@ -61,37 +62,38 @@ func (s *session) clientOf(m message) toolcall.Client {
 	return s.client
 }
 
-// line makes calls ask in the order in which they arrived. A model often writes several in one turn, and the host sends
-// them without waiting for the results. The zero value is empty.
-type line struct {
+// An arrivalQueue makes tool calls submit their approval requests in order of arrival, which determines the order in
+// which they run. A model often makes several calls in one turn, and the host sends them without waiting for results,
+// so their goroutines would otherwise race. The zero value is an empty queue.
+type arrivalQueue struct {
 	mu   sync.Mutex
-	last chan struct{} // is closed when the newest call leaves
+	last chan struct{} // closed when the newest call leaves the queue
 }
 
-// place is one call's place in a line.
-type place struct {
-	ahead chan struct{} // nil for the first
-	leave func()        // can be called more than once
+// A queueTicket is one call's position in an arrivalQueue.
+type queueTicket struct {
+	ahead chan struct{} // closed when the previous call leaves; nil for the first call
+	leave func()        // unblocks the next call; idempotent
 }
 
-// longestLine ends the wait for earlier calls, so that a store that hangs doesn't add up their timeouts.
-const longestLine = 10 * time.Second
+// maxQueueWait limits the wait for earlier calls, so that their timeouts don't add up if the store hangs.
+const maxQueueWait = 10 * time.Second
 
-func (l *line) join() place {
+func (l *arrivalQueue) join() queueTicket {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	left := make(chan struct{})
-	p := place{ahead: l.last, leave: sync.OnceFunc(func() { close(left) })}
+	p := queueTicket{ahead: l.last, leave: sync.OnceFunc(func() { close(left) })}
 	l.last = left
 	return p
 }
 
-func (p place) await() {
+func (p queueTicket) await() {
 	if p.ahead == nil {
 		return
 	}
 	select {
 	case <-p.ahead:
-	case <-time.After(longestLine):
+	case <-time.After(maxQueueWait):
 	}
 }

@@ -15,103 +15,109 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// transport carries messages to an MCP server, and gives those of the server to a link.
+// A transport sends messages to an MCP server, and passes the server's messages to link.receive.
 type transport interface {
-	send(ctx context.Context, m message) error // after ctx ends, the message must not leave any more
+	send(ctx context.Context, m message) error // must not start sending after ctx has ended
 	close()
 }
 
-// pollEvery is the pace of waits for a condition that no channel signals.
-const pollEvery = 20 * time.Millisecond
+// pollInterval is how often the proxy checks a condition that no channel signals.
+const pollInterval = 20 * time.Millisecond
 
-// link is one connection to the MCP server. It numbers the requests anew, because those of the proxy and of clients share it.
+// A link is one connection to the MCP server. The proxy's own requests share it with clients' requests, so their IDs
+// could collide. The link therefore gives each request a new numeric ID, and restores the original in the response.
+//
+// Each request gets exactly one response: the server's, or an error if sending fails, the request is canceled, or the
+// link shuts down.
 type link struct {
-	transport transport
-	holder    *toolcall.Holder
-	unasked   func(message) bool // takes a message that belongs to no request, if it can
-	questions questions
+	transport      transport
+	holder         *toolcall.Holder
+	onUnsolicited  func(message) bool // handles a message that belongs to no request, or returns false
+	serverRequests serverRequests
 
-	open context.Context // its cause says why the link ended
-	stop context.CancelCauseFunc
+	lifetime context.Context // its cause is the reason for the shutdown
+	stop     context.CancelCauseFunc
 
 	mu      sync.Mutex
-	last    int64
-	pending map[int64]*exchange
+	lastID  int64
+	pending map[int64]*exchange // by the ID that was sent to the server
 }
 
-// exchange is a request that the server hasn't answered.
+// An exchange is a request that awaits the server's response.
 type exchange struct {
-	id, token jsontext.Value // the sender's own ID and progress token
-	sentToken string
-	reply     func(message)   // gets the server's messages about the request, and last its response
-	wanted    context.Context // ends when reply gets the response
+	id, token jsontext.Value  // the sender's own ID and progress token
+	sentToken string          // the progress token that the server received
+	reply     func(message)   // receives the server's related messages, and finally the response
+	awaiting  context.Context // ends when the request is completed
 	release   func()
 }
 
-// start sends a request. If ctx ends before the response, the server is told, and reply gets an error.
-func (l *link) start(ctx context.Context, m message, reply func(message)) {
-	l.begin(ctx, m, reply, func(id jsontext.Value) {
-		if l.finish(failure(id, ctx.Err())) {
-			l.tellToStop(ctx, id)
+// forwardRequest sends a request. If ctx ends before the response, reply gets an error, and the server gets a
+// cancellation.
+func (l *link) forwardRequest(ctx context.Context, m message, reply func(message)) {
+	l.sendRequest(ctx, m, reply, func(id jsontext.Value) {
+		if l.completeRequest(errorResponse(id, ctx.Err())) {
+			l.sendCancellation(ctx, id)
 		}
 	})
 }
 
-// begin sends a request. If ctx ends before the response, it calls interrupted with the ID that the server knows.
-func (l *link) begin(ctx context.Context, m message, reply func(message), interrupted func(id jsontext.Value)) {
+// sendRequest registers and sends a request. If ctx ends before the response, it calls interrupted with the server-side
+// ID, and leaves the request pending.
+func (l *link) sendRequest(ctx context.Context, m message, reply func(message), interrupted func(id jsontext.Value)) {
 	meta := m.meta()
 	x := &exchange{id: m.ID, token: meta["progressToken"], reply: reply}
 	l.mu.Lock()
-	if l.open.Err() != nil || ctx.Err() != nil {
+	if l.lifetime.Err() != nil || ctx.Err() != nil {
 		l.mu.Unlock()
-		reply(failure(x.id, toolcall.ErrNotSent))
+		reply(errorResponse(x.id, toolcall.ErrNotSent))
 		return
 	}
-	l.last++
-	m.ID = toolcall.JSON(l.last)
-	if x.token != nil && meta[toolcall.MetaVersion] != nil { // such clients can share a link
+	l.lastID++
+	m.ID = toolcall.JSON(l.lastID)
+	if x.token != nil && meta[toolcall.MetaVersion] != nil { // stateless clients share a link, so tokens could collide
 		meta["progressToken"] = m.ID
 		m.Params["_meta"] = toolcall.JSON(meta)
 	}
 	x.sentToken = string(meta["progressToken"])
-	wanted, answered := context.WithCancel(context.Background())
+	awaiting, answered := context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, func() { interrupted(m.ID) })
-	x.wanted = wanted
+	x.awaiting = awaiting
 	x.release = func() {
 		stop()
 		answered()
 	}
-	l.pending[l.last] = x
+	l.pending[l.lastID] = x
 	l.mu.Unlock()
 	if err := l.transport.send(ctx, m); err != nil {
-		l.finish(failure(m.ID, err))
+		l.completeRequest(errorResponse(m.ID, err))
 	}
 }
 
-// exchangeOf returns the open request with the ID that the server knows, or nil.
+// exchangeOf returns the pending request with this server-side ID, or nil.
 func (l *link) exchangeOf(id jsontext.Value) *exchange {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.pending[toolcall.Read[int64](id)]
 }
 
-// cancellation is the cause of a request's end, with the params of the client's notification.
+// A cancellation is the context cause of a request that the client canceled. It carries the notification's params.
 type cancellation struct{ params toolcall.Object }
 
 func (*cancellation) Error() string { return "the client canceled the request" }
 
-// tellToStop cancels a request whose context has ended.
-func (l *link) tellToStop(ended context.Context, id jsontext.Value) {
+// sendCancellation notifies the server that a request is canceled. ended is the request's context.
+func (l *link) sendCancellation(ended context.Context, id jsontext.Value) {
 	params := toolcall.Object{}
 	if c, ok := errors.AsType[*cancellation](context.Cause(ended)); ok {
 		params = maps.Clone(c.params)
 	}
 	params["requestId"] = id
-	_ = l.transport.send(l.open, message{Method: "notifications/cancelled", Params: params}) // it is only a hint
+	_ = l.transport.send(l.lifetime, message{Method: "notifications/cancelled", Params: params}) // best effort
 }
 
-// finish passes a response on, and reports whether its request was waiting.
-func (l *link) finish(m message) bool {
+// completeRequest passes a response to the request's sender. It returns false if the request wasn't pending.
+func (l *link) completeRequest(m message) bool {
 	number := toolcall.Read[int64](m.ID)
 	l.mu.Lock()
 	x := l.pending[number]
@@ -125,90 +131,98 @@ func (l *link) finish(m message) bool {
 	return x != nil
 }
 
-// call sends a request of the proxy, and waits for its response. about gets the server's other messages about it.
-// If ctx ends while a tool runs, the error is a *toolcall.Late.
-func (l *link) call(ctx context.Context, method string, params toolcall.Object, about func(message)) (jsontext.Value, error) {
+// call sends one of the proxy's own requests, and waits for the response. onRelated receives the server's other
+// messages about the request. If ctx ends while a tool is running, the error is a *toolcall.Late, and the request stays
+// pending so that a late success can still be recorded.
+func (l *link) call(
+	ctx context.Context, method string, params toolcall.Object, onRelated func(message),
+) (jsontext.Value, error) {
 	request := message{Method: method, Params: params}
 	response := make(chan message, 1)
 	reply := func(m message) {
 		if m.Method == "" {
 			response <- m
 		} else {
-			about(m)
+			onRelated(m)
 		}
 	}
 	if method != "tools/call" && method != "tasks/result" {
-		l.start(ctx, request, reply)
+		l.forwardRequest(ctx, request, reply)
 		return (<-response).outcome()
 	}
 	overdue := make(chan jsontext.Value, 1)
-	l.begin(ctx, request, reply, func(id jsontext.Value) {
+	l.sendRequest(ctx, request, reply, func(id jsontext.Value) {
 		overdue <- id
-		l.tellToStop(ctx, id)
+		l.sendCancellation(ctx, id)
 	})
 	select {
 	case m := <-response:
 		return m.outcome()
 	case id := <-overdue:
 		return nil, &toolcall.Late{Wait: func(ctx context.Context) (jsontext.Value, error) {
-			defer context.AfterFunc(ctx, func() { l.finish(failure(id, ctx.Err())) })()
+			defer context.AfterFunc(ctx, func() { l.completeRequest(errorResponse(id, ctx.Err())) })()
 			return (<-response).outcome()
 		}}
 	}
 }
 
-// outcome returns what a response says.
+// outcome returns a response's result or error.
 func (m message) outcome() (jsontext.Value, error) {
 	switch {
-	case m.lost != nil:
-		return nil, m.lost
+	case m.localErr != nil:
+		return nil, m.localErr
 	case m.Error != nil:
 		return nil, new(toolcall.Read[toolcall.Error](m.Error))
 	}
 	return m.Result, nil
 }
 
-// receive passes on a message of the server. during is the ID of the request on whose stream it came, or nil.
-func (l *link) receive(m message, broken error, during jsontext.Value) {
+// receive dispatches a message from the server. parseErr is set if the message is malformed. streamRequestID is the ID
+// of the request on whose HTTP stream it arrived, or nil.
+func (l *link) receive(m message, parseErr error, streamRequestID jsontext.Value) {
 	switch {
-	case broken != nil && m.isRequest():
-		_ = l.transport.send(l.open, failure(m.ID, broken))
-	case broken != nil:
-		if m.Result == nil || !l.finish(failure(m.ID, fmt.Errorf("the MCP server's response can't be used (%v)", broken))) {
-			slog.Warn("pawl: ignored output of the MCP server", "error", broken)
+	case parseErr != nil && m.isRequest():
+		_ = l.transport.send(l.lifetime, errorResponse(m.ID, parseErr))
+	case parseErr != nil:
+		if m.Result == nil || !l.completeRequest(
+			errorResponse(m.ID, fmt.Errorf("the MCP server's response can't be used (%v)", parseErr)),
+		) {
+			slog.Warn("pawl: ignored output of the MCP server", "error", parseErr)
 		}
 	case m.Method == "":
-		l.finish(m)
+		l.completeRequest(m)
 	default:
-		l.passOn(m, during)
+		l.forwardToClient(m, streamRequestID)
 	}
 }
 
-// passOn gives a request or a notification of the server to the client.
-func (l *link) passOn(m message, during jsontext.Value) {
+// forwardToClient forwards a request or notification from the server. If it isn't clearly related to a pending request,
+// it goes to onUnsolicited, and failing that, to the sender of the newest request.
+func (l *link) forwardToClient(m message, streamRequestID jsontext.Value) {
 	switch {
 	case m.isRequest():
-		id, forClient := l.questions.add(m)
+		id, forClient := l.serverRequests.add(m)
 		if !forClient {
-			l.answerForClient(id, m.Method)
+			l.respondForClient(id, m.Method)
 			return
 		}
 		m.ID = id
 	case m.Method == "notifications/cancelled":
-		l.questions.withdraw(m.Params)
+		l.serverRequests.withdraw(m.Params)
 	case m.Method == "notifications/tools/list_changed":
 		l.holder.Forget()
 	}
-	if x, certain := l.subject(m, during); certain || !l.unasked(m) && x != nil {
+	if x, certain := l.findRelatedExchange(m, streamRequestID); certain || !l.onUnsolicited(m) && x != nil {
 		x.reply(m)
 	}
 }
 
 const metaSubscription = toolcall.MetaProtocol + "subscriptionId"
 
-// subject returns the request that a message is about, and restores its sender's names in the message. If that isn't certain, it
-// returns the newest request, or nil.
-func (l *link) subject(m message, during jsontext.Value) (_ *exchange, certain bool) {
+// findRelatedExchange returns the pending request that m refers to by its subscription ID, progress token, or stream,
+// and restores the client's own ID or token in m. Without a match, certain is false, and the result is the newest
+// request or nil.
+func (l *link) findRelatedExchange(m message, streamRequestID jsontext.Value) (_ *exchange, certain bool) {
 	meta, newest := m.meta(), int64(0)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,19 +238,19 @@ func (l *link) subject(m message, during jsontext.Value) (_ *exchange, certain b
 		}
 		newest = max(newest, number)
 	}
-	if x := l.pending[toolcall.Read[int64](during)]; x != nil || m.Params["progressToken"] != nil {
+	if x := l.pending[toolcall.Read[int64](streamRequestID)]; x != nil || m.Params["progressToken"] != nil {
 		return x, x != nil
 	}
 	return l.pending[newest], false
 }
 
-// end answers all requests with an error.
-func (l *link) end(cause error) {
+// shutDown ends the link, and fails all pending requests with cause.
+func (l *link) shutDown(cause error) {
 	l.mu.Lock()
 	l.stop(cause)
 	numbers := slices.Collect(maps.Keys(l.pending))
 	l.mu.Unlock()
 	for _, number := range numbers {
-		l.finish(failure(toolcall.JSON(number), cause))
+		l.completeRequest(errorResponse(toolcall.JSON(number), cause))
 	}
 }

@@ -20,59 +20,62 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// longestTransfer limits how long a client may take to send or read one message.
-const longestTransfer = 30 * time.Second
+// transferTimeout limits how long a client may take to send or read one message.
+const transferTimeout = 30 * time.Second
 
-// Listen serves clients over streamable HTTP until ctx ends. It starts and closes the holder. A client needs one of the bearer tokens.
-// If there are none, it must be a program on this host.
+// Listen serves clients over streamable HTTP until ctx ends. It starts and closes the holder. A client must send one of
+// the bearer tokens. If there are none, its Host header must be localhost or a loopback address.
 func Listen(ctx context.Context, h *toolcall.Holder, t Target, l net.Listener, tokens []string) error {
-	f := &front{sessions: sessions{holder: h, target: t}}
+	f := &httpFrontend{sessionPool: sessionPool{holder: h, target: t}}
 	for _, token := range tokens {
-		f.tokens = append(f.tokens, sha256.Sum256([]byte("Bearer "+token)))
+		f.tokenHashes = append(f.tokenHashes, sha256.Sum256([]byte("Bearer "+token)))
 	}
-	h.Start(oncePerCall(func(ctx context.Context) (toolcall.Server, error) {
-		return f.withoutClient(ctx, f.latestRoots())
+	h.Start(pinServerPerCall(func(ctx context.Context) (toolcall.Server, error) {
+		return f.serverWithoutClient(ctx, f.latestRoots())
 	}))
-	server := &http.Server{Handler: f, ReadHeaderTimeout: longestTransfer, IdleTimeout: 620 * time.Second}
+	server := &http.Server{Handler: f, ReadHeaderTimeout: transferTimeout, IdleTimeout: 620 * time.Second}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	err := server.Serve(l)
 	if ctx.Err() != nil {
 		err = nil
 	}
-	f.leave()
+	f.detachClients()
 	err = cmp.Or(err, closeHolder(h))
-	f.end(nil) // which ends the streams
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*grace)
+	f.closeSessions(nil) // ends the event streams, which would block Shutdown
+	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*gracePeriod)
 	defer cancel()
-	if server.Shutdown(last) != nil {
+	if server.Shutdown(shutdownCtx) != nil {
 		_ = server.Close()
 	}
-	f.end(nil)
-	f.work.Wait()
+	f.closeSessions(nil)
+	f.goroutines.Wait()
 	return err
 }
 
-// front is the proxy's own streamable HTTP.
-type front struct {
-	sessions
-	tokens [][sha256.Size]byte
-	warned sync.Once // of a plain client
+// An httpFrontend is the streamable HTTP handler that clients connect to.
+type httpFrontend struct {
+	sessionPool
+	tokenHashes [][sha256.Size]byte // hashes of the accepted Authorization headers
+	warned      sync.Once           // logs only the first stateless request that lacks MCP headers
 }
 
-func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *httpFrontend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
-	case f.tokens != nil && !slices.Contains(f.tokens, sha256.Sum256([]byte(r.Header.Get("Authorization")))):
+	case f.tokenHashes != nil && !slices.Contains(f.tokenHashes, sha256.Sum256([]byte(r.Header.Get("Authorization")))):
 		w.Header().Set("WWW-Authenticate", "Bearer")
-		respond(w, http.StatusUnauthorized, failure(nil, invalid("send the token of --token-file in the header Authorization, after Bearer")))
-	case isFromWebPage(r) || f.tokens == nil && !isLocal(r.Host):
-		respond(w, http.StatusForbidden, failure(nil, invalid("web pages can't use this proxy, and other hosts need --token-file")))
+		writeJSON(w, http.StatusUnauthorized,
+			errorResponse(nil, invalidRequestf("send the token of --token-file in the header Authorization, after Bearer")))
+	case isFromWebPage(r) || f.tokenHashes == nil && !isLocal(r.Host):
+		writeJSON(w, http.StatusForbidden,
+			errorResponse(nil, invalidRequestf("web pages can't use this proxy, and other hosts need --token-file")))
 	case r.Method == http.MethodPost:
-		f.post(w, r)
+		f.handlePost(w, r)
 	case r.Header.Get(sessionHeader) != "" && (r.Method == http.MethodGet || r.Method == http.MethodDelete):
-		f.listenOrEnd(w, r)
+		f.handleGetOrDelete(w, r)
 	default:
 		w.Header().Set("Allow", http.MethodPost)
-		respond(w, http.StatusMethodNotAllowed, failure(nil, invalid("this address is for MCP clients that use streamable HTTP")))
+		writeJSON(w, http.StatusMethodNotAllowed,
+			errorResponse(nil, invalidRequestf("this address is for MCP clients that use streamable HTTP")))
 	}
 }
 
@@ -81,8 +84,8 @@ func isLocal(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// isFromWebPage reports whether a request has an Origin other than the proxy's own local one, which serves no page.
-// A page on another port of this host is refused too, even if its server forwards the request.
+// isFromWebPage reports whether a request has an Origin other than the proxy's own local address, which serves no
+// pages. That includes a page on another port of this host, even if the page's server forwards the request.
 func isFromWebPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
@@ -93,25 +96,28 @@ func isFromWebPage(r *http.Request) bool {
 	return !ok || origin != "http://"+r.Host || !isLocal(r.Host) || port != strconv.Itoa(own.Port)
 }
 
-func (f *front) listenOrEnd(w http.ResponseWriter, r *http.Request) {
-	s, release, err := f.use(r.Header.Get(sessionHeader), false)
+// handleGetOrDelete streams a session's unsolicited messages for a GET, and ends the session for a DELETE.
+func (f *httpFrontend) handleGetOrDelete(w http.ResponseWriter, r *http.Request) {
+	s, release, err := f.acquireSession(r.Header.Get(sessionHeader), false)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
 	defer release()
 	if r.Method == http.MethodDelete {
-		f.end(s)
+		f.closeSessions(s)
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	out := &responder{w: w, request: r, listens: true}
+	out := &responder{w: w, request: r, isGet: true}
 	defer s.streams.attach(s.link, out)()
 	out.write(message{})
-	out.await(s.link.open.Done())
+	out.keepAliveUntil(s.link.lifetime.Done())
 }
 
-func (f *front) post(w http.ResponseWriter, r *http.Request) {
+// handlePost reads one message, and routes it to the shared stateless session, a new session, or the client's existing
+// one.
+func (f *httpFrontend) handlePost(w http.ResponseWriter, r *http.Request) {
 	m, err := readMessage(w, r)
 	id, create := r.Header.Get(sessionHeader), true
 	switch {
@@ -119,7 +125,7 @@ func (f *front) post(w http.ResponseWriter, r *http.Request) {
 	case m.isRequest() && isStateless(r.Header, m):
 		id = sharedSession
 		err = checkStateless(r.Header, m)
-		if isPlain(r.Header) {
+		if lacksMCPHeaders(r.Header) {
 			f.warned.Do(func() {
 				slog.Warn("pawl: a client sends MCP 2026-07-28 without its headers; a gateway can't tell what it calls")
 			})
@@ -129,22 +135,22 @@ func (f *front) post(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(sessionHeader, id)
 	case id != "":
 		create = false
-	case !m.isRequest(): // without a session, it could be about another client's request
+	case !m.isRequest(): // drop it: without a session, it could refer to another client's request
 		w.WriteHeader(http.StatusAccepted)
 		return
 	default:
-		err = invalid("send initialize first, and then its header %s with each message", sessionHeader)
+		err = invalidRequestf("send initialize first, and then its header %s with each message", sessionHeader)
 	}
 	if err != nil {
-		refusal := failure(m.ID, err)
-		respond(w, statusOf(refusal), refusal)
+		rejection := errorResponse(m.ID, err)
+		writeJSON(w, statusOf(rejection), rejection)
 		return
 	}
-	switch s, release, err := f.use(id, create); {
+	switch s, release, err := f.acquireSession(id, create); {
 	case errors.Is(err, errNoSession):
 		http.Error(w, err.Error(), http.StatusNotFound)
 	case err != nil:
-		respond(w, http.StatusServiceUnavailable, failure(m.ID, err))
+		writeJSON(w, http.StatusServiceUnavailable, errorResponse(m.ID, err))
 	default:
 		defer release()
 		s.serve(w, r, m)
@@ -153,23 +159,25 @@ func (f *front) post(w http.ResponseWriter, r *http.Request) {
 
 func readMessage(w http.ResponseWriter, r *http.Request) (message, error) {
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(longestTransfer))
-	body, err := io.ReadAll(io.LimitReader(r.Body, largestMessage+1))
+	_ = control.SetReadDeadline(time.Now().Add(transferTimeout))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxMessageBytes+1))
 	if err != nil || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/json") {
-		return message{}, invalid("the body must be application/json, and must arrive within %v", longestTransfer)
+		return message{}, invalidRequestf(
+			"the body must be application/json, and must arrive within %v", transferTimeout)
 	}
 	_ = control.SetReadDeadline(time.Time{})
-	return fromClient(body)
+	return parseClientMessage(body)
 }
 
-func (s *webSession) serve(w http.ResponseWriter, r *http.Request, m message) {
+// serve handles one posted message. For a request, it streams the related messages until the response has been sent.
+func (s *pooledSession) serve(w http.ResponseWriter, r *http.Request, m message) {
 	ctx, stateless := r.Context(), s.id == sharedSession
-	if !stateless { // in a session, only a notification cancels a request
+	if !stateless { // in a session, a disconnect doesn't cancel a request; only a notification does
 		ctx = context.WithoutCancel(ctx)
 	}
 	if !m.isRequest() {
 		if err := s.handle(ctx, m, nil); err != nil {
-			respond(w, http.StatusBadGateway, failure(nil, err))
+			writeJSON(w, http.StatusBadGateway, errorResponse(nil, err))
 			return
 		}
 		w.WriteHeader(http.StatusAccepted)
@@ -179,34 +187,34 @@ func (s *webSession) serve(w http.ResponseWriter, r *http.Request, m message) {
 	defer s.streams.attach(s.link, out)()
 	if stateless && m.Method == "tools/call" {
 		if err := s.checkArguments(r, m); err != nil {
-			out.write(failure(m.ID, err))
+			out.write(errorResponse(m.ID, err))
 			return
 		}
 	}
 	done := make(chan struct{})
-	_ = s.handle(ctx, m, func(m message) { // the error of a request is its response
+	_ = s.handle(ctx, m, func(m message) { // a request's error arrives as its response
 		if !out.write(m) && m.isRequest() {
-			s.link.unasked(m)
+			s.link.onUnsolicited(m)
 		}
 		if m.Method == "" {
 			close(done)
 		}
 	})
-	out.await(done)
+	out.keepAliveUntil(done)
 }
 
-// checkArguments compares the arguments of a call with the headers that the tool's schema demands.
-func (s *webSession) checkArguments(r *http.Request, m message) error {
+// checkArguments checks that a call's Mcp-Param-* headers match its arguments, as the tool's schema requires.
+func (s *pooledSession) checkArguments(r *http.Request, m message) error {
 	holder, name := s.link.holder, toolcall.Read[string](m.Params["name"])
 	server := s.server(m.meta()[toolcall.MetaVersion], func(message) {})
-	if _, err := holder.Free(r.Context(), server, name); err != nil { // it reads the schema, if that is unknown
+	if _, err := holder.Free(r.Context(), server, name); err != nil { // loads the schema if it isn't cached
 		return err
 	}
 	return checkMirrors(r.Header, mirroredArguments(holder.Schema(name), m.Params["arguments"]))
 }
 
-func respond(w http.ResponseWriter, status int, m message) {
+func writeJSON(w http.ResponseWriter, status int, m message) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(m.line())
+	_, _ = w.Write(m.encodeLine())
 }

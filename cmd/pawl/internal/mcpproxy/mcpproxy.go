@@ -1,5 +1,15 @@
-// Package mcpproxy is pawl mcp: it stands between MCP clients and an unchanged MCP server. It gives tool calls to a toolcall.Holder,
-// and passes all other messages on without knowing them. Each side can use standard input and output, or streamable HTTP.
+// Package mcpproxy implements pawl mcp, a proxy between Model Context Protocol (MCP) clients and an unmodified MCP
+// server. It passes tool calls to a toolcall.Holder, which holds them until they are approved, and forwards all other
+// messages. Each side can use standard input and output (stdio) or streamable HTTP.
+//
+// Start with [Serve] for a stdio client or [Listen] for HTTP clients, and then read session.go. A client's message
+// passes through three layers:
+//   - A session decides whether to hold or forward the message.
+//   - A link is the session's connection to the server, and matches responses to requests.
+//   - A transport carries the message: a process for a command, or an endpoint for a URL.
+//
+// A stateless client uses MCP 2026-07-28 or later, which has neither initialize nor sessions. Roots are the directories
+// that a client exposes to the server. A host is the application that runs the agent.
 package mcpproxy
 
 import (
@@ -18,28 +28,31 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// Target is an MCP server. Either Command or URL is set.
+// A Target is the MCP server behind the proxy. Either Command or URL is set.
 type Target struct {
 	Command []string
 	URL     string
-	Header  http.Header // for the URL
+	Header  http.Header // sent with each request to URL
 }
 
-// connect starts a session. unasked takes the server's messages that belong to no request. If the session has no
-// client, unasked is nil, and the proxy answers the server itself, with these roots.
-func (t Target) connect(h *toolcall.Holder, unasked func(*link, message) bool, roots jsontext.Value) (*session, error) {
+// connect starts a session. unsolicited receives the server's messages that belong to no request, and reports whether
+// it handled them. It is nil for a session without a client. The proxy then responds to the server's requests itself,
+// and uses roots for roots/list.
+func (t Target) connect(
+	h *toolcall.Holder, unsolicited func(*link, message) bool, roots jsontext.Value,
+) (*session, error) {
 	l := &link{
-		holder:    h,
-		pending:   map[int64]*exchange{},
-		questions: questions{clientLeft: unasked == nil, roots: roots},
+		holder:         h,
+		pending:        map[int64]*exchange{},
+		serverRequests: serverRequests{clientGone: unsolicited == nil, roots: roots},
 	}
-	l.unasked = func(m message) bool { return unasked != nil && unasked(l, m) }
-	l.open, l.stop = context.WithCancelCause(context.Background())
+	l.onUnsolicited = func(m message) bool { return unsolicited != nil && unsolicited(l, m) }
+	l.lifetime, l.stop = context.WithCancelCause(context.Background())
 	s := &session{
-		link:     l,
-		ready:    make(chan struct{}),
-		requests: map[*context.CancelCauseFunc]string{},
-		greeted:  time.Now(),
+		link:          l,
+		ready:         make(chan struct{}),
+		requests:      map[*context.CancelCauseFunc]string{},
+		lastHandshake: time.Now(),
 	}
 	if t.URL == "" {
 		return s, l.startProcess(t.Command)
@@ -47,50 +60,53 @@ func (t Target) connect(h *toolcall.Holder, unasked func(*link, message) bool, r
 	return s, l.useEndpoint(t.URL, t.Header)
 }
 
-// Serve serves one client until its input, its output, the server, or ctx ends. It starts and closes the holder. Nothing
-// can interrupt a read from standard input, so a read can outlast Serve.
+// Serve proxies one stdio client until its input ends, its output fails, the server exits, or ctx ends. It starts and
+// closes the holder. A read from standard input can't be interrupted, so a goroutine may still be reading after Serve
+// returns.
 func Serve(ctx context.Context, h *toolcall.Holder, t Target, in io.Reader, out io.Writer) error {
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
-	c := &client{out: out, left: stop}
-	s, err := t.connect(h, func(_ *link, m message) bool { return c.write(m) }, nil)
+	client := &stdioClient{out: out, onDisconnect: stop}
+	sess, err := t.connect(h, func(_ *link, m message) bool { return client.write(m) }, nil)
 	if err != nil {
 		return err
 	}
-	own := &sessions{holder: h, target: t}
-	h.Start(oncePerCall(func(ctx context.Context) (toolcall.Server, error) {
-		if s.awaitClient(ctx) {
-			return s.readyServer(), nil
+	// Calls adopted from other processes run in the client's session, or in the proxy's own if no client connects.
+	ownSessions := &sessionPool{holder: h, target: t}
+	h.Start(pinServerPerCall(func(ctx context.Context) (toolcall.Server, error) {
+		if sess.awaitClient(ctx) {
+			return sess.readyServer(), nil
 		}
-		return own.withoutClient(ctx, nil)
+		return ownSessions.serverWithoutClient(ctx, nil)
 	}))
 	go func() {
 		defer stop()
-		eachLine(in, func(line []byte) bool { return c.take(s, line) })
+		eachLine(in, func(line []byte) bool { return client.handleLine(sess, line) })
 	}()
-	defer context.AfterFunc(s.link.open, stop)()
+	defer context.AfterFunc(sess.link.lifetime, stop)()
 	select {
-	case <-s.ready:
-		own.end(nil) // the client's session takes over
+	case <-sess.ready:
+		ownSessions.closeSessions(nil) // the client's session takes over
 	case <-serving.Done():
 	}
 	<-serving.Done()
 
-	err = context.Cause(s.link.open)
-	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
-	own.work.Go(s.link.leave)              // it blocks if the server doesn't read
-	_ = core.WaitFor(&c.requests, grace/2) // a script closes its output before it reads the responses
+	// Shut down. Close the server last, so that running tools can finish and their outcomes are saved.
+	err = context.Cause(sess.link.lifetime)
+	client.mu.Lock()
+	client.closed = true
+	client.mu.Unlock()
+	ownSessions.goroutines.Go(sess.link.detachClient) // can block if the server doesn't read
+	_ = core.WaitFor(&client.requests, gracePeriod/2) // a script closes its output before it reads the responses
 	err = cmp.Or(err, closeHolder(h))
-	own.end(nil)
-	s.link.transport.close()
-	own.work.Wait()
-	c.requests.Wait()
+	ownSessions.closeSessions(nil)
+	sess.link.transport.close()
+	ownSessions.goroutines.Wait()
+	client.requests.Wait()
 	return err
 }
 
-// closeHolder waits for the tools that run. If that takes a while, it tells why the proxy doesn't end.
+// closeHolder closes the holder, which waits for running tools. After a second, it logs why the proxy hasn't exited.
 func closeHolder(h *toolcall.Holder) error {
 	defer time.AfterFunc(time.Second, func() {
 		slog.Info("pawl: the proxy ends when its running tools have finished; if you kill it, their outcome is unknown")
@@ -98,28 +114,28 @@ func closeHolder(h *toolcall.Holder) error {
 	return h.Close()
 }
 
-// client is the client on standard input and output.
-type client struct {
-	requests sync.WaitGroup // without a response
-	left     func()         // is called if the client can't be written to
+// A stdioClient is the MCP client on standard input and output.
+type stdioClient struct {
+	requests     sync.WaitGroup // requests that await a response
+	onDisconnect func()         // called when a write to the client fails
 
-	writing sync.Mutex
+	writeMu sync.Mutex
 	out     io.Writer
 
 	mu     sync.Mutex
 	closed bool
 }
 
-// take handles one line, and reports whether the proxy takes more.
-func (c *client) take(s *session, line []byte) bool {
-	m, err := fromClient(line)
+// handleLine handles one line of input, and reports whether to keep reading.
+func (c *stdioClient) handleLine(s *session, line []byte) bool {
+	m, err := parseClientMessage(line)
 	switch {
 	case len(bytes.TrimSpace(line)) == 0:
 		return true
-	case err != nil && m.Result != nil && m.Method == "": // the server waits for this response
-		m = failure(m.ID, err)
+	case err != nil && m.Result != nil && m.Method == "": // a malformed response: send the waiting server an error
+		m = errorResponse(m.ID, err)
 	case err != nil:
-		return c.write(failure(m.ID, err))
+		return c.write(errorResponse(m.ID, err))
 	}
 	c.mu.Lock()
 	closed := c.closed
@@ -136,7 +152,9 @@ func (c *client) take(s *session, line []byte) bool {
 	return true
 }
 
-func (c *client) reply(m message) {
+// reply sends a message about one of the client's requests. A response completes the request. So does the zero message,
+// which stands for a canceled request and isn't sent.
+func (c *stdioClient) reply(m message) {
 	if m.Method != "" || m.ID != nil {
 		c.write(m)
 	}
@@ -145,13 +163,13 @@ func (c *client) reply(m message) {
 	}
 }
 
-func (c *client) write(m message) bool {
-	line := m.line()
-	c.writing.Lock()
-	defer c.writing.Unlock()
+func (c *stdioClient) write(m message) bool {
+	line := m.encodeLine()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	_, err := c.out.Write(line)
 	if err != nil {
-		c.left()
+		c.onDisconnect()
 	}
 	return err == nil
 }

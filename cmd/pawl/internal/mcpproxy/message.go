@@ -15,11 +15,12 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// largestMessage is the limit in both directions.
-const largestMessage = 16 << 20
+// maxMessageBytes limits the size of a message in both directions.
+const maxMessageBytes = 16 << 20
 
-// message is a request, a notification, or a response. The proxy passes on only what it read, written anew on one line, so that the
-// server can't find another call in the same bytes.
+// A message is a JSON-RPC request, notification, or response. The proxy never forwards the bytes that it received. It
+// encodes the parsed message again on one line, so that a server with a different parser can't find a smuggled call in
+// it.
 type message struct {
 	Version string          `json:"jsonrpc"`
 	ID      jsontext.Value  `json:"id,omitzero"`
@@ -28,20 +29,20 @@ type message struct {
 	Result  jsontext.Value  `json:"result,omitzero"`
 	Error   jsontext.Value  `json:"error,omitzero"`
 
-	lost error // is set if a response isn't the server's own word on the request
+	localErr error // set if the proxy created this response, or a gateway may have
 }
 
 func (m message) isRequest() bool { return m.Method != "" && m.ID != nil }
 
 func (m message) meta() toolcall.Object { return toolcall.Members(m.Params["_meta"]) }
 
-func (m message) line() []byte {
+func (m message) encodeLine() []byte {
 	m.Version = "2.0"
 	return append(toolcall.JSON(m), '\n')
 }
 
-// failure returns an error as the response to a request.
-func failure(id jsontext.Value, err error) message {
+// errorResponse returns a JSON-RPC error response to the request with this ID.
+func errorResponse(id jsontext.Value, err error) message {
 	e, ok := errors.AsType[*toolcall.Error](err)
 	if !ok {
 		e = &toolcall.Error{Code: toolcall.CodeInternal, Message: "pawl: " + err.Error()}
@@ -49,28 +50,31 @@ func failure(id jsontext.Value, err error) message {
 	if id == nil {
 		id = []byte("null")
 	}
-	return message{ID: id, Error: toolcall.JSON(e), lost: err}
+	return message{ID: id, Error: toolcall.JSON(e), localErr: err}
 }
 
-func invalid(format string, args ...any) error {
+func invalidRequestf(format string, args ...any) error {
 	return &toolcall.Error{Code: toolcall.CodeRequest, Message: "pawl: " + fmt.Sprintf(format, args...)}
 }
 
-// parse reads a message. After an error, the message has its ID and method, if they can be found.
-func parse(b []byte, o json.Options) (m message, err error) {
+// parseMessage parses and validates one message. On error, m still has the ID and method if they can be recovered.
+func parseMessage(b []byte, o json.Options) (m message, err error) {
 	switch {
-	case len(b) > largestMessage:
-		return salvage(b), invalid("a message must have at most %d MiB", largestMessage>>20)
+	case len(b) > maxMessageBytes:
+		return salvageEnvelope(b), invalidRequestf("a message must have at most %d MiB", maxMessageBytes>>20)
 	case jsontext.Value(b).Kind() == '[':
-		return m, invalid("send each message by itself, and not in a batch")
+		return m, invalidRequestf("send each message by itself, and not in a batch")
 	}
 	err = json.Unmarshal(b, &m, o)
-	if wrong, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		text := fmt.Sprintf("pawl: a message must be valid JSON without duplicate fields; see byte %d", wrong.ByteOffset)
-		return salvage(b), &toolcall.Error{Code: toolcall.CodeParse, Message: text}
+	if syntaxErr, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		text := fmt.Sprintf("pawl: a message must be valid JSON without duplicate fields; see byte %d",
+			syntaxErr.ByteOffset)
+		return salvageEnvelope(b), &toolcall.Error{Code: toolcall.CodeParse, Message: text}
 	}
-	if err != nil || m.Version != "2.0" || (m.Method == "") == (m.Result == nil && m.Error == nil) || m.isRequest() && !isID(m.ID) {
-		return salvage(b), invalid("a message must be a request, a notification, or a response of JSON-RPC 2.0")
+	if err != nil || m.Version != "2.0" ||
+		(m.Method == "") == (m.Result == nil && m.Error == nil) ||
+		m.isRequest() && !isID(m.ID) {
+		return salvageEnvelope(b), invalidRequestf("a message must be a request, a notification, or a response of JSON-RPC 2.0")
 	}
 	if m.Error.Kind() == 'n' {
 		m.Error = nil
@@ -80,36 +84,41 @@ func parse(b []byte, o json.Options) (m message, err error) {
 
 func isID(v jsontext.Value) bool { return v.Kind() == '"' || v.Kind() == '0' }
 
-// fromClient also refuses what a lenient server could take for the call of another tool.
-func fromClient(b []byte) (message, error) {
-	m, err := parse(b, jsontext.AllowInvalidUTF8(true))
-	if err != nil || !resembles(m.Method, "tools/call") {
+// parseClientMessage parses a client's message. It also rejects duplicate fields, and variant spellings of the method
+// tools/call and of its name field. A lenient server could read such a message differently from the proxy, and run a
+// tool without approval.
+func parseClientMessage(b []byte) (message, error) {
+	m, err := parseMessage(b, jsontext.AllowInvalidUTF8(true))
+	if err != nil || !matchesLoosely(m.Method, "tools/call") {
 		return m, err
 	}
 	for member := range m.Params {
-		if member != "name" && resembles(member, "name") {
-			return m, invalid("a call must name its tool once, in the field name")
+		if member != "name" && matchesLoosely(member, "name") {
+			return m, invalidRequestf("a call must name its tool once, in the field name")
 		}
 	}
 	if name := toolcall.Read[string](m.Params["name"]); m.Method != "tools/call" || m.ID == nil || name == "" {
-		return m, invalid("a call must have the method tools/call, an ID, and the name of a tool")
+		return m, invalidRequestf("a call must have the method tools/call, an ID, and the name of a tool")
 	}
 	return m, nil
 }
 
-func resembles(text, name string) bool {
+// matchesLoosely reports whether text equals name, ignoring case, surrounding spaces, and anything after a NUL.
+func matchesLoosely(text, name string) bool {
 	text, _, _ = strings.Cut(text, "\x00")
 	return strings.EqualFold(strings.TrimSpace(text), name)
 }
 
-// tail is how much of the end of an oversized message is kept. The TypeScript SDK writes the ID last.
-const tail = 256
+// tailBytes is how much of the end of an oversized message is kept, because the TypeScript SDK writes the ID last.
+const tailBytes = 256
 
-var lastID = regexp.MustCompile(`,\s*"id"\s*:\s*(0|-?[1-9]\d*|"[\w.:-]*")\s*(,\s*"jsonrpc"\s*:\s*"2.0"\s*)?}\s*$`)
+var trailingIDPattern = regexp.MustCompile(
+	`,\s*"id"\s*:\s*(0|-?[1-9]\d*|"[\w.:-]*")\s*(,\s*"jsonrpc"\s*:\s*"2.0"\s*)?}\s*$`)
 
-// salvage finds the ID of a broken message. Without it, the sender would get no error, and wait.
-func salvage(b []byte) (m message) {
-	if found := lastID.FindSubmatch(b[max(0, len(b)-tail):]); found != nil {
+// salvageEnvelope recovers the ID and method of a malformed message. Without the ID, the proxy couldn't fail the
+// request, and its sender would keep waiting.
+func salvageEnvelope(b []byte) (m message) {
+	if found := trailingIDPattern.FindSubmatch(b[max(0, len(b)-tailBytes):]); found != nil {
 		m.ID = bytes.Clone(found[1])
 	}
 	d := jsontext.NewDecoder(bytes.NewBuffer(b), toolcall.Lenient())
@@ -128,20 +137,21 @@ func salvage(b []byte) (m message) {
 	return m
 }
 
-// bounded appends to a message. Beyond the limit, it keeps only the tail.
-func bounded(b, more []byte) []byte {
-	if b = append(b, more...); len(b) > largestMessage+tail {
-		return append(b[:largestMessage], b[len(b)-tail:]...)
+// appendBounded appends more to b. Beyond maxMessageBytes, it keeps only the last tailBytes, which bounds memory but
+// leaves the message recognizably oversized.
+func appendBounded(b, more []byte) []byte {
+	if b = append(b, more...); len(b) > maxMessageBytes+tailBytes {
+		return append(b[:maxMessageBytes], b[len(b)-tailBytes:]...)
 	}
 	return b
 }
 
-// eachLine calls do with each line, without its end, until do returns false or the input ends.
+// eachLine calls do with each line, without its line ending, until do returns false or the input ends.
 func eachLine(r io.Reader, do func([]byte) bool) {
 	lines := bufio.NewReaderSize(r, 64<<10)
 	for line := []byte(nil); ; {
 		part, more, err := lines.ReadLine()
-		if line = bounded(line, part); more {
+		if line = appendBounded(line, part); more {
 			continue
 		}
 		if err != nil || !do(line) {

@@ -13,68 +13,74 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// mostRequests of one session can be open at the same time.
-const mostRequests = 1000
+// maxOpenRequests limits a session's concurrent requests, in each direction.
+const maxOpenRequests = 1000
 
-// session passes the messages of a client to a link, except the calls that must wait.
+// A session forwards a client's messages to the MCP server over a link, except for tool calls that require approval,
+// which go to the holder. The holder later sends the approved calls over the same link, so closing the session waits
+// for those that are running.
 type session struct {
 	link     *link
 	fallback toolcall.Server // runs a call that is approved after the session has ended; can be nil
-	ready    chan struct{}   // is closed when the server takes requests
-	line     line
+	ready    chan struct{}   // closed once the server is initialized
+	arrivals arrivalQueue
 
-	mu       sync.Mutex
-	client   toolcall.Client // from initialize
-	version  jsontext.Value  // of a client that names it in each request
-	requests map[*context.CancelCauseFunc]string
-	greeting int       // open requests with which the client connects
-	greeted  time.Time // when the last of them ended, or else when the session began
-	calls    int       // of the holder, for which close waits
-	closed   bool
+	mu             sync.Mutex
+	client         toolcall.Client                     // from initialize
+	version        jsontext.Value                      // protocol version of a stateless client, or nil
+	requests       map[*context.CancelCauseFunc]string // each open request's ID, by its cancel function
+	openHandshakes int                                 // initialize and server/discover requests in flight
+	lastHandshake  time.Time                           // when the last one ended, or else when the session began
+	activeCalls    int                                 // holder requests that close must wait for
+	closed         bool
 }
 
-// handle takes a client's message. For a request, reply gets the server's messages about it, and last its response. That is the zero
-// value if the client canceled the request. handle doesn't wait for the response.
+// handle dispatches a client's message, and returns without waiting for its response. For a request, reply receives the
+// server's related messages, and finally the response. The response is the zero message if the client canceled the
+// request.
 func (s *session) handle(ctx context.Context, m message, reply func(message)) error {
 	switch {
 	case m.Method == "notifications/cancelled":
-		s.cancel(m.Params)
+		s.cancelRequest(m.Params)
 		return nil
 	case m.Method == "notifications/initialized":
 		defer s.setReady(nil)
 		return s.link.transport.send(ctx, m)
 	case m.Method == "":
-		return s.link.respond(ctx, m)
+		return s.link.forwardResponse(ctx, m)
 	case !m.isRequest():
 		return s.link.transport.send(ctx, m)
 	}
-	ctx, reply, err := s.track(ctx, m, reply)
+	ctx, reply, err := s.trackRequest(ctx, m, reply)
 	switch {
 	case err != nil:
-		reply(failure(m.ID, err))
+		reply(errorResponse(m.ID, err))
 	case m.Method == "tools/call" && !s.link.holder.KnownFree(toolcall.Read[string](m.Params["name"])):
-		go s.hold(ctx, m, s.line.join(), reply) // the caller waits for the response
+		go s.holdCall(ctx, m, s.arrivals.join(), reply) // ends by calling reply, which handle's caller awaits
 	default:
-		s.link.start(ctx, m, reply)
+		s.link.forwardRequest(ctx, m, reply)
 	}
 	return nil
 }
 
-// track lets the client cancel a request, and returns a reply that reads the response first.
-func (s *session) track(ctx context.Context, request message, reply func(message)) (context.Context, func(message), error) {
+// trackRequest registers a request, so that the client can cancel it. It returns the request's context, and a wrapper
+// for reply that unregisters the request, rewrites tool lists, and suppresses the response after a cancellation.
+func (s *session) trackRequest(
+	ctx context.Context, request message, reply func(message),
+) (context.Context, func(message), error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.requests) >= mostRequests {
-		return ctx, reply, invalid("at most %d requests can be open at the same time", mostRequests)
+	if len(s.requests) >= maxOpenRequests {
+		return ctx, reply, invalidRequestf("at most %d requests can be open at the same time", maxOpenRequests)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.requests[&cancel] = string(request.ID)
 	if request.Method == "initialize" {
 		s.client = toolcall.Read[toolcall.Client](request.Params["clientInfo"])
 	}
-	greets := request.Method == "initialize" || request.Method == "server/discover"
-	if greets {
-		s.greeting++
+	isHandshake := request.Method == "initialize" || request.Method == "server/discover"
+	if isHandshake {
+		s.openHandshakes++
 	}
 	version := request.meta()[toolcall.MetaVersion]
 	return ctx, func(m message) {
@@ -84,9 +90,9 @@ func (s *session) track(ctx context.Context, request message, reply func(message
 		}
 		s.mu.Lock()
 		delete(s.requests, &cancel)
-		if greets {
-			s.greeting--
-			s.greeted = time.Now()
+		if isHandshake {
+			s.openHandshakes--
+			s.lastHandshake = time.Now()
 		}
 		s.mu.Unlock()
 		if m.Result != nil && version != nil {
@@ -103,7 +109,7 @@ func (s *session) track(ctx context.Context, request message, reply func(message
 	}, nil
 }
 
-func (s *session) cancel(params toolcall.Object) {
+func (s *session) cancelRequest(params toolcall.Object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for cancel, id := range s.requests {
@@ -124,21 +130,23 @@ func (s *session) setReady(version jsontext.Value) {
 	}
 }
 
-// server returns the session's server for the holder.
-func (s *session) server(version jsontext.Value, about func(message)) toolcall.Server {
+// server returns the function through which the holder sends requests in this session. After the session has ended,
+// that function uses the fallback, or returns ErrNotSent.
+func (s *session) server(version jsontext.Value, onRelated func(message)) toolcall.Server {
 	return func(ctx context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
 		open := s.keepOpen(ctx)
 		if !open && s.fallback != nil {
 			return s.fallback(ctx, method, params)
 		}
-		if !open || method == "tools/call" && !s.link.questions.awaitRoots(ctx) {
+		if !open || method == "tools/call" && !s.link.serverRequests.awaitRoots(ctx) {
 			return nil, toolcall.ErrNotSent
 		}
-		return s.link.call(ctx, method, withVersion(params, version), about)
+		return s.link.call(ctx, method, withVersion(params, version), onRelated)
 	}
 }
 
-// withVersion returns a copy of params for a server that needs no initialize. Without a version, it adds nothing.
+// withVersion returns a copy of params with the _meta fields that a stateless request needs. It adds nothing if version
+// is nil.
 func withVersion(params toolcall.Object, version jsontext.Value) toolcall.Object {
 	params = maps.Clone(params)
 	if meta := toolcall.Members(params["_meta"]); version != nil && meta[toolcall.MetaVersion] == nil {
@@ -149,34 +157,35 @@ func withVersion(params toolcall.Object, version jsontext.Value) toolcall.Object
 	return params
 }
 
-// keepOpen makes close wait until ctx ends, and reports false if the session has ended. One call of a tool can take
-// several requests, which the holder sends with one context.
+// keepOpen makes close wait until ctx ends. It returns false if the session has already ended. All requests of one tool
+// call share a context, so the session can't close between them.
 func (s *session) keepOpen(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.link.open.Err() != nil {
+	if s.closed || s.link.lifetime.Err() != nil {
 		return false
 	}
-	s.calls++
+	s.activeCalls++
 	context.AfterFunc(ctx, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.calls--
+		s.activeCalls--
 	})
 	return true
 }
 
-// readyServer returns the server of a session that is ready, for calls that no request of its client waits for.
+// readyServer returns the server of an initialized session, for calls that no client request is waiting for.
 func (s *session) readyServer() toolcall.Server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.server(s.version, func(m message) { s.link.unasked(m) })
+	return s.server(s.version, func(m message) { s.link.onUnsolicited(m) })
 }
 
-// longestSilence is how long approved calls wait for a client that doesn't connect.
-const longestSilence = 5 * time.Second
+// clientConnectTimeout is how long approved calls wait for an idle client to initialize its session.
+const clientConnectTimeout = 5 * time.Second
 
-// awaitClient reports whether the client has made the session ready. It waits while the client connects.
+// awaitClient waits until the client has initialized the session. It returns false if ctx ends, or if no handshake has
+// been in flight for clientConnectTimeout.
 func (s *session) awaitClient(ctx context.Context) bool {
 	for {
 		select {
@@ -185,19 +194,19 @@ func (s *session) awaitClient(ctx context.Context) bool {
 		default:
 		}
 		s.mu.Lock()
-		silent := s.greeting == 0 && time.Since(s.greeted) > longestSilence
+		silent := s.openHandshakes == 0 && time.Since(s.lastHandshake) > clientConnectTimeout
 		s.mu.Unlock()
-		if silent || !wait.Sleep(ctx, pollEvery) {
+		if silent || !wait.Sleep(ctx, pollInterval) {
 			return false
 		}
 	}
 }
 
-// close ends the session after the tools that run.
+// close waits for the session's running approved calls, and then closes its transport.
 func (s *session) close() {
-	s.link.leave()
+	s.link.detachClient()
 	for !s.closeIfIdle() {
-		time.Sleep(pollEvery)
+		time.Sleep(pollInterval)
 	}
 	s.link.transport.close()
 }
@@ -205,6 +214,6 @@ func (s *session) close() {
 func (s *session) closeIfIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closed = s.calls == 0
+	s.closed = s.activeCalls == 0
 	return s.closed
 }

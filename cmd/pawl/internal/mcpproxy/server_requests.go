@@ -1,0 +1,184 @@
+package mcpproxy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/internal/toolcall"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// serverRequests tracks the requests that the server sends to the client, such as ping, roots/list, and prompts for the
+// user. They exist only before MCP 2026-07-28. A tool can block on any of them, so the proxy responds on behalf of a
+// client that has disconnected. The zero value is ready to use.
+type serverRequests struct {
+	mu             sync.Mutex
+	open           []serverRequest
+	clientGone     bool
+	roots          jsontext.Value // the client's last roots/list result: the directories that it exposes
+	rootsChangedAt time.Time      // when the server last received new roots
+}
+
+// A serverRequest is a request from the server that awaits a response.
+type serverRequest struct {
+	id         jsontext.Value // the ID that the client sees
+	serverID   jsontext.Value // nil if the server's session has expired
+	method     string
+	receivedAt time.Time
+}
+
+var errClientGone = errors.New("the client of this call has left")
+
+// find returns the index of the request with this client-side ID, or -1. The caller must hold mu.
+func (reqs *serverRequests) find(id jsontext.Value) int {
+	return slices.IndexFunc(reqs.open, func(req serverRequest) bool { return sameID(req.id, id) })
+}
+
+// sameID compares IDs by value, because the client may escape a string differently from the server.
+func sameID(a, b jsontext.Value) bool {
+	if a.Kind() == '"' && b.Kind() == '"' {
+		return toolcall.Read[string](a) == toolcall.Read[string](b)
+	}
+	return bytes.Equal(a, b)
+}
+
+// add registers a request, and returns its client-side ID. It returns false if the proxy must respond itself, because
+// the client has disconnected or too many requests are open.
+func (reqs *serverRequests) add(m message) (jsontext.Value, bool) {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	id := m.ID
+	for reqs.find(id) >= 0 { // a new session reuses IDs, and must not get the response to an old request
+		id = toolcall.JSON("again-" + string(bytes.Trim(id, `"`)))
+	}
+	reqs.open = append(reqs.open, serverRequest{id: id, serverID: m.ID, method: m.Method, receivedAt: time.Now()})
+	return id, !reqs.clientGone && len(reqs.open) <= maxOpenRequests
+}
+
+// complete removes the request that response belongs to, and remembers any new roots. It returns the request's
+// server-side ID, or nil if the server isn't waiting for the response.
+func (reqs *serverRequests) complete(response message) jsontext.Value {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	i := reqs.find(response.ID)
+	if i < 0 {
+		return nil
+	}
+	req := reqs.open[i]
+	reqs.open = slices.Delete(reqs.open, i, i+1)
+	// Some servers request the roots during every call. Unchanged roots must not restart rootsSettleDelay.
+	changed := reqs.rootsChangedAt.IsZero() || !bytes.Equal(reqs.roots, response.Result)
+	if req.method == "roots/list" && response.Result != nil && changed {
+		reqs.roots = response.Result
+		reqs.rootsChangedAt = time.Now()
+	}
+	return req.serverID
+}
+
+// withdraw removes the request that the server canceled, and puts its client-side ID into the notification's params.
+func (reqs *serverRequests) withdraw(params toolcall.Object) {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	i := slices.IndexFunc(reqs.open, func(req serverRequest) bool {
+		return req.serverID != nil && sameID(req.serverID, params["requestId"])
+	})
+	if i >= 0 {
+		params["requestId"] = reqs.open[i].id
+		reqs.open = slices.Delete(reqs.open, i, i+1)
+	}
+}
+
+// expire records that the server's session has expired, so that responses to its open requests are discarded.
+func (reqs *serverRequests) expire() {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	reqs.rootsChangedAt = time.Time{}
+	for i := range reqs.open {
+		reqs.open[i].serverID = nil
+	}
+}
+
+// isPending reports whether the server is still waiting for the response to a request.
+func (reqs *serverRequests) isPending(request message) bool {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	i := reqs.find(request.ID)
+	return i >= 0 && reqs.open[i].serverID != nil
+}
+
+func (reqs *serverRequests) lastRoots() jsontext.Value {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	return reqs.roots
+}
+
+// Limits on how long a tool call waits for the server to get the client's roots.
+const (
+	rootsTimeout     = 30 * time.Second
+	rootsSettleDelay = 500 * time.Millisecond // no message confirms that the server has applied the roots
+)
+
+// awaitRoots waits while the server is updating its roots. It returns false if ctx ends first. The filesystem server
+// requests the roots right after initialize, and rejects paths in them until it has applied the response.
+func (reqs *serverRequests) awaitRoots(ctx context.Context) bool {
+	for reqs.areRootsChanging() {
+		if !wait.Sleep(ctx, pollInterval) {
+			return false
+		}
+	}
+	return true
+}
+
+func (reqs *serverRequests) areRootsChanging() bool {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	return time.Since(reqs.rootsChangedAt) < rootsSettleDelay ||
+		slices.ContainsFunc(reqs.open, func(req serverRequest) bool {
+			return req.method == "roots/list" && req.serverID != nil && time.Since(req.receivedAt) < rootsTimeout
+		})
+}
+
+// forwardResponse sends a response to the server, unless the server is no longer waiting for it.
+func (l *link) forwardResponse(ctx context.Context, m message) error {
+	if m.ID = l.serverRequests.complete(m); m.ID == nil {
+		return nil
+	}
+	return l.transport.send(ctx, m)
+}
+
+// cannedResult returns the result for a request that the proxy can serve without the client, or nil.
+func (l *link) cannedResult(method string) jsontext.Value {
+	switch method {
+	case "ping":
+		return []byte("{}")
+	case "roots/list":
+		return l.serverRequests.lastRoots()
+	}
+	return nil
+}
+
+// respondForClient responds to a server's request on the client's behalf, with a canned result or an error.
+func (l *link) respondForClient(id jsontext.Value, method string) {
+	response := message{ID: id, Result: l.cannedResult(method)}
+	if response.Result == nil {
+		response = errorResponse(id, errClientGone)
+	}
+	_ = l.forwardResponse(l.lifetime, response) // if this fails, the server's own timeout applies
+}
+
+// detachClient marks the client as disconnected, so that the proxy responds to the server's open and future requests.
+func (l *link) detachClient() {
+	l.serverRequests.mu.Lock()
+	l.serverRequests.clientGone = true
+	open := slices.Clone(l.serverRequests.open)
+	l.serverRequests.mu.Unlock()
+	for _, req := range open {
+		l.respondForClient(req.id, req.method)
+	}
+}
