@@ -1,13 +1,23 @@
-// Package mcpgate makes the tool calls of an MCP server wait until people approve them, and runs each approved call once. It is
-// middleware for the official Go SDK of MCP. The command pawl mcp does the same for a server in any language.
+// Package mcpgate adds human-in-the-loop approval to a Model Context Protocol (MCP) server. It holds each tool call
+// until the call is approved, and then runs it once. It is middleware for the official MCP Go SDK. For a server in
+// another language, use the pawl mcp command.
 //
-// A call is a request for approval of the kind "mcp.call". Its details have the fields server, tool, and arguments. If people
-// don't answer soon, the agent is told to call again. An identical call is the same request. An approved call runs even if the
-// agent has left, or after a restart. One caller's approved calls run one after another, in the order of asking.
+// To start, call [New] with a gate in your process, or [Connect] with the URL of a Pawl server. Every tool requires
+// approval unless you exempt it in [Options].
 //
-// The tool's handler finds the operation's ID in Params.Meta["pawl/operationId"]. Pass it to your provider as the idempotency key.
-// After a restart, the handler gets no token and no headers, so read the user from Params.Meta["pawl/caller"]. In the call of a
-// free tool, all of Params.Meta is from the client.
+// # How a call is handled
+//
+// A call becomes an approval request of the kind "mcp.call", whose details have the fields server, tool, and arguments.
+// If there is no outcome within Options.Wait, the result instructs the agent to call again. Identical calls are
+// deduplicated: they map to the same request. An approved call runs even if the agent has disconnected or the server
+// has restarted. Each caller's approved calls run sequentially, in the order in which they were requested.
+//
+// # Writing a tool handler
+//
+// Params.Meta["pawl/operationId"] is the ID of the operation, Pawl's durable record of the call. Pass it as the
+// idempotency key to the service that your handler calls. A call that runs after a restart has no token or HTTP
+// headers, so read the user from Params.Meta["pawl/caller"]. Don't trust these fields in an exempt tool, where all of
+// Params.Meta comes from the client.
 package mcpgate
 
 import (
@@ -25,73 +35,85 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// Options say which tools wait, and what their answers prove. Only Name is required. The lists have names of tools, or patterns
-// such as "list_*".
+// Options configures which tools require approval, and how Pawl interprets their responses. Only Name is required.
+// Lists of tools contain names, or [path.Match] patterns such as "list_*".
 type Options struct {
-	// Name is the MCP server's name for the people who approve. Instances with the same name finish each other's calls.
+	// Name identifies the MCP server to approvers. Instances with the same name run each other's approved calls.
 	Name string
 
-	// Free tools run without an approval and without a record, unless they have a DestructiveHint of true, or are in Kinds.
+	// Free lists the tools that are exempt from approval. Their calls aren't recorded. A listed tool still requires
+	// approval if it is in Kinds, or if its DestructiveHint is true and its ReadOnlyHint isn't.
 	Free []string
-	// Idempotent tools act only once for an operation's ID, also for calls at the same time or an hour apart. If a response is
-	// lost, Pawl calls them again. For other tools, a person must find out the outcome. A tool's IdempotentHint isn't enough.
+	// Idempotent lists the tools that take effect only once per operation ID, even for calls that are concurrent or up
+	// to an hour apart. Pawl retries these tools after a lost response. For other tools, an operator must determine the
+	// outcome. A tool's IdempotentHint alone has no effect.
 	Idempotent []string
-	// ErrorMeansFailed has the tools that return an error only if nothing happened. After an error of another tool, a person must
-	// find out the outcome.
+	// ErrorMeansFailed lists the tools that return an error only if nothing happened, so that Pawl can record the call
+	// as failed. After an error from any other tool, an operator must determine the outcome.
 	ErrorMeansFailed []string
-	// Kinds gives tools their own kinds, and so their own rules. The key is the tool's name. Each kind must begin with "mcp.".
+	// Kinds maps tool names to kinds of action other than "mcp.call", so that those tools can have their own approval
+	// rules. Each kind must begin with "mcp.".
 	Kinds map[string]string
 
-	// Wait is how long a call blocks before the agent is asked to retry. The default is 45 seconds, or minutes for
+	// Wait is how long a call blocks before the agent is asked to retry. The default is 45 seconds, or 4 minutes for
 	// MCP hosts that are known to wait longer.
-	Wait         time.Duration
-	RepeatWithin time.Duration // how long identical calls return the recorded outcome, from its first delivery; the default is an hour
-	Timeout      time.Duration // the timeout for a tool call; the default is 2 minutes
+	Wait time.Duration
+	// RepeatWithin is the deduplication window: how long identical calls return the recorded outcome, measured from its
+	// first delivery. After that, an identical call creates a new approval request. The default is one hour.
+	RepeatWithin time.Duration
+	// Timeout limits how long an approved tool call runs before its context is canceled. The default is 2 minutes.
+	Timeout time.Duration
 
-	// Caller returns who a call is for. Only its principal, tenant, and identity provider count. By default, the principal is the
-	// UserID of the call's TokenInfo. Calls without a caller are all from one agent, and share their results.
+	// Caller returns the user that a call runs for. Only the principal, tenant, and identity provider are used. By
+	// default, the principal is the UserID in the call's TokenInfo. All calls without a caller count as one agent's,
+	// and share their results.
 	Caller func(*mcp.CallToolRequest) pawl.Caller
 
 	Console string       // the URL of Pawl's console, so that the agent can tell the user where to approve
 	Logger  *slog.Logger // the default is slog.Default
 
-	// AlwaysFree tools are free even if they have a DestructiveHint of true. This list can't have patterns.
+	// AlwaysFree lists tools that are exempt from approval even if their DestructiveHint is true. It can't contain
+	// patterns, or tools that are in Kinds or Refused.
 	AlwaysFree []string
-	// Refused tools aren't listed, and their calls get an error, even if they were approved before.
+	// Refused lists the tools to block. They are hidden from tools/list, and calls to them get an error, even if they
+	// were approved earlier.
 	Refused []string
-	// Meta names the fields of a call's _meta that the handler gets. People see and approve them along with the arguments.
-	// If a call has other fields that Pawl doesn't know, the log and the approver get a warning.
+	// Meta lists the fields of a call's _meta to pass to the handler. Approvers see and approve them along with the
+	// arguments. Pawl drops other fields that it doesn't recognize, logs a warning, and warns the approver.
 	Meta []string
 }
 
-// New adds the middleware to a server. The desk must be on the gate, and needs a rule for the kind "mcp.call". Add middleware that
-// checks access afterwards, so that it also sees the calls that Pawl answers from its record.
+// New adds the approval middleware to server, using a gate in this process. desk, which manages the approval requests,
+// must have been created for gate, and needs a rule for the kind "mcp.call". Add any access control middleware after
+// calling New, so that it also sees the calls for which Pawl replays a recorded result.
 //
-// Close the result before the gate. Close waits for the tools that run. After it, only free tools run.
+// Close the returned Closer before you close the gate. Close waits for running tools. After that, only exempt tools
+// run.
 //
-// The error is ErrMisconfigured if an option is invalid.
+// New returns [pawl.ErrMisconfigured] if an option is invalid, or if server, gate, or desk is nil.
 func New(ctx context.Context, server *mcp.Server, gate *pawl.Gate, desk *approvals.Desk, o Options) (io.Closer, error) {
 	if gate == nil || desk == nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "mcpgate.New needs a gate and an approvals.Desk")
 	}
-	backend, err := toolcall.Local(ctx, gate, desk, o.shared())
+	backend, err := toolcall.Local(ctx, gate, desk, o.holderOptions())
 	if err != nil {
 		return nil, err
 	}
-	return add(ctx, server, backend, o)
+	return installMiddleware(ctx, server, backend, o)
 }
 
-// Connect is [New] with a Pawl server, which has the rules and the timings of the kinds. The bearer token needs the right execute.
-// If calls have callers, it also needs on_behalf and audit.
+// Connect is like [New], but uses the Pawl server at url, which defines the approval rules and each kind's timings. The
+// bearer token needs the execute permission. If calls have callers (see Options.Caller), it also needs the on_behalf
+// and audit permissions.
 func Connect(ctx context.Context, server *mcp.Server, url, token string, o Options) (io.Closer, error) {
 	backend, err := remote.New(url, token, nil, nil)
 	if err != nil {
 		return nil, err
 	}
-	return add(ctx, server, backend, o)
+	return installMiddleware(ctx, server, backend, o)
 }
 
-func (o Options) shared() toolcall.Options {
+func (o Options) holderOptions() toolcall.Options {
 	return toolcall.Options{
 		Name:             o.Name,
 		Free:             o.Free,

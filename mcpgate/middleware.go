@@ -16,7 +16,7 @@ import (
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
-// middleware translates between the SDK's types and a holder.
+// middleware adapts the MCP SDK's types to a toolcall.Holder, which requests approval and runs the approved calls.
 type middleware struct {
 	holder *toolcall.Holder
 	server *mcp.Server
@@ -24,11 +24,11 @@ type middleware struct {
 	caller func(*mcp.CallToolRequest) pawl.Caller
 }
 
-func add(ctx context.Context, server *mcp.Server, b toolcall.Backend, o Options) (io.Closer, error) {
+func installMiddleware(ctx context.Context, server *mcp.Server, b toolcall.Backend, o Options) (io.Closer, error) {
 	if server == nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "mcpgate needs an MCP server")
 	}
-	holder, err := toolcall.New(ctx, b, o.shared())
+	holder, err := toolcall.New(ctx, b, o.holderOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -38,13 +38,14 @@ func add(ctx context.Context, server *mcp.Server, b toolcall.Backend, o Options)
 		return m.handle
 	})
 	server.AddSendingMiddleware(mergeProgress)
-	holder.Start(m.withoutClient)
+	holder.Start(m.sendWithoutClient)
 	return holder, nil
 }
 
+// handle intercepts tool calls, rewrites tool lists, and passes all other requests through.
 func (m *middleware) handle(ctx context.Context, method string, r mcp.Request) (mcp.Result, error) {
 	if call, ok := r.(*mcp.CallToolRequest); ok {
-		return m.call(ctx, call)
+		return m.handleToolCall(ctx, call)
 	}
 	result, err := m.next(ctx, method, r)
 	if method != "tools/list" || err != nil {
@@ -57,42 +58,44 @@ func (m *middleware) handle(ctx context.Context, method string, r mcp.Request) (
 	return decode[mcp.ListToolsResult](m.holder.Listed(listed))
 }
 
-func (m *middleware) call(ctx context.Context, r *mcp.CallToolRequest) (mcp.Result, error) {
+// handleToolCall runs an exempt tool directly, and passes any other call to the holder. The holder may run the tool
+// after this request has ended, so the tool gets the values of ctx, but not its cancellation.
+func (m *middleware) handleToolCall(ctx context.Context, r *mcp.CallToolRequest) (mcp.Result, error) {
 	values := context.WithoutCancel(ctx)
-	server := func(limit context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
-		return m.send(withValues{limit, values}, r.Session, r.Extra, method, params)
+	server := func(callCtx context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
+		return m.send(valuesContext{callCtx, values}, r.Session, r.Extra, method, params)
 	}
-	free, err := m.holder.Free(ctx, server, r.Params.Name)
+	exempt, err := m.holder.Free(ctx, server, r.Params.Name)
 	if err != nil {
-		return nil, forClient(err)
+		return nil, toSDKError(err)
 	}
-	if free {
+	if exempt {
 		return m.next(ctx, "tools/call", r)
 	}
 	params, err := json.Marshal(r.Params)
 	if err != nil {
 		return nil, err
 	}
-	call := toolcall.Call{Params: toolcall.Members(params), Server: server, From: m.from(r)}
+	call := toolcall.Call{Params: toolcall.Members(params), Server: server, From: m.callerOf(r)}
 	if info := r.ClientInfo(); info != nil {
 		call.Client = toolcall.Client{Name: info.Name, Version: info.Version}
 	}
 	call.Progress = toolcall.NewProgress(call.Params, func(params toolcall.Object) {
 		notification, err := decode[mcp.ProgressNotificationParams](toolcall.JSON(params))
 		if err == nil && ctx.Err() == nil {
-			_ = r.Session.NotifyProgress(ctx, notification) // it is only a hint
+			_ = r.Session.NotifyProgress(ctx, notification) // progress is best effort
 		}
 	})
 	values = context.WithValue(values, progressKey{}, call.Progress)
 	result, err := m.holder.Call(ctx, call)
 	if err != nil {
-		return nil, forClient(err)
+		return nil, toSDKError(err)
 	}
 	return decode[mcp.CallToolResult](result)
 }
 
-// forClient returns an error as the SDK sends it.
-func forClient(err error) error {
+// toSDKError converts a *toolcall.Error, so that the SDK sends its code and data to the client.
+func toSDKError(err error) error {
 	if e, ok := errors.AsType[*toolcall.Error](err); ok {
 		return &jsonrpc.Error{Code: e.Code, Message: e.Message, Data: json.RawMessage(e.Data)}
 	}
@@ -102,7 +105,8 @@ func forClient(err error) error {
 // progressKey is the key of a held call's *toolcall.Progress in the context of its handler.
 type progressKey struct{}
 
-// mergeProgress is middleware for what the server sends. A handler's progress must go on where the holder's ended.
+// mergeProgress is sending middleware that routes a handler's progress notifications through its call's
+// toolcall.Progress. MCP requires increasing values, and the holder may have sent some while it awaited approval.
 func mergeProgress(next mcp.MethodHandler) mcp.MethodHandler {
 	return func(ctx context.Context, method string, r mcp.Request) (mcp.Result, error) {
 		progress, _ := ctx.Value(progressKey{}).(*toolcall.Progress)
@@ -118,15 +122,16 @@ func mergeProgress(next mcp.MethodHandler) mcp.MethodHandler {
 	}
 }
 
-// withValues lets a tool that runs after its request has ended see what other middleware put into the request's context.
-type withValues struct {
+// A valuesContext combines one context's cancellation with another's values. A tool that runs after its request has
+// ended can then still see what other middleware added to the request's context.
+type valuesContext struct {
 	context.Context
 	values context.Context
 }
 
-func (c withValues) Value(key any) any { return c.values.Value(key) }
+func (c valuesContext) Value(key any) any { return c.values.Value(key) }
 
-func (m *middleware) from(r *mcp.CallToolRequest) api.From {
+func (m *middleware) callerOf(r *mcp.CallToolRequest) api.From {
 	var c pawl.Caller
 	if m.caller != nil {
 		c = m.caller(r)
@@ -136,15 +141,21 @@ func (m *middleware) from(r *mcp.CallToolRequest) api.From {
 	return api.By(pawl.Caller{Principal: c.Principal, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider})
 }
 
-// withoutClient sends a request of an earlier process. Handlers expect a session, so it gets one of its own.
-func (m *middleware) withoutClient(ctx context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
+// sendWithoutClient is the toolcall.Server for calls that another process received. Handlers expect a session, so it
+// creates a temporary one with no client.
+func (m *middleware) sendWithoutClient(
+	ctx context.Context, method string, params toolcall.Object,
+) (jsontext.Value, error) {
 	ours, theirs := mcp.NewInMemoryTransports()
 	peer, err := theirs.Connect(ctx)
 	if err != nil {
 		return nil, toolcall.ErrNotSent
 	}
-	_ = peer.Close() // so that a question to the client fails immediately
-	state := &mcp.ServerSessionState{InitializeParams: &mcp.InitializeParams{ClientInfo: &mcp.Implementation{Name: "pawl"}, Capabilities: &mcp.ClientCapabilities{}}}
+	_ = peer.Close() // so that a request to the client fails immediately
+	state := &mcp.ServerSessionState{InitializeParams: &mcp.InitializeParams{
+		ClientInfo:   &mcp.Implementation{Name: "pawl"},
+		Capabilities: &mcp.ClientCapabilities{},
+	}}
 	session, err := m.server.Connect(ctx, ours, &mcp.ServerSessionOptions{State: state})
 	if err != nil {
 		return nil, toolcall.ErrNotSent
@@ -153,7 +164,9 @@ func (m *middleware) withoutClient(ctx context.Context, method string, params to
 	return m.send(ctx, session, &mcp.RequestExtra{}, method, params)
 }
 
-// send is a toolcall.Server. A handler can ignore its context, and must not hold up its caller's other calls then.
+// send passes a tools/list or tools/call request to the server's handler. A tool runs in its own goroutine, and send
+// returns a *toolcall.Late if ctx ends first. Otherwise, a handler that ignores its context would block its caller's
+// other calls.
 func (m *middleware) send(
 	ctx context.Context, s *mcp.ServerSession, extra *mcp.RequestExtra, method string, params toolcall.Object,
 ) (jsontext.Value, error) {
@@ -165,40 +178,41 @@ func (m *middleware) send(
 		return nil, toolcall.ErrNotSent
 	}
 	if method != "tools/call" {
-		return m.run(ctx, method, r)
+		return m.runHandler(ctx, method, r)
 	}
 	var result jsontext.Value
 	var err error
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		result, err = m.run(ctx, method, r)
+		result, err = m.runHandler(ctx, method, r)
 	}()
 	select {
 	case <-done:
 		return result, err
 	case <-ctx.Done():
 		return nil, &toolcall.Late{Wait: func(context.Context) (jsontext.Value, error) {
-			<-done // Close waits for the handlers that run
+			<-done // ignore the context, so that Close waits for running handlers
 			return result, err
 		}}
 	}
 }
 
-// run calls the server's handler.
-func (m *middleware) run(ctx context.Context, method string, r mcp.Request) (_ jsontext.Value, err error) {
+// runHandler calls the server's handler, and converts its error or panic to a *toolcall.Error.
+func (m *middleware) runHandler(ctx context.Context, method string, r mcp.Request) (_ jsontext.Value, err error) {
 	defer func() { // outer middleware can't recover on this goroutine
 		if recover() != nil {
 			err = &toolcall.Error{Code: toolcall.CodeInternal, Message: "the handler panicked"}
 		}
 	}()
 	result, err := m.next(ctx, method, r)
-	called, _ := result.(*mcp.CallToolResult)
-	switch refused, ok := errors.AsType[*jsonrpc.Error](err); {
-	case ctx.Err() != nil && (err != nil || called != nil && called.IsError): // a tool that was interrupted proves nothing
+	toolResult, _ := result.(*mcp.CallToolResult)
+	switch rpcErr, ok := errors.AsType[*jsonrpc.Error](err); {
+	case ctx.Err() != nil && (err != nil || toolResult != nil && toolResult.IsError):
+		// An interrupted tool's error doesn't prove that nothing happened, so treat it as a lost response.
 		return nil, ctx.Err()
 	case ok:
-		return nil, &toolcall.Error{Code: refused.Code, Message: refused.Message, Data: jsontext.Value(refused.Data)}
+		return nil, &toolcall.Error{Code: rpcErr.Code, Message: rpcErr.Message, Data: jsontext.Value(rpcErr.Data)}
 	case err != nil:
 		return nil, &toolcall.Error{Code: toolcall.CodeInternal, Message: err.Error()}
 	}
