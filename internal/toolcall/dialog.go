@@ -62,7 +62,10 @@ func (d *dialog) acceptAnswer(params Object) error {
 		d.question = nil
 		d.answer <- params
 	case !slices.Contains(d.states, state):
-		return &Error{Code: CodeParams, Message: "pawl: the requestState isn't that of the tool's question; send it unchanged"}
+		return &Error{
+			Code:    CodeParams,
+			Message: "pawl: requestState doesn't match the tool's request for input; send it unchanged",
+		}
 	}
 	return nil
 }

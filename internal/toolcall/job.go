@@ -214,7 +214,8 @@ func (h *Holder) admitAndPerform(j *job, id string) error {
 func (h *Holder) probeTool(j *job) (tool, error) {
 	t, err := h.fetchTool(h.lifetime, j.lastAttempt().server, j.tool)
 	if rpcErr, ok := errors.AsType[*Error](err); ok && rpcErr.Status != 0 {
-		return t, api.Unavailable(fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", rpcErr.Status))
+		return t, api.Unavailable(
+			fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", rpcErr.Status))
 	}
 	if errors.Is(err, errUnlisted) {
 		return t, rules.Refused(rules.ReasonKind, "the MCP server no longer lists the tool")

@@ -51,7 +51,7 @@ func (o Options) withDefaults() (Options, error) {
 		return o, misconfigured("%v", err)
 	}
 	if min(o.Wait, o.RepeatWithin, o.Timeout) < 0 {
-		return o, misconfigured("the times to wait, for repeats, and for a call must be positive")
+		return o, misconfigured("the wait, repeat-within, and timeout durations must be positive")
 	}
 	for _, name := range o.Meta {
 		if name == "" || strings.HasPrefix(name, "pawl/") || isProtocolMeta(name) {
@@ -69,7 +69,7 @@ func (o Options) checkTools() error {
 	}
 	for _, name := range o.AlwaysFree {
 		if strings.ContainsAny(name, `*?[\`) { // a server could add a destructive tool that matches
-			return misconfigured("%q is a pattern; name each tool that is always free by itself", name)
+			return misconfigured("%q is a pattern; list each always-free tool by its exact name", name)
 		}
 		if o.Kinds[name] != "" || matchesAny(name, o.Refused...) {
 			return misconfigured("the tool %q is always free, and also has a kind or is refused; choose one", name)

@@ -116,7 +116,8 @@ func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
 	}
 	h.cacheResponse(j, res)
 	if _, err := h.newOwner(t).Report(context.WithoutCancel(ctx), out); err != nil {
-		h.options.Logger.Warn("pawl: a tool has succeeded late, and that wasn't recorded", "operation", j.operation, "error", err)
+		h.options.Logger.Warn("pawl: cannot record the success of a tool that responded after its timeout",
+			"operation", j.operation, "error", err)
 	}
 }
 

@@ -34,8 +34,8 @@ const callAgain = "Call this tool again with the same arguments to get the resul
 // The text includes neither a store's error message nor the Pawl server's address.
 func explainError(err error) (text string, hidden bool) {
 	if jsonErr, ok := errors.AsType[*canonical.Error](err); ok && jsonErr.Reason == canonical.ReasonTooLarge {
-		const tooLarge = "a call that waits can have at most %d KiB of arguments, or %d KiB with an older Pawl server; " +
-			"split it into smaller calls"
+		const tooLarge = "a call that requires approval can have at most %d KiB of arguments, " +
+			"or %d KiB with an older Pawl server; split it into smaller calls"
 		return fmt.Sprintf(tooLarge, rules.MaxToolDetails>>10, rules.MaxDetails>>10), false
 	}
 	err = rules.LastError(err)
@@ -54,10 +54,13 @@ func (h *Holder) buildErrorReply(err error) agentReply {
 	switch {
 	case rules.IsTemporary(err):
 		// Unlike callAgain, this can't rule out another run: after --repeat-within, the call may become a new request.
-		return agentReply{note: fmt.Sprintf("the status of this call can't be read now: %s. Call this tool again with the same "+
-			"arguments. If it has run and you haven't received the result, you then get that result.", text)}
+		return agentReply{note: fmt.Sprintf("the status of this call can't be read now: %s. "+
+			"Call this tool again with the same arguments. "+
+			"If it has run and you haven't received the result, you then get that result.", text)}
 	case rules.IsVerdict(err):
-		return agentReply{note: fmt.Sprintf("this call can't be put to a person, and started nothing: %s.", text)}
+		return agentReply{
+			note: fmt.Sprintf("this call can't be submitted for approval, and started nothing: %s.", text),
+		}
 	}
 	// [C1] The error proves nothing about the request, which this call or an earlier one may have created.
 	return agentReply{note: fmt.Sprintf("the status of this call is unknown: %s. "+
@@ -109,8 +112,8 @@ func (h *Holder) buildSuccessReply(input replyInput) agentReply {
 		a.note = fmt.Sprintf("this call is a repeat of the request %s, which was approved and has run once. "+
 			"This is the result of that run; nothing ran now. %s", r.ID, input.rerunHint())
 	case input.overtaken:
-		a.note = fmt.Sprintf("this is the result of the request %s. It ran earlier, and other calls have succeeded since. %s",
-			r.ID, input.rerunHint())
+		a.note = fmt.Sprintf("this is the result of the request %s. "+
+			"It ran earlier, and other calls have succeeded since. %s", r.ID, input.rerunHint())
 	}
 	return a
 }
@@ -119,10 +122,10 @@ func (h *Holder) buildSuccessReply(input replyInput) agentReply {
 func (in replyInput) rerunHint() string {
 	switch driver.ClassOf(in.rerunErr) {
 	case driver.ErrInvalid:
-		return "This Pawl server is too old to put the call to a person again."
+		return "This Pawl server is too old to submit the call for approval again."
 	case driver.ErrRefused:
 		text, _ := explainError(in.rerunErr)
-		return fmt.Sprintf("It can't be put to a person again: %s.", text)
+		return fmt.Sprintf("It can't be submitted for approval again: %s.", text)
 	}
 	return fmt.Sprintf("Only if the user wants a new run, call again with the additional argument %q: %q.",
 		againArgument, in.request.ID)
@@ -130,10 +133,11 @@ func (in replyInput) rerunHint() string {
 
 func (h *Holder) describePending(r approvals.Review) string {
 	if r.Status != rules.RequestWaiting {
-		return fmt.Sprintf("not done yet. The request %s is approved, and its outcome isn't known yet. %s", r.ID, callAgain)
+		return fmt.Sprintf("not done yet. The request %s is approved, and its outcome isn't known yet. %s",
+			r.ID, callAgain)
 	}
-	return fmt.Sprintf("not done yet. The request %s waits for a person's approval, and hasn't run. %s %s %s",
-		r.ID, h.directionsForUser("answer", "requests", r), callAgain, warningOf(r))
+	return fmt.Sprintf("not done yet. The request %s is awaiting human approval, and hasn't run. %s %s %s",
+		r.ID, h.directionsForUser("approve or deny", "requests", r), callAgain, warningOf(r))
 }
 
 // describeUnsuccessful returns the note for a request that has ended without a known success.
@@ -141,20 +145,24 @@ func (h *Holder) describeUnsuccessful(input replyInput) string {
 	switch r := input.request; {
 	case r.Status == rules.RequestExpired:
 		return fmt.Sprintf("the request %s has expired, because %s. It wasn't denied, and nothing ran. "+
-			"To ask again, call again with the same arguments.", r.ID, r.Reason)
+			"To request approval again, call again with the same arguments.", r.ID, r.Reason)
 	case r.Status == rules.RequestDenied || r.Status == rules.RequestWithdrawn:
-		return fmt.Sprintf("the request %s was %s, and nothing ran: %q. Don't try to get the same effect in another way. %s",
+		return fmt.Sprintf("the request %s was %s, and nothing ran: %q. "+
+			"Don't try to get the same effect in another way. %s",
 			r.ID, r.Status, cmp.Or(r.Reason, "no reason given"), input.rerunHint())
 	case statusOf(r) == driver.Failed:
-		return fmt.Sprintf("the request %s failed, and nothing happened: %q. A repeat of this call gets the same answer. %s",
+		return fmt.Sprintf("the request %s failed, and nothing happened: %q. "+
+			"Retrying this call returns the same result. %s",
 			r.ID, r.Reason, input.rerunHint())
 	case input.toolErrored && input.rerunErr == nil:
-		return fmt.Sprintf("the request %s has ended without a success: %q. The action may have happened all the same. "+
-			"To try once more, remove the cause, and call again with the additional argument %q: %q. A person then decides.",
+		return fmt.Sprintf("the request %s didn't report success: %q. The action may have happened anyway. "+
+			"To try once more, fix the cause, and call again with the additional argument %q: %q. "+
+			"That call requires human approval.",
 			r.ID, r.Reason, againArgument, r.ID)
 	}
-	note := fmt.Sprintf("the outcome of the request %s is unknown: %q. The action may have happened, so a repeat of this "+
-		"call runs nothing until a person has found out. %s", input.request.ID, input.request.Reason, h.directionsForUser("resolve", "operations", input.request))
+	note := fmt.Sprintf("the outcome of the request %s is unknown: %q. The action may have happened, "+
+		"so retrying this call runs nothing until an operator has determined the outcome. %s",
+		input.request.ID, input.request.Reason, h.directionsForUser("resolve", "operations", input.request))
 	if input.rerunErr != nil {
 		note += " " + input.rerunHint()
 	}
@@ -171,7 +179,7 @@ func (h *Holder) progressOf(r approvals.Review) Object {
 	case o.Console != "":
 		text += " at " + h.consoleURL("requests", r)
 	case o.Command != "":
-		text += "; answer it with " + o.Command
+		text += "; review it with " + o.Command
 	}
 	return Object{"message": JSON(text)}
 }
@@ -184,9 +192,11 @@ func (h *Holder) consoleURL(page string, r approvals.Review) string {
 func (h *Holder) directionsForUser(verb, page string, r approvals.Review) string {
 	switch o := h.options; {
 	case o.Console != "":
-		return fmt.Sprintf("Tell the user that a person can %s it at %s (never do that yourself).", verb, h.consoleURL(page, r))
+		return fmt.Sprintf("Tell the user that a person can %s it at %s (never do that yourself).",
+			verb, h.consoleURL(page, r))
 	case o.Command != "":
-		return fmt.Sprintf("Tell the user that a person can %s it in a terminal, starting with %s (never do that yourself).", verb, o.Command)
+		return fmt.Sprintf("Tell the user that a person can %s it in a terminal, "+
+			"starting with %s (never do that yourself).", verb, o.Command)
 	}
 	return "Tell the user."
 }

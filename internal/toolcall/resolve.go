@@ -138,7 +138,8 @@ func (h *Holder) createRequest(
 	)
 	r, err := h.submitRequest(ctx, call.action, ask)
 	if err == nil && len(call.droppedMeta) > 0 {
-		h.options.Logger.Warn("pawl: the tool won't get these names of _meta; list those that it needs with --meta or Options.Meta",
+		h.options.Logger.Warn("pawl: the tool won't receive these _meta fields; "+
+			"list those that it needs with --meta or Options.Meta",
 			"request", r.ID, "names", formatNames(call.droppedMeta))
 	}
 	return r, err

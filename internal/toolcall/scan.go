@@ -41,7 +41,7 @@ func (h *Holder) runScanLoop() {
 			delay = backoff.Next()
 		}
 		if err != nil && !failing && h.lifetime.Err() == nil {
-			h.options.Logger.Warn("pawl: cannot read the requests for approval", "error", err)
+			h.options.Logger.Warn("pawl: cannot read the approval requests", "error", err)
 		}
 		failing = err != nil
 		if !wait.Sleep(h.lifetime, delay) {

@@ -74,8 +74,9 @@ func (h *Holder) cacheTool(listed Object) (string, tool) {
 	defer h.mu.Unlock()
 	overruled := slices.Contains(h.options.AlwaysFree, name) || matchesAny(name, h.options.Refused...)
 	if t.destructive && !h.tools[name].destructive && matchesAny(name, h.options.Free...) && !overruled {
-		h.options.Logger.Warn("pawl: this tool waits although it is named as free, because its server marks it as destructive; "+
-			"to free it all the same, use --always-free or Options.AlwaysFree", "tool", name)
+		h.options.Logger.Warn("pawl: this tool requires approval although it is listed as exempt, "+
+			"because its server marks it as destructive; "+
+			"to exempt it anyway, use --always-free or Options.AlwaysFree", "tool", name)
 	}
 	h.tools[name] = t
 	return name, t
@@ -173,8 +174,9 @@ func (h *Holder) warnAboutUnmatchedNames() {
 		}
 		effect := "its option does nothing"
 		if slices.Contains(h.options.Refused, pattern) {
-			effect = "nothing is refused under this name"
+			effect = "nothing is blocked under this name"
 		}
-		h.options.Logger.Warn("pawl: the MCP server has no such tool, so "+effect+"; check its spelling", "tool", pattern)
+		h.options.Logger.Warn("pawl: the MCP server has no such tool, so "+effect+"; check its spelling",
+			"tool", pattern)
 	}
 }
