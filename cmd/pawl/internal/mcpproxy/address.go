@@ -18,7 +18,7 @@ import (
 func parseAddress(raw string) (*url.URL, error) {
 	u, err := url.Parse(strings.TrimSpace(raw))
 	if err != nil {
-		return nil, errors.New("the MCP server's address must be like https://tools.example/mcp")
+		return nil, errors.New("the MCP server's URL is invalid; use a URL such as https://tools.example/mcp")
 	}
 	u.RawQuery = strings.ReplaceAll(u.RawQuery, " ", "%20") // net/http would send the space unescaped
 	return u, nil
@@ -64,7 +64,7 @@ func resolveRedirect(from *url.URL, location string, hasSecrets bool) (*url.URL,
 		return to, nil
 	}
 	return nil, fmt.Errorf(
-		"the MCP server redirects to another origin, %.100q; if you trust it, put its address into --url",
+		"the MCP server redirects to another origin, %.100q; if you trust it, set --url to its address",
 		to.Scheme+"://"+to.Host)
 }
 
@@ -106,12 +106,12 @@ func explainHTTPFailure(r *http.Response) error {
 	case status >= http.StatusInternalServerError:
 		advice = "check the server"
 	case strings.HasSuffix(path, "/sse") && (wrongPath || status == http.StatusBadRequest):
-		advice = "this address looks like one of the old transport HTTP+SSE; use the server's address for streamable HTTP, " +
+		advice = "this looks like a legacy HTTP+SSE endpoint; use the server's streamable HTTP URL, " +
 			"which usually ends with /mcp, or a bridge such as mcp-remote"
 	case wrongPath || strings.HasPrefix(r.Header.Get("Content-Type"), "text/html"):
 		advice = "check that --url has the path for streamable HTTP, which usually ends with /mcp"
 	case status < http.StatusMultipleChoices:
 		return fmt.Errorf("the MCP server's response is missing, broken, or larger than %d MiB", maxMessageBytes>>20)
 	}
-	return fmt.Errorf("the MCP server answered with HTTP status %d, and without a response of MCP; %s", status, advice)
+	return fmt.Errorf("the MCP server returned HTTP status %d without an MCP response; %s", status, advice)
 }

@@ -179,7 +179,7 @@ func (e *endpoint) liveSession(ctx context.Context) (*remoteSession, error) {
 	}
 	session := e.session.Load()
 	if session == old {
-		return nil, fmt.Errorf("the MCP server refuses a new session with the error %d",
+		return nil, fmt.Errorf("the MCP server rejected a new session with error code %d",
 			toolcall.Read[toolcall.Error](s.response.Error).Code)
 	}
 	if _, err := e.sendAndWait(ctx, message{Method: "notifications/initialized"}, session); err != nil {

@@ -64,7 +64,7 @@ func (f *httpFrontend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case f.tokenHashes != nil && !slices.Contains(f.tokenHashes, sha256.Sum256([]byte(r.Header.Get("Authorization")))):
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		writeJSON(w, http.StatusUnauthorized,
-			errorResponse(nil, invalidRequestf("send the token of --token-file in the header Authorization, after Bearer")))
+			errorResponse(nil, invalidRequestf("send the token from --token-file as Authorization: Bearer TOKEN")))
 	case isFromWebPage(r) || f.tokenHashes == nil && !isLocal(r.Host):
 		writeJSON(w, http.StatusForbidden,
 			errorResponse(nil, invalidRequestf("web pages can't use this proxy, and other hosts need --token-file")))
@@ -127,7 +127,7 @@ func (f *httpFrontend) handlePost(w http.ResponseWriter, r *http.Request) {
 		err = checkStateless(r.Header, m)
 		if lacksMCPHeaders(r.Header) {
 			f.warned.Do(func() {
-				slog.Warn("pawl: a client sends MCP 2026-07-28 without its headers; a gateway can't tell what it calls")
+				slog.Warn("pawl: a client omits the MCP 2026-07-28 headers, so a gateway can't identify its calls")
 			})
 		}
 	case m.isRequest() && m.Method == "initialize":
@@ -139,7 +139,7 @@ func (f *httpFrontend) handlePost(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusAccepted)
 		return
 	default:
-		err = invalidRequestf("send initialize first, and then its header %s with each message", sessionHeader)
+		err = invalidRequestf("send initialize first, and then the returned %s header with each message", sessionHeader)
 	}
 	if err != nil {
 		rejection := errorResponse(m.ID, err)

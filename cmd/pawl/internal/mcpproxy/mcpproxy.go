@@ -109,7 +109,8 @@ func Serve(ctx context.Context, h *toolcall.Holder, t Target, in io.Reader, out 
 // closeHolder closes the holder, which waits for running tools. After a second, it logs why the proxy hasn't exited.
 func closeHolder(h *toolcall.Holder) error {
 	defer time.AfterFunc(time.Second, func() {
-		slog.Info("pawl: the proxy ends when its running tools have finished; if you kill it, their outcome is unknown")
+		slog.Info("pawl: the proxy exits when its running tools have finished; " +
+			"if you kill it, their outcome is unknown")
 	}).Stop()
 	return h.Close()
 }

@@ -74,7 +74,8 @@ func parseMessage(b []byte, o json.Options) (m message, err error) {
 	if err != nil || m.Version != "2.0" ||
 		(m.Method == "") == (m.Result == nil && m.Error == nil) ||
 		m.isRequest() && !isID(m.ID) {
-		return salvageEnvelope(b), invalidRequestf("a message must be a request, a notification, or a response of JSON-RPC 2.0")
+		return salvageEnvelope(b),
+			invalidRequestf("a message must be a JSON-RPC 2.0 request, notification, or response")
 	}
 	if m.Error.Kind() == 'n' {
 		m.Error = nil

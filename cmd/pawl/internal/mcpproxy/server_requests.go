@@ -33,7 +33,7 @@ type serverRequest struct {
 	receivedAt time.Time
 }
 
-var errClientGone = errors.New("the client of this call has left")
+var errClientGone = errors.New("the client that made this call has disconnected")
 
 // find returns the index of the request with this client-side ID, or -1. The caller must hold mu.
 func (reqs *serverRequests) find(id jsontext.Value) int {
