@@ -20,7 +20,7 @@ type client struct {
 	output  *json.Decoder
 	sent    int
 	results map[int]result // by the ID of the call
-	shown   map[int]bool   // the calls with progress, which a host shows to the person
+	shown   map[int]bool   // the calls with progress, which a host shows to the user
 }
 
 // result is a tool's result.
@@ -82,7 +82,7 @@ func (c *client) request(method string, params object) int {
 
 // read reads one message.
 func (c *client) read() {
-	watchdog := time.AfterFunc(patience, func() { _ = c.process.Cancel() })
+	watchdog := time.AfterFunc(waitTimeout, func() { _ = c.process.Cancel() })
 	defer watchdog.Stop()
 	var message struct {
 		ID     int             `json:"id"`
@@ -125,7 +125,7 @@ func (c *client) isHeld(id int) bool {
 
 // close ends the server as a host does.
 func (c *client) close() {
-	watchdog := time.AfterFunc(patience, func() { _ = c.process.Cancel() })
+	watchdog := time.AfterFunc(waitTimeout, func() { _ = c.process.Cancel() })
 	defer watchdog.Stop()
 	c.ok(c.input.Close())
 	c.ok(c.process.Wait())

@@ -20,8 +20,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// A day behind the proxy ends like the same day without it, and the person only ever approves [T1] [T2].
-func TestDay(t *testing.T) {
+// A scripted day of work has the same results with and without the proxy, and the user only has to approve [T1] [T2].
+func TestScriptedDayHasSameResultsBehindTheProxy(t *testing.T) {
 	t.Parallel()
 	steps := shortScript()
 	if wholeRun() {
@@ -48,12 +48,14 @@ func TestDay(t *testing.T) {
 	checkRequests(proxied, steps)
 }
 
-// checkRequests wants one request for each call that waited. Only an error that the agent never repeated stays open.
+// checkRequests expects one request for each held call. Only an error that the agent never retried stays open.
 func checkRequests(a *agent, steps []step) {
 	want := map[string]int{}
 	for i, s := range steps {
 		for _, c := range s.calls {
-			same := func(later call) bool { return later.tool == c.tool && asJSON(later.arguments) == asJSON(c.arguments) }
+			same := func(later call) bool {
+				return later.tool == c.tool && asJSON(later.arguments) == asJSON(c.arguments)
+			}
 			switch {
 			case c.isFree():
 			case !c.fails:
@@ -182,7 +184,7 @@ type attempt struct {
 	result    result
 }
 
-// behindProxy makes the calls of a step, and calls again for as long as Pawl's answers say so.
+// behindProxy makes the calls of a step, and retries for as long as Pawl's replies instruct it to.
 func (a *agent) behindProxy(s step) []outcome {
 	if s.restart {
 		a.stop()
@@ -207,8 +209,8 @@ func (a *agent) behindProxy(s step) []outcome {
 	return outcomes
 }
 
-// turn sends calls at the same time, lets the person approve, and reads the results.
-func (a *agent) turn(server string, attempts []*attempt, p pace) {
+// turn sends calls concurrently, approves them, and reads the results.
+func (a *agent) turn(server string, attempts []*attempt, p approvalTiming) {
 	c := a.client(server)
 	var ids []int
 	for _, at := range attempts {

@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-// The guide's example works in each host, even if the person takes minutes, and across a restart.
+// The guide's example works in each host, even if the approver takes minutes, and across a restart.
 func TestGuideInHosts(t *testing.T) {
 	eachHost(t, func(u *user) {
 		u.followGuide()
@@ -37,7 +37,7 @@ func TestGuideInHosts(t *testing.T) {
 	})
 }
 
-// If the person doesn't answer, the proxy ends the call before the host does.
+// If the approver doesn't respond, the proxy ends the call before the host times out.
 func TestHostsOutwaitTheProxy(t *testing.T) {
 	t.Parallel()
 	for name, configure := range map[string]func(*user){"stdio": (*user).followGuide, "HTTP": (*user).connectOverHTTP} {
@@ -85,7 +85,8 @@ func newUser(t *testing.T, h host) *user {
 			t.Logf("the end of the screen:\n%s", tail(u.screen.String()))
 		}
 	})
-	u.env = append(u.env, "XDG_DATA_HOME="+filepath.Join(u.home, "data")) // a host must pass it on, or the person sees no request
+	// The host must pass this variable to the proxy, or the approver sees no request.
+	u.env = append(u.env, "XDG_DATA_HOME="+filepath.Join(u.home, "data"))
 	for _, variable := range h.env {
 		u.env = append(u.env, strings.ReplaceAll(variable, "<model>", u.model.url))
 	}
@@ -165,7 +166,8 @@ func (u *user) followGuide() {
 }
 
 func (u *user) connectOverHTTP() {
-	proxy := u.command(pawlPath(), "mcp", "--listen=127.0.0.1:0", "--", filepath.Join(u.servers, "mcp-server-filesystem"), ".")
+	proxy := u.command(pawlPath(), "mcp", "--listen=127.0.0.1:0",
+		"--", filepath.Join(u.servers, "mcp-server-filesystem"), ".")
 	proxy.Stderr = &u.screen
 	output := bufio.NewReader(must(proxy.StdoutPipe()))
 	u.ok(proxy.Start())
@@ -223,12 +225,12 @@ func (u *user) awaitExit(host process) {
 	u.Helper()
 	select {
 	case <-host.ended:
-	case <-time.After(5*time.Minute + patience):
+	case <-time.After(5*time.Minute + waitTimeout):
 		u.Fatal("the host doesn't end")
 	}
 }
 
-// awaitRequest returns the request that waits.
+// awaitRequest returns the pending request.
 func (u *user) awaitRequest(host process) approvals.Review {
 	u.Helper()
 	var waiting []approvals.Review

@@ -103,7 +103,7 @@ func (l *laptop) command(program string, args ...string) *exec.Cmd {
 
 func pawlPath() string { return filepath.Join(buildPawl(), "pawl") }
 
-// pawl runs a command in the person's terminal, and returns its output.
+// pawl runs a command in the user's terminal, and returns its output.
 func (l *laptop) pawl(args ...string) []byte {
 	l.Helper()
 	c := l.command(pawlPath(), args...)
@@ -116,7 +116,7 @@ func (l *laptop) pawl(args ...string) []byte {
 	return out
 }
 
-// requests returns what pawl approvals lists with these flags, in the order of asking.
+// requests returns what pawl approvals lists with these flags, oldest first.
 func (l *laptop) requests(flags ...string) []approvals.Review {
 	l.Helper()
 	var all []approvals.Review
@@ -142,7 +142,7 @@ func (l *laptop) approve(requests ...approvals.Review) {
 	}
 }
 
-// awaitEnd waits until no request waits, is approved, or runs.
+// awaitEnd waits until no request is pending, approved, or running.
 func (l *laptop) awaitEnd() {
 	l.Helper()
 	l.eventually("the end of all requests", func() bool {
@@ -152,12 +152,12 @@ func (l *laptop) awaitEnd() {
 	})
 }
 
-// patience is far longer than anything takes on a busy machine.
-const patience = 3 * time.Minute
+// waitTimeout is far longer than anything takes on a busy machine.
+const waitTimeout = 3 * time.Minute
 
 func (l *laptop) eventually(what string, holds func() bool) {
 	l.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(500 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			l.Fatalf("still waiting for %s", what)
 		}

@@ -89,7 +89,8 @@ func lastResult(value any) (found string) {
 			}
 		}
 	case object:
-		if v["type"] == "tool_result" || v["type"] == "function_call_output" || v["role"] == "tool" || v["functionResponse"] != nil {
+		if v["type"] == "tool_result" || v["type"] == "function_call_output" ||
+			v["role"] == "tool" || v["functionResponse"] != nil {
 			return asJSON(v)
 		}
 		return lastResult([]any{v["content"], v["parts"]})
@@ -191,9 +192,15 @@ func anthropicEvents(model string, c *toolCall) []object {
 
 func responseEvents(c *toolCall) []object {
 	id := rand.Text()
-	item := object{"type": "message", "role": "assistant", "id": id, "content": []object{{"type": "output_text", "text": lastWords}}}
+	item := object{
+		"type": "message", "role": "assistant", "id": id,
+		"content": []object{{"type": "output_text", "text": lastWords}},
+	}
 	if c != nil {
-		item = object{"type": "function_call", "call_id": id, "namespace": c.namespace, "name": c.name, "arguments": asJSON(c.arguments)}
+		item = object{
+			"type": "function_call", "call_id": id,
+			"namespace": c.namespace, "name": c.name, "arguments": asJSON(c.arguments),
+		}
 	}
 	return []object{
 		{"type": "response.created", "response": object{"id": id}},
@@ -208,7 +215,10 @@ func chatEvents(c *toolCall) []object {
 	reason := "stop"
 	if c != nil {
 		function := object{"name": c.name, "arguments": asJSON(c.arguments)}
-		delta = object{"role": "assistant", "tool_calls": []object{{"index": 0, "id": id, "type": "function", "function": function}}}
+		delta = object{
+			"role":       "assistant",
+			"tool_calls": []object{{"index": 0, "id": id, "type": "function", "function": function}},
+		}
 		reason = "tool_calls"
 	}
 	return []object{
@@ -223,7 +233,9 @@ func geminiEvents(c *toolCall) []object {
 		part = object{"functionCall": object{"name": c.name, "args": c.arguments}}
 	}
 	return []object{{
-		"candidates":    []object{{"content": object{"role": "model", "parts": []object{part}}, "finishReason": "STOP"}},
+		"candidates": []object{
+			{"content": object{"role": "model", "parts": []object{part}}, "finishReason": "STOP"},
+		},
 		"usageMetadata": object{"promptTokenCount": 1, "totalTokenCount": 2},
 	}}
 }

@@ -75,7 +75,9 @@ func geminiCLI() host {
 		command: "gemini",
 		program: ".bin/gemini",
 		prompt:  []string{"--model", "gemini-2.5-flash", "--approval-mode", "auto_edit", "--prompt", "Write the file."},
-		env:     []string{"GOOGLE_GEMINI_BASE_URL=<model>", "GEMINI_API_KEY=made-up", "GEMINI_CLI_TRUST_WORKSPACE=true"},
+		env: []string{
+			"GOOGLE_GEMINI_BASE_URL=<model>", "GEMINI_API_KEY=made-up", "GEMINI_CLI_TRUST_WORKSPACE=true",
+		},
 		files: map[string]string{".gemini/settings.json": `{
 			"general": {"enableAutoUpdate": false, "enableAutoUpdateNotification": false},
 			"privacy": {"usageStatisticsEnabled": false},

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// This file writes the script of a day. It knows nothing of Pawl's answers.
+// This file generates the script of an agent's working day. The script doesn't depend on Pawl's replies.
 
 const (
 	files  = "filesystem"
@@ -33,20 +33,20 @@ func failing(c call) call {
 	return c
 }
 
-// pace says when the person approves the calls of a step.
-type pace string
+// approvalTiming is when the user approves the calls of a step.
+type approvalTiming string
 
 const (
-	promptly      pace = "while the call is held"
-	late          pace = "after the agent was told to call again"
-	whileDown     pace = "while the host is down, the newest first"
-	beforeRestart pace = "late, and the host restarts before the agent calls again"
+	promptly      approvalTiming = "while the call is held"
+	late          approvalTiming = "after the agent was told to call again"
+	whileDown     approvalTiming = "while the host is down, the newest first"
+	beforeRestart approvalTiming = "late, and the host restarts before the agent calls again"
 )
 
 // step is one turn of the agent. It sends all calls before it reads a result.
 type step struct {
 	calls   []call
-	pace    pace
+	pace    approvalTiming
 	restart bool   // the host restarts before this step
 	folder  string // the person creates it before this step, without the agent
 	insists bool   // a call equals an earlier one, and no other call has succeeded since
@@ -163,7 +163,8 @@ func episodes(n string, random *rand.Rand) [][]step {
 		// Several calls in one turn, whose order matters.
 		{together(makeFolder(n+"lib"), write(n+"lib/a", "1"))},
 		{
-			together(write(n+"list", end), insert(n+"list", "1", end), insert(n+"list", "2", end), insert(n+"list", "3", end)),
+			together(write(n+"list", end),
+				insert(n+"list", "1", end), insert(n+"list", "2", end), insert(n+"list", "3", end)),
 			together(read(n + "list")),
 		},
 		{
@@ -174,7 +175,7 @@ func episodes(n string, random *rand.Rand) [][]step {
 }
 
 // script returns whole rounds of all episodes, with at least this many calls. The seed chooses their order, and the
-// restarts and paces.
+// restarts and approval timings.
 func script(seed uint64, calls int) []step {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var steps []step
@@ -190,11 +191,11 @@ func script(seed uint64, calls int) []step {
 	return steps
 }
 
-// disturb gives each pace to one of a round's four steps with several calls. Some other steps are slow too, or follow a
-// restart.
+// disturb assigns each approval timing to one of a round's four steps with several calls. Some other steps are slow
+// too, or follow a restart.
 func disturb(steps []step, random *rand.Rand) {
-	several := []pace{late, whileDown, beforeRestart, promptly}
-	single := []pace{late, late, late, whileDown, beforeRestart}
+	several := []approvalTiming{late, whileDown, beforeRestart, promptly}
+	single := []approvalTiming{late, late, late, whileDown, beforeRestart}
 	random.Shuffle(len(several), func(i, j int) { several[i], several[j] = several[j], several[i] })
 	restarts := 3
 	for _, i := range random.Perm(len(steps)) {

@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/client"
 )
 
-// These tests are named after the items of OWASP AISVS 1.0, sections C9.2 and C9.6. Three items are about models, and don't apply:
-// 9.2.6 and 9.2.7 (a model reviews actions), and 9.6.1 (a switch halts the model).
+// These tests are named after the items of OWASP AISVS 1.0, sections C9.2 and C9.6. Three items are about models, and
+// don't apply: 9.2.6 and 9.2.7 (a model reviews actions), and 9.6.1 (a switch halts the model).
 
 func TestAISVS_C9_2_1_NothingRunsBeforeApproval(t *testing.T) {
 	each(t, mainWays, func(w *world) {
@@ -38,7 +38,7 @@ func TestAISVS_C9_2_2_ApproverSeesAllArguments(t *testing.T) {
 	})
 }
 
-func TestAISVS_C9_2_3_OnlyTheOperatorFreesATool(t *testing.T) {
+func TestAISVS_C9_2_3_OnlyTheOperatorExemptsATool(t *testing.T) {
 	each(t, mainWays, func(w *world) { w.agent().call("waiting", "read_balance", `{}`) })
 }
 
@@ -54,7 +54,8 @@ func TestAISVS_C9_2_5_ChangedToolsWait(t *testing.T) {
 	each(t, []string{"stdio to command, old"}, func(w *world) {
 		a := w.agent()
 		a.call("", "list_credits", `{}`)
-		mcp.AddTool(w.newest.Load(), &mcp.Tool{Name: "list_credits", Annotations: &mcp.ToolAnnotations{DestructiveHint: new(true)}}, w.act)
+		mcp.AddTool(w.newest.Load(),
+			&mcp.Tool{Name: "list_credits", Annotations: &mcp.ToolAnnotations{DestructiveHint: new(true)}}, w.act)
 		w.await(&a.heard, "tools changed")
 		a.call("waiting", "list_credits", `{}`)
 		mcp.AddTool(w.newest.Load(), &mcp.Tool{Name: "new"}, w.act)
@@ -88,7 +89,8 @@ func TestAISVS_C9_2_9_AgentHasNothingThatApproves(t *testing.T) {
 		for tool := range a.Tools(w.Context(), nil) {
 			names = append(names, tool.Name)
 		}
-		w.equal("tools", fmt.Sprint(names), "[close_account create_credit list_after_question list_and_purge list_credits read_balance]")
+		w.equal("tools", fmt.Sprint(names),
+			"[close_account create_credit list_after_question list_and_purge list_credits read_balance]")
 		_, err := a.try("approve", `{"id":"`+r.id+`"}`)
 		w.has(fmt.Sprint(err), `unknown tool "approve"`)
 		seen := w.review(r.id).Seen
@@ -111,7 +113,7 @@ func TestAISVS_C9_2_10_EachStepOfAChainWaits(t *testing.T) {
 	})
 }
 
-// Silence is neither a yes nor a no [Q8].
+// The lack of a decision is neither an approval nor a denial [Q8].
 func TestAISVS_C9_6_2_SilenceBlocksTheCall(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		w.options.Wait = time.Minute

@@ -15,24 +15,26 @@ import (
 func (w *world) afterError(a *agent, account string) (earlier, later string) {
 	arguments := fmt.Sprintf(`{"fail":1,"account":%q}`, account)
 	earlier = a.call("waiting", create, arguments).id
-	w.typed(0, "approve", earlier)
+	w.runPawl(0, "approve", earlier)
 	a.until("needs_reconciliation", create, arguments)
-	w.lacks(w.typed(0, "approvals"), "pawl resolve")
-	return earlier, a.call("waiting", create, fmt.Sprintf(`{"fail":1,"account":%q,"pawl_again":%q}`, account, earlier)).id
+	w.lacks(w.runPawl(0, "approvals"), "pawl resolve")
+	return earlier, a.call("waiting", create,
+		fmt.Sprintf(`{"fail":1,"account":%q,"pawl_again":%q}`, account, earlier)).id
 }
 
-func TestYesOnALaptopResolvesTheEarlierCall(t *testing.T) {
+func TestLocalApprovalResolvesTheEarlierCall(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.onLaptop()
 		a := w.agent()
 		earlier, later := w.afterError(a, "by-command")
-		w.has(w.typed(0, "approve", later), `"`+earlier+`" may have happened`, // [Q13] and one yes is enough
-			`{"fail":1,"account":"by-command"}`, "pawl approvals "+earlier, `The earlier call "`+earlier+`" is now recorded as failed`)
-		w.has(w.typed(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
+		w.has(w.runPawl(0, "approve", later), `"`+earlier+`" may have happened`, // [Q13] one approval is enough
+			`{"fail":1,"account":"by-command"}`, "pawl approvals "+earlier,
+			`The earlier call "`+earlier+`" is now recorded as failed`)
+		w.has(w.runPawl(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
 
 		earlier, _ = w.afterError(a, "by-browser")
 		w.browser("approvals", "--open").answer("by-browser", "approve")
-		w.has(w.typed(0, "approvals", earlier, "--json"), `"status": "failed"`)
+		w.has(w.runPawl(0, "approvals", earlier, "--json"), `"status": "failed"`)
 	})
 }
 
@@ -43,9 +45,9 @@ func TestListUrgesToResolveALostResponse(t *testing.T) {
 		a := w.agent()
 		w.hang()
 		r := a.call("waiting", create, credit)
-		w.typed(0, "approve", r.id)
+		w.runPawl(0, "approve", r.id)
 		a.until("needs_reconciliation", create, credit)
-		w.has(w.typed(0, "approvals"), "pawl resolve "+r.id)
+		w.has(w.runPawl(0, "approvals"), "pawl resolve "+r.id)
 	})
 }
 
@@ -58,7 +60,7 @@ func TestApproverBeginsWithTheOldestCall(t *testing.T) {
 		for n := range 50 {
 			a.call("waiting", create, fmt.Sprintf(`{"n":%d}`, n))
 		}
-		list, advice, _ := strings.Cut(w.typed(0, "approvals"), "next page")
+		list, advice, _ := strings.Cut(w.runPawl(0, "approvals"), "next page")
 		w.lacks(list, oldest.id)
 		w.has(advice, "pawl approve "+oldest.id)
 	})
@@ -79,7 +81,7 @@ func TestApproverSeesThatACallWasCanceled(t *testing.T) {
 		cancel()
 		w.equal("the call was canceled", <-ended != nil, true)
 		limit := time.Now().Add(time.Minute)
-		for !strings.Contains(w.typed(0, "approvals"), "(canceled; a yes still runs it)") {
+		for !strings.Contains(w.runPawl(0, "approvals"), "(canceled; a yes still runs it)") {
 			if time.Now().After(limit) {
 				w.Fatal("the list doesn't say that the call was canceled")
 			}

@@ -19,7 +19,7 @@ const (
 	credit = `{"account":"A-1187","amount":"250.00"}`
 )
 
-// billing has the tools. They never recognize a repeated call, whatever their hints say.
+// billing implements the tools. They never deduplicate calls, regardless of their hints.
 type billing struct {
 	calls       notes // the params of each call that acts
 	events      notes
@@ -33,7 +33,9 @@ type creditResult struct {
 	ID string `json:"id"`
 }
 
-func (b *billing) act(ctx context.Context, r *mcp.CallToolRequest, in map[string]any) (*mcp.CallToolResult, creditResult, error) {
+func (b *billing) act(
+	ctx context.Context, r *mcp.CallToolRequest, in map[string]any,
+) (*mcp.CallToolResult, creditResult, error) {
 	b.calls.add(string(must(json.Marshal(r.Params))))
 	if token := r.Params.GetProgressToken(); token != nil {
 		_ = r.Session.NotifyProgress(ctx, &mcp.ProgressNotificationParams{ProgressToken: token, Progress: 1})
@@ -51,10 +53,18 @@ func (b *billing) act(ctx context.Context, r *mcp.CallToolRequest, in map[string
 	return nil, creditResult{fmt.Sprint("cr_", len(b.calls.all()), strings.Repeat("x", int(padding)))}, ctx.Err()
 }
 
-func (b *billing) ask(ctx context.Context, r *mcp.CallToolRequest, in map[string]any) (*mcp.CallToolResult, any, error) {
+func (b *billing) ask(
+	ctx context.Context, r *mcp.CallToolRequest, in map[string]any,
+) (*mcp.CallToolResult, any, error) {
 	if r.Params.RequestState != "the tool's state" || r.Params.InputResponses["sure"] == nil {
-		question := &mcp.ElicitParams{Message: "Sure?", RequestedSchema: json.RawMessage(`{"type":"object","properties":{}}`)}
-		return &mcp.CallToolResult{RequestState: "the tool's state", InputRequests: mcp.InputRequestMap{"sure": question}}, nil, nil
+		question := &mcp.ElicitParams{
+			Message:         "Sure?",
+			RequestedSchema: json.RawMessage(`{"type":"object","properties":{}}`),
+		}
+		return &mcp.CallToolResult{
+			RequestState:  "the tool's state",
+			InputRequests: mcp.InputRequestMap{"sure": question},
+		}, nil, nil
 	}
 	return b.act(ctx, r, in)
 }
@@ -67,18 +77,23 @@ func (b *billing) server(old bool) *mcp.Server {
 	s := mcp.NewServer(&mcp.Implementation{Name: "billing"}, o)
 	schema := json.RawMessage(`{"type":"object","properties":{"account":{"type":"string","x-mcp-header":"Account"}}}`)
 	for name, hints := range map[string]*mcp.ToolAnnotations{
-		create: {IdempotentHint: true}, "list_credits": nil, "read_balance": {ReadOnlyHint: true}, "list_and_purge": {DestructiveHint: new(true)},
+		create:           {IdempotentHint: true},
+		"list_credits":   nil,
+		"read_balance":   {ReadOnlyHint: true},
+		"list_and_purge": {DestructiveHint: new(true)},
 	} {
 		mcp.AddTool(s, &mcp.Tool{Name: name, Annotations: hints, InputSchema: schema}, b.act)
 	}
 	mcp.AddTool(s, &mcp.Tool{Name: "close_account"}, b.ask)
 	mcp.AddTool(s, &mcp.Tool{Name: "list_after_question"}, b.ask)
-	s.AddResource(&mcp.Resource{URI: "billing:terms", Name: "terms"}, func(context.Context, *mcp.ReadResourceRequest) (*mcp.ReadResourceResult, error) {
-		return &mcp.ReadResourceResult{Contents: []*mcp.ResourceContents{{Text: "30 days"}}}, nil
-	})
-	s.AddPrompt(&mcp.Prompt{Name: "apology"}, func(context.Context, *mcp.GetPromptRequest) (*mcp.GetPromptResult, error) {
-		return &mcp.GetPromptResult{Description: "Say sorry."}, nil
-	})
+	s.AddResource(&mcp.Resource{URI: "billing:terms", Name: "terms"},
+		func(context.Context, *mcp.ReadResourceRequest) (*mcp.ReadResourceResult, error) {
+			return &mcp.ReadResourceResult{Contents: []*mcp.ResourceContents{{Text: "30 days"}}}, nil
+		})
+	s.AddPrompt(&mcp.Prompt{Name: "apology"},
+		func(context.Context, *mcp.GetPromptRequest) (*mcp.GetPromptResult, error) {
+			return &mcp.GetPromptResult{Description: "Say sorry."}, nil
+		})
 	b.newest.Store(s)
 	return s
 }

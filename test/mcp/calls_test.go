@@ -41,16 +41,20 @@ func TestHeldCallGetsTheToolsResult(t *testing.T) {
 	})
 }
 
-func TestAnswerComesAfter45Seconds(t *testing.T) {
+func TestPendingCallGetsAReplyAfter45Seconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, way: "mcpgate", billing: &billing{}, options: mcpgate.Options{Name: "billing", Console: "https://pawl.example/console/"}}
+		w := &world{
+			T: t, way: "mcpgate", billing: &billing{},
+			options: mcpgate.Options{Name: "billing", Console: "https://pawl.example/console/"},
+		}
 		w.gate = must(pawl.New(t.Context(), must(memstore.New(nil)), &pawl.Config{Passive: true}))
 		w.desk = must(approvals.New(t.Context(), w.gate, approvals.Rule{Kind: "mcp.call"}))
 		a, start := w.agent(), time.Now()
 		defer a.Close()
 		r := a.call("waiting", create, credit)
 		w.equal("the wait", time.Since(start), 45*time.Second)
-		w.has(r.text, "not done yet", "again with the same arguments", "https://pawl.example/console/requests/"+r.operation)
+		w.has(r.text, "not done yet", "again with the same arguments",
+			"https://pawl.example/console/requests/"+r.operation)
 
 		// An instance that runs already finishes the calls of one that stops [Q9].
 		b := w.agent()
@@ -59,11 +63,11 @@ func TestAnswerComesAfter45Seconds(t *testing.T) {
 		a.stop()
 		w.approve(late.id)
 		time.Sleep(time.Minute)
-		w.becomes("succeeded", late.id)
+		w.awaitStatus("succeeded", late.id)
 	})
 }
 
-func TestOnlyFreeToolsHaveAnOutputSchema(t *testing.T) {
+func TestOnlyExemptToolsHaveAnOutputSchema(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		var with []string
 		for tool, err := range w.agent().Tools(w.Context(), nil) {
@@ -132,8 +136,8 @@ func TestWarningNamesTheLastRun(t *testing.T) {
 	})
 }
 
-// With the right audit, a proxy also reads the identical calls of other credentials.
-func TestAnotherAskerHidesNoRequest(t *testing.T) {
+// With the audit permission, a proxy also reads the identical calls of other credentials.
+func TestAnotherRequesterHidesNoRequest(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		const small = `{"amount":"1.00"}`
 		w.options.Kinds = map[string]string{create: "mcp.credit"}
@@ -182,7 +186,7 @@ func TestDeniedCallSaysWhy(t *testing.T) {
 	})
 }
 
-func TestErrorProvesNothing(t *testing.T) {
+func TestToolErrorRequiresReconciliation(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		w.options.ErrorMeansFailed = []string{"read_balance"}
 		a := w.agent()
@@ -190,17 +194,19 @@ func TestErrorProvesNothing(t *testing.T) {
 		w.has(r.text, "the ledger is locked", "may have happened")
 		w.pass(48 * time.Hour)
 		a.call("needs_reconciliation", create, `{"fail":1}`)
-		must(admin.Resolve(w.Context(), w.store, r.operation, admin.Resolution{Succeeded: true, Result: "cr_77", By: "carol", Reason: "found"}))
+		must(admin.Resolve(w.Context(), w.store, r.operation,
+			admin.Resolution{Succeeded: true, Result: "cr_77", By: "carol", Reason: "found"}))
 		w.has(a.call("succeeded", create, `{"fail":1}`).text, "cr_77")
 		w.ran(1)
 		w.has(a.run("failed", "read_balance", `{"fail":1}`).text, "the ledger is locked", "nothing happened")
 	})
 }
 
-// Only the operator's promise allows a second call, and the tool's hint doesn't [E5].
-func TestLostResponse(t *testing.T) {
+// Only the operator's Idempotent option allows a second call. The tool's hint doesn't [E5].
+func TestLostResponseIsRetriedOnlyForIdempotentTools(t *testing.T) {
 	each(t, mainWays, func(w *world) {
-		w.options.Timeout, w.options.Idempotent, w.options.ErrorMeansFailed = time.Second, []string{"read_balance"}, []string{"*"}
+		w.options.Timeout, w.options.Idempotent, w.options.ErrorMeansFailed = time.Second,
+			[]string{"read_balance"}, []string{"*"}
 		a := w.agent()
 		w.hang()
 		a.run("needs_reconciliation", create, credit)
@@ -224,7 +230,7 @@ func TestToolAsksTheUser(t *testing.T) {
 	})
 }
 
-func TestLimits(t *testing.T) {
+func TestArgumentAndResultLimitsAreEnforced(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		w.options.Kinds, w.options.Wait = map[string]string{create: "mcp.credit"}, time.Minute
 		a := w.agent()
@@ -250,8 +256,11 @@ func TestOtherMessagesPass(t *testing.T) {
 		a := w.agent()
 		w.equal("instructions", a.InitializeResult().Instructions, "Be careful.")
 		w.equal("the old version", a.InitializeResult().ProtocolVersion == "2025-11-25", w.is("old"))
-		w.equal("resource", must(a.ReadResource(w.Context(), &mcp.ReadResourceParams{URI: "billing:terms"})).Contents[0].Text, "30 days")
-		w.equal("prompt", must(a.GetPrompt(w.Context(), &mcp.GetPromptParams{Name: "apology"})).Description, "Say sorry.")
+		w.equal("resource",
+			must(a.ReadResource(w.Context(), &mcp.ReadResourceParams{URI: "billing:terms"})).Contents[0].Text,
+			"30 days")
+		w.equal("prompt",
+			must(a.GetPrompt(w.Context(), &mcp.GetPromptParams{Name: "apology"})).Description, "Say sorry.")
 		w.equal("a free call", a.call("", "list_credits", `{"account":"Zoë"}`).text, `{"id":"cr_1"}`)
 		w.equal("the same free call", a.call("", "list_credits", `{"account":"Zoë"}`).text, `{"id":"cr_2"}`)
 		w.await(&a.heard, "progress of mine")
@@ -273,20 +282,22 @@ func TestOtherMessagesPass(t *testing.T) {
 	})
 }
 
-// A client cancels a call also when its own time is over, so neither the request nor the tool ends [E1].
+// Clients also cancel calls on timeout, so a cancellation ends neither the request nor the tool [E1].
 func TestCanceledCallStillRuns(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		w.options.Wait = time.Minute
 		a := w.agent()
 		ctx, cancel := context.WithCancel(w.Context())
 		var call sync.WaitGroup
-		call.Go(func() { _, _ = a.CallTool(ctx, &mcp.CallToolParams{Name: create, Arguments: json.RawMessage(credit)}) })
+		call.Go(func() {
+			_, _ = a.CallTool(ctx, &mcp.CallToolParams{Name: create, Arguments: json.RawMessage(credit)})
+		})
 		w.eventually("a request", func() bool { return len(w.requests()) > 0 })
 		cancel()
 		call.Wait()
 		w.eventually("the mark", func() bool { return !w.requests()[0].CanceledAt.IsZero() })
 		w.approve(w.requests()[0].ID)
-		w.becomes("succeeded", w.requests()[0].ID)
+		w.awaitStatus("succeeded", w.requests()[0].ID)
 	})
 }
 
@@ -299,7 +310,10 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (w *world) visitor(url, token string) *agent {
-	return (&agent{w: w}).connect(&mcp.StreamableClientTransport{Endpoint: url, HTTPClient: &http.Client{Transport: bearer(token)}})
+	return (&agent{w: w}).connect(&mcp.StreamableClientTransport{
+		Endpoint:   url,
+		HTTPClient: &http.Client{Transport: bearer(token)},
+	})
 }
 
 // Users of one MCP server share no request and no result [S1].
@@ -307,23 +321,30 @@ func TestMiddlewareKeepsUsersApart(t *testing.T) {
 	each(t, mainWays[:1], func(w *world) {
 		a := w.agent()
 		server := w.newest.Load()
-		url := w.serve(auth.RequireBearerToken(func(_ context.Context, token string, _ *http.Request) (*auth.TokenInfo, error) {
+		url := w.serve(auth.RequireBearerToken(func(
+			_ context.Context, token string, _ *http.Request,
+		) (*auth.TokenInfo, error) {
 			return &auth.TokenInfo{UserID: token, Expiration: time.Now().Add(time.Hour)}, nil
-		}, nil)(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{Stateless: true})))
+		}, nil)(mcp.NewStreamableHTTPHandler(
+			func(*http.Request) *mcp.Server { return server },
+			&mcp.StreamableHTTPOptions{Stateless: true},
+		)))
 		w.visitor(url, "alice").run("succeeded", create, credit)
 		id := w.visitor(url, "dora").call("waiting", create, credit).id
 		a.stop()
 		w.approve(id)
 		w.options.Caller = func(*mcp.CallToolRequest) pawl.Caller { return pawl.Caller{Principal: "alice"} }
 		w.has(w.agent().call("succeeded", create, credit).text, "cr_1")
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 		w.has(w.calls.all()[1], `"principal":"dora"`)
 	})
 }
 
 func TestMiddlewareFinishesCallsOfEachTenant(t *testing.T) {
 	each(t, mainWays[:1], func(w *world) {
-		w.options.Caller = func(*mcp.CallToolRequest) pawl.Caller { return pawl.Caller{Principal: "alice", Tenant: "acme"} }
+		w.options.Caller = func(*mcp.CallToolRequest) pawl.Caller {
+			return pawl.Caller{Principal: "alice", Tenant: "acme"}
+		}
 		a, lead := w.agent(), pawl.Caller{Principal: "bob", Tenant: "acme"}
 		id := a.call("waiting", create, credit).id
 		a.stop()

@@ -13,8 +13,8 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// typed runs a command of pawl, answers yes, and returns all output.
-func (w *world) typed(code int, args ...string) string {
+// runPawl runs a pawl command, confirms its prompt, and returns all output.
+func (w *world) runPawl(code int, args ...string) string {
 	w.Helper()
 	c := w.pawl(args...)
 	c.Stdin = strings.NewReader("yes\n")
@@ -31,26 +31,26 @@ func (w *world) onLaptop() {
 func TestLaptopNeedsNoConfiguration(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.onLaptop()
-		w.has(w.typed(2, "approvals"), "name the store")
+		w.has(w.runPawl(2, "approvals"), "name the store")
 		a := w.agent()
 		r := a.call("waiting", create, credit)
 		w.has(r.text, "`pawl approvals`")
 		w.lacks(r.text, "http", "agents.db")
 		a.stop()
-		w.has(w.typed(0, "approvals"), r.id, "waiting for you", "pawl approve "+r.id)
-		w.has(w.typed(0, "approve", r.id), credit, "approved by you")
+		w.has(w.runPawl(0, "approvals"), r.id, "waiting for you", "pawl approve "+r.id)
+		w.has(w.runPawl(0, "approve", r.id), credit, "approved by you")
 		a = w.agent()
 		w.await(&w.calls, r.operation)
 		a.until("succeeded", create, credit)
-		w.has(w.typed(0, "history", r.id), "bob", "cr_1")
-		w.has(w.typed(2, "issue", "t", "--for=a", "--kind=k", "--details={}"), "name the store")
+		w.has(w.runPawl(0, "history", r.id), "bob", "cr_1")
+		w.has(w.runPawl(2, "issue", "t", "--for=a", "--kind=k", "--details={}"), "name the store")
 
 		r = a.call("waiting", create, `{"fail":1}`)
-		w.typed(0, "approve", r.id)
+		w.runPawl(0, "approve", r.id)
 		a.until("needs_reconciliation", create, `{"fail":1}`)
 		waiting := a.call("waiting", create, `{}`)
-		w.has(w.typed(0, "approvals"), "pawl approve "+waiting.id)
-		w.typed(0, "resolve", r.id, "failed", "--reason", "no such credit", "--may-still-run")
+		w.has(w.runPawl(0, "approvals"), "pawl approve "+waiting.id)
+		w.runPawl(0, "resolve", r.id, "failed", "--reason", "no such credit", "--may-still-run")
 		a.call("failed", create, `{"fail":1}`)
 
 		for range 500 {
@@ -65,21 +65,23 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 }
 
 // The configuration of the guide works with the flags of the guide.
-func TestGuide(t *testing.T) {
+func TestQuickstartConfigurationWorksWithItsFlags(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.onLaptop()
 		guide, folder := string(must(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), w.TempDir()
 		yaml := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(guide)[1]
-		for name, text := range map[string]string{"pawl.yaml": yaml, "agent.token": agentToken, "bob.token": otherToken} {
+		for name, text := range map[string]string{
+			"pawl.yaml": yaml, "agent.token": agentToken, "bob.token": otherToken,
+		} {
 			w.ok(os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 		}
 		w.env = append(w.env, "PAWL_CONFIG="+filepath.Join(folder, "pawl.yaml"))
-		w.typed(0, "migrate")
+		w.runPawl(0, "migrate")
 		flags := regexp.MustCompile(`pawl mcp (--name billing .*--kind .*) -- `).FindStringSubmatch(guide)[1]
 		w.target = append(strings.Fields(flags), w.target...)
 		a := w.agent()
 		a.until("succeeded", create, `{"amount":"20.00"}`)
-		w.typed(0, "approve", a.call("waiting", create, credit).id, "--role", "lead")
+		w.runPawl(0, "approve", a.call("waiting", create, credit).id, "--role", "lead")
 		a.until("succeeded", create, credit)
 	})
 }
@@ -94,7 +96,7 @@ func TestProxyUsesTheConfiguredPeople(t *testing.T) {
 		w.ok(os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
 		w.ok(os.WriteFile(filepath.Join(dir, "bob.token"), []byte(otherToken), 0o600))
 		w.env = append(w.env, "PAWL_CONFIG="+filepath.Join(dir, "pawl.yaml"))
-		w.typed(0, "migrate")
+		w.runPawl(0, "migrate")
 		w.agent().call("waiting", create, credit)
 
 		store := must(sqlitestore.Open(w.Context(), filepath.Join(dir, "pawl.db"), nil))
@@ -113,8 +115,10 @@ func TestOtherCommandsTurnNoRuleOn(t *testing.T) {
 		store := must(sqlitestore.Open(w.Context(), path, nil))
 		defer store.Close()
 		w.env = append(w.env, "PAWL_STORE=sqlite:"+path)
-		for _, command := range []string{"issue t --for=a --kind=k --details={}", "approvals", "revoke t --reason=r", "history t"} {
-			w.typed(0, strings.Fields(command)...)
+		for _, command := range []string{
+			"issue t --for=a --kind=k --details={}", "approvals", "revoke t --reason=r", "history t",
+		} {
+			w.runPawl(0, strings.Fields(command)...)
 		}
 		_ = w.pawl("approve", "t").Run()
 		_ = w.pawl("resolve", "t", "failed", "--reason=r").Run()
@@ -123,7 +127,7 @@ func TestOtherCommandsTurnNoRuleOn(t *testing.T) {
 	})
 }
 
-func TestWrongFlags(t *testing.T) {
+func TestInvalidFlagsAreRejected(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		url := "--url " + w.url
 		for flags, want := range map[string]string{
@@ -132,10 +136,12 @@ func TestWrongFlags(t *testing.T) {
 			url + " --listen :0":    "--token-file", url + " --header A:$UNSET_VARIABLE": "must be set",
 			url + " --console " + w.url + "/sign-in?link=x": "--console", url + " --dev --kind a=mcp.a": "needs rules",
 		} {
-			w.has(w.typed(2, strings.Fields("mcp "+flags)...), want)
+			w.has(w.runPawl(2, strings.Fields("mcp "+flags)...), want)
 		}
-		for flags, want := range map[string]string{"--free [": "pattern", "--kind a=credit": "mcp.", "--wait=-1s": "positive"} {
-			w.has(w.typed(78, strings.Fields("mcp "+url+" "+flags)...), want)
+		for flags, want := range map[string]string{
+			"--free [": "pattern", "--kind a=credit": "mcp.", "--wait=-1s": "positive",
+		} {
+			w.has(w.runPawl(78, strings.Fields("mcp "+url+" "+flags)...), want)
 		}
 		w.options.Free = []string{"list_credit"}
 		a := w.agent()
@@ -146,7 +152,8 @@ func TestWrongFlags(t *testing.T) {
 
 func TestMisspelledToolIsLoggedWhenTheClientListsTools(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
-		w.options.Free = []string{"close_account", "read_balance", "list_credit"} // on the first page, on the last, and on none
+		// These tools are on the first page of the list, on the last, and on none.
+		w.options.Free = []string{"close_account", "read_balance", "list_credit"}
 		a := w.agent()
 		for _, err := range a.Tools(w.Context(), nil) {
 			w.ok(err)

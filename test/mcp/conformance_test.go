@@ -30,12 +30,13 @@ func installed(t *testing.T) string {
 	return folder
 }
 
-// TestConformance runs the official suite against the Go SDK's server for it: directly, and through the proxy. The
-// checks that pass only directly must be exactly those that docs/internals/testing.md lists.
-func TestConformance(t *testing.T) {
+// This test runs the official suite against the Go SDK's conformance server, directly and through the proxy. The checks
+// that pass only directly must be exactly those that docs/internals/testing.md lists.
+func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 	suite := filepath.Join(installed(t), "node_modules", ".bin", "conformance")
 	server := filepath.Join(t.TempDir(), "everything-server")
-	build := exec.Command("go", "build", "-o", server, "github.com/modelcontextprotocol/go-sdk/conformance/everything-server")
+	build := exec.Command("go", "build", "-o", server,
+		"github.com/modelcontextprotocol/go-sdk/conformance/everything-server")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -76,7 +77,7 @@ func (w *world) everything(program, revision string) string {
 	return "http://" + address + "/mcp"
 }
 
-// proxyForSuite returns the URL of a proxy whose tools are all free, or all approved by Bob.
+// proxyForSuite returns the URL of a proxy whose tools are all exempt, or all approved by Bob.
 func (w *world) proxyForSuite() string {
 	w.options.Wait = 0
 	w.options.Timeout = 10 * time.Second
@@ -91,7 +92,7 @@ func (w *world) proxyForSuite() string {
 			list, _, _ := w.desk.List(w.Context(), bob, approvals.Filter{})
 			for _, r := range list {
 				if r.Status == "waiting" {
-					_, _ = w.desk.Approve(w.Context(), bob, r.Seen, "") // the suite notices a call that waits
+					_, _ = w.desk.Approve(w.Context(), bob, r.Seen, "") // the suite detects a call that stays pending
 				}
 			}
 		}
@@ -119,7 +120,8 @@ func (w *world) conformance(suite, revision, url string) checks {
 	}
 	all := checks{}
 	for _, file := range files {
-		scenario := regexp.MustCompile(`^server-|-\d{4}-\d\d-\d\dT.*$`).ReplaceAllString(filepath.Base(filepath.Dir(file)), "")
+		scenario := regexp.MustCompile(`^server-|-\d{4}-\d\d-\d\dT.*$`).
+			ReplaceAllString(filepath.Base(filepath.Dir(file)), "")
 		var list []struct{ ID, Name, Status, ErrorMessage string }
 		w.ok(json.Unmarshal(must(os.ReadFile(file)), &list))
 		for _, c := range list {
@@ -159,7 +161,8 @@ func (w *world) compare(revision string, direct, proxied checks) {
 // exceptions returns the checks that docs/internals/testing.md lists for a revision and the world's way.
 func (w *world) exceptions(revision string) map[string]bool {
 	page := string(must(os.ReadFile("../../docs/internals/testing.md")))
-	rows := regexp.MustCompile(`(?m)^\| `+revision+` \| ([^|]+) \| ([^|]*:[^|]*) \| [^|]+ \|$`).FindAllStringSubmatch(page, -1)
+	rows := regexp.MustCompile(`(?m)^\| `+revision+` \| ([^|]+) \| ([^|]*:[^|]*) \| [^|]+ \|$`).
+		FindAllStringSubmatch(page, -1)
 	listed := map[string]bool{}
 	for _, row := range rows {
 		if !w.is(row[1]) && row[1] != "all" {

@@ -52,7 +52,8 @@ func TestRealFilesystemServer(t *testing.T) {
 		}
 		first := w.proxy()
 		connect(first, 0)
-		w.has(first.send(request("tools/call", `{"name":"write_file","arguments":{"path":"`+file+`","content":"Hello"}}`)), "waiting")
+		w.has(first.send(request("tools/call",
+			`{"name":"write_file","arguments":{"path":"`+file+`","content":"Hello"}}`)), "waiting")
 		first.signalGroup(syscall.SIGKILL)
 		w.approve(w.requests()[0].ID)
 
@@ -62,7 +63,7 @@ func TestRealFilesystemServer(t *testing.T) {
 		} else if w.is("roots") {
 			connect(next, 0)
 		}
-		w.becomes("succeeded", w.requests()[0].ID)
+		w.awaitStatus("succeeded", w.requests()[0].ID)
 		w.equal("the file", string(must(os.ReadFile(file))), "Hello")
 		next.signalGroup(syscall.SIGINT)
 		w.ok(next.wait())
@@ -98,7 +99,8 @@ func newSignIn(tools http.Handler) *signIn {
 	})
 	s.HandleFunc("GET /.well-known/oauth-protected-resource/mcp", func(out http.ResponseWriter, r *http.Request) {
 		origin := "http://" + r.Host
-		sendJSON(out, http.StatusOK, map[string]any{"resource": origin + "/mcp", "authorization_servers": []string{origin}})
+		sendJSON(out, http.StatusOK,
+			map[string]any{"resource": origin + "/mcp", "authorization_servers": []string{origin}})
 	})
 	s.HandleFunc("GET /.well-known/oauth-authorization-server", func(out http.ResponseWriter, r *http.Request) {
 		origin := "http://" + r.Host

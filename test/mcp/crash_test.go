@@ -20,9 +20,9 @@ import (
 	"github.com/pawl-go/pawl/internal/remote"
 )
 
-// TestKill kills the proxy before and after each of its writes, and during the tool. The next proxy must bring the request to its
-// end without a call of the agent [Q9], and may call a second time only with the operator's promise [E5].
-func TestKill(t *testing.T) {
+// This test kills the proxy before and after each of its writes, and during the tool call. The next proxy must finish
+// the request without a call from the agent [Q9], and may call the tool again only with --idempotent [E5].
+func TestNextProxyFinishesTheRequestAfterAKill(t *testing.T) {
 	type end struct {
 		status string
 		calls  int
@@ -68,7 +68,7 @@ func TestKill(t *testing.T) {
 			w.pass(3 * time.Minute) // the lease ends
 		}
 		next := w.agent()
-		w.becomes(want.status, r.ID)
+		w.awaitStatus(want.status, r.ID)
 		next.call(want.status, create, credit)
 		w.ran(want.calls)
 		w.equal("calls with the operation's ID", strings.Count(w.calls.String(), r.OperationID), want.calls)
@@ -82,7 +82,7 @@ func TestApprovedCallRunsAfterARestart(t *testing.T) {
 		a.stop()
 		w.approve(id)
 		w.agent()
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 		w.ran(1)
 	})
 }
@@ -131,12 +131,12 @@ func TestProxyRecordsTheOutcomeAfterItsClientLeft(t *testing.T) {
 			defer func() { w.ok(a.proxy.wait()) }()
 		}
 		w.approve(id)
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 	})
 }
 
-// If the response with the permission is lost, the proxy confirms the permission, and no person is asked [O5, G3].
-func TestLostPermissionIsConfirmed(t *testing.T) {
+// If the response with the call permit is lost, the proxy confirms the permit instead of escalating [O5, G3].
+func TestLostCallPermitIsConfirmed(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		var once sync.Once
 		w.around.Store(new(func(r *http.Request, serve func()) {
@@ -152,7 +152,7 @@ func TestLostPermissionIsConfirmed(t *testing.T) {
 	})
 }
 
-func TestWithoutPawlOnlyFreeToolsRun(t *testing.T) {
+func TestWithoutPawlOnlyExemptToolsRun(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.env = append(w.env, "PAWL_TOKEN=a-token-that-has-expired")
 		a := w.agent()
@@ -162,11 +162,14 @@ func TestWithoutPawlOnlyFreeToolsRun(t *testing.T) {
 }
 
 // Callers resume only their own tool calls [S1], and only one of them gets the task [O2].
-func TestResume(t *testing.T) {
+func TestCallersResumeOnlyTheirOwnToolCalls(t *testing.T) {
 	each(t, []string{"server"}, func(w *world) {
 		c, own := must(client.Open(w.url, agentToken, nil)), must(remote.New(w.url, agentToken, nil, nil))
 		start := func(kind string, ask bool) string {
-			r := pawl.Request{Under: pawl.Key(kind), Intent: must(pawl.NewIntent(kind, []byte(`{"arguments":{"amount":"1.00"}}`)))}
+			r := pawl.Request{
+				Under:  pawl.Key(kind),
+				Intent: must(pawl.NewIntent(kind, []byte(`{"arguments":{"amount":"1.00"}}`))),
+			}
 			if ask {
 				r.Under = must(c.Ask(w.Context(), approvals.Request{ID: kind, Intent: r.Intent}))
 			}
@@ -176,13 +179,16 @@ func TestResume(t *testing.T) {
 		taken := func() bool { return must(own.ResumeTask(w.Context(), call, api.From{})).Task != nil }
 		w.equal("during the lease", taken(), false)
 		w.pass(time.Minute)
-		for id, by := range map[string]*remote.Server{otherKind: own, unasked: own, call: must(remote.New(w.url, otherToken, nil, nil))} {
+		for id, by := range map[string]*remote.Server{
+			otherKind: own, unasked: own, call: must(remote.New(w.url, otherToken, nil, nil)),
+		} {
 			_, err := by.ResumeTask(w.Context(), id, api.From{})
 			w.equal("not found", errors.Is(err, pawl.ErrNotFound), true)
 		}
 		policy := access.Policy{ServerKinds: []string{"mcp.credit"}}
 		reserved := access.Direct(w.Context(), w.store, access.DirectOptions{User: "mcp-agent", Policy: policy})
-		w.equal("a kind that the server performs", must(reserved.ResumeTask(w.Context(), call, api.From{})).Task != nil, false)
+		w.equal("a kind that the server performs",
+			must(reserved.ResumeTask(w.Context(), call, api.From{})).Task != nil, false)
 		w.equal("after the lease", taken(), true)
 		w.equal("a second time", taken(), false)
 	})

@@ -13,13 +13,16 @@ import (
 	"testing"
 )
 
-func TestDemo(t *testing.T) {
+func TestApprovalsDemoRunsInTerminalAndBrowser(t *testing.T) {
 	each(t, []string{"terminal", "browser"}, func(w *world) {
 		folder := w.TempDir()
 		w.env = append(w.env, "TMPDIR="+folder)
-		story := []string{"another person must answer", "kill -9", "creates nothing", "succeeded, credit cr_8812", "$2500.00: denied", "Approved: 1. Credits: 1."}
+		story := []string{
+			"another person must answer", "kill -9", "creates nothing", "succeeded, credit cr_8812",
+			"$2500.00: denied", "Approved: 1. Credits: 1.",
+		}
 		if w.is("terminal") {
-			w.has(w.typed(0, "demo", "approvals"), story...)
+			w.has(w.runPawl(0, "demo", "approvals"), story...)
 			w.equal("files that the demo left", len(must(os.ReadDir(folder))), 0)
 			return
 		}
@@ -80,7 +83,8 @@ func (b *browser) answer(amount, decision string) {
 	id := regexp.MustCompile(`(?s).*requests/([\w-]+)`).FindStringSubmatch(before)[1]
 	page := must(b.Get(b.console + "requests/" + id))
 	form := url.Values{"decision": {decision}}
-	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(body(page, nil), -1) {
+	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).
+		FindAllStringSubmatch(body(page, nil), -1) {
 		form.Set(field[1], html.UnescapeString(field[2]))
 	}
 	body(b.PostForm(page.Request.URL.String(), form))

@@ -32,7 +32,7 @@ func (w *world) pause() (resume func()) {
 	return resume
 }
 
-func TestEachEndLetsARunningToolFinish(t *testing.T) { // [E1]
+func TestEveryShutdownLetsARunningToolFinish(t *testing.T) { // [E1]
 	ways := []string{
 		"input closed", "output closed", "log closed", "SIGTERM", "SIGHUP", "SIGINT", "SIGINT, listen", "SIGHUP, listen",
 	}

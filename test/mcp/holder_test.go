@@ -34,16 +34,18 @@ func TestCallsSentAtOnceRunInOrder(t *testing.T) {
 		for _, r := range slices.Backward(w.requests()) {
 			w.approve(r.ID)
 		}
-		w.becomes("succeeded", w.requests()[0].ID)
+		w.awaitStatus("succeeded", w.requests()[0].ID)
 		w.eventually("all calls", func() bool { return strings.Count(w.events.String(), "tools/call") == len(want) })
-		calls := slices.DeleteFunc(w.events.all(), func(line string) bool { return !strings.Contains(line, "tools/call") })
+		calls := slices.DeleteFunc(w.events.all(), func(line string) bool {
+			return !strings.Contains(line, "tools/call")
+		})
 		for n, call := range calls {
 			w.has(call, want[n])
 		}
 	})
 }
 
-func TestErrorDoesntJamACall(t *testing.T) { // [T2]
+func TestToolErrorDoesNotBlockARerun(t *testing.T) { // [T2]
 	each(t, localAndRemote, func(w *world) {
 		a := w.agent()
 		w.failure.Store(new(errors.New("no such account")))
@@ -73,7 +75,7 @@ func TestToolGetsTheCallThatTheAgentMade(t *testing.T) {
 
 		w.approve(r.ID)
 		w.agent()
-		w.becomes("succeeded", r.ID)
+		w.awaitStatus("succeeded", r.ID)
 		w.has(w.calls.String(), index, `"tenant":"a"`)
 		w.lacks(w.calls.String(), "not approved")
 	})
@@ -85,16 +87,18 @@ func TestLateAnswerLosesNothing(t *testing.T) {
 		a := w.agent()
 		id := a.call("waiting", create, large).id
 		w.approve(id)
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 		r := a.call("succeeded", create, large)
 		w.has(r.text, strings.Repeat("x", 70000))
 		w.equal("a repeat", r.Meta["pawl/repeat"], false)
 
 		const address = `{"elicitations":[{"mode":"url","url":"https://accounts.example/connect"}]}`
-		w.failure.Store(new(error(&jsonrpc.Error{Code: mcp.CodeURLElicitationRequired, Message: "sign in", Data: []byte(address)})))
+		w.failure.Store(new(error(&jsonrpc.Error{
+			Code: mcp.CodeURLElicitationRequired, Message: "sign in", Data: []byte(address),
+		})))
 		id = a.call("waiting", create, credit).id
 		w.approve(id)
-		w.becomes("needs_reconciliation", id)
+		w.awaitStatus("needs_reconciliation", id)
 		_, err := a.try(create, credit)
 		refusal, ok := errors.AsType[*jsonrpc.Error](err)
 		if !ok || refusal.Code != mcp.CodeURLElicitationRequired || string(refusal.Data) != address {
@@ -119,7 +123,7 @@ func TestHandlerThatOutlastsItsTimeout(t *testing.T) {
 		w.approve(a.call("waiting", create, credit).id)
 		w.await(&w.calls, credit)
 		close(release)
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 		w.has(a.call("succeeded", "stubborn", `{}`).text, "at last")
 	})
 }
@@ -139,7 +143,7 @@ func TestProgressNamesTheRequest(t *testing.T) {
 	})
 }
 
-func TestOperatorFreesAndRefusesTools(t *testing.T) {
+func TestOperatorExemptsAndBlocksTools(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		w.options.AlwaysFree, w.options.Refused = []string{"list_and_purge"}, []string{"create_*", "list_credits"}
 		a := w.agent()

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// scripted starts a proxy before a server that answers each method with a text, in which $ID is the request's ID. For "", it exits.
+// scripted starts a proxy in front of a server that responds to each method with a fixed text, in which $ID is the
+// request's ID. For "", the server exits.
 func (w *world) scripted(answers map[string]string) *proxy {
 	answers["tools/list"] = result(`{"tools":[{"name":"list_credits"},{"name":"create_credit","execution":{"taskSupport":"optional"}},
 		{"name":"slow","execution":{"taskSupport":"required"}}]}`)
@@ -46,11 +47,15 @@ func (p *proxy) send(line string) string {
 	return p.line()
 }
 
-func TestBrokenMessages(t *testing.T) {
+func TestMalformedMessagesAreRejected(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		huge := `{"text":"` + strings.Repeat("x", 17<<20) + `"}`
 		const odd = `{"n":12345678901234567890.0,"s":"\ud83d"}`
-		p := w.scripted(map[string]string{"huge": result(huge), "broken": result(`{"a":}`), "later/method": "Starting up...\n" + result(odd)})
+		p := w.scripted(map[string]string{
+			"huge":         result(huge),
+			"broken":       result(`{"a":}`),
+			"later/method": "Starting up...\n" + result(odd),
+		})
 		for _, c := range [][3]string{
 			{`hello`, `"id":null`, "-32700"},
 			{`{"jsonrpc":"2.0","id":7,"method":"ping"`, `"id":7`, "valid JSON"},
@@ -77,9 +82,13 @@ func TestBrokenMessages(t *testing.T) {
 
 func TestAnswerHasNoStateAndNoTask(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
-		p := w.scripted(map[string]string{"tools/call": result(`{"task":{"taskId":"t1"}}`), "tasks/result": result(`{"content":[]}`)})
+		p := w.scripted(map[string]string{
+			"tools/call":   result(`{"task":{"taskId":"t1"}}`),
+			"tasks/result": result(`{"content":[]}`),
+		})
 		w.lacks(p.send(request("tools/list", `{}`)), "taskSupport")
-		const more = `,"task":{},"requestState":"made up","_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28",` +
+		const more = `,"task":{},"requestState":"made up",` +
+			`"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28",` +
 			`"io.modelcontextprotocol/clientCapabilities":{"extensions":{"io.modelcontextprotocol/tasks":{}}}}}`
 		for _, c := range [][2]string{{create, "needs_reconciliation"}, {"slow", "succeeded"}} {
 			w.lacks(w.events.String(), "task", "made up")
@@ -89,7 +98,7 @@ func TestAnswerHasNoStateAndNoTask(t *testing.T) {
 			id := w.requests()[0].ID
 			w.approve(id)
 			w.lacks(waiting+p.send(call), "requestState", "task")
-			w.becomes(c[1], id)
+			w.awaitStatus(c[1], id)
 		}
 	})
 }
@@ -97,19 +106,24 @@ func TestAnswerHasNoStateAndNoTask(t *testing.T) {
 // A server also answers "invalid params" if it has forgotten a task that ran [M3].
 func TestLostTaskProvesNothing(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
-		w.options.Wait, w.options.Kinds, w.options.ErrorMeansFailed = time.Minute, map[string]string{"slow": "mcp.credit"}, []string{"slow"}
+		w.options.Wait, w.options.Kinds, w.options.ErrorMeansFailed = time.Minute,
+			map[string]string{"slow": "mcp.credit"}, []string{"slow"}
 		p := w.scripted(map[string]string{
 			"tools/call":   result(`{"task":{"taskId":"t1"}}`),
 			"tasks/result": `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"the task has expired"}}`,
 		})
-		w.has(p.send(request("tools/call", `{"name":"slow","arguments":{"amount":"1.00"}}`)), "needs_reconciliation", "the task has expired")
+		w.has(p.send(request("tools/call", `{"name":"slow","arguments":{"amount":"1.00"}}`)),
+			"needs_reconciliation", "the task has expired")
 	})
 }
 
-func TestFirstFailureIsNotARepeat(t *testing.T) {
+func TestFirstFailureIsNotMarkedAsAReplay(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
-		w.options.Wait, w.options.Kinds, w.options.ErrorMeansFailed = time.Minute, map[string]string{create: "mcp.credit"}, []string{create}
-		p := w.scripted(map[string]string{"tools/call": `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"no account"}}`})
+		w.options.Wait, w.options.Kinds, w.options.ErrorMeansFailed = time.Minute,
+			map[string]string{create: "mcp.credit"}, []string{create}
+		p := w.scripted(map[string]string{
+			"tools/call": `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"no account"}}`,
+		})
 		call := request("tools/call", `{"name":"create_credit","arguments":{"amount":"1.00"}}`)
 		w.has(p.send(call), `"failed"`, `"pawl/repeat":false`)
 		w.has(p.send(call), `"failed"`, `"pawl/repeat":true`)
@@ -120,29 +134,33 @@ func TestServerDiesDuringTheCall(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.options.Wait, w.options.Kinds = time.Minute, map[string]string{create: "mcp.credit"}
 		p := w.scripted(map[string]string{})
-		w.has(p.send(request("tools/call", `{"name":"create_credit","arguments":{"amount":"1.00"}}`)), "needs_reconciliation")
+		w.has(p.send(request("tools/call", `{"name":"create_credit","arguments":{"amount":"1.00"}}`)),
+			"needs_reconciliation")
 		w.has(fmt.Sprint(p.wait())+p.log.String(), "exit status 4", "the MCP server has ended")
 	})
 }
 
-func TestURL(t *testing.T) {
+func TestURLTargetResumesStreamsAndReportsFailures(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.env = append(w.env, "BILLING_KEY=k1")
-		w.target = []string{"--header", "Authorization: Bearer $BILLING_KEY", "--url", w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-			w.equal("header", r.Header.Get("Authorization"), "Bearer k1")
-			out.Header().Set("Content-Type", "text/event-stream")
-			switch body := string(must(io.ReadAll(r.Body))); {
-			case r.Header.Get("Last-Event-ID") == "e1":
-				fmt.Fprint(out, "data: {\"jsonrpc\":\"2.0\",\r\ndata: \"id\":1,\"result\":\"resumed\"}\r\n\r\n")
-			case strings.Contains(body, "interrupted"):
-				fmt.Fprint(out, "id: e1\nretry: 1\ndata:\n\n")
-			case strings.Contains(body, "refused"):
-				out.WriteHeader(http.StatusUnauthorized)
-			case strings.Contains(body, "dropped"):
-				w.calls.add(body)
-				panic(http.ErrAbortHandler)
-			}
-		})) + "?key=k2"}
+		w.target = []string{
+			"--header", "Authorization: Bearer $BILLING_KEY",
+			"--url", w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+				w.equal("header", r.Header.Get("Authorization"), "Bearer k1")
+				out.Header().Set("Content-Type", "text/event-stream")
+				switch body := string(must(io.ReadAll(r.Body))); {
+				case r.Header.Get("Last-Event-ID") == "e1":
+					fmt.Fprint(out, "data: {\"jsonrpc\":\"2.0\",\r\ndata: \"id\":1,\"result\":\"resumed\"}\r\n\r\n")
+				case strings.Contains(body, "interrupted"):
+					fmt.Fprint(out, "id: e1\nretry: 1\ndata:\n\n")
+				case strings.Contains(body, "refused"):
+					out.WriteHeader(http.StatusUnauthorized)
+				case strings.Contains(body, "dropped"):
+					w.calls.add(body)
+					panic(http.ErrAbortHandler)
+				}
+			})) + "?key=k2",
+		}
 		p := w.proxy()
 		w.has(p.send(request("interrupted", `{}`)), `"id":7,"result":"resumed"`)
 		w.has(p.send(request("refused", `{}`)), "HTTP status 401")
@@ -152,11 +170,12 @@ func TestURL(t *testing.T) {
 	})
 }
 
-func TestListen(t *testing.T) {
+func TestListenRejectsUntrustedRequestsAndEvictsSessions(t *testing.T) {
 	each(t, []string{"listen to url, old"}, func(w *world) {
 		file := filepath.Join(w.TempDir(), "token")
 		w.ok(os.WriteFile(file, []byte(otherToken), 0o600))
-		open, guarded := w.proxy("--listen", "127.0.0.1:0").line(), w.proxy("--listen", "127.0.0.1:0", "--token-file", file).line()
+		open, guarded := w.proxy("--listen", "127.0.0.1:0").line(),
+			w.proxy("--listen", "127.0.0.1:0", "--token-file", file).line()
 		post := func(status int, url, body, header, value string) string {
 			w.Helper()
 			r := must(http.NewRequest("POST", url, strings.NewReader(body)))
@@ -190,7 +209,8 @@ func TestListenFollowsTheHTTPRules(t *testing.T) {
 		own := strings.TrimSuffix(url, "/mcp")
 		_, port, _ := net.SplitHostPort(strings.TrimPrefix(own, "http://"))
 		const (
-			meta = `"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28","io.modelcontextprotocol/clientCapabilities":{}}`
+			meta = `"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28",` +
+				`"io.modelcontextprotocol/clientCapabilities":{}}`
 			call = `{"name":"create_credit","arguments":{"account":"é"},` + meta + `}`
 			none = `{` + meta + `}`
 
@@ -230,7 +250,7 @@ func TestListenFollowsTheHTTPRules(t *testing.T) {
 			w.equal(fmt.Sprint("the status of ", c), r.StatusCode, c.status)
 			w.has(bodyOf(r), c.body)
 		}
-		// A script without these headers works as with the released proxy.
+		// A script without these headers works, as it does with older versions of the proxy.
 		w.has(bodyOf(w.post(url, request("tools/call", call))), "not done yet")
 		w.has(bodyOf(w.post(url, request("tools/call", call), name, "list_credits")), mismatch)
 		w.equal("requests", len(w.requests()), 1)

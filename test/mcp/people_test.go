@@ -9,7 +9,9 @@ import (
 func TestListOfPeopleChangesNoToolCall(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		before := w.agent().call("waiting", create, credit)
-		agent := approvals.Person{Name: "alice", OtherNames: []string{"mcp-agent"}, Roles: []string{"lead"}, AnswersFor: []string{"a"}}
+		agent := approvals.Person{
+			Name: "alice", OtherNames: []string{"mcp-agent"}, Roles: []string{"lead"}, AnswersFor: []string{"a"},
+		}
 		w.ok(w.desk.SetPeople(approvals.People{List: []approvals.Person{agent}}))
 		a := w.agent()
 		w.equal("the operation", a.call("waiting", create, credit).operation, before.operation)

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// useScript makes the target a command of MCP 2025-11-25. It answers initialize and tools/list, and gives each message
-// to hear.
+// useScript makes the target a command that uses MCP 2025-11-25. It responds to initialize and tools/list, and passes
+// each message to the callback.
 func (w *world) useScript(hear func(m rpc, send func(string))) {
 	w.useCommand(func(r io.Reader, c net.Conn) {
 		send := func(line string) { fmt.Fprintln(c, line) }
@@ -102,7 +102,7 @@ func TestApprovedCallNeedsNoClient(t *testing.T) { // [Q9]
 		a.stop()
 		w.approve(id)
 		p := w.proxy()
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 
 		late := (&agent{w: w}).connect(p.transport())
 		late.call("succeeded", create, credit)
@@ -111,7 +111,7 @@ func TestApprovedCallNeedsNoClient(t *testing.T) { // [Q9]
 	})
 }
 
-func TestProxyAnswersForAClientThatLeft(t *testing.T) {
+func TestProxyRespondsForADisconnectedClient(t *testing.T) {
 	each(t, []string{"stdio", "listen"}, func(w *world) {
 		w.useCuriousTool("elicitation/create", "ping", "roots/list")
 		var leave func()
@@ -132,8 +132,9 @@ func TestProxyAnswersForAClientThatLeft(t *testing.T) {
 		w.approve(id)
 		w.await(&w.calls, create)
 		leave()
-		w.becomes("succeeded", id)
-		w.has(w.events.String(), `"id":"elicitation/create","error"`, `"id":"ping","result":{}`, `"id":"roots/list","error"`)
+		w.awaitStatus("succeeded", id)
+		w.has(w.events.String(),
+			`"id":"elicitation/create","error"`, `"id":"ping","result":{}`, `"id":"roots/list","error"`)
 	})
 }
 
@@ -145,10 +146,12 @@ func TestQuestionWaitsForTheNextCall(t *testing.T) {
 		id := w.requests()[0].ID
 		w.approve(id)
 		w.await(&w.events, `"id":"ping","result":{}`)
-		w.eventually("the question", func() bool { return strings.Contains(bodyOf(c.post(callOf(create))), "elicitation/create") })
+		w.eventually("the question", func() bool {
+			return strings.Contains(bodyOf(c.post(callOf(create))), "elicitation/create")
+		})
 		w.lacks(bodyOf(c.post(callOf(create))), "elicitation/create")
 		c.post(`{"jsonrpc":"2.0","id":"elicitation/create","result":{"action":"accept"}}`)
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 		w.has(w.events.String(), "accept")
 	})
 }
@@ -177,11 +180,13 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 		w.useFolders()
 		if w.is("session") {
 			c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
-			w.eventually("roots/list", func() bool { return strings.Contains(bodyOf(c.post(callOf(create))), "roots/list") })
+			w.eventually("roots/list", func() bool {
+				return strings.Contains(bodyOf(c.post(callOf(create))), "roots/list")
+			})
 			c.post(projectRoots)
 			c.leave()
 			w.approve(w.requests()[0].ID)
-			w.becomes("succeeded", w.requests()[0].ID)
+			w.awaitStatus("succeeded", w.requests()[0].ID)
 			return
 		}
 		first := w.proxy()
@@ -192,10 +197,10 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 		p := w.proxy()
 		p.greet()
 		w.has(p.line(), "roots/list")
-		w.becomes("admitted", id)
+		w.awaitStatus("admitted", id)
 		time.Sleep(300 * time.Millisecond) // a slow client
 		fmt.Fprintln(p.in, projectRoots)
-		w.becomes("succeeded", id)
+		w.awaitStatus("succeeded", id)
 	})
 }
 

@@ -38,25 +38,27 @@ func readRPC(text string) rpc {
 func (m rpc) answer(text string) string { return strings.ReplaceAll(text, "$ID", string(m.ID)) }
 
 const (
-	hello       = `{"protocolVersion":"2025-11-25","capabilities":{"roots":{}},"clientInfo":{"name":"script","version":"1"}}`
-	welcome     = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"billing","version":"1"}}`
+	hello = `{"protocolVersion":"2025-11-25","capabilities":{"roots":{}},` +
+		`"clientInfo":{"name":"script","version":"1"}}`
+	welcome = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},` +
+		`"serverInfo":{"name":"billing","version":"1"}}`
 	initialized = `{"jsonrpc":"2.0","method":"notifications/initialized"}`
 	toolList    = `{"tools":[{"name":"create_credit"},{"name":"slow","execution":{"taskSupport":"required"}}]}`
 	paid        = `{"content":[{"type":"text","text":"paid"}]}`
 )
 
-// callOf returns a call that a free rule approves after atOnce.
+// callOf returns a call that needs no approver after autoApprove.
 func callOf(tool string) string {
 	return request("tools/call", `{"name":"`+tool+`","arguments":{"amount":"1.00"}}`)
 }
 
-// atOnce makes small calls run without a person, and holds them until they end.
-func (w *world) atOnce() {
+// autoApprove enables auto-approval for small calls, and holds them until they end.
+func (w *world) autoApprove() {
 	w.options.Wait = time.Minute
 	w.options.Kinds = map[string]string{create: "mcp.credit", "slow": "mcp.credit"}
 }
 
-// lastRequest returns the agent's last request. Bob doesn't see those that a free rule approves.
+// lastRequest returns the agent's last request. Bob doesn't see auto-approved requests.
 func (w *world) lastRequest() approvals.Review {
 	list, _, err := w.desk.List(w.Context(), pawl.Caller{Principal: "mcp-agent"}, approvals.Filter{})
 	return must(list, err)[0]
@@ -145,7 +147,7 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 		"400 in place of 404": {person, 1}, "404 about the call": {"failed", 1}, "401 on the resumed stream": {person, 1},
 	}
 	each(t, slices.Collect(maps.Keys(ends)), func(w *world) {
-		w.atOnce()
+		w.autoApprove()
 		w.options.ErrorMeansFailed = []string{"*"}
 		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			const invalid = `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"no"}}`
@@ -184,9 +186,9 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 	})
 }
 
-func TestRefusalHasItsHTTPStatus(t *testing.T) {
+func TestRejectionIncludesItsHTTPStatus(t *testing.T) {
 	each(t, []string{"promised", "plain"}, func(w *world) {
-		w.atOnce()
+		w.autoApprove()
 		refused := "needs_reconciliation"
 		if w.is("promised") {
 			w.options.ErrorMeansFailed, refused = []string{create}, "failed"
@@ -200,13 +202,15 @@ func TestRefusalHasItsHTTPStatus(t *testing.T) {
 			}
 			out.Header().Set("Retry-After", "7")
 			out.WriteHeader(call.Params.Arguments.Status)
-			fmt.Fprint(out, m.answer(`{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"the ledger says no"}}`))
+			fmt.Fprint(out,
+				m.answer(`{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"the ledger says no"}}`))
 			return true
 		})
 		p := w.proxy()
 		p.greet()
 		call := func(status int) string {
-			return p.send(request("tools/call", fmt.Sprintf(`{"name":%q,"arguments":{"amount":"1.00","status":%d}}`, create, status)))
+			return p.send(request("tools/call",
+				fmt.Sprintf(`{"name":%q,"arguments":{"amount":"1.00","status":%d}}`, create, status)))
 		}
 		for _, status := range []int{401, 403, 429} {
 			answer := call(status)
@@ -221,15 +225,17 @@ func TestRefusalHasItsHTTPStatus(t *testing.T) {
 	})
 }
 
-func TestAddressesAsPeoplePasteThem(t *testing.T) {
+func TestPastedURLsWorkOrGetAdvice(t *testing.T) {
 	problems := map[string]string{
 		"$/mcp/": "", "$/mcp": "", "$/moved": "", " $/mcp/ \n": "", "$/mcp/?team=a b#top": "", "$/mcp ": "", "user:password": "",
 		"$": "usually ends with /mcp", "$/page": "usually ends with /mcp", "$/sse": "HTTP+SSE",
 		"$/elsewhere?key=k2": "another origin", "$/circle": "more than 5 times",
 	}
 	each(t, slices.Collect(maps.Keys(problems)), func(w *world) {
-		w.atOnce()
-		other := w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { w.Error("a request left the origin") }))
+		w.autoApprove()
+		other := w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			w.Error("a request left the origin")
+		}))
 		origin := w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			w.equal("the header", r.Header.Get("X-Key"), "k1")
 			if _, password, _ := r.BasicAuth(); w.is("password") {
@@ -270,13 +276,14 @@ func TestAddressesAsPeoplePasteThem(t *testing.T) {
 		if w.is("\n") {
 			typed = strings.TrimSpace(typed)
 		}
-		w.has(string(w.lastRequest().Details), fmt.Sprintf(`"server":"127.0.0.1-%.4x"`, sha256.Sum256(fmt.Appendf(nil, "%+q", typed))))
+		w.has(string(w.lastRequest().Details),
+			fmt.Sprintf(`"server":"127.0.0.1-%.4x"`, sha256.Sum256(fmt.Appendf(nil, "%+q", typed))))
 	})
 }
 
 func TestCallFollowsNoRedirect(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
-		w.atOnce()
+		w.autoApprove()
 		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			if m.Method == "tools/call" {
 				http.Redirect(out, r, "/mcp/", http.StatusTemporaryRedirect)
@@ -290,10 +297,10 @@ func TestCallFollowsNoRedirect(t *testing.T) {
 	})
 }
 
-// A server can ignore that it is told to stop. Its success then needs no person [M3].
+// A server can ignore a cancellation. Its late success then needs no manual reconciliation [M3].
 func TestResponseAfterTheTimeout(t *testing.T) {
 	each(t, []string{"command", "command, task", "url", "url, never"}, func(w *world) {
-		w.atOnce()
+		w.autoApprove()
 		w.options.Timeout = time.Second
 		late, answer := context.WithCancel(w.Context())
 		defer answer()

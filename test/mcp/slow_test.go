@@ -25,11 +25,11 @@ func slowCommits(w *world, commit time.Duration) {
 	link := database.DistantStandby(w)
 	w.onLaptop()
 	w.env = append(w.env, "PAWL_STORE="+database.DSN("postgres", "postgres"))
-	w.typed(0, "migrate")
+	w.runPawl(0, "migrate")
 	a := w.agent()
 	request := a.call("waiting", create, credit)
 	a.stop() // Otherwise, the proxy can start the call before the commits are slow.
-	w.typed(0, "approve", request.id)
+	w.runPawl(0, "approve", request.id)
 
 	link.SetDelay(commit)
 	w.agent().until("succeeded", create, credit)

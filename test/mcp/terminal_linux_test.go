@@ -27,7 +27,8 @@ func (w *world) atTerminal() *os.File {
 	return keyboard
 }
 
-const askForPassword = `stty -echo </dev/tty; read -r word </dev/tty; stty echo </dev/tty; test "$word" = sesame && "$@"`
+const askForPassword = `stty -echo </dev/tty; read -r word </dev/tty; stty echo </dev/tty; ` +
+	`test "$word" = sesame && "$@"`
 
 func TestLauncherAsksAtTheTerminal(t *testing.T) {
 	each(t, []string{"stdio to command", "listen to command"}, func(w *world) {

@@ -98,7 +98,7 @@ func TestWatchOnALaptop(t *testing.T) {
 		w.has(a.call("denied", create, `{"account":"b"}`).text, `"the wrong account"`)
 
 		s.types("yes") // without Enter, and for a request that vanishes
-		w.typed(0, "deny", ids[2])
+		w.runPawl(0, "deny", ids[2])
 		s.shows("needs no answer anymore. Its status is denied", ids[3], prompt)
 		s.types("\n")
 		s.shows(`"`+ids[3]+`" still waits`, ids[4], prompt)
@@ -153,7 +153,9 @@ func TestWatchOnAServer(t *testing.T) {
 		w.lacks(s.shows(r.id, prompt), "WARNING")
 		shown := w.review(r.id)
 		other := pawl.Caller{Principal: "another-agent", Tenant: shown.Tenant}
-		_, _ = w.desk.Ask(w.Context(), approvals.Request{ID: "second", For: other, Intent: must(pawl.NewIntent(shown.Kind, shown.Details))})
+		_, _ = w.desk.Ask(w.Context(), approvals.Request{
+			ID: "second", For: other, Intent: must(pawl.NewIntent(shown.Kind, shown.Details)),
+		})
 		s.shows("has changed since it was shown", "WARNING: the same action", "is waiting too", prompt) // [Q13]
 		s.types("\x04")
 		w.ok(s.command.Wait())
@@ -203,7 +205,9 @@ func TestOnlyALaptopNotifiesTheDesktop(t *testing.T) {
 		w.agent().call("waiting", "close_account", `{"account":"turned off"}`)
 		w.target = command
 		w.agent().call("waiting", create, credit)
-		w.await(&d.shown, "Pawl | Pawl: a tool call waits for you | The agent calls create_credit. To answer, run: pawl approvals --watch")
+		w.await(&d.shown,
+			"Pawl | Pawl: a tool call waits for you | "+
+				"The agent calls create_credit. To answer, run: pawl approvals --watch")
 		w.lacks(d.shown.String(), "close_account")
 	})
 }

@@ -36,8 +36,8 @@ import (
 
 var binary string
 
-// TestMain builds pawl. With the argument "tools", this program is the command of an MCP server: it passes its environment, input,
-// and output to the test, whose tools so outlast each process.
+// TestMain builds pawl. With the argument "tools", this binary instead acts as an MCP server's command. It relays its
+// environment, input, and output to the test, so that the tools' state outlives each process.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "tools" {
 		c := must(net.Dial("tcp", os.Args[2]))
@@ -53,7 +53,9 @@ func TestMain(m *testing.M) {
 	folder := must(os.MkdirTemp("", "pawl-mcp-"))
 	defer os.RemoveAll(folder)
 	binary = filepath.Join(folder, "pawl.exe")
-	if out, err := exec.Command("go", "build", fmt.Sprint("-race=", racing()), "-o", binary, "../../cmd/pawl").CombinedOutput(); err != nil {
+	if out, err := exec.Command(
+		"go", "build", fmt.Sprint("-race=", racing()), "-o", binary, "../../cmd/pawl",
+	).CombinedOutput(); err != nil {
 		panic(string(out))
 	}
 	m.Run()
@@ -71,11 +73,14 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// A way says what stands between the client and the tools. "old" is MCP 2025-11-25, which has initialize and sessions.
+// A way names the setup between the client and the tools. "old" is MCP 2025-11-25, which has initialize and sessions.
 var (
 	mainWays = []string{"mcpgate", "stdio to command"}
-	proxies  = []string{"stdio to command", "stdio to command, old", "stdio to url", "stdio to url, old", "listen to command", "listen to command, old", "listen to url, old"}
-	allWays  = append([]string{"mcpgate", "mcpgate, old", "mcpgate on a server"}, proxies...)
+	proxies  = []string{
+		"stdio to command", "stdio to command, old", "stdio to url", "stdio to url, old",
+		"listen to command", "listen to command, old", "listen to url, old",
+	}
+	allWays = append([]string{"mcpgate", "mcpgate, old", "mcpgate on a server"}, proxies...)
 )
 
 // each runs a test for several ways at the same time, because most of it is waiting.
@@ -114,15 +119,30 @@ type world struct {
 
 func newWorld(t *testing.T, way string) *world {
 	w := &world{T: t, way: way, billing: &billing{}}
-	w.store = must(memstore.New(&memstore.Options{Now: func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) }}))
+	w.store = must(memstore.New(&memstore.Options{
+		Now: func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) },
+	}))
 	w.gate = must(pawl.New(t.Context(), w.store, &pawl.Config{Passive: true}))
-	w.desk = must(approvals.New(t.Context(), w.gate, approvals.Rule{Kind: "mcp.call"}, approvals.Rule{Kind: "other", Free: true},
+	w.desk = must(approvals.New(t.Context(), w.gate,
+		approvals.Rule{Kind: "mcp.call"},
+		approvals.Rule{Kind: "other", Free: true},
 		approvals.Rule{Kind: "mcp.credit", UpTo: "20.00", Amount: "arguments.amount", Free: true}))
-	promise := timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Minute}
+	promise := timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Minute,
+	}
 	api := must(service.New(t.Context(), w.gate, service.Tokens{
-		service.HashToken(agentToken): {Caller: pawl.Caller{Principal: "mcp-agent"}, Rights: []service.Right{service.Execute}},
-		service.HashToken(otherToken): {Caller: pawl.Caller{Principal: "another"}, Rights: []service.Right{service.Execute, service.Audit}},
-	}.Authenticate, &service.Options{Approvals: w.desk, Tasks: map[string]timings.Kind{"mcp.call": {CallTimeout: 2 * time.Minute, Provider: promise}}}))
+		service.HashToken(agentToken): {
+			Caller: pawl.Caller{Principal: "mcp-agent"},
+			Rights: []service.Right{service.Execute},
+		},
+		service.HashToken(otherToken): {
+			Caller: pawl.Caller{Principal: "another"},
+			Rights: []service.Right{service.Execute, service.Audit},
+		},
+	}.Authenticate, &service.Options{
+		Approvals: w.desk,
+		Tasks:     map[string]timings.Kind{"mcp.call": {CallTimeout: 2 * time.Minute, Provider: promise}},
+	}))
 	w.url = w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if around := w.around.Load(); around != nil {
 			(*around)(r, func() { api.ServeHTTP(out, r) })
@@ -131,11 +151,16 @@ func newWorld(t *testing.T, way string) *world {
 		}
 	}))
 	w.options = mcpgate.Options{Name: "billing", Free: []string{"list_*"}, Wait: 50 * time.Millisecond}
-	w.env = []string{"PAWL_SERVER=" + w.url, "PAWL_TOKEN=" + agentToken, "XDG_DATA_HOME=" + t.TempDir(), "GORACE=atexit_sleep_ms=0"}
+	w.env = []string{
+		"PAWL_SERVER=" + w.url, "PAWL_TOKEN=" + agentToken,
+		"XDG_DATA_HOME=" + t.TempDir(), "GORACE=atexit_sleep_ms=0",
+	}
 	w.env = append(w.env, "PAWL_NO_DESKTOP=true")
 	if server := w.server(w.is("old")); w.is("to url") {
 		o := &mcp.StreamableHTTPOptions{Stateless: !w.is("old"), PropagateRequestCancellation: true}
-		w.target = []string{"--url", w.serve(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, o))}
+		w.target = []string{
+			"--url", w.serve(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, o)),
+		}
 	} else {
 		w.useCommand(func(r io.Reader, c net.Conn) {
 			_ = server.Run(context.Background(), &mcp.IOTransport{Reader: io.NopCloser(r), Writer: c})
@@ -190,7 +215,10 @@ type proxy struct {
 
 func (w *world) proxy(flags ...string) *proxy {
 	o := w.options
-	args := []string{"mcp", "--name=" + o.Name, "--wait=" + o.Wait.String(), "--timeout=" + o.Timeout.String(), "--console=" + o.Console}
+	args := []string{
+		"mcp", "--name=" + o.Name, "--wait=" + o.Wait.String(),
+		"--timeout=" + o.Timeout.String(), "--console=" + o.Console,
+	}
 	for flag, tools := range map[string][]string{
 		"--free":               o.Free,
 		"--always-free":        o.AlwaysFree,
@@ -286,7 +314,8 @@ func (a *agent) connect(transport mcp.Transport) *agent {
 	var err error
 	a.ClientSession, err = mcp.NewClient(&mcp.Implementation{Name: "agent"}, &mcp.ClientOptions{
 		ProgressNotificationHandler: func(_ context.Context, r *mcp.ProgressNotificationClientRequest) {
-			a.heard.add(fmt.Sprintf("progress of %v: %v, %s", r.Params.ProgressToken, r.Params.Progress, r.Params.Message))
+			a.heard.add(fmt.Sprintf("progress of %v: %v, %s",
+				r.Params.ProgressToken, r.Params.Progress, r.Params.Message))
 		},
 		ToolListChangedHandler: func(context.Context, *mcp.ToolListChangedRequest) { a.heard.add("tools changed") },
 		ElicitationHandler: func(context.Context, *mcp.ElicitRequest) (*mcp.ElicitResult, error) {
@@ -306,7 +335,9 @@ type reply struct {
 func (a *agent) try(tool, arguments string) (r reply, err error) {
 	meta := mcp.Meta{"progressToken": "mine", "pawl/operationId": "from the client"}
 	maps.Copy(meta, a.meta)
-	if r.CallToolResult, err = a.CallTool(a.w.Context(), &mcp.CallToolParams{Name: tool, Arguments: json.RawMessage(arguments), Meta: meta}); err != nil {
+	if r.CallToolResult, err = a.CallTool(a.w.Context(), &mcp.CallToolParams{
+		Name: tool, Arguments: json.RawMessage(arguments), Meta: meta,
+	}); err != nil {
 		return r, err
 	}
 	for _, c := range r.Content {
@@ -318,7 +349,7 @@ func (a *agent) try(tool, arguments string) (r reply, err error) {
 	return r, nil
 }
 
-// call wants a status immediately. That of a free or refused call is "".
+// call makes one call, and asserts its status. The status of an exempt or rejected call is "".
 func (a *agent) call(status, tool, arguments string) reply {
 	a.w.Helper()
 	r, err := a.try(tool, arguments)
@@ -328,7 +359,7 @@ func (a *agent) call(status, tool, arguments string) reply {
 	return r
 }
 
-// until calls again, as an agent is told to, and then wants a status.
+// until retries a call, as Pawl instructs an agent to, and then asserts its status.
 func (a *agent) until(status, tool, arguments string) (r reply) {
 	a.w.Helper()
 	var err error
@@ -358,17 +389,20 @@ func (w *world) requests() []approvals.Review {
 
 func (w *world) approve(id string) { must(w.desk.Approve(w.Context(), bob, w.review(id).Seen, "")) }
 
-// becomes waits for the status of a request, without a call of an agent.
-func (w *world) becomes(status, id string) {
+// awaitStatus waits for the status of a request, without a call of an agent.
+func (w *world) awaitStatus(status, id string) {
 	w.Helper()
 	w.eventually(status, func() bool { return w.review(id).Status == status })
 }
 
-// awaitDelivery waits until the proxy has stored, in the background, that it delivered a result. --repeat-within starts then.
+// awaitDelivery waits until the proxy has stored, in the background, that it delivered a result. --repeat-within starts
+// then.
 func (w *world) awaitDelivery(id string) {
 	w.Helper()
 	operation := must(rules.ParseID(w.review(id).OperationID))
-	w.eventually("the delivery", func() bool { return !must(w.store.Find(w.Context(), operation)).Request.DeliveredAt.IsZero() })
+	w.eventually("the delivery", func() bool {
+		return !must(w.store.Find(w.Context(), operation)).Request.DeliveredAt.IsZero()
+	})
 }
 
 func (w *world) eventually(what string, holds func() bool) {
