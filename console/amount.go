@@ -9,21 +9,22 @@ import (
 	"github.com/moov-io/iso4217"
 )
 
-// amountFormat is a placeholder such as {money(amount, currency)} or {cents(amount, "EUR", ISK=2)}.
-// No field's name has this form, because a name with a parenthesis is quoted.
+// An amountFormat is a parsed money placeholder from Options.Sentences, such as {money(amount, currency)} or
+// {cents(amount, "EUR", ISK=2)}. It can't collide with a field of an action's details, because formatFieldName quotes
+// names that contain a parenthesis.
 type amountFormat struct {
-	minor            bool           // the amount counts the currency's minor units
-	amount, currency string         // the names of fields; a currency in quotes is the code itself
-	decimals         map[string]int // by currency, where the provider differs from ISO 4217
+	minor            bool           // the amount is in minor units, such as cents
+	amount, currency string         // field names; a quoted currency is a literal currency code
+	decimals         map[string]int // decimal places by currency, overriding ISO 4217
 }
 
 var (
-	amountCall    = regexp.MustCompile(`^(money|cents)\( *([^,]+?) *, *([^,]+?) *((?:, *[A-Z]{3} *= *\d *)*)\)$`)
-	ownDecimals   = regexp.MustCompile(`([A-Z]{3}) *= *(\d)`)
-	fixedCurrency = regexp.MustCompile(`^"([A-Za-z]{3})"$`)
-	currencyCode  = regexp.MustCompile(`^[A-Za-z]{3}$`)
-	plainNumber   = regexp.MustCompile(`^(-?)(0|[1-9]\d{0,30})(?:\.(\d+))?$`)
-	looksLikeCall = regexp.MustCompile(`^\{\w+ *\(`)
+	amountCall       = regexp.MustCompile(`^(money|cents)\( *([^,]+?) *, *([^,]+?) *((?:, *[A-Z]{3} *= *\d *)*)\)$`)
+	decimalsOverride = regexp.MustCompile(`([A-Z]{3}) *= *(\d)`)
+	fixedCurrency    = regexp.MustCompile(`^"([A-Za-z]{3})"$`)
+	currencyCode     = regexp.MustCompile(`^[A-Za-z]{3}$`)
+	plainNumber      = regexp.MustCompile(`^(-?)(0|[1-9]\d{0,30})(?:\.(\d+))?$`)
+	looksLikeCall    = regexp.MustCompile(`^\{\w+ *\(`)
 )
 
 func parseAmountFormat(s string) (amountFormat, bool) {
@@ -32,14 +33,15 @@ func parseAmountFormat(s string) (amountFormat, bool) {
 		return amountFormat{}, false
 	}
 	f := amountFormat{minor: m[1] == "cents", amount: m[2], currency: m[3], decimals: map[string]int{}}
-	for _, own := range ownDecimals.FindAllStringSubmatch(m[4], -1) {
-		f.decimals[own[1]] = int(own[2][0] - '0')
+	for _, override := range decimalsOverride.FindAllStringSubmatch(m[4], -1) {
+		f.decimals[override[1]] = int(override[2][0] - '0')
 	}
 	return f, true
 }
 
-// wrongAmountFormat returns a placeholder of a sentence that is meant to format an amount and can't, or "".
-func wrongAmountFormat(sentence string) string {
+// findInvalidAmountFormat returns the first placeholder in sentence that looks like a function call but isn't a valid
+// amountFormat. It returns "" if there is none.
+func findInvalidAmountFormat(sentence string) string {
 	for _, name := range placeholder.FindAllString(sentence, -1) {
 		if _, ok := parseAmountFormat(strings.Trim(name, "{}")); !ok && looksLikeCall.MatchString(name) {
 			return name
@@ -48,31 +50,34 @@ func wrongAmountFormat(sentence string) string {
 	return ""
 }
 
-// amount is an amount of money as a page shows it.
+// An amount is a sum of money, prepared for display.
 type amount struct {
 	Number, Currency string
-	Formatted        bool // otherwise, both are the asker's text
-	Minor            bool // Number isn't formatted, and counts minor units
+	Formatted        bool // if false, Number and Currency are the requester's unmodified text
+	Minor            bool // Number is unformatted and in minor units
 }
 
-// amountOf returns false if a placeholder's name is no amountFormat, or if the details lack one of its fields.
-func amountOf(name string, fields []field) (amount, bool) {
+// resolveAmount evaluates the placeholder name against an action's fields. It returns false if name isn't an
+// amountFormat, or refers to a missing field.
+func resolveAmount(name string, fields []field) (amount, bool) {
 	f, ok := parseAmountFormat(name)
 	if !ok {
 		return amount{}, false
 	}
-	number, found := find(fields, f.amount)
+	number, found := findField(fields, f.amount)
 	if !found {
 		return amount{}, false
 	}
 	if fixed := fixedCurrency.FindStringSubmatch(f.currency); fixed != nil {
 		return f.format(number.Value, fixed[1]), true
 	}
-	currency, found := find(fields, f.currency)
+	currency, found := findField(fields, f.currency)
 	return f.format(number.Value, currency.Value), found
 }
 
-// format works on the digits, so that it never rounds. If it would have to guess, it leaves the amount as it is.
+// format adds thousands separators and decimal places. It manipulates the digits as text, so it never rounds. If the
+// number or the currency is ambiguous, it returns both unchanged: a wrong guess would show the approver a different
+// amount than the provider receives.
 func (f amountFormat) format(number, currency string) amount {
 	asGiven := amount{Number: number, Currency: currency, Minor: f.minor}
 	m := plainNumber.FindStringSubmatch(number)
@@ -103,10 +108,11 @@ func (f amountFormat) decimalsOf(currency string) (decimals int, known bool) {
 		return 0, false
 	}
 	currency = strings.ToUpper(currency)
-	if own, ok := f.decimals[currency]; ok {
-		return own, true
+	if override, ok := f.decimals[currency]; ok {
+		return override, true
 	}
-	// Stripe, Adyen, or SumUp count these in other units than ISO 4217, so a guess could be wrong by a factor of 100.
+	// Stripe, Adyen, or SumUp deviate from ISO 4217's minor unit for these currencies, so a guess could be wrong by a
+	// factor of 100.
 	if f.minor && slices.Contains([]string{"CLP", "COP", "CVE", "HUF", "IDR", "ISK", "MGA", "UGX"}, currency) {
 		return 0, false
 	}
@@ -117,11 +123,11 @@ func (f amountFormat) decimalsOf(currency string) (decimals int, known bool) {
 func (a amount) HTML() template.HTML {
 	switch {
 	case a.Formatted:
-		return `<b class="v sum">` + text(a.Number+" "+a.Currency) + "</b>"
+		return `<b class="v sum">` + renderText(a.Number+" "+a.Currency) + "</b>"
 	case a.Minor:
-		return template.HTML(inSentence(a.Number) + " minor units of " + inSentence(a.Currency))
+		return template.HTML(renderInline(a.Number) + " minor units of " + renderInline(a.Currency))
 	case a.Currency == "":
-		return template.HTML(inSentence(a.Number))
+		return template.HTML(renderInline(a.Number))
 	}
-	return template.HTML(inSentence(a.Number) + " " + inSentence(a.Currency))
+	return template.HTML(renderInline(a.Number) + " " + renderInline(a.Currency))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-func TestAmounts(t *testing.T) {
+func TestAmountsAreFormattedOnlyIfUnambiguous(t *testing.T) {
 	const cents, money = "cents(amount, currency)", "money(amount, currency)"
 	for _, c := range []struct{ format, amount, currency, want string }{
 		{cents, `125000`, "eur", "1,250.00 EUR"},
@@ -39,9 +39,13 @@ func TestAmounts(t *testing.T) {
 		{"money(sum, currency)", `1`, "EUR", "pay with amount 1, currency EUR"},
 		{"amount} {currency", `125000`, "eur", "125000 eur"},
 	} {
-		v := &visit{c: &Console{options: Options{Sentences: map[string]string{"pay": "{" + c.format + "}"}}}}
-		shown := v.Sentence(driver.Intent{Kind: "pay", Details: fmt.Sprintf(`{"amount":%s,"currency":%q}`, c.amount, c.currency)})
-		if got := html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(shown), "")); got != c.want {
+		v := &visit{console: &Console{options: Options{Sentences: map[string]string{"pay": "{" + c.format + "}"}}}}
+		shown := v.Sentence(driver.Intent{
+			Kind:    "pay",
+			Details: fmt.Sprintf(`{"amount":%s,"currency":%q}`, c.amount, c.currency),
+		})
+		if got := html.UnescapeString(regexp.MustCompile(`<[^>]*>`).
+			ReplaceAllString(string(shown), "")); got != c.want {
 			t.Errorf("%s of %s %s is %q, want %q", c.format, c.amount, c.currency, got, c.want)
 		}
 	}
@@ -54,7 +58,8 @@ func TestAmountsKeepTheirValue(t *testing.T) {
 		want := big.NewRat(units, []int64{1, 10, 100, 1000, 10000}[decimals])
 		for given, minor := range map[string]bool{fmt.Sprint(units): true, want.FloatString(decimals): false} {
 			a := amountFormat{minor: minor, decimals: map[string]int{"XTS": decimals}}.format(given, "XTS")
-			if got, ok := new(big.Rat).SetString(strings.ReplaceAll(a.Number, ",", "")); !a.Formatted || !ok || got.Cmp(want) != 0 {
+			if got, ok := new(big.Rat).SetString(strings.ReplaceAll(a.Number, ",", "")); !a.Formatted ||
+				!ok || got.Cmp(want) != 0 {
 				t.Fatalf("%s with %d decimals is %+v", given, decimals, a)
 			}
 		}

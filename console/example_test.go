@@ -14,7 +14,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// A program that signs its users in serves the console at /pawl/.
+// An application that authenticates its own users serves the console at /pawl/.
 func Example() {
 	ctx := context.Background()
 	store, err := memstore.New(nil)

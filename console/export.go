@@ -15,52 +15,60 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// download becomes a file with its first write. Until then, an error can still be a page.
+// A download is a writer that sets the CSV attachment headers on its first write. Until then, the handler can still
+// respond with an error page.
 type download struct {
-	w     http.ResponseWriter
-	name  string
-	begun bool
+	w       http.ResponseWriter
+	name    string
+	started bool
 }
 
 func (d *download) Write(b []byte) (int, error) {
-	if !d.begun {
-		d.begun = true
+	if !d.started {
+		d.started = true
 		d.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 		d.w.Header().Set("Content-Disposition", `attachment; filename="`+d.name+`"`)
 	}
 	return d.w.Write(b)
 }
 
-// sendCSV sends an export. After an error in a later page, it breaks the connection, so that the browser doesn't keep a part
-// of the list as the whole.
+// sendCSV streams the export that e describes. If an error occurs after the response has started, sendCSV aborts the
+// connection, so that the browser doesn't save a truncated file as if it were complete.
 func (v *visit) sendCSV(e api.Export, write func(io.Writer) (int, error)) error {
 	d := &download{w: v.w, name: e.Of + ".csv"}
 	err := v.session.Export(v.ctx, e, "console", func() (int, error) { return write(d) })
-	if err != nil && d.begun {
-		v.note(err)
+	if err != nil && d.started {
+		v.logFailure(err)
 		panic(http.ErrAbortHandler)
 	}
 	return err
 }
 
-// exportOperations sends all operations that fit the filters, however old.
+// exportOperations sends all operations that match the filters, regardless of age.
 func exportOperations(v *visit) error {
-	q, err := v.query()
+	q, err := v.parseQuery()
 	if err != nil {
 		return err
 	}
-	f := admin.Filter{Since: q.Since, Until: q.Until, Statuses: only(q.View), Kinds: only(q.Kind), Tenants: only(q.Tenant)}
+	f := admin.Filter{
+		Since: q.Since, Until: q.Until,
+		Statuses: listOfNonEmpty(q.View), Kinds: listOfNonEmpty(q.Kind), Tenants: listOfNonEmpty(q.Tenant),
+	}
 	e := api.ExportOfOperations(f)
 	e.For = q.Principal
 	e.Narrowed = q.Text != ""
 	return v.sendCSV(e, func(w io.Writer) (int, error) {
-		return api.WriteCSV(v.ctx, w, func(_ context.Context, f admin.Filter) (api.OperationList, error) { return v.exportPage(q, f) }, f)
+		return api.WriteCSV(v.ctx, w, func(_ context.Context, f admin.Filter) (api.OperationList, error) {
+			return v.readExportPage(q, f)
+		}, f)
 	})
 }
 
-// exportPage lets the store apply the filter if it can, which saves reading each operation again.
-func (v *visit) exportPage(q access.Query, f admin.Filter) (api.OperationList, error) {
-	if q.Text+q.Principal == "" && !slices.Contains([]string{access.NeedsPerson, access.InProgress, access.Disputed}, q.View) {
+// readExportPage returns the operations at f.Cursor. If f expresses the whole query, the store filters them directly.
+// Otherwise, it takes a search and one more read per matching operation.
+func (v *visit) readExportPage(q access.Query, f admin.Filter) (api.OperationList, error) {
+	if q.Text+q.Principal == "" &&
+		!slices.Contains([]string{access.NeedsPerson, access.InProgress, access.Disputed}, q.View) {
 		return v.session.Operations(v.ctx, f)
 	}
 	q.Cursor = f.Cursor
@@ -76,13 +84,19 @@ func (v *visit) exportPage(q access.Query, f admin.Filter) (api.OperationList, e
 	return page, err
 }
 
-// exportRequests sends the questions and answers that fit the filters. A search and a tab don't apply to them.
+// exportRequests sends the approval requests and decisions that match the filters. It ignores the search text and the
+// selected tab.
 func exportRequests(v *visit) error {
-	q, err := v.query()
+	q, err := v.parseQuery()
 	if err != nil {
 		return err
 	}
-	f := api.EventFilter{Filter: approvals.Filter{Kinds: only(q.Kind)}, For: q.Principal, Since: q.Since, Until: q.Until}
+	f := api.EventFilter{
+		Filter: approvals.Filter{Kinds: listOfNonEmpty(q.Kind)},
+		For:    q.Principal,
+		Since:  q.Since,
+		Until:  q.Until,
+	}
 	return v.sendCSV(api.ExportOfRequests(f, q.Tenant), func(w io.Writer) (int, error) {
 		return api.WriteReviewsCSV(w, f, func(f approvals.Filter) (api.ReviewList, error) {
 			return v.session.Reviews(v.ctx, f, api.By(pawl.Caller{Tenant: q.Tenant}).Caller)
@@ -90,7 +104,7 @@ func exportRequests(v *visit) error {
 	})
 }
 
-func only(value string) []string {
+func listOfNonEmpty(value string) []string {
 	if value == "" {
 		return nil
 	}

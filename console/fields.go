@@ -13,34 +13,39 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// field is one value of the details.
+// A field is one leaf value of an action's JSON details, prepared for display. Its Name is a path, such as
+// items[0].price.
 type field struct {
 	Name, Value string
-	Type        string // empty for text
-	Table       *table // in place of Value, for a list of objects
+	Type        string // label that distinguishes 1 from "1"; empty for a nonempty string
+	Table       *table // replaces Value for an array of objects
 }
 
 var plainName = regexp.MustCompile(`^[\pL\pN_-]+$`)
 
-// deepestPath bounds the names of fields, each of which repeats those of its parents. A deeper value is shown as JSON.
-const deepestPath = 100
+// maxPathBytes is the path length at which flattening stops, and the remaining value is shown as JSON. Each path
+// includes the names of its ancestors, so deep nesting would otherwise inflate the page.
+const maxPathBytes = 100
 
-// fieldsOf returns all values of the details, in their order. Different details never have the same fields.
-func fieldsOf(details string) []field { return appendFields(nil, "", jsontext.Value(details), false) }
+// flattenDetails returns the leaf values of the JSON details in document order. Different details never produce the
+// same fields, so an approver can distinguish any two actions.
+func flattenDetails(details string) []field {
+	return appendFields(nil, "", jsontext.Value(details), false)
+}
 
-// fieldsAndTables is like fieldsOf, but a list of objects is one field with a table.
-func fieldsAndTables(details string) []field {
+// flattenWithTables is like flattenDetails, but turns an array of objects into one field with a Table if possible.
+func flattenWithTables(details string) []field {
 	return appendFields(nil, "", jsontext.Value(details), true)
 }
 
 func appendFields(fields []field, path string, value jsontext.Value, tables bool) []field {
 	var names []string
 	var parts []jsontext.Value
-	if len(path) < deepestPath {
-		names, parts = partsOf(value)
+	if len(path) < maxPathBytes {
+		names, parts = splitContainer(value)
 	}
 	if tables && names == nil {
-		if t := tableOf(parts); t != nil {
+		if t := buildTable(parts); t != nil {
 			return append(fields, field{Name: path, Table: t})
 		}
 	}
@@ -48,7 +53,7 @@ func appendFields(fields []field, path string, value jsontext.Value, tables bool
 		if names == nil {
 			fields = appendFields(fields, fmt.Sprintf("%s[%d]", path, i), part, tables)
 		} else {
-			fields = appendFields(fields, strings.TrimPrefix(path+"."+memberName(names[i]), "."), part, tables)
+			fields = appendFields(fields, strings.TrimPrefix(path+"."+formatFieldName(names[i]), "."), part, tables)
 		}
 	}
 	if len(parts) > 0 || path == "" {
@@ -57,10 +62,10 @@ func appendFields(fields []field, path string, value jsontext.Value, tables bool
 	if s, err := jsontext.AppendUnquote(nil, value); err == nil && len(s) > 0 {
 		return append(fields, field{Name: path, Value: string(s)})
 	}
-	return append(fields, field{Name: path, Value: string(value), Type: typeOf(value)})
+	return append(fields, field{Name: path, Value: string(value), Type: describeType(value)})
 }
 
-func find(fields []field, name string) (field, bool) {
+func findField(fields []field, name string) (field, bool) {
 	at := slices.IndexFunc(fields, func(f field) bool { return f.Name == name })
 	if at < 0 {
 		return field{}, false
@@ -68,27 +73,28 @@ func find(fields []field, name string) (field, bool) {
 	return fields[at], true
 }
 
-// table is a list of objects.
+// A table displays an array of objects, with one row per object.
 type table struct {
-	Columns []field   // with the Type that all of a column's values have, if they do
-	Rows    [][]field // a field that an object lacks has no Value
+	Columns []field   // Type is set if all of the column's values have the same type
+	Rows    [][]field // Value is empty if the object lacks the field
 }
 
-// The limits of a table. A list that exceeds one is shown field by field.
+// An array that exceeds one of these limits is shown field by field instead of as a table.
 const (
-	mostColumns = 6
-	longestCell = 200 // bytes
+	maxColumns   = 6
+	maxCellBytes = 200
 )
 
-// tableOf returns nil unless the items are objects that fit a table, each with its fields in their order.
-func tableOf(items []jsontext.Value) *table {
+// buildTable returns items as a table. It returns nil unless all items are objects with single-line values within the
+// limits, and the columns preserve each object's field order.
+func buildTable(items []jsontext.Value) *table {
 	var objects [][]field
 	var names []string
 	for _, item := range items {
 		if item.Kind() != '{' {
 			return nil
 		}
-		object := fieldsOf(string(item))
+		object := flattenDetails(string(item))
 		next := 0
 		for _, f := range object {
 			at := slices.Index(names, f.Name)
@@ -96,7 +102,7 @@ func tableOf(items []jsontext.Value) *table {
 				at = next
 				names = slices.Insert(names, at, f.Name)
 			}
-			if at < next || len(names) > mostColumns || len(f.Value) > longestCell || strings.Contains(f.Value, "\n") {
+			if at < next || len(names) > maxColumns || len(f.Value) > maxCellBytes || strings.Contains(f.Value, "\n") {
 				return nil
 			}
 			next = at + 1
@@ -110,7 +116,7 @@ func tableOf(items []jsontext.Value) *table {
 	for _, name := range names {
 		types := map[string]bool{}
 		for i, object := range objects {
-			f, found := find(object, name)
+			f, found := findField(object, name)
 			if found {
 				types[f.Type] = true
 			}
@@ -126,8 +132,9 @@ func tableOf(items []jsontext.Value) *table {
 	return t
 }
 
-// partsOf returns the items of a list, or the names and values of an object. Other values have no parts.
-func partsOf(value jsontext.Value) (names []string, parts []jsontext.Value) {
+// splitContainer returns the elements of a JSON array, or the names and values of an object. It returns nil for scalars
+// and invalid JSON.
+func splitContainer(value jsontext.Value) (names []string, parts []jsontext.Value) {
 	kind := value.Kind()
 	if kind != '{' && kind != '[' {
 		return nil, nil
@@ -153,12 +160,12 @@ func partsOf(value jsontext.Value) (names []string, parts []jsontext.Value) {
 	return names, parts
 }
 
-// longestInline is the size of the longest value without a line end that stands beside its name.
-const longestInline = 1000
+// maxInlineBytes is the maximum size of a single-line string that is shown next to its name instead of as a block.
+const maxInlineBytes = 1000
 
-// Lines returns the lines of a string that is long or has line ends. For other values, it returns nil.
+// Lines returns the escaped lines of a long or multiline string, and nil for any other value.
 func (f field) Lines() (lines []template.HTML) {
-	if f.Type != "" || len(f.Value) <= longestInline && !strings.Contains(f.Value, "\n") {
+	if f.Type != "" || len(f.Value) <= maxInlineBytes && !strings.Contains(f.Value, "\n") {
 		return nil
 	}
 	end := "\n"
@@ -166,42 +173,43 @@ func (f field) Lines() (lines []template.HTML) {
 		end = "\r\n"
 	}
 	for line := range strings.SplitSeq(strings.TrimSuffix(f.Value, end), end) {
-		lines = append(lines, lineOfText(line))
+		lines = append(lines, renderLine(line))
 	}
 	return lines
 }
 
-// CRLF reports whether all line ends are those of Windows. The page then says so once, and doesn't mark each.
+// CRLF reports whether every line ending is CRLF. The page then notes this once instead of highlighting each CR.
 func (f field) CRLF() bool {
 	ends := strings.Count(f.Value, "\n")
 	return ends > 0 && ends == strings.Count(f.Value, "\r\n")
 }
 
-// Scrolls reports whether the value is so long that it would push the other fields out of sight.
+// Scrolls reports whether the value needs its own scroll area, so that it doesn't push other fields out of view.
 func (f field) Scrolls() bool { return len(f.Value) > 4000 || strings.Count(f.Value, "\n") > 60 }
 
-// Ended reports whether the value has a final line end.
+// Ended reports whether the value ends with a newline.
 func (f field) Ended() bool { return strings.HasSuffix(f.Value, "\n") }
 
-// lineOfText is text for one line of a file. Indentation is too common there for its code, and would drown the
-// characters that matter, so spaces stay and tabs get an arrow.
-func lineOfText(line string) template.HTML {
+// renderLine is like renderText, but keeps leading spaces and shows tabs as arrows. Showing code points for ordinary
+// indentation would make suspicious characters hard to spot.
+func renderLine(line string) template.HTML {
 	rest := strings.TrimLeft(line, " ")
 	if rest == "" {
-		return text(line)
+		return renderText(line)
 	}
-	shown := strings.ReplaceAll(string(text(rest)), "<mark>U+0009</mark>", `<span class="tab">`+"\t</span>")
+	shown := strings.ReplaceAll(string(renderText(rest)), "<mark>U+0009</mark>", `<span class="tab">`+"\t</span>")
 	return template.HTML(line[:len(line)-len(rest)] + shown)
 }
 
-func memberName(name string) string {
+// formatFieldName quotes a name that has special characters, so that the key "a.b" can't be mistaken for the path a.b.
+func formatFieldName(name string) string {
 	if plainName.MatchString(name) {
 		return name
 	}
 	return strconv.Quote(name)
 }
 
-func typeOf(value jsontext.Value) string {
+func describeType(value jsontext.Value) string {
 	switch value[0] {
 	case '"':
 		return "empty text"

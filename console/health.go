@@ -6,7 +6,8 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 )
 
-func health(v *visit) error {
+// serveHealth shows the store's problems and warnings, the backlog, and a chart of recent operations.
+func serveHealth(v *visit) error {
 	h, err := v.session.Health(v.ctx)
 	if err != nil {
 		return err
@@ -16,21 +17,22 @@ func health(v *visit) error {
 		return err
 	}
 	v.Now, v.Section = h.Now, "health"
-	return v.show("health", "Health", struct {
+	return v.render("health", "Health", struct {
 		access.Health
 		Unsettled access.Unsettled
 		Chart     chart
-	}{h, unsettled, chartOf(h)})
+	}{h, unsettled, buildChart(h)})
 }
 
 const chartColumns = 24
 
-// chart counts operations by their start and their present outcome. Positions are percentages.
+// A chart is a stacked bar chart of operations, with one column per interval of start times and one series per current
+// outcome. Coordinates are percentages of the SVG's size.
 type chart struct {
 	Series         []tab
 	Columns        [chartColumns]column
-	Step           time.Duration
-	Total, Highest int
+	Step           time.Duration // the interval that one column covers
+	Total, Highest int           // number of operations in all columns, and in the tallest
 }
 
 type column struct {
@@ -46,10 +48,15 @@ type block struct {
 	Y, Height float64
 }
 
-func chartOf(h access.Health) chart {
+func buildChart(h access.Health) chart {
 	c := chart{
-		Series: []tab{{"succeeded", "succeeded"}, {"failed", "failed"}, {access.InProgress, "in progress"}, {access.NeedsPerson, "needs a person"}},
-		Step:   max(h.Now.Sub(h.Since)/chartColumns, time.Millisecond),
+		Series: []tab{
+			{"succeeded", "succeeded"},
+			{"failed", "failed"},
+			{access.InProgress, "in progress"},
+			{access.NeedsPerson, "needs a person"},
+		},
+		Step: max(h.Now.Sub(h.Since)/chartColumns, time.Millisecond),
 	}
 	for _, series := range c.Series {
 		var counts [chartColumns]int

@@ -20,62 +20,70 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// OpenID is an identity provider with OpenID Connect. The console uses the authorization code flow with PKCE. At the provider,
-// register Options.URL with "signed-in" at its end as the redirect URI.
+// OpenID configures sign-in through an OpenID Connect identity provider, using the authorization code flow with PKCE.
+// The redirect URI to register with the identity provider is Options.URL followed by "signed-in", such as
+// https://ops.example/pawl/signed-in.
 type OpenID struct {
 	Issuer       string
 	ClientID     string
 	ClientSecret string   // empty for a public client
-	Scopes       []string // what to ask for besides openid, such as groups
+	Scopes       []string // scopes to request in addition to openid, such as groups
 
-	// Authenticate verifies an ID token, and returns its credential. Use jwtauth.New, with ClientID as the audience. Without
-	// CookieSecret, the console calls it for each request. With CookieSecret, it does so only once for each ID token.
+	// Authenticate verifies an ID token and returns its credential. Use [jwtauth.New], with ClientID as the audience.
+	// The console calls it for each request or, if CookieSecret is set, only once per ID token.
 	Authenticate service.Authenticator
 
-	// Claims is the identity provider that you passed to jwtauth.New. It is optional, and lets pages name a missing claim.
+	// Claims is the configuration that you passed to [jwtauth.New]. It lets error pages name a missing claim, and is
+	// optional unless CookieSecret is set.
 	Claims *jwtauth.IdentityProvider
 
-	// CookieSecret makes the cookie short, so that a person can have hundreds of groups. It needs Claims, which then gives the
-	// rights for each request. Use at least 32 random bytes, the same on all instances, and keep them out of the store.
+	// CookieSecret enables compact session cookies, which support users with hundreds of groups. It requires Claims,
+	// from which the console then derives the user's permissions on each request. Use at least 32 random bytes, share
+	// them among all instances, and keep them out of the store.
 	//
-	// Without it, the cookie has the whole ID token, of at most 8 KiB. In both cases, a sign-in ends with its ID token.
+	// Without CookieSecret, the cookie contains the whole ID token, of at most 8 KiB. Either kind of cookie stops
+	// granting access when the ID token expires.
 	CookieSecret string
 
-	// UserInfo reads the groups from the provider's userinfo endpoint if the ID token has none. It needs CookieSecret.
+	// UserInfo makes the console read a user's groups from the userinfo endpoint if the ID token has none. It requires
+	// CookieSecret.
 	UserInfo bool
 }
 
 const (
-	providerTimeout = 10 * time.Second
-	shortestSecret  = 32
-	largestUserInfo = 256 << 10
+	providerTimeout  = 10 * time.Second
+	minSecretBytes   = 32
+	maxUserInfoBytes = 256 << 10
 )
 
-type provider struct {
+// An identityProvider is the console's OpenID Connect client.
+type identityProvider struct {
 	OpenID
 	redirect   string
 	client     *http.Client
-	sealer     sealer // of short cookies
+	sealer     sealer // encrypts compact session cookies; requires CookieSecret
 	discovered atomic.Pointer[oidc.Provider]
 }
 
-// newProvider sends no request, so that a server can start while the provider is unavailable.
-func newProvider(o *OpenID, redirect string) (*provider, error) {
+// newProvider validates o, and returns nil if o is nil. It defers discovery until first use, so that a server can start
+// while the identity provider is unavailable.
+func newProvider(o *OpenID, redirect string) (*identityProvider, error) {
 	if o == nil {
 		return nil, nil
 	}
 	u, err := url.Parse(o.Issuer)
 	switch {
-	case err != nil || !protected(u) || o.ClientID == "" || o.Authenticate == nil:
+	case err != nil || !isSecureURL(u) || o.ClientID == "" || o.Authenticate == nil:
 		return nil, misconfigured("OpenID Connect needs an https URL as its issuer, a client ID, and an authenticator")
 	case o.Claims != nil && o.Claims.Issuer != o.Issuer:
 		return nil, misconfigured("OpenID.Claims has the issuer %q; it must be %q", o.Claims.Issuer, o.Issuer)
-	case o.CookieSecret != "" && (len(o.CookieSecret) < shortestSecret || o.Claims == nil):
-		return nil, misconfigured("OpenID.CookieSecret needs at least %d bytes, and OpenID.Claims", shortestSecret)
+	case o.CookieSecret != "" && (len(o.CookieSecret) < minSecretBytes || o.Claims == nil):
+		return nil, misconfigured("OpenID.CookieSecret needs at least %d bytes, and OpenID.Claims", minSecretBytes)
 	case o.UserInfo && o.CookieSecret == "":
-		return nil, misconfigured("OpenID.UserInfo needs OpenID.CookieSecret, because the provider doesn't sign these groups")
+		return nil, misconfigured("OpenID.UserInfo needs OpenID.CookieSecret, " +
+			"because the provider doesn't sign these groups")
 	}
-	p := &provider{OpenID: *o, redirect: redirect, client: httpclient.New()}
+	p := &identityProvider{OpenID: *o, redirect: redirect, client: httpclient.New()}
 	p.client.Timeout = providerTimeout
 	if o.Claims != nil {
 		p.Claims = new(*o.Claims)
@@ -83,14 +91,17 @@ func newProvider(o *OpenID, redirect string) (*provider, error) {
 	return p, nil
 }
 
-func (p *provider) discover(ctx context.Context) (*oauth2.Config, error) {
+// discover returns the OAuth configuration, and caches the discovery document after the first successful fetch. It
+// returns ErrNotFound if OpenID Connect isn't configured.
+func (p *identityProvider) discover(ctx context.Context) (*oauth2.Config, error) {
 	if p == nil {
 		return nil, driver.ErrNotFound
 	}
 	if p.discovered.Load() == nil {
 		found, err := oidc.NewProvider(oidc.ClientContext(ctx, p.client), p.Issuer)
 		if err != nil {
-			return nil, driver.Errorf(driver.ErrUnavailable, "cannot read the configuration of the identity provider %s: %.300v", p.Issuer, err)
+			return nil, driver.Errorf(driver.ErrUnavailable,
+				"cannot read the configuration of the identity provider %s: %.300v", p.Issuer, err)
 		}
 		p.discovered.Store(found)
 	}
@@ -100,9 +111,10 @@ func (p *provider) discover(ctx context.Context) (*oauth2.Config, error) {
 	}, nil
 }
 
-// endSession returns the provider's page for signing out. It is empty if there is none, or if the provider is unavailable.
-func (p *provider) endSession(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the page also serves people who have a token
+// endSessionURL returns the identity provider's sign-out URL. It returns "" if there is no secure one, or if discovery
+// fails.
+func (p *identityProvider) endSessionURL(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // don't hold up the sign-in page for users with an API token
 	defer cancel()
 	_, err := p.discover(ctx)
 	if err != nil {
@@ -116,7 +128,7 @@ func (p *provider) endSession(ctx context.Context) string {
 		return ""
 	}
 	u, err := url.Parse(metadata.Endpoint)
-	if err != nil || !protected(u) {
+	if err != nil || !isSecureURL(u) {
 		return ""
 	}
 	query := u.Query()
@@ -125,7 +137,7 @@ func (p *provider) endSession(ctx context.Context) string {
 	return u.String()
 }
 
-// tokens are what the provider returns for a code. The ID token is verified.
+// tokens is the result of a code exchange. The ID token has been verified.
 type tokens struct {
 	id     string
 	expiry time.Time
@@ -133,8 +145,8 @@ type tokens struct {
 	access string
 }
 
-// exchange returns the tokens for the provider's response to an attempt.
-func (p *provider) exchange(ctx context.Context, verifier string, response url.Values) (tokens, error) {
+// exchangeCode redeems the authorization code in the callback's parameters, and verifies the ID token and its nonce.
+func (p *identityProvider) exchangeCode(ctx context.Context, verifier string, response url.Values) (tokens, error) {
 	config, err := p.discover(ctx)
 	if err != nil {
 		return tokens{}, err
@@ -142,8 +154,9 @@ func (p *provider) exchange(ctx context.Context, verifier string, response url.V
 	if response.Has("error") {
 		return tokens{}, fmt.Errorf("the identity provider responded with %.40q", response.Get("error"))
 	}
-	got, err := config.Exchange(oidc.ClientContext(ctx, p.client), response.Get("code"), oauth2.VerifierOption(verifier))
-	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text can quote the code [S2]
+	got, err := config.Exchange(oidc.ClientContext(ctx, p.client), response.Get("code"),
+		oauth2.VerifierOption(verifier))
+	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its message can include the authorization code [S2]
 		err = fmt.Errorf("the identity provider refused the code with %d %.40q; check the client's ID and secret",
 			e.Response.StatusCode, e.ErrorCode)
 	}
@@ -155,7 +168,7 @@ func (p *provider) exchange(ctx context.Context, verifier string, response url.V
 	if err != nil {
 		return tokens{}, err
 	}
-	if token.Nonce != nonceOf(verifier) {
+	if token.Nonce != deriveNonce(verifier) {
 		return tokens{}, errors.New("the ID token has the nonce of another sign-in")
 	}
 	t := tokens{id: raw, expiry: token.Expiry, access: got.AccessToken}
@@ -163,10 +176,11 @@ func (p *provider) exchange(ctx context.Context, verifier string, response url.V
 	return t, err
 }
 
-// userInfo returns the claims at the userinfo endpoint. The function of go-oidc reads a response of any size, and its errors quote it.
-func (p *provider) userInfo(ctx context.Context, t tokens) (map[string]any, error) {
+// fetchUserInfo returns the claims from the userinfo endpoint. It avoids go-oidc's UserInfo, which doesn't limit the
+// response's size and includes the response in its errors.
+func (p *identityProvider) fetchUserInfo(ctx context.Context, t tokens) (map[string]any, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, p.discovered.Load().UserInfoEndpoint(), nil)
-	if err != nil || !protected(r.URL) {
+	if err != nil || !isSecureURL(r.URL) {
 		return nil, errors.New("the identity provider has no userinfo endpoint with https; turn userinfo off")
 	}
 	r.Header.Set("Authorization", "Bearer "+t.access)
@@ -179,9 +193,9 @@ func (p *provider) userInfo(ctx context.Context, t tokens) (map[string]any, erro
 		return nil, fmt.Errorf("the userinfo endpoint responded with %d", response.StatusCode)
 	}
 	var claims map[string]any
-	err = json.NewDecoder(io.LimitReader(response.Body, largestUserInfo)).Decode(&claims)
+	err = json.NewDecoder(io.LimitReader(response.Body, maxUserInfoBytes)).Decode(&claims)
 	if err != nil {
-		return nil, fmt.Errorf("userinfo must be a JSON object of at most %d KiB, and not a JWT", largestUserInfo>>10)
+		return nil, fmt.Errorf("userinfo must be a JSON object of at most %d KiB, and not a JWT", maxUserInfoBytes>>10)
 	}
 	subject, _ := claims["sub"].(string)
 	if subject == "" || t.claims["sub"] != subject { // OpenID Connect Core 5.3.2

@@ -14,10 +14,15 @@ import (
 	"time"
 )
 
-// sealer encrypts values that a browser keeps, so that instances share nothing but the store's key.
+// A sealer encrypts and authenticates ("seals") state that the browser holds: sessions, form tokens, cursors, and
+// sign-in links. Its key is derived from a key in the store, so any instance can serve any request without server-side
+// sessions.
+//
+// A sealed value is JSON with an expiry time, encrypted with AES-GCM. The associated data is the console's name and a
+// purpose, so a value can't be replayed at another console or for another purpose.
 type sealer struct {
 	aead cipher.AEAD
-	name string // of this console; all ports of a host share their cookies
+	name string // prefix of cookie names; distinguishes consoles, because all ports of a host share cookies
 }
 
 func newSealer(key []byte, prefix string) (sealer, error) {
@@ -29,8 +34,8 @@ func newSealer(key []byte, prefix string) (sealer, error) {
 	return sealer{aead, fmt.Sprintf("pawl-%.4x-", sha256.Sum256(append([]byte(prefix), key...)))}, err
 }
 
-// withSecret returns a sealer that also needs a secret from outside the store. It opens only what was sealed with the same
-// settings.
+// withSecret returns a sealer whose key also depends on secret and settings. Access to the store isn't enough to forge
+// its values, and changing the settings invalidates them.
 func (s sealer) withSecret(storeKey []byte, secret, settings string) (sealer, error) {
 	key, err := hkdf.Key(sha256.New, []byte(secret), storeKey, settings, 32)
 	if err != nil {
@@ -41,27 +46,30 @@ func (s sealer) withSecret(storeKey []byte, secret, settings string) (sealer, er
 	return other, err
 }
 
-// now is the time of all that a browser keeps, in Unix seconds.
+// now returns the local clock's time in Unix seconds. All browser-held state expires by this clock.
 func now() int64 { return time.Now().Unix() }
 
-type sealed struct {
+type sealedPayload struct {
 	Value any
 	Until int64
 }
 
-// seal returns text that open accepts for the same purpose, during the lifetime.
+// seal encrypts value as URL-safe text, which open accepts for the same purpose until lifetime has elapsed.
 func (s sealer) seal(purpose string, value any, lifetime time.Duration) string {
-	plain, _ := json.Marshal(sealed{value, time.Now().Add(lifetime).Unix()}) // values have only strings, integers, and booleans
+	// Marshal can't fail, because values contain only strings, integers, and booleans.
+	plain, _ := json.Marshal(sealedPayload{value, time.Now().Add(lifetime).Unix()})
 	return base64.RawURLEncoding.EncodeToString(s.aead.Seal(nil, nil, plain, []byte(s.name+purpose)))
 }
 
+// open decrypts text, and reports whether it is authentic and unexpired. It also decodes an expired value, so don't use
+// into if the result is false.
 func (s sealer) open(purpose, text string, into any) bool {
-	until, ok := s.openExpired(purpose, text, into)
+	until, ok := s.openIgnoringExpiry(purpose, text, into)
 	return ok && now() < until
 }
 
-// openExpired is like open, but also accepts text whose lifetime has ended.
-func (s sealer) openExpired(purpose, text string, into any) (until int64, ok bool) {
+// openIgnoringExpiry is like open, but returns the expiry time instead of checking it.
+func (s sealer) openIgnoringExpiry(purpose, text string, into any) (until int64, ok bool) {
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
 		return 0, false
@@ -70,42 +78,42 @@ func (s sealer) openExpired(purpose, text string, into any) (until int64, ok boo
 	if err != nil {
 		return 0, false
 	}
-	content := sealed{Value: into}
+	content := sealedPayload{Value: into}
 	err = json.Unmarshal(data, &content)
 	return content.Until, err == nil
 }
 
 const (
-	// A browser keeps 4 KiB in a cookie, and a token with many groups is larger.
-	cookieSize   = 3900
-	cookieParts  = 3
-	largestToken = 8 << 10
+	// Browsers limit a cookie to 4 KiB. A token with many groups is larger, so a session can span several cookies.
+	maxCookieBytes = 3900
+	maxCookieParts = 3
+	maxTokenBytes  = 8 << 10
 
-	// By default, nginx has 4 KiB for all headers of a response.
-	shortCookie = 3000
+	// By default, nginx limits a response's headers to 4 KiB in total.
+	proxySafeCookieBytes = 3000
 )
 
-// setSession stores a sealed sign-in in the browser. Empty text deletes it.
-func (v *visit) setSession(text string, lifetime time.Duration) {
-	for part := range cookieParts {
-		size := min(len(text), cookieSize)
+// setSessionCookies splits a sealed session across the session cookies. Empty text deletes them.
+func (v *visit) setSessionCookies(text string, lifetime time.Duration) {
+	for part := range maxCookieParts {
+		size := min(len(text), maxCookieBytes)
 		v.setCookie(fmt.Sprint("session", part), text[:size], lifetime)
 		text = text[size:]
 	}
 }
 
-// sessionText reads what setSession stored.
-func (v *visit) sessionText() string {
+// readSessionCookies reassembles the text that setSessionCookies stored.
+func (v *visit) readSessionCookies() string {
 	var whole strings.Builder
-	for part := range cookieParts {
+	for part := range maxCookieParts {
 		whole.WriteString(v.cookieValue(fmt.Sprint("session", part)))
 	}
 	return whole.String()
 }
 
-// setCookie deletes the cookie if the value is empty.
+// setCookie sets a cookie, or deletes it if value is empty.
 func (v *visit) setCookie(name, value string, lifetime time.Duration) {
-	c := v.cookie(name)
+	c := v.newCookie(name)
 	c.Value = value
 	c.MaxAge = int(lifetime.Seconds())
 	if value == "" {
@@ -114,7 +122,7 @@ func (v *visit) setCookie(name, value string, lifetime time.Duration) {
 	http.SetCookie(v.w, c)
 }
 
-// deleteCookie adds a header only if the browser has the cookie.
+// deleteCookie deletes a cookie. It adds a response header only if the browser sent that cookie.
 func (v *visit) deleteCookie(name string) {
 	if v.cookieValue(name) != "" {
 		v.setCookie(name, "", 0)
@@ -122,17 +130,25 @@ func (v *visit) deleteCookie(name string) {
 }
 
 func (v *visit) cookieValue(name string) string {
-	c, err := v.r.Cookie(v.cookie(name).Name)
+	c, err := v.r.Cookie(v.newCookie(name).Name)
 	if err != nil {
 		return ""
 	}
 	return c.Value
 }
 
-// cookie has SameSite=Lax, because people come by links in chat. With HTTPS, its name keeps other hosts of the domain from setting it.
-func (v *visit) cookie(name string) *http.Cookie {
-	c := &http.Cookie{Name: v.c.sealer.name + name, Path: v.c.prefix, HttpOnly: true, SameSite: http.SameSiteLaxMode}
-	if v.r.TLS != nil || strings.HasPrefix(v.c.options.URL, "https:") || !protected(&url.URL{Scheme: "http", Host: v.r.Host}) {
+// newCookie returns an empty cookie with the console's attributes. SameSite is Lax because users follow links from chat
+// messages. Except with plain HTTP on a loopback address, the cookie is Secure and has the __Host- prefix, which
+// prevents other hosts in the domain from setting it.
+func (v *visit) newCookie(name string) *http.Cookie {
+	c := &http.Cookie{
+		Name:     v.console.sealer.name + name,
+		Path:     v.console.prefix,
+		HttpOnly: true,
+		SameSite: http.SameSiteLaxMode,
+	}
+	if v.r.TLS != nil || strings.HasPrefix(v.console.options.URL, "https:") ||
+		!isSecureURL(&url.URL{Scheme: "http", Host: v.r.Host}) {
 		c.Name, c.Path, c.Secure = "__Host-"+c.Name, "/", true
 	}
 	return c

@@ -15,16 +15,18 @@ import (
 
 var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
 
-// Sentence says what an action is. Values look different from the sentence's own words, and long ones are shortened.
+// Sentence returns a one-line summary of an action, from its template in Options.Sentences or else from its first three
+// fields. The requester controls the values, so they are styled differently from the surrounding words, and long ones
+// are truncated.
 func (v *visit) Sentence(i driver.Intent) template.HTML {
-	fields := fieldsOf(i.Details)
-	if sentence, ok := fill(v.c.options.Sentences[i.Kind], fields); ok {
+	fields := flattenDetails(i.Details)
+	if sentence, ok := fillPlaceholders(v.console.options.Sentences[i.Kind], fields); ok {
 		return sentence
 	}
-	subject, fields := subjectOf(i.Kind, fields)
+	subject, fields := splitSubject(i.Kind, fields)
 	var parts []string
 	for _, f := range fields[:min(3, len(fields))] {
-		parts = append(parts, string(short(24, f.Name))+" "+inSentence(f.Value))
+		parts = append(parts, string(renderShort(24, f.Name))+" "+renderInline(f.Value))
 	}
 	if len(fields) > 3 {
 		parts = append(parts, fmt.Sprintf("and %d more", len(fields)-3))
@@ -32,15 +34,15 @@ func (v *visit) Sentence(i driver.Intent) template.HTML {
 	return subject + template.HTML(strings.TrimSuffix(" with "+strings.Join(parts, ", "), " with "))
 }
 
-// fill returns false if there is no pattern, or if the details lack one of its fields.
-func fill(pattern string, fields []field) (_ template.HTML, complete bool) {
+// fillPlaceholders expands a summary template. It returns false if pattern is empty or refers to a missing field.
+func fillPlaceholders(pattern string, fields []field) (_ template.HTML, complete bool) {
 	complete = pattern != ""
 	sentence := placeholder.ReplaceAllStringFunc(html.EscapeString(pattern), func(escaped string) string {
 		name := strings.Trim(html.UnescapeString(escaped), "{}")
-		if f, found := find(fields, name); found {
-			return inSentence(f.Value)
+		if f, found := findField(fields, name); found {
+			return renderInline(f.Value)
 		}
-		if a, found := amountOf(name, fields); found {
+		if a, found := resolveAmount(name, fields); found {
 			return string(a.HTML())
 		}
 		complete = false
@@ -49,11 +51,12 @@ func fill(pattern string, fields []field) (_ template.HTML, complete bool) {
 	return template.HTML(sentence), complete
 }
 
-// Amount returns a request's amount for a list: the first one that its sentence formats, or else the one that its rule read.
-func (v *visit) Amount(r review) template.HTML {
-	fields := fieldsOf(string(r.Details))
-	for _, name := range placeholder.FindAllString(v.c.options.Sentences[r.Kind], -1) {
-		if a, found := amountOf(strings.Trim(name, "{}"), fields); found {
+// Amount returns the amount to show in a list of requests: the first amount that the summary template formats, or else
+// the amount that the approval rule read.
+func (v *visit) Amount(r requestView) template.HTML {
+	fields := flattenDetails(string(r.Details))
+	for _, name := range placeholder.FindAllString(v.console.options.Sentences[r.Kind], -1) {
+		if a, found := resolveAmount(strings.Trim(name, "{}"), fields); found {
 			return a.HTML()
 		}
 	}
@@ -63,20 +66,21 @@ func (v *visit) Amount(r review) template.HTML {
 	return amount{Number: r.Amount, Currency: r.Currency}.HTML()
 }
 
-// RuleOf returns a request's rule. If the sentence formats the rule's amount as cents, the limit gets the same format.
+// RuleOf describes the approval rule that applies to r. If the summary formats the rule's amount field with cents(),
+// the rule's limit gets the same format, so that both appear in the same unit.
 func (v *visit) RuleOf(r approvals.Review) string {
 	limit, ok := v.session.LimitOf(r)
 	if !ok || r.Amount == "" {
 		return r.Rule
 	}
-	fields := fieldsOf(string(r.Details))
-	for _, name := range placeholder.FindAllString(v.c.options.Sentences[r.Kind], -1) {
+	fields := flattenDetails(string(r.Details))
+	for _, name := range placeholder.FindAllString(v.console.options.Sentences[r.Kind], -1) {
 		name = strings.Trim(name, "{}")
 		f, ok := parseAmountFormat(name)
 		if !ok || !f.minor || f.amount != limit.Field {
 			continue
 		}
-		requested, _ := amountOf(name, fields)
+		requested, _ := resolveAmount(name, fields)
 		sameCurrency := strings.EqualFold(limit.Currency, requested.Currency) ||
 			limit.Currency == "" && fixedCurrency.MatchString(f.currency)
 		formatted := f.format(limit.Amount, requested.Currency)
@@ -87,26 +91,27 @@ func (v *visit) RuleOf(r approvals.Review) string {
 	return r.Rule
 }
 
-// subjectOf returns how a sentence begins, and the fields that follow. Many tools share a kind, so a tool call names its tool.
-func subjectOf(kind string, fields []field) (template.HTML, []field) {
+// splitSubject returns the start of the default summary, and the fields to list after it. The summary normally starts
+// with the kind. Many tools share one kind, so for a tool call it starts with the tool and its server.
+func splitSubject(kind string, fields []field) (template.HTML, []field) {
 	n := len(fields) - 2
 	if !strings.HasPrefix(kind, rules.ToolKinds) || n < 0 || fields[n].Name != "server" || fields[n+1].Name != "tool" {
-		return text(kind), fields
+		return renderText(kind), fields
 	}
 	for i := range n {
 		fields[i].Name = strings.TrimPrefix(fields[i].Name, "arguments.")
 	}
-	return template.HTML("Call " + inSentence(fields[n+1].Value) + " of " + inSentence(fields[n].Value)), fields[:n]
+	return template.HTML("Call " + renderInline(fields[n+1].Value) + " of " + renderInline(fields[n].Value)), fields[:n]
 }
 
-// inSentence keeps a short value on one line, and quotes one that could pass for a part of the sentence. Of
-// several lines, it gives only their number.
-func inSentence(value string) string {
+// renderInline returns a value as HTML for a summary. It keeps a short word from wrapping, and quotes anything else so
+// that it can't pass for part of the template. For a multiline value, it shows only the number of lines.
+func renderInline(value string) string {
 	if lines := strings.Count(strings.TrimSuffix(value, "\n"), "\n") + 1; lines > 1 {
-		return "(" + count(lines, "line", "lines") + ")"
+		return "(" + formatCount(lines, "line", "lines") + ")"
 	}
-	if len(value) <= 16 && !strings.ContainsFunc(value, unicode.IsSpace) && ordinary(value) {
-		return `<b class="v snug">` + string(text(value)) + "</b>"
+	if len(value) <= 16 && !strings.ContainsFunc(value, unicode.IsSpace) && isPlainText(value) {
+		return `<b class="v snug">` + string(renderText(value)) + "</b>"
 	}
-	return `“<b class="v">` + string(short(60, value)) + "</b>”"
+	return `“<b class="v">` + string(renderShort(60, value)) + "</b>”"
 }

@@ -14,128 +14,136 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// proof is what a browser keeps of a sign-in. It has no rights, so that each request gets those of the present configuration.
-type proof struct {
-	Token  string  `json:",omitempty"`
-	OpenID bool    `json:",omitempty"` // the person signed in at the identity provider
-	Person *person `json:",omitempty"` // in place of the token, in a short cookie
-	Since  int64   `json:",omitempty"` // when the person last asked to sign in; zero in a cookie of 79cae87
+// A signInRecord is the content of the encrypted session cookie. It has no permissions: the console authenticates it
+// again on each request, so that the current configuration applies.
+//
+// It normally holds an API token or an ID token. With OpenID.CookieSecret, an OpenID Connect session uses a compact
+// cookie instead, which holds selected claims and has a different encryption key.
+type signInRecord struct {
+	Token  string      `json:",omitempty"`
+	OpenID bool        `json:",omitempty"` // the user signed in through the identity provider
+	Person *userClaims `json:",omitempty"` // replaces Token in a compact cookie
+	Since  int64       `json:",omitempty"` // Unix time of sign-in, kept by renewals; zero from version 0.2
 
-	// Name and Tenant are only for the log, because the token can have expired when the person signs out.
+	// Name and Tenant are used only to log a sign-out, by which time the token may have expired.
 	Name   string `json:",omitempty"`
 	Tenant string `json:",omitempty"`
 
-	// Overage says that the ID token refers to another server for the groups.
+	// Overage is true if the ID token refers to another server for the user's groups instead of listing them.
 	Overage bool `json:",omitempty"`
 }
 
-// SignInLink returns an address that signs a browser in with a token of the API. It begins with Options.URL, and works for
-// Options.Lifetime if Options.Tokens is set. Keep it as secret as the token.
+// SignInLink returns a URL that signs a browser in with one of the API's bearer tokens. The URL starts with
+// Options.URL, is valid for Options.Lifetime, and works only if Options.Tokens is set. Protect it like the token.
 //
-// The link leads to the inbox. To lead to a request, append "&next=requests/" and its operation's ID.
+// The link opens the inbox. To open an approval request instead, append "&next=requests/" and its operation ID.
 func (c *Console) SignInLink(token string) string {
 	return c.options.URL + "sign-in?link=" + c.sealer.seal("link", token, c.options.Lifetime)
 }
 
-// identify finds out who the person is.
-func (v *visit) identify() (err error) {
-	if v.c.options.User != nil {
-		v.who, err = v.c.options.User(v.r)
-		v.who.SignsPeopleIn = true
+// identifyUser authenticates the request and sets v.credential. It tries Options.User, and then the session cookie.
+func (v *visit) identifyUser() (err error) {
+	if v.console.options.User != nil {
+		v.credential, err = v.console.options.User(v.r)
+		v.credential.SignsPeopleIn = true
 		if err == nil || errors.Is(err, driver.ErrUnavailable) {
 			return err
 		}
 	}
-	v.proof, v.CanSignOut = v.keptProof()
+	v.signIn, v.CanSignOut = v.loadSignIn()
 	if v.CanSignOut {
-		v.who, err = v.authenticate(v.proof)
+		v.credential, err = v.authenticate(v.signIn)
 		return err
 	}
 	if err != nil {
-		v.noteRefused(err.Error())
+		v.logRejectedSignIn(err.Error())
 	}
 	return driver.ErrRefused
 }
 
-// keptProof returns the browser's sign-in, unless its lifetime has ended.
-func (v *visit) keptProof() (proof, bool) {
-	var p proof
-	text := v.sessionText()
-	short := v.c.provider.hasSecret() && v.c.provider.sealer.open("session", text, &p)
-	// The store's key alone must not make anybody a person: a backup has that key.
-	if !short && (!v.c.sealer.open("session", text, &p) || p.Person != nil) {
-		return proof{}, false
+// loadSignIn decrypts the session cookie. It returns false if the cookie is missing, invalid, or expired.
+func (v *visit) loadSignIn() (signInRecord, bool) {
+	var signIn signInRecord
+	text := v.readSessionCookies()
+	compact := v.console.provider.hasSecret() && v.console.provider.sealer.open("session", text, &signIn)
+	// Accept unsigned claims only if they were encrypted with CookieSecret. Otherwise, anyone with a backup of the
+	// store, which contains the other key, could forge a session.
+	if !compact && (!v.console.sealer.open("session", text, &signIn) || signIn.Person != nil) {
+		return signInRecord{}, false
 	}
-	if p.Since != 0 && v.c.remaining(p.Since) <= 0 {
-		return proof{}, false
+	if signIn.Since != 0 && v.console.remainingLifetime(signIn.Since) <= 0 {
+		return signInRecord{}, false
 	}
-	return p, true
+	return signIn, true
 }
 
-// remaining returns what is left of the lifetime of a sign-in.
-func (c *Console) remaining(since int64) time.Duration {
+// remainingLifetime returns the time left in a session that started at the Unix time since.
+func (c *Console) remainingLifetime(since int64) time.Duration {
 	return c.options.Lifetime - time.Duration(now()-since)*time.Second
 }
 
-// authenticate returns ErrUnavailable or ErrRefused without the authenticator's text, which can quote the token [S2].
-func (v *visit) authenticate(p proof) (who service.Credential, err error) {
+// authenticate returns the credential for a session. It replaces an authenticator's error, which can contain the token,
+// with a generic ErrUnavailable or ErrRefused [S2].
+func (v *visit) authenticate(signIn signInRecord) (credential service.Credential, err error) {
 	switch {
-	case p.Person != nil:
-		return v.c.provider.recognize(*p.Person)
-	case p.Token == "" || !p.OpenID && len(p.Token) > largestToken:
-		return who, refused("a token must have 1 to %d bytes", largestToken)
-	case p.OpenID && v.c.provider != nil:
-		who, err = v.c.provider.Authenticate(v.ctx, p.Token)
-		who.SignsPeopleIn = true
-	case !p.OpenID && v.c.options.Tokens:
-		who, err = v.c.entrance.Authenticate(v.ctx, p.Token)
+	case signIn.Person != nil:
+		return v.console.provider.rebuildCredential(*signIn.Person)
+	case signIn.Token == "" || !signIn.OpenID && len(signIn.Token) > maxTokenBytes:
+		return credential, rejected("a token must have 1 to %d bytes", maxTokenBytes)
+	case signIn.OpenID && v.console.provider != nil:
+		credential, err = v.console.provider.Authenticate(v.ctx, signIn.Token)
+		credential.SignsPeopleIn = true
+	case !signIn.OpenID && v.console.options.Tokens:
+		credential, err = v.console.backend.Authenticate(v.ctx, signIn.Token)
 	default:
-		return who, refused("this way to sign in is turned off")
+		return credential, rejected("this way to sign in is turned off")
 	}
 	if err == nil {
-		return who, nil
+		return credential, nil
 	}
-	v.noteRefused(strings.ReplaceAll(err.Error(), p.Token, "[token]"))
+	v.logRejectedSignIn(strings.ReplaceAll(err.Error(), signIn.Token, "[token]"))
 	if errors.Is(err, driver.ErrUnavailable) {
 		return service.Credential{}, driver.Errorf(driver.ErrUnavailable, "a token can't be checked now")
 	}
-	return service.Credential{}, refused("the token isn't accepted; the server's log says why")
+	return service.Credential{}, rejected("the token isn't accepted; the server's log says why")
 }
 
-func (v *visit) noteRefused(cause string) {
-	v.c.entrance.Log.InfoContext(v.ctx, "pawl: a sign-in to the console was refused", "error", cause)
+func (v *visit) logRejectedSignIn(cause string) {
+	v.console.backend.Log.InfoContext(v.ctx, "pawl: a sign-in to the console was refused", "error", cause)
 }
 
-// askToSignIn answers a request without a valid sign-in. If only an ID token has expired, the provider can renew it unnoticed.
-func (v *visit) askToSignIn(cause error) error {
-	renewable := v.proof.OpenID && v.proof.Since != 0 && v.c.provider != nil
+// promptSignIn responds to an unauthenticated request with the sign-in page. For a page navigation in an OpenID Connect
+// session that is still within its lifetime, it redirects to the identity provider instead, which can renew an expired
+// ID token without user interaction.
+func (v *visit) promptSignIn(cause error) error {
+	renewable := v.signIn.OpenID && v.signIn.Since != 0 && v.console.provider != nil
 	switch {
 	case errors.Is(cause, driver.ErrUnavailable):
 		return cause
-	case v.r.Method == http.MethodPost: // the page's policy forbids a form's redirect to the provider
+	case v.r.Method == http.MethodPost: // the CSP's form-action forbids redirecting a form to the identity provider
 		v.Problem = "Your sign-in has ended, so nothing was recorded. Sign in, and try again."
-		v.keepDraft()
+		v.saveDraft()
 	case renewable && v.r.Header.Get("Sec-Fetch-Mode") == "navigate":
-		return v.toProvider(attempt{Next: v.Here(), Since: v.proof.Since})
+		return v.redirectToProvider(signInAttempt{Next: v.Here(), Since: v.signIn.Since})
 	}
 	v.status = http.StatusUnauthorized
 	return signInPage(v.Here())(v)
 }
 
-func signInPage(next string) action {
+func signInPage(next string) pageHandler {
 	return func(v *visit) error {
 		var form struct {
 			Tokens, OpenID bool
 			Next           string
-			EndSession     string // where the last person can sign out at the identity provider
+			EndSession     string // the identity provider's sign-out URL, for the previous user
 		}
-		form.Tokens = v.c.options.Tokens
-		form.OpenID = v.c.provider != nil
-		form.Next = ownPage(next)
+		form.Tokens = v.console.options.Tokens
+		form.OpenID = v.console.provider != nil
+		form.Next = sanitizeRedirect(next)
 		if v.signedOutAt() != 0 {
-			form.EndSession = v.c.provider.endSession(v.ctx)
+			form.EndSession = v.console.provider.endSessionURL(v.ctx)
 		}
-		return v.show("sign-in", "Sign in", form)
+		return v.render("sign-in", "Sign in", form)
 	}
 }
 
@@ -144,8 +152,8 @@ func signInByLink(v *visit) error {
 	switch next := v.Value("next"); {
 	case v.Value("link") == "":
 		return signInPage(next)(v)
-	case !v.c.sealer.open("link", v.Value("link"), &token):
-		return v.again(signInPage(next), refused("this link has expired, or isn't complete"))
+	case !v.console.sealer.open("link", v.Value("link"), &token):
+		return v.redisplayForm(signInPage(next), rejected("this link has expired, or isn't complete"))
 	default:
 		return v.signInWith(token, next)
 	}
@@ -155,80 +163,87 @@ func signInByToken(v *visit) error {
 	return v.signInWith(strings.TrimSpace(v.r.PostFormValue("token")), v.Value("next"))
 }
 
-// signInWith signs a person in with a token of the API.
+// signInWith starts a session with an API token, and redirects to the page next.
 func (v *visit) signInWith(token, next string) error {
-	p := proof{Token: token, Since: now()}
-	who, err := v.authenticate(p)
+	signIn := signInRecord{Token: token, Since: now()}
+	credential, err := v.authenticate(signIn)
 	if err != nil {
-		return v.again(signInPage(next), err)
+		return v.redisplayForm(signInPage(next), err)
 	}
-	err = v.keepProof(p, who)
+	err = v.saveSignIn(signIn, credential)
 	if err != nil {
-		return v.again(signInPage(next), err)
+		return v.redisplayForm(signInPage(next), err)
 	}
-	return v.redirect(ownPage(next))
+	return v.redirect(sanitizeRedirect(next))
 }
 
-// keepProof stores a sign-in in the browser, and logs it.
-func (v *visit) keepProof(p proof, who service.Credential) error {
-	p.Name = cmp.Or(who.Caller.Principal, who.Name)
-	p.Tenant = who.Caller.Tenant
-	sealer := v.c.sealer
-	if p.Person != nil {
-		sealer = v.c.provider.sealer
+// saveSignIn sets the session cookies and logs the sign-in. It fails if the session is too large for the cookies.
+func (v *visit) saveSignIn(signIn signInRecord, credential service.Credential) error {
+	signIn.Name = cmp.Or(credential.Caller.Principal, credential.Name)
+	signIn.Tenant = credential.Caller.Tenant
+	sealer := v.console.sealer
+	if signIn.Person != nil {
+		sealer = v.console.provider.sealer
 	}
-	lifetime := v.c.remaining(p.Since)
-	text := sealer.seal("session", p, lifetime)
-	log := v.c.entrance.Log.With("principal", who.Caller.Principal, "tenant", who.Caller.Tenant,
-		"credential", who.Name, "identity_provider", who.Caller.IdentityProvider)
+	lifetime := v.console.remainingLifetime(signIn.Since)
+	text := sealer.seal("session", signIn, lifetime)
+	log := v.console.backend.Log.With("principal", credential.Caller.Principal, "tenant", credential.Caller.Tenant,
+		"credential", credential.Name, "identity_provider", credential.Caller.IdentityProvider)
 
 	advice := "set cookie_secret_file (CookieSecret in Go), or give rights and roles to fewer of the person's groups"
-	if len(text) > cookieParts*cookieSize {
-		log.InfoContext(v.ctx, "pawl: a sign-in to the console was refused", "error", "it doesn't fit into a cookie; "+advice)
-		return refused("your sign-in is too large for a cookie, probably because you have many groups; the server's log says what to do")
+	if len(text) > maxCookieParts*maxCookieBytes {
+		log.InfoContext(v.ctx, "pawl: a sign-in to the console was refused",
+			"error", "it doesn't fit into a cookie; "+advice)
+		return rejected("your sign-in is too large for a cookie, probably because you have many groups; " +
+			"the server's log says what to do")
 	}
-	if p.OpenID && len(text) > shortCookie {
-		log.WarnContext(v.ctx, "pawl: a proxy can refuse the console's cookie as too large", "bytes", len(text), "advice", advice)
+	if signIn.OpenID && len(text) > proxySafeCookieBytes {
+		log.WarnContext(v.ctx, "pawl: a proxy can refuse the console's cookie as too large",
+			"bytes", len(text), "advice", advice)
 	}
 	log.InfoContext(v.ctx, "pawl: signed in to the console")
-	v.setSession(text, lifetime)
+	v.setSessionCookies(text, lifetime)
 	return nil
 }
 
 func signOut(v *visit) error {
-	p, signedIn := v.keptProof()
+	signIn, signedIn := v.loadSignIn()
 	if signedIn {
-		v.c.entrance.Log.InfoContext(v.ctx, "pawl: signed out of the console", "principal", p.Name, "tenant", p.Tenant)
+		v.console.backend.Log.InfoContext(v.ctx, "pawl: signed out of the console",
+			"principal", signIn.Name, "tenant", signIn.Tenant)
 	}
-	v.setSession("", 0)
+	v.setSessionCookies("", 0)
 	v.deleteCookie(draftCookie)
-	if v.c.provider != nil {
+	if v.console.provider != nil {
 		v.rememberSignOut()
 	}
 	return v.redirect("sign-in")
 }
 
-// lacksAllRights reports whether the identity provider signed a person in who can use no page.
-func (v *visit) lacksAllRights() bool {
-	return v.proof.OpenID && !slices.ContainsFunc([]string{access.Approve, access.Audit, access.Execute, access.Revoke}, v.May)
+// hasNoPermissions reports whether the user signed in through the identity provider, but can't use any page.
+func (v *visit) hasNoPermissions() bool {
+	return v.signIn.OpenID &&
+		!slices.ContainsFunc([]string{access.Approve, access.Audit, access.Execute, access.Revoke}, v.May)
 }
 
-// explainRights says who signed in, and why that gives no right.
-func (v *visit) explainRights() error {
+// showNoPermissions responds with a page that explains who signed in and why that user has no permissions.
+func (v *visit) showNoPermissions() error {
 	var page struct {
 		Claim, Next       string
 		NoGroups, Overage bool
 	}
-	page.Claim = v.c.provider.groupsClaim()
-	page.Next = ownPage(v.Here())
-	page.NoGroups = len(v.who.Groups) == 0 && (v.proof.Person == nil || !v.proof.Person.OtherGroups)
-	page.Overage = v.proof.Overage
-	v.note(driver.ErrRefused)
+	page.Claim = v.console.provider.groupsClaim()
+	page.Next = sanitizeRedirect(v.Here())
+	page.NoGroups = len(v.credential.Groups) == 0 && (v.signIn.Person == nil || !v.signIn.Person.OtherGroups)
+	page.Overage = v.signIn.Overage
+	v.logFailure(driver.ErrRefused)
 	v.status = http.StatusForbidden
-	return v.show("no-rights", "You have no access", page)
+	return v.render("no-rights", "You have no access", page)
 }
 
-var pageAddress = regexp.MustCompile(`^(requests|operations|approvals|health)(/[\w-]+){0,2}(\?[\w%&=+.*~-]{0,1000})?$`)
+var allowedRedirect = regexp.MustCompile(
+	`^(requests|operations|approvals|health)(/[\w-]+){0,2}(\?[\w%&=+.*~-]{0,1000})?$`)
 
-// ownPage returns the address if it is that of a page, and otherwise that of the inbox.
-func ownPage(address string) string { return pageAddress.FindString(address) }
+// sanitizeRedirect prevents open redirects. It returns address if it matches allowedRedirect, and otherwise "", which
+// is the inbox.
+func sanitizeRedirect(address string) string { return allowedRedirect.FindString(address) }

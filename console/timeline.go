@@ -9,52 +9,56 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// timeline is the history of an operation. It shows only what the store has recorded, which doesn't include the times of calls.
+// A timeline presents an operation's history as a list of steps and a chart of phases. It shows only what the store
+// records, which doesn't include the times of provider calls.
 type timeline struct {
 	Steps  []step
 	Phases []phase
 }
 
-// line is an event in words. Only Text has Pawl's own.
-type line struct{ Who, Text, Said, Tone string }
+// An eventText describes a history event. Pawl writes Text, and Tone is a CSS class. Who (the actor) and Said (the
+// recorded reason) are untrusted.
+type eventText struct{ Who, Text, Said, Tone string }
 
+// A step is one entry of a timeline. Consecutive identical events share a step.
 type step struct {
-	line
-	By       named
-	At, Last time.Time
-	Day      string        // if it isn't that of the step before
-	After    time.Duration // since the step before
-	Repeats  int
+	eventText
+	By       namedUser
+	At, Last time.Time     // times of the first and last event
+	Day      string        // empty if the previous step has the same date
+	After    time.Duration // time since the previous step
+	Repeats  int           // number of events after the first
 }
 
-// phase is a bar of the picture. Positions are percentages.
+// A phase is one bar in a timeline's chart. X and Width are percentages.
 type phase struct {
 	Name, Tone string
 	Length     time.Duration
-	Open       bool // it still lasts
+	Open       bool // the phase hasn't ended
 	X, Width   float64
 }
 
-func timelineOf(s access.Story, names map[string]string, zone *time.Location) timeline {
-	t := timeline{Steps: stepsOf(s.Events, names, zone)}
+func buildTimeline(s access.Story, names map[string]string, zone *time.Location) timeline {
+	t := timeline{Steps: buildSteps(s.Events, names, zone)}
 	if s.Status != 0 {
-		t.Phases = phasesOf(s)
+		t.Phases = buildPhases(s)
 	}
 	return t
 }
 
-// stepsOf takes the display names of people, by their principals.
-func stepsOf(events []admin.Event, names map[string]string, zone *time.Location) (steps []step) {
+// buildSteps converts events to steps. The names map principals to display names.
+func buildSteps(events []admin.Event, names map[string]string, zone *time.Location) (steps []step) {
 	day := func(t time.Time) string { return t.In(zone).Format("2 Jan 2006") }
 	for i, e := range events {
-		if i > 0 && (e.What == "approved" && events[i-1].What == "answered" || e.What == "revoked" && lineOf(events[i-1]).Tone == "end") {
-			continue // the same write as the answer
+		if i > 0 && (e.What == "approved" && events[i-1].What == "answered" ||
+			e.What == "revoked" && describeEvent(events[i-1]).Tone == "end") {
+			continue // saved in the same write as the preceding decision, which already has a step
 		}
-		next := step{line: lineOf(e), At: e.At, Last: e.At, Day: day(e.At)}
-		next.By = named{Name: cmp.Or(names[next.Who], next.Who), Principal: next.Who}
+		next := step{eventText: describeEvent(e), At: e.At, Last: e.At, Day: day(e.At)}
+		next.By = namedUser{Name: cmp.Or(names[next.Who], next.Who), Principal: next.Who}
 		if len(steps) > 0 {
 			last := &steps[len(steps)-1]
-			if last.line == next.line {
+			if last.eventText == next.eventText {
 				last.Repeats, last.Last = last.Repeats+1, e.At
 				continue
 			}
@@ -67,44 +71,44 @@ func stepsOf(events []admin.Event, names map[string]string, zone *time.Location)
 	return steps
 }
 
-func lineOf(e admin.Event) line {
+func describeEvent(e admin.Event) eventText {
 	switch e.What {
 	case "asked":
-		return line{e.Source, "asked for approval", e.Reason, ""}
+		return eventText{e.Source, "asked for approval", e.Reason, ""}
 	case "answered":
-		return answerLine(e)
+		return describeDecision(e)
 	case "withdrawn":
-		return line{e.Source, "withdrew the request", e.Reason, "end"}
+		return eventText{e.Source, "withdrew the request", e.Reason, "end"}
 	case "voided":
-		return line{e.Source, "voided an answer", e.Reason, ""}
+		return eventText{e.Source, "voided an answer", e.Reason, ""}
 	case "expired":
-		return line{"", "The request expired", e.Reason, ""}
+		return eventText{"", "The request expired", e.Reason, ""}
 	case "approved":
-		return line{e.Source, "approved this", e.Reason, ""}
+		return eventText{e.Source, "approved this", e.Reason, ""}
 	case "admitted":
-		return line{Text: "The operation started"}
+		return eventText{Text: "The operation started"}
 	case "takeover":
-		return line{Text: "Recovery took over"}
+		return eventText{Text: "Recovery took over"}
 	case "another call":
-		return line{Text: "A worker got permission to call the provider again, with the same key"}
+		return eventText{Text: "A worker got permission to call the provider again, with the same key"}
 	case "hand over":
-		return line{"", "Pawl left the outcome to a person", e.Reason, "ask"}
+		return eventText{"", "Pawl left the outcome to a person", e.Reason, "ask"}
 	case "resolution":
-		return line{e.Source, "recorded it as " + e.Outcome, e.Reason, ""}
+		return eventText{e.Source, "recorded it as " + e.Outcome, e.Reason, ""}
 	case "report", "observation":
-		return reportLine(e)
+		return describeReport(e)
 	case "succeeded":
-		return line{Text: "The outcome is succeeded", Tone: "done"}
+		return eventText{Text: "The outcome is succeeded", Tone: "done"}
 	case "failed":
-		return line{Text: "The outcome is failed", Tone: "end"}
+		return eventText{Text: "The outcome is failed", Tone: "end"}
 	case "revoked":
-		return line{e.Source, "revoked the grant", e.Reason, "end"}
+		return eventText{e.Source, "revoked the grant", e.Reason, "end"}
 	}
-	return line{e.Source, e.What, e.Reason, ""}
+	return eventText{e.Source, e.What, e.Reason, ""}
 }
 
-func answerLine(e admin.Event) line {
-	l := line{e.Source, "approved this", e.Reason, ""}
+func describeDecision(e admin.Event) eventText {
+	l := eventText{e.Source, "approved this", e.Reason, ""}
 	if e.Outcome != rules.EntryYes {
 		l.Text, l.Tone = "denied this", "end"
 	}
@@ -117,8 +121,13 @@ func answerLine(e admin.Event) line {
 	return l
 }
 
-func reportLine(e admin.Event) line {
-	l := line{e.Source, "reported " + cmp.Or(map[string]string{"succeeded": "a success", "failed": "a failure"}[e.Outcome], "no outcome"), e.Reason, ""}
+func describeReport(e admin.Event) eventText {
+	l := eventText{
+		e.Source,
+		"reported " + cmp.Or(map[string]string{"succeeded": "a success", "failed": "a failure"}[e.Outcome], "no outcome"),
+		e.Reason,
+		"",
+	}
 	if e.What == "report" {
 		l.Who, l.Text = "", "A worker "+l.Text
 	}
@@ -135,6 +144,7 @@ func reportLine(e admin.Event) line {
 	return l
 }
 
+// beginsConflict reports whether e caused a conflict: a reported success that doesn't match the operation.
 func beginsConflict(e admin.Event) bool {
 	return e.What == "observation" && e.Effect == "applied" && e.Outcome == "succeeded" &&
 		rules.IsMismatch(e.Reason)
@@ -157,9 +167,10 @@ func phaseAfter(e admin.Event) phase {
 	return phase{}
 }
 
-// phasesOf draws the time until the outcome to scale. A phase that would be too thin gets the least width.
-func phasesOf(s access.Story) (phases []phase) {
-	const least = 1.0
+// buildPhases lays out the phases to scale, up to the final outcome or the current time. Each phase gets at least
+// minWidth, so that it stays visible. It returns nil if there are fewer than two phases.
+func buildPhases(s access.Story) (phases []phase) {
+	const minWidth = 1.0
 	end := cmp.Or(s.Operation.SettledAt, s.Now)
 	for _, e := range s.Events {
 		next, n := phaseAfter(e), len(phases)
@@ -175,9 +186,9 @@ func phasesOf(s access.Story) (phases []phase) {
 	if len(phases) < 2 {
 		return nil
 	}
-	x, scale := 0.0, (100-least*float64(len(phases)))/float64(max(end.Sub(s.Events[0].At), 1))
+	x, scale := 0.0, (100-minWidth*float64(len(phases)))/float64(max(end.Sub(s.Events[0].At), 1))
 	for i := range phases {
-		phases[i].X, phases[i].Width = x, least+scale*float64(phases[i].Length)
+		phases[i].X, phases[i].Width = x, minWidth+scale*float64(phases[i].Length)
 		x += phases[i].Width
 	}
 	return phases

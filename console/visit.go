@@ -16,150 +16,157 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// visit is one request and its page. Templates use its exported fields and methods.
+// A visit holds the state of one HTTP request to the console. It is also the data that each page template receives,
+// which is why it has exported fields and methods.
 type visit struct {
-	c       *Console
-	w       http.ResponseWriter
-	r       *http.Request
-	ctx     context.Context
-	who     service.Credential
-	session *access.Session // nil until the person is signed in
-	proof   proof           // of the browser's sign-in, if it has one
-	status  int
+	console    *Console
+	w          http.ResponseWriter
+	r          *http.Request
+	ctx        context.Context
+	credential service.Credential
+	session    *access.Session // store access with the user's permissions; nil until authenticated
+	signIn     signInRecord    // content of the session cookie, if any
+	status     int
 
-	Title, Section string
+	Title, Section string // Section is the highlighted navigation item
 	Zone           *time.Location
-	Now            time.Time // the store's
-	Live           bool      // the script keeps the page up to date
-	Deciding       bool      // the page asks for a decision
+	Now            time.Time // current time on the store's clock
+	Live           bool      // console.js refreshes the page automatically
+	Deciding       bool      // the page has a decision form
 	CanSignOut     bool
-	Problem        string // why the form wasn't accepted
-	Data           any
+	Problem        string // why the submitted form was rejected
+	Data           any    // page-specific data
 }
 
-// action writes a response, or returns an error that becomes one.
-type action func(*visit) error
+// A pageHandler writes a response, or returns an error to be rendered as an error page.
+type pageHandler func(*visit) error
 
-// public serves an action to all people, but only for forms of the console itself.
-func (c *Console) public(do action) http.Handler {
+// public wraps a handler that requires no authentication. It rejects cross-origin form submissions, parses the form,
+// and renders errors.
+func (c *Console) public(handle pageHandler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		v := &visit{c: c, w: w, r: r, ctx: r.Context(), status: http.StatusOK, Zone: zoneOf(r)}
+		v := &visit{console: c, w: w, r: r, ctx: r.Context(), status: http.StatusOK, Zone: readZone(r)}
 		var err error
 		switch {
 		case c.origins.Check(r) != nil:
-			err = refused("another site sent this form, so nothing was recorded")
+			err = rejected("another site sent this form, so nothing was recorded")
 		case r.ParseForm() != nil:
-			err = invalid("the address or the form is invalid, or has more than %d KiB", largestForm>>10)
+			err = invalid("the address or the form is invalid, or has more than %d KiB", maxFormBytes>>10)
 		default:
-			err = do(v)
+			err = handle(v)
 		}
 		if err != nil {
-			v.fail(err)
+			v.renderError(err)
 		}
 	})
 }
 
-// private serves an action to people who are signed in and have a right. If that is empty, only the session's calls check rights.
-func (c *Console) private(do action, right string) http.Handler {
+// authenticated is like public, but also checks the user's identity, rate limit, and permission, and a POST's CSRF
+// token, in that order. If permission is empty, authorization is left to the access.Session methods that handle calls.
+func (c *Console) authenticated(handle pageHandler, permission string) http.Handler {
 	return c.public(func(v *visit) error {
-		err := v.identify()
+		err := v.identifyUser()
 		if err != nil {
-			return v.askToSignIn(err)
+			return v.promptSignIn(err)
 		}
-		session, leave := c.entrance.Enter(v.w, v.who, v.proof.Token, right)
-		defer leave()
+		session, release := c.backend.Enter(v.w, v.credential, v.signIn.Token, permission)
+		defer release()
 		if v.session = session; session == nil {
 			v.w.Header().Set("Retry-After", "1")
 			v.status = http.StatusTooManyRequests
-			return v.show("problem", "Too many requests", "Nothing was recorded. Wait a moment, and try again.")
+			return v.render("problem", "Too many requests", "Nothing was recorded. Wait a moment, and try again.")
 		}
-		if v.lacksAllRights() {
-			return v.explainRights()
+		if v.hasNoPermissions() {
+			return v.showNoPermissions()
 		}
-		if right != "" && !v.May(right) {
-			return session.Need(right)
+		if permission != "" && !v.May(permission) {
+			return session.Need(permission)
 		}
 		if v.r.Method == http.MethodPost {
-			return v.acceptForm(do)
+			return v.acceptForm(handle)
 		}
 		v.restoreDraft()
-		return do(v)
+		return handle(v)
 	})
 }
 
-func (v *visit) Base() string          { return v.c.prefix }
-func (v *visit) Assets() string        { return v.c.prefix + v.c.assets }
-func (v *visit) Realm() string         { return v.c.realm }
+func (v *visit) Base() string          { return v.console.prefix }
+func (v *visit) Assets() string        { return v.console.prefix + v.console.assets }
+func (v *visit) Realm() string         { return v.console.realm }
 func (v *visit) SignedIn() bool        { return v.session != nil }
-func (v *visit) User() string          { return cmp.Or(v.who.Caller.Principal, v.who.Name) }
-func (v *visit) Tenant() string        { return v.who.Caller.Tenant }
+func (v *visit) User() string          { return cmp.Or(v.credential.Caller.Principal, v.credential.Name) }
+func (v *visit) Tenant() string        { return v.credential.Caller.Tenant }
 func (v *visit) May(right string) bool { return v.session != nil && v.session.Need(right) == nil }
 func (v *visit) Reloadable() bool      { return v.r.Method == http.MethodGet && v.status == http.StatusOK }
 
-// DisplayName returns the name that the list of people has for the person, or else the principal.
+// DisplayName returns the signed-in user's display name from the user directory (approvals.People), or else the
+// principal.
 func (v *visit) DisplayName() string {
 	return cmp.Or(v.session.DisplayName(), v.User())
 }
 
-// NameOf returns the name that the list of people has for a caller, or else the principal.
-func (v *visit) NameOf(c driver.Caller) named {
-	return named{Name: v.session.NameOf(c), Principal: c.Principal}
+// NameOf returns a caller's display name from the user directory, or else the principal.
+func (v *visit) NameOf(c driver.Caller) namedUser {
+	return namedUser{Name: v.session.NameOf(c), Principal: c.Principal}
 }
 
-// NameBeside is NameOf for a principal of a request's tenant, who needn't have a part in that request.
-func (v *visit) NameBeside(r approvals.Review, principal string) named {
+// NameBeside is like NameOf for any principal in r's tenant. It prefers the display name that r has, if any.
+func (v *visit) NameBeside(r approvals.Review, principal string) namedUser {
 	if name := r.DisplayNames[principal]; name != "" {
-		return named{Name: name, Principal: principal}
+		return namedUser{Name: name, Principal: principal}
 	}
 	return v.NameOf(driver.Caller{Principal: principal, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})
 }
 
-// Value returns a field of the form or of the query. Browsers send a line break as two characters.
+// Value returns a form field or query parameter, trimmed, and with the browser's CRLF line breaks converted to LF.
 func (v *visit) Value(name string) string {
 	return strings.ReplaceAll(strings.TrimSpace(v.r.Form.Get(name)), "\r\n", "\n")
 }
 
-// Here returns the page's address without the prefix.
+// Here returns the current path and query, relative to the console's prefix.
 func (v *visit) Here() string { return strings.TrimPrefix(v.r.URL.RequestURI(), "/") }
 
-// With returns the visit with other data, for a part of a page.
+// With returns a copy of v with different Data, to pass to a nested template.
 func (v *visit) With(data any) *visit {
 	part := *v
 	part.Data = data
 	return &part
 }
 
-// show writes a whole page or nothing, so that a person never decides on half of one.
-func (v *visit) show(page, title string, data any) error {
+// render executes a page template. It buffers the output, so that a template error can't leave a user deciding on an
+// incomplete page.
+func (v *visit) render(page, title string, data any) error {
 	v.Title, v.Data = title, data
 	var b bytes.Buffer
-	if err := v.c.pages.ExecuteTemplate(&b, page+".html", v); err != nil {
+	if err := v.console.pages.ExecuteTemplate(&b, page+".html", v); err != nil {
 		return err
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.WriteHeader(v.status)
-	_, _ = v.w.Write(b.Bytes()) // the browser has gone
+	_, _ = v.w.Write(b.Bytes()) // fails only if the browser has disconnected
 	return nil
 }
 
 func (v *visit) redirect(page string) error {
-	http.Redirect(v.w, v.r, v.c.prefix+page, http.StatusSeeOther)
+	http.Redirect(v.w, v.r, v.console.prefix+page, http.StatusSeeOther)
 	return nil
 }
 
-// again shows a form again, with the reason why it wasn't accepted. After other errors, it is unknown whether the store wrote.
-func (v *visit) again(form action, err error) error {
+// redisplayForm shows a form again, with the error that caused its rejection. It returns a server error (5xx) instead
+// of showing it: the form would claim that nothing was recorded, but the write may have committed.
+func (v *visit) redisplayForm(form pageHandler, err error) error {
 	if v.status = driver.HTTPStatus(err); v.status >= http.StatusInternalServerError {
 		return err
 	}
-	v.note(err)
+	v.logFailure(err)
 	v.Problem = capitalize(err.Error())
 	return form(v)
 }
 
-// fail shows an error. The text of a server's error can name hosts and files, so only the log gets it.
-func (v *visit) fail(err error) {
-	v.note(err)
+// renderError responds with an error page. A server error's message can reveal host names and file paths, so it goes
+// only to the log.
+func (v *visit) renderError(err error) {
+	v.logFailure(err)
 	v.status, v.Live, v.Deciding = driver.HTTPStatus(err), false, false
 	title, text := "That didn't work", capitalize(err.Error())
 	switch {
@@ -171,16 +178,17 @@ func (v *visit) fail(err error) {
 			text = "It isn't known whether this was recorded. Go back and load the page again to see. " + text
 		}
 	}
-	if v.show("problem", title, text) != nil {
+	if v.render("problem", title, text) != nil {
 		http.Error(v.w, text, v.status)
 	}
 }
 
-// note logs why a request failed. Only errors of the server are logged with their text [S2].
-func (v *visit) note(err error) {
+// logFailure logs a failed request. It includes the message only for server errors, because other messages can contain
+// user data [S2].
+func (v *visit) logFailure(err error) {
 	level, attrs := slog.LevelInfo, []any{"page", v.r.Pattern, "reason", driver.ReasonOf(err)}
 	if driver.HTTPStatus(err) >= http.StatusInternalServerError && !errors.Is(v.ctx.Err(), context.Canceled) {
 		level, attrs = slog.LevelWarn, append(attrs, "error", err.Error())
 	}
-	v.c.entrance.Log.Log(v.ctx, level, "pawl: a request to the console failed", attrs...)
+	v.console.backend.Log.Log(v.ctx, level, "pawl: a request to the console failed", attrs...)
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// TestBrowser runs the scripts of the folder browser in Chromium. If PAWL_SCREENSHOTS names a folder, they save each page there.
-func TestBrowser(t *testing.T) {
+// This test runs the scripts in the browser directory in Chromium. If PAWL_SCREENSHOTS names a directory, they save a
+// screenshot of each page there.
+func TestConsoleWorksInChromium(t *testing.T) {
 	if testing.Short() || runtime.GOOS == "windows" {
 		t.Skip("the browser's tests aren't short, and send signals")
 	}
@@ -30,11 +31,13 @@ func TestBrowser(t *testing.T) {
 		case "/busy":
 			s.withBusyDay()
 		case "/unruly":
-			s.withStories().withUnruly()
+			s.withStories().withHostileText()
 		default:
 			s.withStories()
 		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"origin": s.serve(), "prefix": prefix, "ids": s.ids, "link": s.console.SignInLink("bob")})
+		_ = json.NewEncoder(w).Encode(map[string]any{
+			"origin": s.serve(), "prefix": prefix, "ids": s.ids, "link": s.console.SignInLink("bob"),
+		})
 	}))
 	defer sites.Close()
 	run := func(nginx, name string, args ...string) ([]byte, error) {
@@ -66,7 +69,8 @@ func TestBrowser(t *testing.T) {
 	})
 }
 
-// chromium returns the path of the browser. The headless shell is Chromium without its toolbars, and needs half the CPU time.
+// chromium returns the path of the browser. The headless shell is Chromium without its toolbars, and needs half the CPU
+// time.
 func chromium() string {
 	shell, err := exec.LookPath("chromium-headless-shell")
 	if err != nil || needtest.Long() {

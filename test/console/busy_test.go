@@ -9,16 +9,19 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// askerID returns the principal of one of the busy day's askers, as an identity provider would have it.
-func askerID(n int) string {
+// requesterID returns the principal of one of withBusyDay's requesters, in an identity provider's format.
+func requesterID(n int) string {
 	return fmt.Sprintf("%08x-51c4-4e0b-9a77-%012x", 0x3f2a91c7+int64(n)*0x5b1e03d, int64(n)*0x9e3779b97f)
 }
 
 func cardRefund(cents any, currency, order string) api.Intent {
-	return api.Intent{Kind: "card.refund", Details: must(json.Marshal(map[string]any{"amount": cents, "currency": currency, "order": order}))}
+	return api.Intent{
+		Kind:    "card.refund",
+		Details: must(json.Marshal(map[string]any{"amount": cents, "currency": currency, "order": order})),
+	}
 }
 
-// withBusyDay adds 300 waiting requests from 20 askers. SUP-4101 isn't the oldest, and expires first.
+// withBusyDay adds 300 pending requests from 20 requesters. SUP-4101 expires first, although it isn't the oldest.
 func (s *site) withBusyDay() *site {
 	people := approvals.People{List: []approvals.Person{
 		{Name: "bob", DisplayName: "Bob Lindqvist", Tenant: "acme", Roles: []string{"lead"}},
@@ -29,7 +32,7 @@ func (s *site) withBusyDay() *site {
 		"Alice Moreau", "Jonas Weber", "Priya Nair", "山田\u3000太郎", "Tomás Ortega", "Mei Chen", "Noah Fischer", "علی\u200cرضا کریمی", "Grace Okafor", "Liam Byrne",
 		"Sofia Rossi", "Emre Yıldız", "Hanna Novak", "Omar Haddad", "Chloe Martin", "Ivan Petrov", "Nora Berg", "Lucas Silva", "Aiko Mori", "Ben Carter",
 	} {
-		people.List = append(people.List, approvals.Person{Name: askerID(n), DisplayName: name, Tenant: "acme"})
+		people.List = append(people.List, approvals.Person{Name: requesterID(n), DisplayName: name, Tenant: "acme"})
 	}
 	if err := s.desk.SetPeople(people); err != nil {
 		s.Fatal(err)
@@ -48,18 +51,19 @@ func (s *site) withBusyDay() *site {
 		}
 		return cardRefund(125000+n*9150%300000-18300, "eur", fmt.Sprint("O-", 88000+n*3))
 	}
-	s.ask(askerID(4), "SUP-3977", intent(10), "")
+	s.ask(requesterID(4), "SUP-3977", intent(10), "")
 	s.answer("dana", "SUP-3977", false, "The card was reported as stolen")
 	for n := range 300 {
 		i := intent(n)
 		switch n {
 		case 5:
 			i.Details = []byte(`{"amount":125000,"currency":"eur","order":"O-88015","items":[` +
-				`{"sku":"DESK-160","name":"Standing desk","count":1,"cents":89900},{"sku":"ARM-2","name":"Monitor arm","count":2,"cents":17550}]}`)
+				`{"sku":"DESK-160","name":"Standing desk","count":1,"cents":89900},` +
+				`{"sku":"ARM-2","name":"Monitor arm","count":2,"cents":17550}]}`)
 		case 44:
 			i = cardRefund("1.250", "eur", "O-88132")
 		}
-		s.ask(askerID(n%20), id(n), i, reasons[n%len(reasons)])
+		s.ask(requesterID(n%20), id(n), i, reasons[n%len(reasons)])
 		if n%6 == 5 {
 			s.answer("dana", id(n), true, "Matches the return slip")
 		}

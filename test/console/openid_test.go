@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// withBothCookies runs a test with the long cookie and with the short one, on a clock that time.Sleep advances at once.
+// withBothCookies runs a test with the full-token cookie and with the compact cookie, on a fake clock.
 func withBothCookies(t *testing.T, test func(*site, *provider)) {
 	for name, secret := range map[string]string{"long": "", "short": cookieSecret} {
 		t.Run(name, func(t *testing.T) {
@@ -72,7 +72,8 @@ func TestNameFromTheProvider(t *testing.T) {
 		s.ask("alice", "payout", money("payout.send", "9.00", "A"), "")
 		p.idToken["sub"] = id
 		p.idToken["name"] = "Bob Lindqvist"
-		p.signIn().reader.get("requests/{payout}").submit("decision", "approve").says(200, "Bob Lindqvist 0b111cce approved", "!"+id)
+		p.signIn().reader.get("requests/{payout}").submit("decision", "approve").
+			says(200, "Bob Lindqvist 0b111cce approved", "!"+id)
 	})
 }
 
@@ -87,7 +88,7 @@ func TestManyGroupsWithoutSecret(t *testing.T) {
 	s.logs("doesn't fit into a cookie")
 }
 
-func TestShortCookieFollowsTheConfiguration(t *testing.T) {
+func TestCompactCookieFollowsTheConfiguration(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*provider)
 		status int
@@ -117,8 +118,8 @@ func TestShortCookieFollowsTheConfiguration(t *testing.T) {
 	}
 }
 
-// TestStoreAloneSignsNobodyIn seals cookies with the key that a backup has.
-func TestStoreAloneSignsNobodyIn(t *testing.T) {
+// TestStoreKeyAloneCannotForgeSession seals cookies with the key that a backup has.
+func TestStoreKeyAloneCannotForgeSession(t *testing.T) {
 	withBothCookies(t, func(s *site, p *provider) {
 		_, key, err := s.gates.ForConsole()
 		if err != nil {
@@ -129,13 +130,14 @@ func TestStoreAloneSignsNobodyIn(t *testing.T) {
 		with := func(proof claims) reader {
 			plain := must(json.Marshal(claims{"Value": proof, "Until": time.Now().Unix() + 60}))
 			r := s.reader()
-			r.header.Set("Cookie", "__Host-"+name+"0="+base64.RawURLEncoding.EncodeToString(aead.Seal(nil, nil, plain, []byte(name))))
+			r.header.Set("Cookie",
+				"__Host-"+name+"0="+base64.RawURLEncoding.EncodeToString(aead.Seal(nil, nil, plain, []byte(name))))
 			return r
 		}
 		bob := claims{"Principal": "bob", "Tenant": "acme", "Groups": []string{"lead"}, "Until": time.Now().Unix() + 60}
 		with(claims{"OpenID": true, "Person": bob}).get("").says(401)
 
-		// This is the cookie of 79cae87. It stays valid, because the provider signed its token.
+		// This is version 0.2's cookie. It stays valid, because the identity provider signed its token.
 		with(claims{"OpenID": true, "Token": p.sign(claims{})}).get("").says(200)
 	})
 }
@@ -160,7 +162,7 @@ func TestRolesOfGroups(t *testing.T) {
 	})
 }
 
-func TestUnverifiedAddress(t *testing.T) {
+func TestUnverifiedEmailCannotApprove(t *testing.T) {
 	withBothCookies(t, func(s *site, p *provider) {
 		s.ask("alice", "ticket", credit(), "")
 		p.settings.User = "email"
@@ -302,7 +304,8 @@ func TestSignOut(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		renewal := desk.get("")
 		out := desk.send("POST", "sign-out", nil).says(200, "You signed out")
-		s.logs(`signed in to the console" principal=bob tenant=acme`, `signed out of the console" principal=bob tenant=acme`)
+		s.logs(`signed in to the console" principal=bob tenant=acme`,
+			`signed out of the console" principal=bob tenant=acme`)
 		if links := out.all(`href="(https:[^"]*)"`); fmt.Sprint(links) != "["+issuer+"/out?client_id=console]" {
 			s.Errorf("the page links to %s", links)
 		}

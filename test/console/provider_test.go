@@ -28,8 +28,8 @@ const (
 
 type claims = map[string]any
 
-// provider follows OpenID Connect Core 3.1 and 5.3, and RFC 7636. It needs no network, so that tests can let hours pass.
-// The browser's tests use a real provider's code.
+// provider is a fake identity provider that follows OpenID Connect Core 3.1 and 5.3, and RFC 7636. It uses no network,
+// so tests can advance a fake clock by hours. The browser tests use a real implementation.
 type provider struct {
 	site     *site
 	key      ed25519.PrivateKey
@@ -78,7 +78,9 @@ func (p *provider) apply() {
 	o := p.options
 	o.Claims = &p.settings
 	o.Authenticate = must(jwtauth.New(p.settings))
-	p.site.console = must(console.New(p.site.api, console.Options{URL: "https://pawl.example" + prefix, OpenID: &o, Lifetime: p.lifetime}))
+	p.site.console = must(console.New(p.site.api, console.Options{
+		URL: "https://pawl.example" + prefix, OpenID: &o, Lifetime: p.lifetime,
+	}))
 }
 
 func (p *provider) keySet() jose.JSONWebKeySet {

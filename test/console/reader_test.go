@@ -38,8 +38,11 @@ func (s *site) signIn(token string) reader {
 func (r reader) get(address string) page { return r.send("GET", address, nil) }
 
 func (r reader) send(method, address string, form url.Values) page {
-	address = regexp.MustCompile(`\{.*\}`).ReplaceAllStringFunc(address, func(name string) string { return r.ids[strings.Trim(name, "{}")] })
-	request := httptest.NewRequest(method, "https://pawl.example"+prefix+strings.TrimPrefix(address, prefix), strings.NewReader(form.Encode()))
+	address = regexp.MustCompile(`\{.*\}`).ReplaceAllStringFunc(address, func(name string) string {
+		return r.ids[strings.Trim(name, "{}")]
+	})
+	request := httptest.NewRequest(method, "https://pawl.example"+prefix+strings.TrimPrefix(address, prefix),
+		strings.NewReader(form.Encode()))
 	request.Header = r.header.Clone()
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	for _, c := range r.jar.Cookies(request.URL) {
@@ -88,7 +91,8 @@ func (p page) next() page { return p.reader.get(p.all(`rel="next" href="([^"]*)"
 func (p page) rows() []string { return p.all(`<td class="what"><a href="[^"]*/([^"?]*)`) }
 
 func (p page) text() string {
-	return strings.Join(strings.Fields(html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(p.Body.String(), ""))), " ")
+	return strings.Join(strings.Fields(html.UnescapeString(
+		regexp.MustCompile(`<[^>]*>`).ReplaceAllString(p.Body.String(), ""))), " ")
 }
 
 // says checks the status and the text. A phrase that begins with ! must be absent.

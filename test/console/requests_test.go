@@ -17,7 +17,8 @@ func (p page) tickets() []string { return p.all(`<td class="ticket"><code><bdi d
 func TestInboxOfABusyDay(t *testing.T) {
 	s := newSite(t).withBusyDay()
 	carol := s.signIn("carol") // who can't audit
-	p := carol.get("").says(200, "300 requests wait for you", "25 of 300", "1,250.00 EUR", "Jonas Weber", "1 of 2", "same action denied")
+	p := carol.get("").says(200, "300 requests wait for you", "25 of 300",
+		"1,250.00 EUR", "Jonas Weber", "1 of 2", "same action denied")
 	if marks := p.all(`<mark>([^<]*)`); marks != nil {
 		t.Errorf("ordinary text has the marks %q", marks)
 	}
@@ -31,34 +32,41 @@ func TestInboxOfABusyDay(t *testing.T) {
 	}
 	for query, want := range map[string]string{
 		"q=sup-4399": "1 of 1 that match", "q=Priya": "15 of 15", "kind=credit.create": "25 of 100", "q=parcel&kind=card.refund": "25 of 34",
-		"for=" + askerID(3): "15 of 15", "q=SUP-3977": "No waiting request matches",
+		"for=" + requesterID(3): "15 of 15", "q=SUP-3977": "No waiting request matches",
 	} {
 		carol.get("?"+query).says(200, "300 requests wait for you", want)
 	}
 	carol.get("requests?q=SUP-3977").says(200, "denied", "Tomás Ortega")
-	if got := carol.get("requests?view=denied").says(200, "Waiting 300").tickets(); !slices.Equal(got, []string{"SUP-3977"}) {
+	if got := carol.get("requests?view=denied").says(200, "Waiting 300").
+		tickets(); !slices.Equal(got, []string{"SUP-3977"}) {
 		t.Errorf("the denied requests are %v", got)
 	}
-	for query, status := range map[string]int{"view=x": 404, "after=x": 400, "kind=A": 400, "q=" + strings.Repeat("x", 256): 400} {
+	for query, status := range map[string]int{
+		"view=x": 404, "after=x": 400, "kind=A": 400, "q=" + strings.Repeat("x", 256): 400,
+	} {
 		carol.get("requests?" + query).says(status)
 	}
 	s.signIn("dana").get("").says(200, "250 requests wait for you", "50 requests wait for another person")
 	s.signIn("root").get("health").says(200, "Wait for an answer", "300", "Undelivered notices0")
 	s.signIn("bob").get("health").says(200, "!Wait for an answer")
 
-	text := carol.get("requests/{SUP-4105}").says(200, "Refund 1,250.00 EUR", "items 2 items", "Mei Chen at acme "+askerID(5), "!Check the amount").text()
+	text := carol.get("requests/{SUP-4105}").says(200, "Refund 1,250.00 EUR", "items 2 items",
+		"Mei Chen at acme "+requesterID(5), "!Check the amount").text()
 	above, _, _ := strings.Cut(text, "Approve this")
-	for _, want := range []string{"SUP-4105", "2 people", "Dana Whitfield dana approved", "Matches the return slip", "such as Bob Lindqvist"} {
+	for _, want := range []string{
+		"SUP-4105", "2 people", "Dana Whitfield dana approved", "Matches the return slip", "such as Bob Lindqvist",
+	} {
 		if !strings.Contains(above, want) {
 			t.Errorf("%q isn't above the buttons: %s", want, text)
 		}
 	}
 	carol.get("?q=SUP-4144").says(200, "unclear amount")
 	carol.get("requests/{SUP-4144}").says(200, "Check the amount", "1.250 minor units of eur")
-	carol.get("requests/{SUP-4110}").says(200, "The same action was denied before", "SUP-3977 for Tomás Ortega", "Dana Whitfield denied it: “The card was reported as stolen”")
+	carol.get("requests/{SUP-4110}").says(200, "The same action was denied before",
+		"SUP-3977 for Tomás Ortega", "Dana Whitfield denied it: “The card was reported as stolen”")
 }
 
-func TestNextRequest(t *testing.T) {
+func TestDecisionOpensNextRequest(t *testing.T) {
 	s := newSite(t)
 	for _, name := range []string{"a-1", "a-2", "b-1", "a-3"} {
 		s.ask("alice", name, money("credit.create", "1.00", "for "+name), "")
@@ -66,7 +74,8 @@ func TestNextRequest(t *testing.T) {
 	carol := s.signIn("carol")
 	carol.get("requests/{a-2}?previous="+s.ids["a-1"]).says(200, "!You approved", "!You denied")
 	second := carol.get("requests/{a-1}/skip?q=a-").says(200, "for a-2", "I have read", "!You approved")
-	third := second.submit("decision", "deny", "read", "yes").says(200, "You denied a-2", "Next, alice asks for your approval Credit 1.00 USD to account “for a-3”")
+	third := second.submit("decision", "deny", "read", "yes").
+		says(200, "You denied a-2", "Next, alice asks for your approval Credit 1.00 USD to account “for a-3”")
 	third.submit("decision", "approve").says(400, "Confirm that you have read")
 	first := third.submit("decision", "approve", "read", "yes").says(200, "You approved a-3", "for a-1")
 	first.submit("decision", "approve", "read", "yes").says(200, "You approved this", "!Approve this")
@@ -74,17 +83,19 @@ func TestNextRequest(t *testing.T) {
 	carol.get("requests/{b-1}/skip").says(200, "1 request waits for you")
 }
 
-func TestTakeBackAYes(t *testing.T) {
+func TestApproverCanRetractApproval(t *testing.T) {
 	s := newSite(t)
 	for _, name := range []string{"early", "late"} {
 		s.ask("alice", name, money("payout.send", "9.00", name), "")
 		s.answer("carol", name, true, "")
 	}
 	carol := s.signIn("carol")
-	s.signIn("bob").get("requests/{early}").says(200, "!Take back").submit("seen", s.ids["early"], "decision", "deny").says(410, "Not recorded")
+	s.signIn("bob").get("requests/{early}").says(200, "!Take back").
+		submit("seen", s.ids["early"], "decision", "deny").says(410, "Not recorded")
 	form := carol.get("requests/{early}").says(200, "You approved this", "Take back your yes")
 	for range 2 {
-		form.submit("decision", "deny", "reason", "wrong account").says(200, "You denied this", "wrong account", "!Take back")
+		form.submit("decision", "deny", "reason", "wrong account").
+			says(200, "You denied this", "wrong account", "!Take back")
 	}
 	form = carol.get("requests/{late}")
 	s.answer("dana", "late", true, "")
@@ -114,7 +125,8 @@ func TestWithdrawAndStop(t *testing.T) {
 				who.get("requests/"+name).says(200, c.link)
 				form := who.get("requests/" + name + "/" + c.page)
 				for range 2 {
-					form.submit("reason", "a mistake").says(200, "Nothing ran, and nothing will", "a mistake", "!Not recorded", "!"+c.link)
+					form.submit("reason", "a mistake").
+						says(200, "Nothing ran, and nothing will", "a mistake", "!Not recorded", "!"+c.link)
 				}
 			}
 			form := who.get("requests/{started}/" + c.page)
@@ -124,15 +136,17 @@ func TestWithdrawAndStop(t *testing.T) {
 	}
 }
 
-func TestOnlyThePresentAsking(t *testing.T) {
+func TestEarlierSubmissionsAppearOnlyInHistory(t *testing.T) {
 	s := newSite(t)
 	payout := money("payout.send", "9.00", "A")
 	s.ask("alice", "payout", payout, "first reason")
 	s.answer("dana", "payout", true, "old yes")
 	s.clock.Advance(25 * time.Hour)
 	s.ask("alice", "payout", payout, "second reason")
-	above, below, _ := strings.Cut(s.signIn("carol").get("requests/{payout}").says(200, "second reason", "0 of 2").text(), "Approve this")
-	if strings.Contains(above, "first reason") || strings.Contains(above, "old yes") || !strings.Contains(below, "old yes") {
+	above, below, _ := strings.Cut(s.signIn("carol").get("requests/{payout}").
+		says(200, "second reason", "0 of 2").text(), "Approve this")
+	if strings.Contains(above, "first reason") || strings.Contains(above, "old yes") ||
+		!strings.Contains(below, "old yes") {
 		t.Errorf("the earlier asking belongs only in the history: %s | %s", above, below)
 	}
 }
@@ -150,10 +164,14 @@ func TestTicketLink(t *testing.T) {
 	if got := bob.get("operations/{odd}").all(`href="(http[^"]*)"`); !slices.Equal(got, want) {
 		t.Errorf("the grant links to %q", got)
 	}
-	if _, err := console.New(s.api, console.Options{URL: prefix, Tokens: true, Links: map[string]string{"a": "https://{host}/"}}); err == nil {
+	if _, err := console.New(s.api, console.Options{
+		URL: prefix, Tokens: true, Links: map[string]string{"a": "https://{host}/"},
+	}); err == nil {
 		t.Error("a link whose host the asker chooses was accepted")
 	}
-	must(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{"a": "Pay {cents(amount)}"}}))
+	must(console.New(s.api, console.Options{
+		URL: prefix, Tokens: true, Sentences: map[string]string{"a": "Pay {cents(amount)}"},
+	}))
 	if !strings.Contains(s.log.String(), "placeholder={cents(amount)}") {
 		t.Errorf("the log doesn't warn of a wrong sentence: %s", &s.log)
 	}
@@ -165,7 +183,8 @@ func TestStoppedIsNotWithdrawn(t *testing.T) {
 	s.ask("alice", "first", credit(), "")
 	s.ask("alice", "second", credit(), "")
 	alice := s.signIn("alice")
-	s.signIn("bob").get("requests/{first}/revoke").submit("reason", "a mistake").says(200, "bob stopped this request", "!withdrawn")
+	s.signIn("bob").get("requests/{first}/revoke").submit("reason", "a mistake").
+		says(200, "bob stopped this request", "!withdrawn")
 	alice.get("requests/{first}").says(200, "An operator stopped this request", "!withdrawn")
 	alice.get("requests/{second}/withdraw").submit("reason", "a mistake").says(200, "withdrawn", "!stopped")
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-func TestSignInEnds(t *testing.T) {
+func TestSessionEndsWithLifetimeOrToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		bob, carol, link := s.signIn("bob"), s.signIn("carol"), s.console.SignInLink("bob")
@@ -42,7 +42,9 @@ func TestSignInEnds(t *testing.T) {
 func TestQuotaIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.tokens[service.HashToken("slow")] = service.Credential{Name: "slow", Rights: []service.Right{service.Audit}, Rate: 3}
+		s.tokens[service.HashToken("slow")] = service.Credential{
+			Name: "slow", Rights: []service.Right{service.Audit}, Rate: 3,
+		}
 		slow, r := s.signIn("slow"), httptest.NewRequest("GET", "/v1/operations", nil)
 		slow.get("").says(200)
 		r.Header.Set("Authorization", "Bearer slow")
@@ -51,7 +53,7 @@ func TestQuotaIsShared(t *testing.T) {
 	})
 }
 
-func TestCookies(t *testing.T) {
+func TestSignInUsesSecureCookiesAndSafeRedirects(t *testing.T) {
 	s, token := newSite(t), strings.Repeat("t", 8<<10)
 	s.tokens[service.HashToken(token)] = s.tokens[service.HashToken("bob")]
 	s.signIn(token).get("").says(200)
@@ -61,21 +63,26 @@ func TestCookies(t *testing.T) {
 		t.Fatal(w.Code)
 	}
 	for _, c := range w.Result().Cookies() {
-		if !c.Secure || !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || !strings.HasPrefix(c.Name, "__Host-") || len(c.String()) > 4096 {
+		if !c.Secure || !c.HttpOnly || c.SameSite != http.SameSiteLaxMode ||
+			!strings.HasPrefix(c.Name, "__Host-") || len(c.String()) > 4096 {
 			t.Errorf("cookie %s", c)
 		}
 	}
-	for _, next := range []string{"/other.example", "../../x", `\other.example`, "https://other.example", "health/../..", "sign-in?link=x"} {
+	for _, next := range []string{
+		"/other.example", "../../x", `\other.example`, "https://other.example", "health/../..", "sign-in?link=x",
+	} {
 		if p := s.reader().send("POST", "sign-in", url.Values{"token": {"bob"}, "next": {next}}); p.address != prefix {
 			t.Errorf("%s leads to %s", next, p.address)
 		}
 	}
 }
 
-func TestOnlyConfiguredWays(t *testing.T) {
+func TestOnlyConfiguredSignInMethodsWork(t *testing.T) {
 	s := newSite(t)
 	bob := s.signIn("bob")
-	s.console = must(console.New(s.api, console.Options{URL: prefix, User: func(r *http.Request) (service.Credential, error) {
+	s.console = must(console.New(s.api, console.Options{URL: prefix, User: func(
+		r *http.Request,
+	) (service.Credential, error) {
 		return s.tokens.Authenticate(r.Context(), r.Header.Get("User"))
 	}}))
 	bob.get("").says(401, "!token")
@@ -102,7 +109,7 @@ func TestTokenStaysSecret(t *testing.T) {
 	}
 }
 
-func TestOptions(t *testing.T) {
+func TestNewValidatesOptions(t *testing.T) {
 	s := newSite(t)
 	openID := func(issuer string) *console.OpenID {
 		return &console.OpenID{Issuer: issuer, ClientID: "pawl", Authenticate: s.tokens.Authenticate}
@@ -133,9 +140,12 @@ func TestOptions(t *testing.T) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	for address, path := range map[string]string{"/": "/health", "https://pawl.example/a/b": "/a/b/health", "/stripped/": "/health", "/c": "/c"} {
+	for address, path := range map[string]string{
+		"/": "/health", "https://pawl.example/a/b": "/a/b/health", "/stripped/": "/health", "/c": "/c",
+	} {
 		w := httptest.NewRecorder()
-		must(console.New(s.api, console.Options{URL: address, Tokens: true})).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+		must(console.New(s.api, console.Options{URL: address, Tokens: true})).
+			ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		if w.Code != http.StatusUnauthorized {
 			t.Errorf("%s at %s: status %d", path, address, w.Code)
 		}

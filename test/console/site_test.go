@@ -28,8 +28,8 @@ import (
 
 const prefix = "/ops/pawl/"
 
-// unruly is text that tries to become HTML, and to read as another amount.
-const unruly = "1\u202e00.05\u200b\"'><img src=x class=injected>"
+// hostileText attempts HTML injection, and tries to display as a different amount.
+const hostileText = "1\u202e00.05\u200b\"'><img src=x class=injected>"
 
 // site is a store with its API and its console. A person's token is the person's name.
 type site struct {
@@ -87,10 +87,12 @@ func newSite(t *testing.T) *site {
 		approvals.Rule{Kind: "limit.raise", Role: "finance"},
 		approvals.Rule{Kind: "mcp.call"},
 		approvals.Rule{Kind: "mcp.urgent", AnswerWithin: time.Hour},
-		approvals.Rule{Kind: "payout.send", People: 2}, approvals.Rule{Kind: "tool.call", AnswerWithin: 9 * time.Minute}))
+		approvals.Rule{Kind: "payout.send", People: 2},
+		approvals.Rule{Kind: "tool.call", AnswerWithin: 9 * time.Minute}))
 	s.desk = desk
 	s.gates = must(access.New(t.Context(), gate, nil, config, nil)).WithDesk(desk)
-	s.api = must(service.New(t.Context(), gate, s.tokens.Authenticate, &service.Options{Approvals: desk, Logger: config.Logger}))
+	s.api = must(service.New(t.Context(), gate, s.tokens.Authenticate,
+		&service.Options{Approvals: desk, Logger: config.Logger}))
 	s.api.Stop() // its checks of the store would race with a test that sets the facts
 	t.Cleanup(func() { _ = gate.Close() })
 	s.console = must(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{
@@ -138,13 +140,20 @@ func (s *site) serve() string {
 // as returns a session for a step of a story, which takes a second.
 func (s *site) as(name string) *access.Session {
 	s.clock.Advance(time.Second)
-	return s.gates.As(access.Credential{Name: name, Caller: driver.Caller{Principal: name, Tenant: s.tenant}, Rights: []string{
-		access.Issue, access.Execute, access.Evidence, access.Operate, access.Approve, access.OnBehalf,
-	}})
+	return s.gates.As(access.Credential{
+		Name:   name,
+		Caller: driver.Caller{Principal: name, Tenant: s.tenant},
+		Rights: []string{
+			access.Issue, access.Execute, access.Evidence, access.Operate, access.Approve, access.OnBehalf,
+		},
+	})
 }
 
 func money(kind, amount, account string) api.Intent {
-	return api.Intent{Kind: kind, Details: must(json.Marshal(map[string]string{"amount": amount, "currency": "USD", "account": account}))}
+	return api.Intent{
+		Kind:    kind,
+		Details: must(json.Marshal(map[string]string{"amount": amount, "currency": "USD", "account": account})),
+	}
 }
 
 func credit() api.Intent              { return money("credit.create", "250.00", "A-1187") }
@@ -171,7 +180,9 @@ func (s *site) issue(name string, i api.Intent) {
 
 // run starts an operation under a grant or a key, and reports an outcome unless that is empty.
 func (s *site) run(under, name string, i api.Intent, outcome string) {
-	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{Request: api.Request{Under: api.Under{under: name}, Intent: &i}}))
+	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
+		Request: api.Request{Under: api.Under{under: name}, Intent: &i},
+	}))
 	if s.ids[name] = task.Operation.ID; outcome != "" {
 		s.report(task, outcome)
 	}
@@ -206,7 +217,8 @@ func (s *site) release(who, kind string) {
 func (s *site) withStories() *site {
 	s.issue("expired", refund("14.00"))
 	for n := range 90 {
-		s.run("key", fmt.Sprint("order-", n), refund(fmt.Sprint(10+n*37%200, ".50")), map[bool]string{true: api.Failed, false: api.Succeeded}[n%11 == 3])
+		s.run("key", fmt.Sprint("order-", n), refund(fmt.Sprint(10+n*37%200, ".50")),
+			map[bool]string{true: api.Failed, false: api.Succeeded}[n%11 == 3])
 		s.clock.Advance(time.Duration(4+n/3%23) * time.Minute)
 	}
 	s.run("key", "twice", refund("120.00"), api.Succeeded)
@@ -227,31 +239,38 @@ func (s *site) withStories() *site {
 	s.run("grant", "lost", lost, "")
 	for _, outcome := range []string{api.Unknown, api.Unknown, api.NeedsReconciliation} {
 		s.clock.Advance(2 * time.Minute)
-		s.report(must(s.as("worker").RecoverTasks(s.Context(), api.Recovery{Kinds: []string{lost.Kind}, Limit: 1}))[0], outcome)
+		s.report(must(s.as("worker").RecoverTasks(s.Context(),
+			api.Recovery{Kinds: []string{lost.Kind}, Limit: 1}))[0], outcome)
 	}
 	s.run("key", "stalled", refund("19.40"), "")
 	s.ask("erin", "payout", money("payout.send", "12400.00", "Northwind GmbH"), "Invoice 2026-1181")
 	s.answer("dana", "payout", true, "Matches the invoice")
 	s.ask("alice", "ticket-42", credit(), "The customer was charged twice in March.")
 	s.clock.Advance(20 * time.Minute)
-	s.ask("agent-7", "tool", api.Intent{Kind: "tool.call", Details: []byte(`{"tool":"drop_table","server":"warehouse","arguments":{"table":"orders_2019","cascade":true}}`)}, "Cleaning up, as the ticket says.")
+	s.ask("agent-7", "tool", api.Intent{
+		Kind: "tool.call",
+		Details: []byte(`{"tool":"drop_table","server":"warehouse",` +
+			`"arguments":{"table":"orders_2019","cascade":true}}`),
+	}, "Cleaning up, as the ticket says.")
 	s.issue("unused", refund("12.00"))
 	s.run("key", "running", refund("30.50"), "")
 	return s
 }
 
-// withUnruly adds unruly text wherever a user can put text.
-func (s *site) withUnruly() *site {
-	details := must(json.Marshal(map[string]any{"amount": unruly, "currency": "USD", "account": "A", unruly: strings.Repeat("W", 1100) + "END"}))
-	s.ask(unruly, "request"+unruly, api.Intent{Kind: "payout.send", Details: details}, unruly)
-	s.answer("x"+unruly, "request"+unruly, true, unruly)
-	s.issue("grant"+unruly, api.Intent{Kind: "other", Details: details})
-	s.run("key", "key"+unruly, api.Intent{Kind: "refund.create", Details: details}, api.Unknown)
-	s.observe("key"+unruly, refund(unruly+"0"), api.Outcome{Status: api.Succeeded})
+// withHostileText adds hostileText to every field that a user controls.
+func (s *site) withHostileText() *site {
+	details := must(json.Marshal(map[string]any{
+		"amount": hostileText, "currency": "USD", "account": "A", hostileText: strings.Repeat("W", 1100) + "END",
+	}))
+	s.ask(hostileText, "request"+hostileText, api.Intent{Kind: "payout.send", Details: details}, hostileText)
+	s.answer("x"+hostileText, "request"+hostileText, true, hostileText)
+	s.issue("grant"+hostileText, api.Intent{Kind: "other", Details: details})
+	s.run("key", "key"+hostileText, api.Intent{Kind: "refund.create", Details: details}, api.Unknown)
+	s.observe("key"+hostileText, refund(hostileText+"0"), api.Outcome{Status: api.Succeeded})
 	s.erase("nina", "order-0")
-	s.erase(unruly, "order-1")
+	s.erase(hostileText, "order-1")
 	for _, name := range []string{"request", "grant", "key"} {
-		s.ids["unruly-"+name] = s.ids[name+unruly]
+		s.ids["unruly-"+name] = s.ids[name+hostileText]
 	}
 	return s
 }

@@ -15,14 +15,15 @@ func toolCall(arguments string) api.Intent {
 	return api.Intent{Kind: "mcp.call", Details: fmt.Appendf(nil, details, arguments)}
 }
 
-func TestToolCall(t *testing.T) {
+func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 	s := newSite(t)
 	call := toolCall(`{"path":"/a","content":"  <b>one\n\ttwo\u202e\n\n"}`)
 	s.ask("alice", "first", call, "")
 	bob := s.signIn("bob")
 	fields := []string{"arguments.path", "arguments.content", "meta.tenant", "server", "tool"}
 	const names = `<dt><bdi dir="ltr">([^<]*)`
-	p := bob.get("requests/{first}").says(200, "Call write_file of files with path /a", "3 lines", "<b>one", "twoU+202E", "!canceled")
+	p := bob.get("requests/{first}").
+		says(200, "Call write_file of files with path /a", "3 lines", "<b>one", "twoU+202E", "!canceled")
 	if got := p.all(names); !slices.Equal(got, fields) {
 		t.Errorf("the request has the fields %q", got)
 	}
@@ -33,9 +34,12 @@ func TestToolCall(t *testing.T) {
 	s.answer("bob", "first", true, "")
 	bob.get("requests/{first}").says(200, "!canceled")
 
-	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{Request: api.Request{Under: api.Under{"grant": "first"}}}))
+	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
+		Request: api.Request{Under: api.Under{"grant": "first"}},
+	}))
 	failure := api.Outcome{Status: "needs_reconciliation", Reason: rules.ToolError + "no such folder"}
-	must(s.as("alice").ReportTask(s.Context(), task.Operation.ID, api.TaskReport{Token: task.Task.Token, Outcome: failure}))
+	must(s.as("alice").ReportTask(s.Context(), task.Operation.ID,
+		api.TaskReport{Token: task.Task.Token, Outcome: failure}))
 	if got := bob.get("operations/{first}").all(names); !slices.Equal(got, fields) {
 		t.Errorf("the operation has the fields %q", got)
 	}
@@ -47,7 +51,8 @@ func TestToolCall(t *testing.T) {
 		reordered = call
 	}
 	const resolved = "recorded the earlier call as failed"
-	s.signIn("carol").get("requests/{third}").says(200, "The same action started").submit("decision", "approve").says(200, "!"+resolved)
+	s.signIn("carol").get("requests/{third}").says(200, "The same action started").
+		submit("decision", "approve").says(200, "!"+resolved)
 	p = bob.get("requests/{second}").says(200, "The same action", "follows the earlier call first", "!"+resolved)
 	if !strings.Contains(p.Body.String(), `requests/`+s.ids["first"]+`"`) {
 		t.Error("the page doesn't link the earlier call")

@@ -9,8 +9,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// requestRows is the size of a page of requests.
-const requestRows = 25
+const requestsPerPage = 25
 
 func requestTabs() []tab {
 	return []tab{
@@ -25,19 +24,19 @@ func requestTabs() []tab {
 	}
 }
 
-// requestList is one page of requests.
+// A requestList is one page of approval requests, for the inbox or the Requests page.
 type requestList struct {
-	Page     string // its address
+	Page     string // path of the list, relative to the console
 	Tabs     []tab
-	Rows     []review
-	Next     string
+	Rows     []requestView
+	Next     string // encrypted cursor of the next page
 	Filtered bool
 
-	Matching approvals.Counts // the waiting requests that fit the search and the filters
-	All      approvals.Counts // all waiting requests that the person sees
+	Matching approvals.Counts // pending requests that match the search and filters
+	All      approvals.Counts // all pending requests that the user can read
 }
 
-// Kinds returns the kinds to suggest.
+// Kinds returns the suggestions for the kind filter.
 func (l requestList) Kinds() []string {
 	kinds := slices.Collect(maps.Keys(l.All.Kinds))
 	for _, r := range l.Rows {
@@ -47,36 +46,38 @@ func (l requestList) Kinds() []string {
 	return slices.Compact(kinds)
 }
 
-// Askers returns the names of the askers to suggest, by their principals. A suggestion can't show marks, so unusual names are left out.
+// The suggestions for the requester filter map principals to display names. A datalist can't highlight misleading
+// characters, so names that contain any are omitted.
 func (l requestList) Askers() map[string]string {
 	askers := map[string]string{}
 	for _, r := range l.Rows {
-		if who := r.Named(r.For); ordinary(who.Name) && ordinary(who.Principal) {
+		if who := r.Named(r.For); isPlainText(who.Name) && isPlainText(who.Principal) {
 			askers[who.Principal] = who.Name
 		}
 	}
 	return askers
 }
 
-// requestFilter reads the search and the filters of a list of requests. A request's page has those of the list that led to it.
-func (v *visit) requestFilter() (approvals.Filter, error) {
+// parseRequestFilter reads the search text and filters from the URL. A request's detail page carries the filters of the
+// list that linked to it.
+func (v *visit) parseRequestFilter() (approvals.Filter, error) {
 	if err := v.rejectRepeatedFilters(); err != nil {
 		return approvals.Filter{}, err
 	}
-	f := approvals.Filter{Order: approvals.ByExpiry, Search: v.Value("q"), For: v.Value("for"), Limit: requestRows}
+	f := approvals.Filter{Order: approvals.ByExpiry, Search: v.Value("q"), For: v.Value("for"), Limit: requestsPerPage}
 	if kind := v.Value("kind"); kind != "" {
 		f.Kinds = []string{kind}
 	}
-	if max(len(f.Search), len(f.For), len(v.Value("kind"))) > longestSearch {
-		return f, invalid("a search or a filter can have at most %d bytes", longestSearch)
+	if max(len(f.Search), len(f.For), len(v.Value("kind"))) > maxSearchBytes {
+		return f, invalid("a search or a filter can have at most %d bytes", maxSearchBytes)
 	}
-	if after := v.Value("after"); after != "" && !v.c.sealer.open("cursor", after, &f.Cursor) {
+	if after := v.Value("after"); after != "" && !v.console.sealer.open("cursor", after, &f.Cursor) {
 		return f, invalid("this link to a later page has expired; start at the first page")
 	}
 	return f, nil
 }
 
-// readRequests returns the page of requests that fit a filter.
+// readRequests returns one page of the requests that match f, with the counts of pending requests.
 func (v *visit) readRequests(page string, f approvals.Filter) (l requestList, err error) {
 	l = requestList{Page: page, Filtered: f.Search != "" || f.For != "" || f.Kinds != nil}
 	v.Now, err = v.session.Now(v.ctx)
@@ -88,13 +89,14 @@ func (v *visit) readRequests(page string, f approvals.Filter) (l requestList, er
 		return l, err
 	}
 	for _, r := range list.Approvals {
-		l.Rows = append(l.Rows, review{r})
+		l.Rows = append(l.Rows, requestView{r})
 	}
 	l.Next = v.sealCursor(list.Next)
 	if list.Counts != nil && f.Status == "" {
 		l.Matching = *list.Counts
 	} else {
-		l.Matching, err = v.session.CountReviews(v.ctx, approvals.Filter{Search: f.Search, For: f.For, Kinds: f.Kinds}, nil)
+		l.Matching, err = v.session.CountReviews(v.ctx,
+			approvals.Filter{Search: f.Search, For: f.For, Kinds: f.Kinds}, nil)
 	}
 	l.All = l.Matching
 	if err == nil && l.Filtered {
@@ -104,8 +106,8 @@ func (v *visit) readRequests(page string, f approvals.Filter) (l requestList, er
 	return l, err
 }
 
-func requests(v *visit) error {
-	f, err := v.requestFilter()
+func serveRequestList(v *visit) error {
+	f, err := v.parseRequestFilter()
 	if err != nil {
 		return err
 	}
@@ -122,20 +124,22 @@ func requests(v *visit) error {
 	}
 	l.Tabs = requestTabs()
 	v.Section = "requests"
-	v.Live = v.Live && (f.Status == "" || f.Status == rules.RequestWaiting) // the others can read many rows
-	return v.show("requests", "Requests", l)
+	// Don't auto-refresh the other tabs, whose queries can scan many rows.
+	v.Live = v.Live && (f.Status == "" || f.Status == rules.RequestWaiting)
+	return v.render("requests", "Requests", l)
 }
 
-// addExactRequest puts the request first whose ID the person searches for, however old it is.
+// addExactRequest puts the request whose ID equals the search text at the top of the first page, regardless of its age.
+// It does nothing if another filter is set.
 func (v *visit) addExactRequest(l *requestList, f approvals.Filter) error {
 	if f.Search == "" || f.Cursor != "" || f.Status != "" || f.For != "" || f.Kinds != nil {
 		return nil
 	}
-	exact, err := v.readOther(f.Search)
+	exact, err := v.findRequest(f.Search)
 	if exact == nil {
 		return err
 	}
-	others := slices.DeleteFunc(l.Rows, func(r review) bool { return r.OperationID == exact.OperationID })
-	l.Rows = append([]review{*exact}, others...)
+	others := slices.DeleteFunc(l.Rows, func(r requestView) bool { return r.OperationID == exact.OperationID })
+	l.Rows = append([]requestView{*exact}, others...)
 	return nil
 }

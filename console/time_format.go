@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// zoneCookie has the reader's time zone. The script sets it, or else a form.
+// zoneCookie stores the user's time zone. console.js sets it, or setZone does if JavaScript is disabled.
 const zoneCookie = "pawl-zone"
 
 var zoneName = regexp.MustCompile(`^[A-Z][\w/+-]{1,63}$`)
 
-func zoneOf(r *http.Request) *time.Location {
+func readZone(r *http.Request) *time.Location {
 	if cookie, err := r.Cookie(zoneCookie); err == nil {
 		if zone, ok := loadZone(cookie.Value); ok {
 			return zone
@@ -36,39 +36,50 @@ func setZone(v *visit) error {
 	if !ok {
 		return invalid("this time zone is unknown; use a name such as Europe/Berlin or America/New_York")
 	}
-	http.SetCookie(v.w, &http.Cookie{Name: zoneCookie, Value: zone.String(), Path: v.c.prefix, MaxAge: 365 * 24 * 3600, SameSite: http.SameSiteLaxMode})
-	return v.redirect(ownPage(v.Value("next")))
+	http.SetCookie(v.w, &http.Cookie{
+		Name: zoneCookie, Value: zone.String(), Path: v.console.prefix,
+		MaxAge: 365 * 24 * 3600, SameSite: http.SameSiteLaxMode,
+	})
+	return v.redirect(sanitizeRedirect(v.Value("next")))
 }
 
 const fullTime = "2 Jan 2006, 15:04:05 MST"
 
+// When returns a <time> element with the date and time in the user's zone.
 func (v *visit) When(t time.Time) template.HTML { return v.timeTag(t, t.In(v.Zone).Format(fullTime)) }
 
+// Clock returns a <time> element with only the time of day.
 func (v *visit) Clock(t time.Time) template.HTML {
 	return v.timeTag(t, t.In(v.Zone).Format(time.TimeOnly))
 }
-func (v *visit) Left(t time.Time) template.HTML { return v.timeTag(t, about(t.Sub(v.Now))) }
 
+// Left returns a <time> element with the time remaining until t.
+func (v *visit) Left(t time.Time) template.HTML {
+	return v.timeTag(t, formatRoughDuration(t.Sub(v.Now)))
+}
+
+// Ago returns a <time> element with the time elapsed since t.
 func (v *visit) Ago(t time.Time) template.HTML {
 	if v.Now.Sub(t) < time.Minute {
 		return v.timeTag(t, "just now")
 	}
-	return v.timeTag(t, about(v.Now.Sub(t))+" ago")
+	return v.timeTag(t, formatRoughDuration(v.Now.Sub(t))+" ago")
 }
 
 func (v *visit) timeTag(t time.Time, shown string) template.HTML {
-	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s">%s</time>`, t.UTC().Format(time.RFC3339), t.In(v.Zone).Format(fullTime), shown))
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s">%s</time>`,
+		t.UTC().Format(time.RFC3339), t.In(v.Zone).Format(fullTime), shown))
 }
 
-// about rounds a duration down, so that a page changes less often.
-func about(d time.Duration) string {
+// formatRoughDuration rounds d down, so that an auto-refreshing page changes less often.
+func formatRoughDuration(d time.Duration) string {
 	if d >= 2*time.Hour {
 		d = d.Truncate(time.Hour)
 	}
-	return duration(max(d, time.Second).Truncate(time.Second))
+	return formatDuration(max(d, time.Second).Truncate(time.Second))
 }
 
-func duration(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return fmt.Sprintf("%d ms", d/time.Millisecond)

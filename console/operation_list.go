@@ -14,11 +14,12 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-const longestSearch = 255 // bytes, as a name
+const maxSearchBytes = 255 // the same as the limit on names
 
+// A tab is a status filter above a list. View is its value in the query string, and Name is its label.
 type tab struct{ View, Name string }
 
-func tabs() []tab {
+func operationTabs() []tab {
 	return []tab{
 		{"", "All"},
 		{access.NeedsPerson, "Needs a person"},
@@ -30,18 +31,19 @@ func tabs() []tab {
 	}
 }
 
+// A listPage is the data for one page of operations or unused grants.
 type listPage struct {
 	access.Found
-	Page      string
+	Page      string // path of the list, relative to the console
 	Tabs      []tab
 	Unsettled access.Unsettled
-	Kinds     []string // to suggest
+	Kinds     []string // suggestions for the kind filter
 	Filtered  bool
-	Requests  []review // with the ID that the person searches for, and without an operation
+	Requests  []requestView // the approval request whose ID was searched for, if it has no operation
 }
 
-// query reads the filters of a list. Days are those of the reader's zone.
-func (v *visit) query() (q access.Query, err error) {
+// parseQuery reads a list's filters from the URL. It interprets dates in the user's time zone.
+func (v *visit) parseQuery() (q access.Query, err error) {
 	if err := v.rejectRepeatedFilters(); err != nil {
 		return q, err
 	}
@@ -49,22 +51,23 @@ func (v *visit) query() (q access.Query, err error) {
 		if v.Value(name) == "" {
 			return time.Time{}
 		}
-		t, wrong := time.ParseInLocation(time.DateOnly, v.Value(name), v.Zone)
-		if wrong != nil || t.Year() < 1970 {
+		t, parseErr := time.ParseInLocation(time.DateOnly, v.Value(name), v.Zone)
+		if parseErr != nil || t.Year() < 1970 {
 			err = invalid("a day must be like 2026-03-31, from 1970 on")
 		}
 		return t.AddDate(0, 0, add)
 	}
 	q = access.Query{
-		View: v.Value("view"), Text: v.Value("q"), Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
+		View: v.Value("view"), Text: v.Value("q"),
+		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
 		Since: day("from", 0), Until: day("to", 1), Further: v.Value("further") != "",
 	}
 	switch {
-	case !slices.ContainsFunc(tabs(), func(t tab) bool { return t.View == q.View }):
+	case !slices.ContainsFunc(operationTabs(), func(t tab) bool { return t.View == q.View }):
 		err = driver.ErrNotFound
-	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal)) > longestSearch:
-		err = invalid("a search or a filter can have at most %d bytes", longestSearch)
-	case v.Value("after") != "" && !v.c.sealer.open("cursor", v.Value("after"), &q.Cursor):
+	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal)) > maxSearchBytes:
+		err = invalid("a search or a filter can have at most %d bytes", maxSearchBytes)
+	case v.Value("after") != "" && !v.console.sealer.open("cursor", v.Value("after"), &q.Cursor):
 		err = invalid("this link to a later page has expired; start at the first page")
 	}
 	return q, err
@@ -82,15 +85,16 @@ func (v *visit) rejectRepeatedFilters() error {
 	return nil
 }
 
-// sealCursor hides a cursor, because it can name a row that the person may not see.
+// sealCursor encrypts a pagination cursor, which can identify a row that the user isn't allowed to see.
 func (v *visit) sealCursor(cursor string) string {
 	if cursor == "" {
 		return ""
 	}
-	return v.c.sealer.seal("cursor", cursor, v.c.options.Lifetime)
+	return v.console.sealer.seal("cursor", cursor, v.console.options.Lifetime)
 }
 
-// Link returns the address of a list with the present filters. changes are pairs of a name and a value.
+// Link returns the URL of page with the current filters. The changes are name-value pairs that override query
+// parameters. An empty value removes the parameter.
 func (v *visit) Link(page string, changes ...string) string {
 	values := url.Values{}
 	for _, name := range []string{"view", "q", "kind", "tenant", "for", "from", "to"} {
@@ -101,16 +105,17 @@ func (v *visit) Link(page string, changes ...string) string {
 			values.Del(pair[0])
 		}
 	}
-	return (&url.URL{Path: v.c.prefix + page, RawQuery: values.Encode()}).String()
+	return (&url.URL{Path: v.console.prefix + page, RawQuery: values.Encode()}).String()
 }
 
-// redirectWithFilters is redirect to a Link.
+// redirectWithFilters redirects to the URL that Link returns.
 func (v *visit) redirectWithFilters(page string, changes ...string) error {
-	return v.redirect(strings.TrimPrefix(v.Link(page, changes...), v.c.prefix))
+	return v.redirect(strings.TrimPrefix(v.Link(page, changes...), v.console.prefix))
 }
 
-func (v *visit) list(page, view string) (p listPage, err error) {
-	q, err := v.query()
+// readList runs the search in the URL. A nonempty view overrides the selected tab.
+func (v *visit) readList(page, view string) (p listPage, err error) {
+	q, err := v.parseQuery()
 	if err != nil {
 		return p, err
 	}
@@ -123,35 +128,37 @@ func (v *visit) list(page, view string) (p listPage, err error) {
 	}
 	slices.Sort(p.Kinds)
 	p.Kinds = slices.Compact(p.Kinds)
-	v.Now, v.Section, v.Live = p.Now, page, q == access.Query{} || q == access.Query{View: access.NeedsPerson} || q == access.Query{View: access.InProgress}
+	v.Now, v.Section, v.Live = p.Now, page,
+		q == access.Query{} || q == access.Query{View: access.NeedsPerson} || q == access.Query{View: access.InProgress}
 	return p, err
 }
 
-func operations(v *visit) error {
-	p, err := v.list("operations", "")
+func serveOperations(v *visit) error {
+	p, err := v.readList("operations", "")
 	if err != nil {
 		return err
 	}
-	p.Tabs = tabs()
+	p.Tabs = operationTabs()
 	if name := v.Value("q"); name != "" {
-		r, err := v.session.Review(v.ctx, name, &api.Caller{Tenant: cmp.Or(v.Value("tenant"), v.who.Caller.Tenant)})
+		r, err := v.session.Review(v.ctx, name,
+			&api.Caller{Tenant: cmp.Or(v.Value("tenant"), v.credential.Caller.Tenant)})
 		if errors.Is(err, driver.ErrUnavailable) {
 			return err
 		}
 		if r.Status == rules.RequestWaiting || r.Status == rules.RequestExpired {
-			p.Requests = []review{{r}}
+			p.Requests = []requestView{{r}}
 		}
 	}
 	if p.Unsettled, err = v.session.Unsettled(v.ctx); err != nil {
 		return err
 	}
-	return v.show("operations", "Operations", p)
+	return v.render("operations", "Operations", p)
 }
 
-func unusedGrants(v *visit) error {
-	p, err := v.list("grants", access.Unused)
+func serveUnusedGrants(v *visit) error {
+	p, err := v.readList("grants", access.Unused)
 	if err != nil {
 		return err
 	}
-	return v.show("grants", "Unused grants", p)
+	return v.render("grants", "Unused grants", p)
 }

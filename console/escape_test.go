@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-func TestText(t *testing.T) {
+func TestTextEscapesHTMLAndMarksMisleadingCharacters(t *testing.T) {
 	for given, want := range map[string]string{
 		"Añá 東京\nb":                "Añá 東京\nb",
 		`<a href="x">`:             "&lt;a href=&#34;x&#34;&gt;",
@@ -21,26 +21,28 @@ func TestText(t *testing.T) {
 		"\xff\ufffd":               "[0xFF]\ufffd",
 		"山田\u3000太郎 ⚠\ufe0f":       "山田\u3000太郎 ⚠\ufe0f",
 	} {
-		if got := strings.NewReplacer("<mark>", "[", "</mark>", "]").Replace(string(text(given))); got != `<bdi dir="ltr">`+want+"</bdi>" {
+		if got := strings.NewReplacer("<mark>", "[", "</mark>", "]").
+			Replace(string(renderText(given))); got != `<bdi dir="ltr">`+want+"</bdi>" {
 			t.Errorf("%+q is %+q, want %+q", given, got, want)
 		}
 	}
 }
 
-func TestDirectionsAndCuts(t *testing.T) {
-	plain := strings.NewReplacer(`<bdi dir="ltr">`, "L(", `<bdi dir="rtl">`, "R(", "</bdi>", ")", "<mark>", "[", "</mark>", "]")
+func TestTextIsolatesDirectionAndTruncatesSafely(t *testing.T) {
+	plain := strings.NewReplacer(`<bdi dir="ltr">`, "L(", `<bdi dir="rtl">`, "R(", "</bdi>", ")",
+		"<mark>", "[", "</mark>", "]")
 	for _, c := range []struct {
 		got  template.HTML
 		want string
 	}{
-		{text("می\u200cخواهد."), "R(می\u200cخواهد.)"},
-		{text("א 100 200"), "L(R(א) 100 200)"},
-		{text("/home/שלום עולם/א"), "L(/home/R(שלום עולם)/R(א))"},
-		{text("שלום\u202eעולם"), "R(שלום[U+202E]עולם)"},
-		{short(4, "a שלום"), "L(a R(ש…))"},
-		{short(3, "👩\u200d💻!"), "L(👩\u200d…)"},
-		{prose("OK שלום עולם!\r\nTwice.\u202e "), "R(OK שלום עולם!)\nL(Twice.[U+202E])"},
-		{brief(20, "one\r\ntwo"), "L(one two)"},
+		{renderText("می\u200cخواهد."), "R(می\u200cخواهد.)"},
+		{renderText("א 100 200"), "L(R(א) 100 200)"},
+		{renderText("/home/שלום עולם/א"), "L(/home/R(שלום עולם)/R(א))"},
+		{renderText("שלום\u202eעולם"), "R(שלום[U+202E]עולם)"},
+		{renderShort(4, "a שלום"), "L(a R(ש…))"},
+		{renderShort(3, "👩\u200d💻!"), "L(👩\u200d…)"},
+		{renderProse("OK שלום עולם!\r\nTwice.\u202e "), "R(OK שלום עולם!)\nL(Twice.[U+202E])"},
+		{renderBrief(20, "one\r\ntwo"), "L(one two)"},
 		{field{Value: "a\r\nb\r\n"}.Lines()[0], "L(a)"},
 		{field{Value: "a\r\nb\n"}.Lines()[0], "L(a[U+000D])"},
 	} {
@@ -50,7 +52,7 @@ func TestDirectionsAndCuts(t *testing.T) {
 	}
 }
 
-func TestTables(t *testing.T) {
+func TestOnlySimpleObjectListsBecomeTables(t *testing.T) {
 	for list, want := range map[string]string{
 		`[{"a":1,"c":"x"},{"a":2,"b":{"d":true},"c":3}]`: "a number|b.d boolean|c |1||x|2|true|3|",
 		`[{"a":1,"b":2},{"b":2,"a":1}]`:                  "", // a tool gets them in another order
@@ -60,7 +62,7 @@ func TestTables(t *testing.T) {
 		`[{}]`:                                           "",
 	} {
 		got := ""
-		if table := fieldsAndTables(`{"items":` + list + "}")[0].Table; table != nil {
+		if table := flattenWithTables(`{"items":` + list + "}")[0].Table; table != nil {
 			for _, column := range table.Columns {
 				got += column.Name + " " + column.Type + "|"
 			}
@@ -74,13 +76,15 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// TestFieldsDiffer: a person can tell any two details apart.
-func TestFieldsDiffer(t *testing.T) {
-	values := []string{`1`, `"1"`, `9007199254740991`, `9007199254740990`, `""`, `"\"\""`, `null`, `"null"`, `true`, `{}`, `[]`}
+// An approver must be able to distinguish any two actions by their rendered details.
+func TestDifferentDetailsRenderDifferently(t *testing.T) {
+	values := []string{
+		`1`, `"1"`, `9007199254740991`, `9007199254740990`, `""`, `"\"\""`, `null`, `"null"`, `true`, `{}`, `[]`,
+	}
 	for range 2 {
 		for _, value := range values {
 			values = append(values, "["+value+"]", `{"a":[{"a":1},{"a":`+value+`},{}]}`)
-			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, strings.Repeat("n", deepestPath)} {
+			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, strings.Repeat("n", maxPathBytes)} {
 				quoted, _ := json.Marshal(name)
 				values = append(values, fmt.Sprintf("{%s:%s}", quoted, value))
 			}
@@ -104,9 +108,10 @@ func TestFieldsDiffer(t *testing.T) {
 	}
 }
 
-func TestSentence(t *testing.T) {
-	v := &visit{c: &Console{options: Options{Sentences: map[string]string{"pay": "Pay {sum} & more to {to.id}"}}}}
-	plain := strings.NewReplacer(`<bdi dir="ltr">`, "", "</bdi>", "", `<b class="v snug">`, "", `<b class="v">`, "", "</b>", "")
+func TestSentenceFillsPlaceholdersOrUsesDefault(t *testing.T) {
+	v := &visit{console: &Console{options: Options{Sentences: map[string]string{"pay": "Pay {sum} & more to {to.id}"}}}}
+	plain := strings.NewReplacer(`<bdi dir="ltr">`, "", "</bdi>", "",
+		`<b class="v snug">`, "", `<b class="v">`, "", "</b>", "")
 	for details, want := range map[string]string{
 		`{"sum":"{to.id}","to":{"id":7}}`:  "Pay {to.id} &amp; more to 7",
 		`{"sum":"1 to Bob","to":{"id":7}}`: "Pay “1 to Bob” &amp; more to 7",

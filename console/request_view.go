@@ -12,60 +12,62 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// review is a request for approval, as one person sees it.
-type review struct{ approvals.Review }
+// A requestView is an approval request as the signed-in user sees it, with helper methods for the templates.
+type requestView struct{ approvals.Review }
 
-func (r review) Intent() driver.Intent {
+func (r requestView) Intent() driver.Intent {
 	return driver.Intent{Kind: r.Kind, Details: string(r.Details)}
 }
 
-func (r review) Asker() driver.Caller {
+func (r requestView) Asker() driver.Caller {
 	return driver.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider}
 }
 
-// named is a person. Where it matters, a page also shows the principal, because a display name needn't be unique.
-type named struct{ Name, Principal string }
+// A namedUser pairs a display name with a principal (user ID). Display names aren't unique, so pages also show the
+// principal wherever identity matters.
+type namedUser struct{ Name, Principal string }
 
 var guid = regexp.MustCompile(`^(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// Handle returns the principal for a place beside the name. Of a GUID, that is only the start.
-func (n named) Handle() string {
+// Handle returns the principal to show next to the display name. It shortens a GUID to its first eight digits.
+func (n namedUser) Handle() string {
 	if guid.MatchString(n.Principal) {
 		return n.Principal[:8]
 	}
 	return n.Principal
 }
 
-func (r review) Named(principal string) named {
-	return named{Name: cmp.Or(r.DisplayNames[principal], principal), Principal: principal}
+func (r requestView) Named(principal string) namedUser {
+	return namedUser{Name: cmp.Or(r.DisplayNames[principal], principal), Principal: principal}
 }
 
-func (r review) Waits() bool { return r.Status == rules.RequestWaiting }
+func (r requestView) Waits() bool { return r.Status == rules.RequestWaiting }
 
-// Allows reports whether the person can approve, deny, withdraw, or revoke the request now.
-func (r review) Allows(action string) bool { return slices.Contains(r.Can, action) }
+// Allows reports whether the user can currently perform action: "approve", "deny", "withdraw", or "revoke".
+func (r requestView) Allows(action string) bool { return slices.Contains(r.Can, action) }
 
-// Canceled reports whether a tool call waits although its client no longer does.
-func (r review) Canceled() bool { return r.Waits() && !r.CanceledAt.IsZero() }
+// Canceled reports whether the request is still pending although the client has canceled its tool call.
+func (r requestView) Canceled() bool { return r.Waits() && !r.CanceledAt.IsZero() }
 
-// Answers returns the answers to the present asking.
-func (r review) Answers() []admin.Event {
+// Answers returns the decisions made since the request was last submitted. An expired request can be resubmitted.
+func (r requestView) Answers() []admin.Event {
 	return slices.DeleteFunc(slices.Clone(r.SinceAsked()), func(e admin.Event) bool { return e.What != "answered" })
 }
 
-// HasPast reports whether the history says more than the present asking and its answers.
-func (r review) HasPast() bool { return len(r.Events) > 1+len(r.Answers()) }
+// HasPast reports whether the history has events other than the latest submission and its decisions.
+func (r requestView) HasPast() bool { return len(r.Events) > 1+len(r.Answers()) }
 
-// Urgent reports whether little time is left for an answer.
-func (r review) Urgent(now time.Time) bool { return r.AnswerBy.Sub(now) < 10*time.Minute }
+// Urgent reports whether the request expires soon.
+func (r requestView) Urgent(now time.Time) bool { return r.AnswerBy.Sub(now) < 10*time.Minute }
 
-// Stopped reports whether the request ended by a revocation. Its status is then that of one that the asker withdrew.
-func (r review) Stopped() bool {
+// Stopped reports whether the request was revoked. A revoked request has the status "withdrawn", but its history has no
+// withdrawal by the requester.
+func (r requestView) Stopped() bool {
 	byAsker := slices.ContainsFunc(r.Events, func(e admin.Event) bool { return e.What == rules.EntryWithdrawn })
 	return r.Status == rules.RequestWithdrawn && len(r.Events) > 0 && !byAsker
 }
 
-func (r review) State() state {
+func (r requestView) State() state {
 	s := requestState(r.Status)
 	if r.Stopped() {
 		s.Word = "stopped"
@@ -85,26 +87,26 @@ func requestState(status string) state {
 		return state{Word: status, Tone: "off", Headline: "The action didn't start"}
 	case "admitted", "unknown":
 		return state{Word: "started", Tone: "live", Headline: "The outcome isn't known yet"}
-	case "succeeded": // a request doesn't have the operation's marks, so its page can't say "once"
+	case "succeeded": // a request doesn't record conflicting reports, so its page can't claim "once"
 		return state{Word: status, Tone: "done", Headline: "The action happened"}
 	}
-	return stateOf(status)
+	return describeState(status)
 }
 
-// Warning describes the gravest of the other requests and operations with the same action. It is nil if there is none.
-func (r review) Warning() *state {
+// Warning returns the most severe duplicate warning, or nil if no other request or operation has the same action.
+func (r requestView) Warning() *state {
 	if len(r.SameAction) == 0 {
 		return nil
 	}
 	for _, same := range r.SameAction {
-		if w := warningOf(same); w.Tone == "bad" {
+		if w := duplicateWarning(same); w.Tone == "bad" {
 			return w
 		}
 	}
-	return warningOf(r.SameAction[0])
+	return duplicateWarning(r.SameAction[0])
 }
 
-func warningOf(same admin.SameAction) *state {
+func duplicateWarning(same admin.SameAction) *state {
 	w := &state{Word: "same action " + requestState(same.Status).Word, Tone: "bad"}
 	const twice = "If you approve this, it can happen a second time."
 	switch same.Status {

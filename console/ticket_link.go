@@ -8,40 +8,44 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// ownID is the placeholder for the ID of a request or grant. No field has this name, because a name with a $ is quoted.
-const ownID = "{$id}"
+// idPlaceholder stands for the ID of a request or grant in Options.Links. It can't collide with a field of the details,
+// because formatFieldName quotes names that contain a $.
+const idPlaceholder = "{$id}"
 
 // fixedOrigin matches a pattern whose scheme and host end before its first placeholder.
 var fixedOrigin = regexp.MustCompile(`^https?://[^/?#{}\\@]+(?:[/?#]|$)`)
 
-// checkLink returns ErrMisconfigured if an asker's text could choose where a link leads.
+// checkLink returns ErrMisconfigured unless pattern is an HTTP or HTTPS URL with a fixed host. Requesters control the
+// placeholders' values, and must not be able to send an approver to another site.
 func checkLink(kind, pattern string) error {
 	example := placeholder.ReplaceAllString(pattern, "x")
 	u, err := url.Parse(example)
 	if err != nil || u.Hostname() == "" || !fixedOrigin.MatchString(pattern) || strings.ContainsAny(example, "{}") {
 		return misconfigured("the link for the kind %q must be like https://tickets.example/browse/%s, "+
-			"with placeholders only after the host", kind, ownID)
+			"with placeholders only after the host", kind, idPlaceholder)
 	}
 	return nil
 }
 
-// ticket is the link from an action to the page of another system.
+// A ticket is a link from an action to its page in an external system.
 type ticket struct{ URL, Host string }
 
-// Ticket returns nil if the kind has no link, or if the action has no usable value for one of its placeholders.
+// Ticket expands the link template for an action's kind. It returns nil if there is no template, or if the value for a
+// placeholder is missing or unsafe.
 func (v *visit) Ticket(id string, i driver.Intent) *ticket {
-	pattern := v.c.options.Links[i.Kind]
-	fields := fieldsOf(i.Details)
+	pattern := v.console.options.Links[i.Kind]
+	fields := flattenDetails(i.Details)
 	complete := pattern != ""
 	link := placeholder.ReplaceAllStringFunc(pattern, func(name string) string {
 		value := id
-		if name != ownID {
-			f, _ := find(fields, strings.Trim(name, "{}"))
+		if name != idPlaceholder {
+			f, _ := findField(fields, strings.Trim(name, "{}"))
 			value = f.Value
 			complete = complete && (f.Type == "" || f.Type == "number")
 		}
-		// Browsers resolve dots even if they are escaped, and some servers do after an escaped slash.
-		if strings.Trim(value, ".") == "" || strings.Contains(value, "..") || len(value) > longestSearch {
+		// Prevent path traversal. Browsers resolve dot segments even if they are escaped, and some servers resolve them
+		// after an escaped slash.
+		if strings.Trim(value, ".") == "" || strings.Contains(value, "..") || len(value) > maxSearchBytes {
 			complete = false
 		}
 		return strings.ReplaceAll(url.QueryEscape(value), "+", "%20")

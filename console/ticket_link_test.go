@@ -6,7 +6,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-func TestAskersCannotChooseTheHost(t *testing.T) {
+func TestRequestersCannotChooseTheLinkHost(t *testing.T) {
 	for pattern, usable := range map[string]bool{
 		"https://t.example/{$id}": true, "http://t.example:8080?id={a.b}": true, "https://t.example": true,
 		"{url}": false, "//t.example/{a}": false, "/{a}": false, "javascript:{a}": false, "https://{a}.example/": false,
@@ -17,7 +17,7 @@ func TestAskersCannotChooseTheHost(t *testing.T) {
 			t.Errorf("%q: %v", pattern, err)
 		}
 	}
-	v := &visit{c: &Console{options: Options{Links: map[string]string{"pay": "https://t.example/{a}"}}}}
+	v := &visit{console: &Console{options: Options{Links: map[string]string{"pay": "https://t.example/{a}"}}}}
 	for details, want := range map[string]string{
 		`{"a":42}`: "https://t.example/42", `{"a":"//b.example\\"}`: "https://t.example/%2F%2Fb.example%5C",
 		`{"a":"."}`: "", `{"a":"../admin"}`: "", `{"a":""}`: "", `{"a":null}`: "", `{"b":1}`: "",

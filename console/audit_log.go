@@ -1,0 +1,55 @@
+package console
+
+import (
+	"errors"
+	"io"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+func (v *visit) parseLogFilter() (admin.LogFilter, error) {
+	q, err := v.parseQuery()
+	return admin.LogFilter{
+		Kinds: listOfNonEmpty(q.Kind), Tenants: listOfNonEmpty(q.Tenant),
+		Since: q.Since, Until: q.Until, Cursor: q.Cursor,
+	}, err
+}
+
+// serveAuditLog shows one page of the audit log, which records administrative changes such as erasures.
+func serveAuditLog(v *visit) error {
+	f, err := v.parseLogFilter()
+	if err != nil {
+		return err
+	}
+	if v.Now, err = v.session.Now(v.ctx); err != nil {
+		return err
+	}
+	var p struct {
+		api.AdminLog
+		Off bool // the store keeps no audit log; the page explains this instead of failing
+	}
+	f.Limit = 30
+	p.AdminLog, err = v.session.AdminLog(v.ctx, f)
+	if p.Off = errors.Is(err, driver.ErrMisconfigured); p.Off {
+		v.logFailure(err)
+	} else if err != nil {
+		return err
+	}
+	p.Next = v.sealCursor(p.Next)
+	v.Section = "admin-log"
+	return v.render("admin-log", "Admin log", p)
+}
+
+// exportAuditLog sends every entry that matches the filters as CSV, whichever page the user was on.
+func exportAuditLog(v *visit) error {
+	f, err := v.parseLogFilter()
+	if err != nil {
+		return err
+	}
+	f.Cursor = ""
+	return v.sendCSV(api.ExportOfAdminLog(f), func(w io.Writer) (int, error) {
+		return api.WriteAdminLogCSV(v.ctx, w, v.session.AdminLog, f)
+	})
+}

@@ -1,0 +1,253 @@
+package console
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// A requestPage is the data for the page on which an approver reviews and decides one approval request.
+type requestPage struct {
+	requestView
+	Follows   earlierCall
+	Previous  *requestView // the request that the user just decided or skipped
+	Steps     []step
+	StoppedBy string // who revoked the request, if this user is allowed to see that
+}
+
+// readRequest returns the approval request whose operation ID is in the URL.
+func (v *visit) readRequest() (requestView, error) {
+	r, err := v.session.Review(v.ctx, v.r.PathValue("id"), nil)
+	if err != nil {
+		return requestView{}, err
+	}
+	// Review also accepts a request's own ID. Requesters choose that ID, and could make it look like an operation ID.
+	if r.OperationID != v.r.PathValue("id") {
+		return requestView{}, driver.ErrNotFound
+	}
+	v.Section = "requests"
+	v.Now, err = v.session.Now(v.ctx)
+	return requestView{r}, err
+}
+
+// findRequest looks up an approval request by its own ID or its operation ID. It returns nil if id is empty, invalid,
+// or ambiguous, or if the user can't read such a request.
+func (v *visit) findRequest(id string) (*requestView, error) {
+	if id == "" {
+		return nil, nil
+	}
+	r, err := v.session.Review(v.ctx, id, nil)
+	if errors.Is(err, driver.ErrNotFound) || errors.Is(err, driver.ErrInvalid) { // ErrInvalid if tenants share the ID
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &requestView{r}, nil
+}
+
+func serveRequest(v *visit) error {
+	r, err := v.readRequest()
+	if err != nil {
+		return err
+	}
+	p := requestPage{requestView: r, Steps: buildSteps(r.Events, r.DisplayNames, v.Zone)}
+	p.Follows, err = v.findEarlierCall(r)
+	if err != nil {
+		return err
+	}
+	p.StoppedBy, err = v.findRevoker(r)
+	if err != nil {
+		return err
+	}
+	// Read the previous decision from the store, so that a crafted link can't display a false confirmation.
+	p.Previous, err = v.findRequest(v.Value("previous"))
+	if err != nil {
+		return err
+	}
+	v.Deciding = r.Seen != "" // Seen is set only if the request awaits this user's decision
+	if v.Deciding {
+		v.Section = "inbox"
+	}
+	// Never auto-refresh a page that has decision buttons: its content could change just before a click.
+	tone := r.State().Tone
+	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off"
+	return v.render("request", "Request for approval", p)
+}
+
+// findRevoker returns who revoked the request, or "" if that isn't available. Only the operation's history records it,
+// and reading the history requires the audit permission.
+func (v *visit) findRevoker(r requestView) (string, error) {
+	if !r.Stopped() || !v.May(access.Audit) {
+		return "", nil
+	}
+	story, err := v.session.Story(v.ctx, r.OperationID)
+	if errors.Is(err, driver.ErrNotFound) { // an approver may be unable to read this tenant's operations
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	for _, e := range story.Events {
+		if e.What == "revoked" {
+			return e.Source, nil
+		}
+	}
+	return "", nil
+}
+
+// An earlierCall is the previous tool call that a request refers to in its After field. It is the zero value if the
+// user can't read that call, or if the call has a different requester.
+type earlierCall struct {
+	requestView
+	Resolved bool // approving the later request recorded this call as failed
+}
+
+func (v *visit) findEarlierCall(later requestView) (earlierCall, error) {
+	r, err := v.findRequest(later.After)
+	if r == nil || !r.Asker().SameIdentity(later.Asker()) {
+		return earlierCall{}, err
+	}
+	return earlierCall{requestView: *r, Resolved: api.ResolvedBy(r.Review, later.Review)}, nil
+}
+
+// MustConfirm reports whether the user reached this page by skipping a request or submitting a decision, even a
+// rejected one. The form then requires a checkbox, so that a double click or a held key can't decide a request that the
+// user hasn't read.
+func (v *visit) MustConfirm() bool { return v.Value("previous") != "" || v.Problem != "" }
+
+// submitDecision records an approval or a denial, and redirects to the next request in the user's inbox.
+//
+// The form's "seen" field has the operation ID, a dot, and a hash of what the approver reviewed. It must refer to the
+// request in the URL. The form that retracts an approval sends the operation ID alone, and can only deny.
+func submitDecision(v *visit) error {
+	id := v.r.PathValue("id")
+	decision := v.Value("decision")
+	seen := v.Value("seen")
+	retracts := seen == id && decision == "deny"
+	switch {
+	case decision != "approve" && decision != "deny", !retracts && !strings.HasPrefix(seen, id+"."):
+		return v.redisplayForm(serveRequest, invalid("use one of the buttons of this page"))
+	case v.MustConfirm() && !retracts && v.Value("read") != "yes":
+		return v.redisplayForm(serveRequest, invalid("confirm that you have read this request"))
+	}
+	next := ""
+	if !retracts {
+		// Find the next request before the decision removes this one from the inbox. A failed lookup must not block the
+		// decision.
+		next, _ = v.nextRequestID(id)
+	}
+	_, err := v.session.Answer(v.ctx, api.Answer{
+		Seen: seen, Approve: new(decision == "approve"), Why: v.Value("reason"),
+	})
+	if driver.ReasonOf(err) == access.ReasonSameAction {
+		err = rejected("the warning about the same action changed while your page was open; read it, and then decide")
+	}
+	if err != nil {
+		return v.redisplayForm(serveRequest, err)
+	}
+	if next == "" {
+		return v.redirectWithFilters("requests/" + id)
+	}
+	return v.redirectWithFilters("requests/"+next, "previous", id)
+}
+
+// skipRequest redirects to the next request without recording a decision.
+func skipRequest(v *visit) error {
+	next, err := v.nextRequestID(v.r.PathValue("id"))
+	if err != nil {
+		return err
+	}
+	if next == "" {
+		return v.redirectWithFilters("")
+	}
+	return v.redirectWithFilters("requests/"+next, "previous", v.r.PathValue("id"))
+}
+
+// nextRequestID returns the operation ID of the request after id in the user's inbox, so that a skipped request doesn't
+// reappear immediately. If id is last, or isn't among the first 100, it returns the most urgent request. It returns ""
+// if no other request is pending.
+func (v *visit) nextRequestID(id string) (string, error) {
+	f, err := v.parseRequestFilter()
+	if err != nil {
+		return "", err
+	}
+	f.Waiting = true
+	f.Answerable = true
+	f.Limit = 100
+	list, err := v.session.Reviews(v.ctx, f, nil)
+	if err != nil || len(list.Approvals) == 0 {
+		return "", err
+	}
+	at := slices.IndexFunc(list.Approvals, func(r approvals.Review) bool { return r.OperationID == id })
+	next := list.Approvals[(at+1)%len(list.Approvals)].OperationID
+	if next == id {
+		return "", nil
+	}
+	return next, nil
+}
+
+// A cancelForm is a confirmation form that ends a request without a decision. The requester can withdraw a request, and
+// a user with the revoke permission can stop it.
+type cancelForm struct {
+	action      string // as in approvals.Review.Can
+	Title       string
+	NeedsReason bool
+	cancel      func(v *visit, r requestView) error
+}
+
+func withdrawForm() cancelForm {
+	return cancelForm{
+		action: "withdraw",
+		Title:  "Withdraw the request",
+		cancel: func(v *visit, r requestView) error {
+			_, err := v.session.Withdraw(v.ctx, api.Withdrawal{ID: r.OperationID, Why: v.Value("reason")})
+			return err
+		},
+	}
+}
+
+func stopForm() cancelForm {
+	return cancelForm{
+		action:      "revoke",
+		Title:       "Stop the request",
+		NeedsReason: true,
+		cancel: func(v *visit, r requestView) error {
+			return v.session.Stop(v.ctx, r.OperationID, v.Value("reason"))
+		},
+	}
+}
+
+func (f cancelForm) serve(v *visit) error {
+	r, err := v.readRequest()
+	switch {
+	case err != nil:
+		return err
+	case r.Allows(f.action):
+		v.Deciding = true
+		return v.render("ending", f.Title, struct {
+			requestView
+			cancelForm
+		}{r, f})
+	case v.Problem == "" || r.Status == rules.RequestWithdrawn: // the user pressed Back or submitted twice
+		return v.redirect("requests/" + r.OperationID)
+	}
+	return serveRequest(v)
+}
+
+func (f cancelForm) submit(v *visit) error {
+	r, err := v.readRequest()
+	if err != nil {
+		return err
+	}
+	if err := f.cancel(v, r); err != nil {
+		return v.redisplayForm(f.serve, err)
+	}
+	return v.redirect("requests/" + r.OperationID)
+}

@@ -1,0 +1,152 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// An operationPage is the data for the detail page of an operation or an unused grant, and for its forms.
+type operationPage struct {
+	access.Story // current state, history, and what this user can do
+	Timeline     timeline
+	Outcome      string // the outcome that the resolution form records
+}
+
+func (v *visit) readOperation() (operationPage, error) {
+	s, err := v.session.Story(v.ctx, v.r.PathValue("id"))
+	v.Now, v.Section = s.Now, "operations"
+	if s.Status == 0 { // an unused grant has no operation, and so no status
+		v.Section = "grants"
+	}
+	return operationPage{Story: s, Outcome: v.r.PathValue("outcome")}, err
+}
+
+func (v *visit) redirectToOperation(p operationPage) error {
+	return v.redirect("operations/" + p.ID.String())
+}
+
+func serveOperation(v *visit) error {
+	p, err := v.readOperation()
+	if err != nil {
+		return err
+	}
+	r, err := v.findRequest(p.ID.String())
+	if err != nil {
+		return err
+	}
+	var names map[string]string
+	if r != nil && r.OperationID == p.ID.String() {
+		names = r.DisplayNames
+	}
+	p.Timeline = buildTimeline(p.Story, names, v.Zone)
+	v.Live = !p.Status.Settled() && v.Reloadable()
+	return v.render("operation", describeState(p.State).Headline, p)
+}
+
+// Seen returns a snapshot of the state on which an operator bases a resolution. The form sends it back, so that
+// submitResolution can reject a decision made on a stale page.
+func (p operationPage) Seen() string {
+	return fmt.Sprint(p.Status, p.Marks, p.Operation.MayHaveBeenCalled)
+}
+
+// serveResolutionForm shows the form in which an operator records the outcome named in the URL. If that outcome can't
+// be recorded, it shows the operation instead.
+func serveResolutionForm(v *visit) error {
+	p, err := v.readOperation()
+	switch {
+	case err != nil:
+		return err
+	case p.Outcome == api.Succeeded && p.CanSucceed, p.Outcome == api.Failed && p.CanFail:
+		v.Deciding = true
+		return v.render("resolution", "Record the outcome", p)
+	case v.Problem == "" || p.Operation.Status == p.Outcome && p.Operation.SettledBy == v.User():
+		// The user pressed Back or submitted the form twice, so there is no error to show.
+		return v.redirectToOperation(p)
+	}
+	return serveOperation(v)
+}
+
+func submitResolution(v *visit) error {
+	p, err := v.readOperation()
+	r := api.Resolution{
+		Outcome:     api.Outcome{Status: p.Outcome, Result: v.Value("result")},
+		Reason:      v.Value("reason"),
+		MayStillRun: v.Value("may_still_run") == "yes",
+	}
+	switch {
+	case err != nil:
+		return err
+	case v.Value("seen") != p.Seen():
+		err = &driver.Error{
+			Class:  driver.ErrRefused,
+			Reason: rules.ReasonNotResolvable,
+			Text:   "the operation changed while your page was open; read it again",
+		}
+	case r.Reason == "":
+		err = invalid("say how you found out")
+	default:
+		_, err = v.session.Resolve(v.ctx, p.ID.String(), r)
+	}
+	if err != nil {
+		return v.redisplayForm(serveResolutionForm, err)
+	}
+	return v.redirectToOperation(p)
+}
+
+// serveRevocationForm shows the form that revokes an unused grant, or the operation if this user can't revoke it.
+func serveRevocationForm(v *visit) error {
+	p, err := v.readOperation()
+	switch {
+	case err != nil:
+		return err
+	case p.Revocation != nil:
+		v.Deciding = true
+		return v.render("revocation", "Revoke the grant", p)
+	case v.Problem == "" || p.Status == driver.Revoked:
+		return v.redirectToOperation(p)
+	}
+	return serveOperation(v)
+}
+
+func submitRevocation(v *visit) error {
+	p, err := v.readOperation()
+	switch {
+	case err != nil:
+		return err
+	case p.Revocation == nil:
+		err = rejected("the grant was used in the meantime, or you may not revoke it")
+	default:
+		p.Revocation.Reason = v.Value("reason")
+		err = v.session.Revoke(v.ctx, *p.Revocation)
+	}
+	if err != nil {
+		return v.redisplayForm(serveRevocationForm, err)
+	}
+	return v.redirectToOperation(p)
+}
+
+// A difference is a field of the details for which the provider reported an unexpected value. The values are JSON.
+type difference struct{ Name, Intended, Reported string }
+
+// Differences pairs each reported field with its value in the original intent.
+func (p operationPage) Differences() (all []difference) {
+	var intended, reported map[string]json.RawMessage
+	if json.Unmarshal([]byte(p.Intent.Details), &intended) != nil ||
+		json.Unmarshal([]byte(p.Reported.Details), &reported) != nil {
+		return nil
+	}
+	if p.Reported.Kind != p.Intent.Kind {
+		all = append(all, difference{"kind of action", p.Intent.Kind, p.Reported.Kind})
+	}
+	for _, name := range slices.Sorted(maps.Keys(reported)) {
+		all = append(all, difference{formatFieldName(name), string(intended[name]), string(reported[name])})
+	}
+	return all
+}
