@@ -54,7 +54,7 @@ func TestUnusedGrants(t *testing.T) {
 			t.Errorf("%.7s with %q: got %s, want %s", c.token, c.query, got, c.want)
 		}
 	}
-	for i := range 1001 { // more than one page reads
+	for i := range 1001 { // more rows than one page scans
 		s.want(201, busy, "POST /v1/grants", grant(fmt.Sprint("t-", i), "x"))
 	}
 	if all, expired := s.unused(root, ""), s.unused(root, "&status=expired"); len(all) != 1003 || len(expired) != 1 {
@@ -62,13 +62,14 @@ func TestUnusedGrants(t *testing.T) {
 	}
 }
 
-func TestExport(t *testing.T) {
+func TestOperationExportFiltersAndEscapesRows(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", strings.Replace(grant("=1+1", "x"), "bob", "@bob", 1))
 	created := s.want(200, root, "POST /v1/operations", under("grant", "=1+1")).str("created_at")
 	reads := s.reads.Load()
 	if s.want(200, root, "GET /v1/operations", ""); s.reads.Load() != reads {
-		t.Error("a plain list must not read single operations, because a replicated store without a standby refuses that")
+		t.Error("a plain list must not read single operations, " +
+			"because a replicated store without a standby refuses that")
 	}
 	s.advance(48 * time.Hour)
 	for i := range 150 {
@@ -77,12 +78,22 @@ func TestExport(t *testing.T) {
 	for _, c := range []struct {
 		token, query string
 		rows         int
-	}{{root, "", 151}, {limited, "", 1}, {root, "tenant=a", 1}, {root, "since=" + created[:10] + "&until=" + created[:10], 1}, {root, "until=" + created, 0}} {
-		rows, err := csv.NewReader(strings.NewReader(s.want(200, c.token, "GET /v1/operations.csv?"+c.query, "").text)).ReadAll()
+	}{
+		{root, "", 151},
+		{limited, "", 1},
+		{root, "tenant=a", 1},
+		{root, "since=" + created[:10] + "&until=" + created[:10], 1},
+		{root, "until=" + created, 0},
+	} {
+		rows, err := csv.NewReader(strings.NewReader(
+			s.want(200, c.token, "GET /v1/operations.csv?"+c.query, "").text)).ReadAll()
 		if err != nil || len(rows) != c.rows+1 {
 			t.Fatalf("%.7s with %q: %d lines, and %v", c.token, c.query, len(rows), err)
 		}
-		for column, want := range map[string]string{"grant": "'=1+1", "approved_by": "'@bob", "principal": "alice", "status": "succeeded", "created_at": created} {
+		for column, want := range map[string]string{
+			"grant": "'=1+1", "approved_by": "'@bob", "principal": "alice",
+			"status": "succeeded", "created_at": created,
+		} {
 			if got := rows[c.rows][slices.Index(rows[0], column)]; c.rows > 0 && got != want {
 				t.Errorf("%s is %q, want %q", column, got, want)
 			}
@@ -109,18 +120,20 @@ func (o outageAfterWrite) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestAuditRefusals(t *testing.T) {
+func TestAuditRoutesRejectBadCredentialsAndQueries(t *testing.T) {
 	s := newServer(t)
 	for _, call := range []string{"GET /v1/grants/unused", "GET /v1/operations.csv"} {
 		s.want(401, "", call, "")
 		s.want(403, alice, call, "")
-		for _, query := range []string{"status=used", "kind=A", "tenant=%00", "since=31.03.2026", "since=2026-04-01&until=2026-03-01"} {
+		for _, query := range []string{
+			"status=used", "kind=A", "tenant=%00", "since=31.03.2026", "since=2026-04-01&until=2026-03-01",
+		} {
 			s.want(400, root, call+"?"+query, "")
 		}
 	}
 }
 
-func TestNamesThatLookTheSame(t *testing.T) {
+func TestLookalikeNamesAreRejected(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", grant("t-1", "x"))
 	s.want(400, root, "POST /v1/grants", grant("t-1 ", "x"))

@@ -15,9 +15,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// TestBounds sends each example, default, choice, and bound of the document, in a request that is valid otherwise.
-// The server can still refuse for its state, such as a grant that doesn't exist, but it must not call the value invalid.
-func TestBounds(t *testing.T) {
+// This test sends each example, default, enum value, and bound in openapi.yaml, in an otherwise valid request. The
+// server can still reject a request because of its state, such as a missing grant, but not as invalid.
+func TestDocumentedBoundsAreAccepted(t *testing.T) {
 	c := document()
 	for _, call := range slices.Sorted(maps.Keys(c.calls)) {
 		t.Run(call, func(t *testing.T) {
@@ -30,7 +30,8 @@ func TestBounds(t *testing.T) {
 					someToken, task.str("task.token"), someName, uuid.NewString(),
 				)
 				got := s.call(busy, fill.Replace(r.call), fill.Replace(r.body), r.headers...)
-				if got.status == http.StatusBadRequest || got.status == http.StatusTooManyRequests || got.status >= 500 {
+				if got.status == http.StatusBadRequest || got.status == http.StatusTooManyRequests ||
+					got.status >= 500 {
 					t.Errorf("%s: got %d %.300s", r.what, got.status, got.str("detail"))
 				}
 			}

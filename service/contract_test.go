@@ -30,7 +30,7 @@ type contract struct {
 	root     object
 	calls    map[string]object // the operations, such as "POST /v1/grants"
 	requests *jsonschema.Compiler
-	answers  *jsonschema.Compiler // doesn't accept a member that isn't documented
+	answers  *jsonschema.Compiler // rejects undocumented fields
 	mux      *http.ServeMux       // finds the operation of a request
 
 	mu      sync.Mutex
@@ -151,7 +151,7 @@ func (c *contract) sees(what ...string) {
 	}
 }
 
-// check returns an error unless the document has the response, and which one that is.
+// check returns the name of the documented response that matches, or an error if there is none.
 func (c *contract) check(r *http.Request, status int, header http.Header, body []byte) (seen string, err error) {
 	_, call := c.mux.Handler(r)
 	if r.Method == http.MethodHead || header.Get("Content-Type") == "text/plain; charset=utf-8" {
@@ -167,7 +167,8 @@ func (c *contract) check(r *http.Request, status int, header http.Header, body [
 	responses := op["responses"].(object)
 	response, ok := responses[strconv.Itoa(status)]
 	if !ok {
-		return "", fmt.Errorf("%s has no status %d in the document, only %v", call, status, slices.Sorted(maps.Keys(responses)))
+		return "", fmt.Errorf("%s has no status %d in the document, only %v",
+			call, status, slices.Sorted(maps.Keys(responses)))
 	}
 	found, at := c.resolve(response, fmt.Sprintf("%s/responses/%d", op["at"], status))
 	if err := c.checkHeaders(found, at, header); err != nil {
@@ -182,7 +183,8 @@ func (c *contract) check(r *http.Request, status int, header http.Header, body [
 	if types, ok := found["x-problem-types"].([]any); ok || status >= http.StatusBadRequest {
 		var problem struct{ Type string }
 		if err := json.Unmarshal(body, &problem); err != nil || !slices.Contains(types, any(problem.Type)) {
-			return "", fmt.Errorf("%s %d has the type %q, and its x-problem-types are %v", call, status, problem.Type, types)
+			return "", fmt.Errorf("%s %d has the type %q, and its x-problem-types are %v",
+				call, status, problem.Type, types)
 		}
 	}
 	return call + " " + strconv.Itoa(status), nil
@@ -222,25 +224,26 @@ func (c *contract) checkHeaders(response object, at string, header http.Header) 
 	}
 	for name := range header {
 		switch name {
-		case "Cache-Control", "Connection", "Content-Length", "Content-Security-Policy", "Content-Type", "Date", "X-Content-Type-Options":
+		case "Cache-Control", "Connection", "Content-Length", "Content-Security-Policy", "Content-Type",
+			"Date", "X-Content-Type-Options":
 			continue // those of HTTP itself
 		}
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(all)), func(n string) bool { return http.CanonicalHeaderKey(n) == name }) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(all)),
+			func(n string) bool { return http.CanonicalHeaderKey(n) == name }) {
 			return fmt.Errorf("the header %s isn't in the document", name)
 		}
 	}
 	return nil
 }
 
-// TestRoutes: the code and the document have the same calls.
-func TestRoutes(t *testing.T) {
+func TestRoutesMatchOpenAPIDocument(t *testing.T) {
 	documented := slices.Sorted(maps.Keys(document().calls))
 	if diff := diff.Diff(documented, service.Routes()); diff != "" {
 		t.Errorf("calls (-document +code):\n%s", diff)
 	}
 }
 
-// TestMain also reports what the document has and no test has seen.
+// TestMain also reports documented responses that no test has produced.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	whole := !slices.ContainsFunc(os.Args, func(a string) bool {

@@ -9,7 +9,7 @@ import (
 func (a *API) Quotas() int {
 	a.quotas.mu.Lock()
 	defer a.quotas.mu.Unlock()
-	return len(a.quotas.of)
+	return len(a.quotas.byAccount)
 }
 
 // Routes returns the calls that an API serves.

@@ -33,11 +33,12 @@ func (s *server) dial(text string) net.Conn {
 }
 
 func head(call, token string, length int) string {
-	return fmt.Sprintf("%s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n", call, token, length)
+	return fmt.Sprintf("%s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n",
+		call, token, length)
 }
 
-// TestFlood: clients that hold connections don't keep the server from answering others, and its memory is bounded.
-func TestFlood(t *testing.T) {
+// Clients that hold connections open can't block other clients or make the server's memory grow without bound.
+func TestHeldConnectionsDontBlockOtherClients(t *testing.T) {
 	s := newServer(t)
 	used := func() uint64 {
 		var m runtime.MemStats
@@ -60,7 +61,7 @@ func TestFlood(t *testing.T) {
 		if time.Now().After(late) {
 			t.Fatal("no request gets 429")
 		}
-		slow = append(slow, s.dial(body)) // that call can have taken the last place from a slow request
+		slow = append(slow, s.dial(body)) // that request may have taken a slow request's concurrency slot
 	}
 	s.want(200, root, "POST /v1/operations", under("key", "k", intent("ok")))
 	if n := used() - before; n > 100<<20 {
@@ -72,8 +73,8 @@ func TestFlood(t *testing.T) {
 	s.waitFor(200, busy, "GET /v1/operations")
 }
 
-// TestFlood_Bodies: clients that send large bodies slowly don't take much memory, and others can still send theirs.
-func TestFlood_Bodies(t *testing.T) {
+// TestSlowLargeBodiesUseBoundedMemory: clients that send large bodies slowly don't take much memory, and others can still send theirs.
+func TestSlowLargeBodiesUseBoundedMemory(t *testing.T) {
 	s := newServer(t)
 	text := head("POST /v1/operations", busy, 200<<10) + strings.Repeat(" ", 199<<10)
 	refused := make(chan int)
@@ -101,14 +102,15 @@ func TestFlood_Bodies(t *testing.T) {
 	for range 16 {
 		<-refused
 	}
-	for late := time.Now().Add(time.Minute); s.call(root, "POST /v1/operations", under("key", "k", intent("ok"))+strings.Repeat(" ", 199<<10)).status != 200; {
+	for late := time.Now().Add(time.Minute); s.call(root, "POST /v1/operations",
+		under("key", "k", intent("ok"))+strings.Repeat(" ", 199<<10)).status != 200; {
 		if time.Now().After(late) {
 			t.Fatal("no large body is accepted afterwards")
 		}
 	}
 }
 
-// waitFor repeats a call until it has this status.
+// waitFor retries a request until the response has the given status.
 func (s *server) waitFor(status int, token, call string) {
 	s.t.Helper()
 	for late := time.Now().Add(time.Minute); s.call(token, call, "").status != status; {
@@ -118,8 +120,7 @@ func (s *server) waitFor(status int, token, call string) {
 	}
 }
 
-// TestTooLarge: the server answers without reading the rest.
-func TestTooLarge(t *testing.T) {
+func TestOversizedRequestIsRejectedUnread(t *testing.T) {
 	s := newServer(t)
 	for name, c := range map[string]struct {
 		text string
@@ -138,8 +139,8 @@ func TestTooLarge(t *testing.T) {
 	}
 }
 
-// TestArrival: a request must arrive in time, and then its response can take longer.
-func TestArrival(t *testing.T) {
+// A request must arrive within the read timeout, but its response can take longer.
+func TestReadTimeoutDoesNotLimitTheResponse(t *testing.T) {
 	s := newServer(t)
 	s.http.Close()
 	hasty := s.api.Server()

@@ -44,7 +44,10 @@ func FuzzGenerated(f *testing.F) {
 func sendGenerated(t *testing.T, seed uint64) {
 	s := newServer(t)
 	s.generated = true
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), tasks: []generatedTask{{uuid.NewString(), strings.Repeat("A", 86)}}}
+	g := &generator{
+		Rand:  rand.New(rand.NewPCG(seed, 0)),
+		tasks: []generatedTask{{uuid.NewString(), strings.Repeat("A", 86)}},
+	}
 	started, revocations := map[string]bool{}, 0
 	for range 100 {
 		call, path, body, valid := g.request(t)
@@ -83,9 +86,9 @@ func sendGenerated(t *testing.T, seed uint64) {
 // generator makes values from the schemas of the document. Some of them are wrong.
 type generator struct {
 	*rand.Rand
-	tasks   []generatedTask // from earlier responses; the first is an invention
-	task    generatedTask   // that the present request is about
-	headers []string        // of the present request
+	tasks   []generatedTask // from earlier responses; the first doesn't exist on the server
+	task    generatedTask   // the task that the current request refers to
+	headers []string        // headers of the current request
 }
 
 type generatedTask struct{ id, token string }
@@ -143,7 +146,8 @@ func (g *generator) request(t *testing.T) (call, path, body string, valid bool) 
 func (g *generator) value(schema any) any {
 	s, at := document().resolve(schema, "")
 	if g.oneIn(100) {
-		return pick[any](g, 0, -1.5, true, "", "\x00", "a\nb", "%zz", strings.Repeat("é", 200), []any{}, []any{1}, object{}, object{"x": 1})
+		return pick[any](g, 0, -1.5, true, "", "\x00", "a\nb", "%zz", strings.Repeat("é", 200),
+			[]any{}, []any{1}, object{}, object{"x": 1})
 	}
 	if known := g.known(s, at); known != nil && !g.oneIn(20) {
 		return known
@@ -203,7 +207,10 @@ func (g *generator) known(s object, at string) any {
 	case "TaskToken":
 		return g.task.token
 	case "Intent":
-		return object{"kind": "credit.create", "details": object{"account": pick(g, "ok", "ok", "ok", "declined", "lost"), "amount": "250.00"}}
+		return object{
+			"kind":    "credit.create",
+			"details": object{"account": pick(g, "ok", "ok", "ok", "declined", "lost"), "amount": "250.00"},
+		}
 	}
 	if s["format"] == "uuid" {
 		return g.task.id

@@ -50,8 +50,8 @@ func (s *server) requests() map[string]string {
 	}
 }
 
-// TestFaults: if the store fails, each call says so, without the store's own text.
-func TestFaults(t *testing.T) {
+// If the store fails, each route returns an error that omits the store's message.
+func TestEveryRouteReportsStoreFailures(t *testing.T) {
 	s := newServer(t)
 	all := s.requests()
 	for _, c := range []struct {
@@ -69,29 +69,31 @@ func TestFaults(t *testing.T) {
 			if strings.HasPrefix(call, "GET") {
 				headers = []string{"Pawl-Principal", "alice"}
 			}
-			if r := s.call(root, call, body, headers...); !slices.Contains(c.status, r.status) || strings.Contains(r.text, "secret") {
+			if r := s.call(root, call, body, headers...); !slices.Contains(c.status, r.status) ||
+				strings.Contains(r.text, "secret") {
 				t.Errorf("%s with %v: got %d %s", call, c.fault, r.status, r.text)
 			}
 		}
 	}
 }
 
-// TestRate: a credential may send only so many requests, and another one has its own.
-func TestRate(t *testing.T) {
+func TestEachCredentialHasItsOwnRateLimit(t *testing.T) {
 	s := newServer(t)
 	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), "POST /v1/exports") { // that one needs no store
 		r := s.call(hurried, call, "")
 		for i := 0; i < 10 && r.status != 429; i++ { // one more each second is allowed
 			r = s.call(hurried, call, "")
 		}
-		if r.status != 429 || r.header.Get("Retry-After") != "1" || r.header.Get("RateLimit-Policy") != `"requests";q=1;w=1` || !strings.HasPrefix(r.header.Get("RateLimit"), `"requests";r=0;t=1`) {
+		if r.status != 429 || r.header.Get("Retry-After") != "1" ||
+			r.header.Get("RateLimit-Policy") != `"requests";q=1;w=1` ||
+			!strings.HasPrefix(r.header.Get("RateLimit"), `"requests";r=0;t=1`) {
 			t.Errorf("%s: got %d and %v", call, r.status, r.header)
 		}
 	}
 	s.want(404, alice, "GET /v1/operations/"+uuid.NewString(), "")
 }
 
-// TestRevocationsAreLimited is [R4].
+// Revocations have their own rate limit [R4].
 func TestRevocationsAreLimited(t *testing.T) {
 	s := newServer(t)
 	for range 1000 {
@@ -102,13 +104,13 @@ func TestRevocationsAreLimited(t *testing.T) {
 	t.Error("1000 revocations in a row were not limited")
 }
 
-// TestRequestID: an answer and what the server logs about it have the same ID.
-func TestRequestID(t *testing.T) {
+func TestResponseAndLogShareRequestID(t *testing.T) {
 	s := newServer(t)
 	lost := under("key", "k", intent("lost"))
 	for _, c := range []struct{ call, body string }{{"POST /v1/operations", `{}`}, {"POST /v1/operations", lost}} {
 		id := uuid.NewString()
-		if r := s.call(root, c.call, c.body, "X-Request-Id", id); r.header.Get("X-Request-Id") != id || !strings.Contains(s.log.String(), "request="+id) {
+		if r := s.call(root, c.call, c.body, "X-Request-Id", id); r.header.Get("X-Request-Id") != id ||
+			!strings.Contains(s.log.String(), "request="+id) {
 			t.Errorf("%s: got %s, and the log %s", c.body, r.header.Get("X-Request-Id"), s.log)
 		}
 	}
@@ -119,14 +121,15 @@ func TestRequestID(t *testing.T) {
 	}
 }
 
-// TestLargePages: a page with large results ends early, and the next ones have the rest.
-func TestLargePages(t *testing.T) {
+// TestLargePagesEndEarly: a page with large results ends early, and the next ones have the rest.
+func TestLargePagesEndEarly(t *testing.T) {
 	s := newServer(t)
 	const operations = 30
 	for i := range operations {
 		task := s.want(201, root, "POST /v1/tasks", under("key", fmt.Sprint("k-", i), intent("x")))
 		result := strings.Repeat("r", 60<<10)
-		s.want(200, root, "POST /v1/tasks/"+task.str("operation.id")+"/report", `{"token":"`+task.str("task.token")+`","outcome":{"status":"succeeded","result":"`+result+`"}}`)
+		s.want(200, root, "POST /v1/tasks/"+task.str("operation.id")+"/report",
+			`{"token":"`+task.str("task.token")+`","outcome":{"status":"succeeded","result":"`+result+`"}}`)
 	}
 	seen, cursor := 0, ""
 	for page := 1; page == 1 || cursor != ""; page++ {
@@ -142,8 +145,8 @@ func TestLargePages(t *testing.T) {
 	}
 }
 
-// TestRate_Owners: new requests that use up a credential's quota don't crowd out its reports [G2].
-func TestRate_Owners(t *testing.T) {
+// TestTaskReportsHaveSeparateRateLimit: new requests that use up a credential's quota don't crowd out its reports [G2].
+func TestTaskReportsHaveSeparateRateLimit(t *testing.T) {
 	s := newServer(t)
 	task := s.want(201, hurried, "POST /v1/tasks", under("key", "k", intent("x")))
 	s.waitFor(429, hurried, "GET /v1/operations")

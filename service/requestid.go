@@ -11,33 +11,34 @@ import (
 
 const requestIDHeader = "X-Request-Id"
 
-var requestID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+var validRequestID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-// requestIDKey is the key of a request's ID in its context.
+// requestIDKey is the context key for the request ID.
 type requestIDKey struct{}
 
-// identify gives a request the ID that the client or a proxy sent, or a new one.
-func identify(w http.ResponseWriter, r *http.Request) *http.Request {
+// assignRequestID adds a request ID to the context and the response headers. It reuses a valid ID from the client or a
+// proxy, and otherwise generates one.
+func assignRequestID(w http.ResponseWriter, r *http.Request) *http.Request {
 	id := r.Header.Get(requestIDHeader)
-	if !requestID.MatchString(id) {
+	if !validRequestID.MatchString(id) {
 		id = uuid.NewString()
 	}
 	w.Header().Set(requestIDHeader, id)
 	return r.WithContext(context.WithValue(r.Context(), requestIDKey{}, id))
 }
 
-// LogRequests returns a handler that adds the request's ID to the log of what a request did. Use it for the logger
-// in pawl.Config. An API does the same for its own logger.
+// LogRequests wraps h so that records logged during an API request include the request ID, as the "request" attribute.
+// Use it for the logger in [pawl.Config]. An [API] wraps its own logger automatically.
 func LogRequests(h slog.Handler) slog.Handler {
-	if _, ok := h.(requestLog); ok {
+	if _, ok := h.(requestIDHandler); ok {
 		return h
 	}
-	return requestLog{h}
+	return requestIDHandler{h}
 }
 
-type requestLog struct{ slog.Handler }
+type requestIDHandler struct{ slog.Handler }
 
-func (l requestLog) Handle(ctx context.Context, r slog.Record) error {
+func (l requestIDHandler) Handle(ctx context.Context, r slog.Record) error {
 	if id, ok := ctx.Value(requestIDKey{}).(string); ok {
 		r = r.Clone()
 		r.AddAttrs(slog.String("request", id))
@@ -45,8 +46,10 @@ func (l requestLog) Handle(ctx context.Context, r slog.Record) error {
 	return l.Handler.Handle(ctx, r)
 }
 
-func (l requestLog) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return requestLog{l.Handler.WithAttrs(attrs)}
+func (l requestIDHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return requestIDHandler{l.Handler.WithAttrs(attrs)}
 }
 
-func (l requestLog) WithGroup(name string) slog.Handler { return requestLog{l.Handler.WithGroup(name)} }
+func (l requestIDHandler) WithGroup(name string) slog.Handler {
+	return requestIDHandler{l.Handler.WithGroup(name)}
+}

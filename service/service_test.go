@@ -18,8 +18,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestGrants is the life of grants over HTTP: issue, use, repeat, revoke.
-func TestGrants(t *testing.T) {
+func TestGrantsCanBeIssuedUsedAndRevoked(t *testing.T) {
 	s := newServer(t)
 	const issue, execute, revoke = "POST /v1/grants", "POST /v1/operations", "POST /v1/revocations"
 	if r := s.want(201, root, issue, grant("t-1", "ok")); r.str("grant") != "t-1" {
@@ -62,8 +61,7 @@ func TestGrants(t *testing.T) {
 	s.want(409, root, revoke, under("token", signed.str("token"), `"reason":"too late"`))
 }
 
-// TestOutcomes shows each outcome of an operation that the server performs.
-func TestOutcomes(t *testing.T) {
+func TestExecuteReportsEachOutcome(t *testing.T) {
 	s := newServer(t)
 	const execute = "POST /v1/operations"
 	s.want(200, root, execute, under("key", "k-1", intent("ok")))
@@ -71,7 +69,8 @@ func TestOutcomes(t *testing.T) {
 	s.want(400, root, execute, under("key", "k-1"))
 	s.want(403, root, execute, under("key", "k-2", `"intent":{"kind":"unknown","details":{}}`))
 	failed := s.want(424, root, execute, under("key", "k-3", intent("declined")))
-	if failed.str("operation.reason") != "no such account" || failed.str("type") != "/problems/failed" || failed.header.Get("Content-Type") != "application/problem+json" {
+	if failed.str("operation.reason") != "no such account" || failed.str("type") != "/problems/failed" ||
+		failed.header.Get("Content-Type") != "application/problem+json" {
 		t.Errorf("failed: %s", failed.text)
 	}
 	pending := s.want(202, root, execute, under("key", "k-4", intent("lost")))
@@ -86,8 +85,7 @@ func TestOutcomes(t *testing.T) {
 	s.want(404, root, "POST /v1/status", under("key", "k-5"))
 }
 
-// TestLongPoll ends with the outcome, with the server, and with the client.
-func TestLongPoll(t *testing.T) {
+func TestLongPollEndsOnOutcomeShutdownOrDisconnect(t *testing.T) {
 	s := newServer(t)
 	executed := make(chan response, 1)
 	go func() { executed <- s.call(root, "POST /v1/operations", under("key", "k", intent("slow"))) }()
@@ -135,34 +133,35 @@ func ended[T any](t *testing.T, c <-chan T, after string) (v T) {
 	return v
 }
 
-// patient has calls of two minutes, and its provider never responds.
-type patient struct{}
+// hangingHandler has a two-minute call timeout, and its provider never responds.
+type hangingHandler struct{}
 
-func (patient) Timings() timings.Kind { return timings.Kind{CallTimeout: 2 * time.Minute} }
+func (hangingHandler) Timings() timings.Kind { return timings.Kind{CallTimeout: 2 * time.Minute} }
 
-func (patient) Perform(ctx context.Context, _ pawl.Call[credit]) (pawl.Outcome, error) {
+func (hangingHandler) Perform(ctx context.Context, _ pawl.Call[credit]) (pawl.Outcome, error) {
 	<-ctx.Done()
 	return pawl.Outcome{}, ctx.Err()
 }
 
-// TestLongCall: a response doesn't wait as long as a call may take.
-func TestLongCall(t *testing.T) {
+func TestExecuteRespondsBeforeSlowCallEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := memstore.New(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		gate, err := pawl.New(t.Context(), store, &pawl.Config{Passive: true}, pawl.Handle(patient{}))
+		gate, err := pawl.New(t.Context(), store, &pawl.Config{Passive: true}, pawl.Handle(hangingHandler{}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer gate.Close()
-		api, err := service.New(t.Context(), gate, service.Tokens{service.HashToken(root): {Rights: service.AllRights()}}.Authenticate, nil)
+		api, err := service.New(t.Context(), gate,
+			service.Tokens{service.HashToken(root): {Rights: service.AllRights()}}.Authenticate, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer api.Stop()
-		r, w := httptest.NewRequest("POST", "/v1/operations", strings.NewReader(under("key", "k", intent("x")))), httptest.NewRecorder()
+		r, w := httptest.NewRequest("POST", "/v1/operations",
+			strings.NewReader(under("key", "k", intent("x")))), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+root)
 		start := time.Now()
 		api.ServeHTTP(w, r)
@@ -199,7 +198,8 @@ func TestStrictBodies(t *testing.T) {
 			t.Fatalf("%s changes nothing", name)
 		}
 		for _, call := range []string{"POST /v1/operations", "POST /v1/tasks"} {
-			if r := s.call(root, call, body); r.status != 400 || r.str("type") != "/problems/invalid" || strings.Contains(r.text, "250.00") {
+			if r := s.call(root, call, body); r.status != 400 || r.str("type") != "/problems/invalid" ||
+				strings.Contains(r.text, "250.00") {
 				t.Errorf("%s, %s: got %d %s", name, call, r.status, r.text)
 			}
 		}
@@ -208,7 +208,10 @@ func TestStrictBodies(t *testing.T) {
 		t.Errorf("something was written: %s", r.text)
 	}
 	s.want(200, root, "POST /v1/operations", good)
-	for _, query := range []string{"kinds=x", "status=lost", "stalled=soon", "stalled=%2B5s", "limit=0", "limit=x", "cursor=x", "%zz", "kind=%00", "kind=%ff", "kind="} {
+	for _, query := range []string{
+		"kinds=x", "status=lost", "stalled=soon", "stalled=%2B5s", "limit=0", "limit=x",
+		"cursor=x", "%zz", "kind=%00", "kind=%ff", "kind=",
+	} {
 		s.want(400, root, "GET /v1/operations?"+query, "")
 	}
 	s.want(400, root, "GET /v1/operations/"+uuid.NewString()+"/history?limit=1", "")

@@ -18,14 +18,15 @@ func (r response) tasks() []response {
 	return tasks
 }
 
-// TestTask is the life of an operation whose call the client makes.
-func TestTask(t *testing.T) {
+// A task is an operation for which the client calls the provider.
+func TestTaskIsAdmittedRecoveredAndReported(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", grant("t-1", "mine"))
 	first := s.want(201, alice, "POST /v1/tasks", `{"under":{"grant":"t-1"}}`)
 	id, token := first.str("operation.id"), first.str("task.token")
 	if first.str("task.intent.details.account") != "mine" || first.str("task.caller.principal") != "alice" ||
-		first.get("task.call_within_ms") != 14000.0 || first.get("task.finish_within_ms").(float64) <= 0 || first.get("task.may_have_been_called") != false {
+		first.get("task.call_within_ms") != 14000.0 || first.get("task.finish_within_ms").(float64) <= 0 ||
+		first.get("task.may_have_been_called") != false {
 		t.Errorf("admitted: %s", first.text)
 	}
 	again := s.want(409, alice, "POST /v1/tasks", `{"under":{"grant":"t-1"}}`)
@@ -34,7 +35,7 @@ func TestTask(t *testing.T) {
 	}
 	s.want(422, alice, "POST /v1/tasks", `{"under":{"grant":"t-1"},`+intent("other")+`}`)
 	at := "POST /v1/tasks/" + id
-	// The first permission stands, and no promise of the provider is known [O5].
+	// The first call permit is outstanding, and the provider isn't known to deduplicate calls [O5].
 	s.want(409, alice, at+"/start", `{"token":"`+token+`"}`)
 	s.want(200, alice, at+"/report", `{"token":"`+token+`","outcome":{"status":"not_sent"}}`)
 	s.want(409, alice, at+"/start", `{"token":"`+token+`"}`)
@@ -42,9 +43,12 @@ func TestTask(t *testing.T) {
 	s.advance(time.Hour) // the operation is due for recovery, and its call window is over
 	s.want(400, root, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9}`)
 	s.want(400, root, "POST /v1/tasks/recover", `{"limit":9,"caller":{"principal":"worker"}}`)
-	s.want(400, root, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":101,"caller":{"principal":"worker"}}`)
-	recovered := s.want(200, root, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()
-	if len(recovered) != 1 || recovered[0].str("operation.id") != id || recovered[0].get("task.attempt") != 2.0 || recovered[0].get("task.may_have_been_called") != false {
+	s.want(400, root, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":101,"caller":{"principal":"worker"}}`)
+	recovered := s.want(200, root, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()
+	if len(recovered) != 1 || recovered[0].str("operation.id") != id ||
+		recovered[0].get("task.attempt") != 2.0 || recovered[0].get("task.may_have_been_called") != false {
 		t.Fatalf("recovered: %v", recovered)
 	}
 	s.want(409, alice, at+"/start", `{"token":"`+recovered[0].str("task.token")+`"}`)
@@ -56,41 +60,48 @@ func TestTask(t *testing.T) {
 	}
 	result := base64.StdEncoding.EncodeToString([]byte("\xff\x00"))
 	for range 2 { // also if the first response was lost
-		r := s.want(200, alice, at+"/report", `{"token":"`+token+`","outcome":{"status":"succeeded","result_base64":"`+result+`"}}`)
+		r := s.want(200, alice, at+"/report",
+			`{"token":"`+token+`","outcome":{"status":"succeeded","result_base64":"`+result+`"}}`)
 		if r.str("status") != "succeeded" || r.str("result_base64") != result {
 			t.Errorf("C-E9 report: %s", r.text)
 		}
 	}
-	s.want(200, root, at+"/report", `{"token":"`+token+`","outcome":{"status":"succeeded","result":"`+strings.Repeat("x", 900<<10)+`"}}`)
+	s.want(200, root, at+"/report",
+		`{"token":"`+token+`","outcome":{"status":"succeeded","result":"`+strings.Repeat("x", 900<<10)+`"}}`)
 }
 
-// TestTaskStart asks for permission apart from the admission.
-func TestTaskStart(t *testing.T) {
+func TestPermitCanBeRequestedAfterAdmission(t *testing.T) {
 	s := newServer(t)
 	r := s.want(201, root, "POST /v1/tasks", under("key", "k", `"start":false`, intent("x")))
 	if r.get("task.call_within_ms") != nil {
 		t.Errorf("got a permission without asking: %s", r.text)
 	}
 	at, token := "POST /v1/tasks/"+r.str("operation.id"), `{"token":"`+r.str("task.token")+`"`
-	if r := s.want(200, root, at+"/start", token+`}`); r.get("task.call_within_ms") != 14000.0 || r.get("task.may_have_been_called") != false {
+	if r := s.want(200, root, at+"/start", token+`}`); r.get("task.call_within_ms") != 14000.0 ||
+		r.get("task.may_have_been_called") != false {
 		t.Errorf("start: %s", r.text)
 	}
-	for _, outcome := range []string{`{}`, `{"status":"absent"}`, `{"status":"failed","result":"x"}`, `{"status":"succeeded","result":"x","result_base64":"eA=="}`} {
+	for _, outcome := range []string{
+		`{}`, `{"status":"absent"}`, `{"status":"failed","result":"x"}`,
+		`{"status":"succeeded","result":"x","result_base64":"eA=="}`,
+	} {
 		s.want(400, root, at+"/report", token+`,"outcome":`+outcome+`}`)
 	}
-	if r := s.want(200, root, at+"/report", token+`,"outcome":{"status":"failed","reason":"declined"}}`); r.str("status") != "failed" {
+	if r := s.want(200, root, at+"/report",
+		token+`,"outcome":{"status":"failed","reason":"declined"}}`); r.str("status") != "failed" {
 		t.Errorf("report: %s", r.text)
 	}
 }
 
-// TestTaskStart_Late: a permission renews the lease, so that the whole call fits [G1]. It never reaches past the call window.
-func TestTaskStart_Late(t *testing.T) {
+// A call permit renews the lease, so that the whole call fits [G1]. It never extends past the call window.
+func TestLatePermitRenewsLease(t *testing.T) {
 	s := newServer(t)
 	task := s.want(201, root, "POST /v1/tasks", under("key", "k", `"start":false`, intent("x")))
 	at, token := "POST /v1/tasks/"+task.str("operation.id"), `{"token":"`+task.str("task.token")+`"}`
 	s.advance(30 * time.Second)
 	started := s.want(200, root, at+"/start", token)
-	if started.get("task.finish_within_ms") != task.get("task.finish_within_ms") || started.get("task.call_within_ms") != 14000.0 {
+	if started.get("task.finish_within_ms") != task.get("task.finish_within_ms") ||
+		started.get("task.call_within_ms") != 14000.0 {
 		t.Errorf("a second before the lease's end: %s", started.text)
 	}
 	for range 18 { // until 30 s before the window ends
@@ -108,19 +119,22 @@ func TestTaskStart_Late(t *testing.T) {
 	}
 	s.want(200, root, at+"/report", strings.TrimSuffix(token, "}")+`,"outcome":{"status":"not_sent"}}`)
 	s.advance(time.Minute)
-	recovered := s.want(200, busy, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9}`).tasks() // under its own name
-	if len(recovered) != 1 || recovered[0].get("task.may_have_been_called") != false || recovered[0].get("task.overdue") != true {
+	recovered := s.want(200, busy, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":9}`).tasks() // under its own name
+	if len(recovered) != 1 || recovered[0].get("task.may_have_been_called") != false ||
+		recovered[0].get("task.overdue") != true {
 		t.Errorf("twenty confirmations added a permission, or the task isn't overdue: %v", recovered)
 	}
 }
 
-// TestTaskAttempt: only the same attempt gets its task again, and then without a permission [G3].
-func TestTaskAttempt(t *testing.T) {
+// Only a retry of the same attempt gets the task again, and without a call permit [G3].
+func TestOnlySameAttemptGetsTaskAgain(t *testing.T) {
 	s := newServer(t)
 	body, attempt := under("key", "k", intent("x")), uuid.NewString()
 	first := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
 	again := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
-	if again.status != 201 || again.str("task.token") != first.str("task.token") || again.get("task.call_within_ms") != nil {
+	if again.status != 201 || again.str("task.token") != first.str("task.token") ||
+		again.get("task.call_within_ms") != nil {
 		t.Errorf("the same attempt got %d %s", again.status, again.text)
 	}
 	for header, want := range map[string]int{uuid.NewString(): 409, "order-17": 400} {
@@ -169,9 +183,11 @@ func TestWaitingTasks(t *testing.T) { // [G5]
 	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
 	s.want(201, root, "POST /v1/tasks", under("key", "open", intent("x")))
 	id := task.str("operation.id")
-	s.want(200, root, "POST /v1/tasks/"+id+"/report", `{"token":"`+task.str("task.token")+`","outcome":{"status":"needs_reconciliation"}}`)
+	s.want(200, root, "POST /v1/tasks/"+id+"/report",
+		`{"token":"`+task.str("task.token")+`","outcome":{"status":"needs_reconciliation"}}`)
 	r := s.want(200, root, "POST /v1/tasks/waiting", `{"kinds":["credit.create"]}`)
-	if list := r.get("waiting").([]any); len(list) != 1 || !strings.Contains(r.text, id) || strings.Contains(r.text, "token") {
+	if list := r.get("waiting").([]any); len(list) != 1 || !strings.Contains(r.text, id) ||
+		strings.Contains(r.text, "token") {
 		t.Errorf("got %s", r.text)
 	}
 	if r := s.want(200, root, "POST /v1/tasks/waiting", `{"kinds":["mail.send"]}`); strings.Contains(r.text, id) {
@@ -181,28 +197,32 @@ func TestWaitingTasks(t *testing.T) { // [G5]
 	s.want(400, root, "POST /v1/tasks/waiting", `{"kinds":["credit.create"],"cursor":"x"}`)
 }
 
-// TestTaskStart_TooLate: if no program called the provider in time, none ever will, and the operation says so.
-func TestTaskStart_TooLate(t *testing.T) {
+// If no worker called the provider within the call window, none can later, and the operation records that.
+func TestTaskFailsIfNotStartedInCallWindow(t *testing.T) {
 	s := newServer(t)
 	for _, key := range []string{"k", "k-2"} {
 		s.want(201, root, "POST /v1/tasks", under("key", key, `"start":false`, intent("x")))
 	}
 	s.advance(30 * time.Hour)
-	if r := s.want(409, root, "POST /v1/tasks", under("key", "k-2", intent("x"))); r.str("type") != "/problems/not-the-owner" {
+	if r := s.want(409, root, "POST /v1/tasks",
+		under("key", "k-2", intent("x"))); r.str("type") != "/problems/not-the-owner" {
 		t.Errorf("the request again: %s", r.text)
 	}
-	task := s.want(200, root, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()[0]
+	task := s.want(200, root, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()[0]
 	s.want(409, root, "POST /v1/tasks/"+task.str("operation.id")+"/start", `{"token":"`+task.str("task.token")+`"}`)
-	if r := s.want(200, root, "POST /v1/status", under("key", "k")); r.str("status") != "failed" || !strings.Contains(r.str("reason"), "never started") {
+	if r := s.want(200, root, "POST /v1/status", under("key", "k")); r.str("status") != "failed" ||
+		!strings.Contains(r.str("reason"), "never started") {
 		t.Errorf("afterwards: %s", r.text)
 	}
 }
 
-// TestTaskForAPerson: a program that can't find out the outcome hands the operation to a person.
-func TestTaskForAPerson(t *testing.T) {
+// A worker that can't determine the outcome escalates the operation to an operator.
+func TestWorkerCanEscalateTask(t *testing.T) {
 	s := newServer(t)
 	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
-	at, token := "POST /v1/tasks/"+task.str("operation.id")+"/report", `{"token":"`+task.str("task.token")+`","outcome":`
+	at, token := "POST /v1/tasks/"+task.str("operation.id")+"/report",
+		`{"token":"`+task.str("task.token")+`","outcome":`
 	for range 2 { // also if the first response was lost
 		r := s.want(200, root, at, token+`{"status":"needs_reconciliation","reason":"the provider has no records"}}`)
 		if r.str("status") != "needs_reconciliation" || r.str("reason") != "the provider has no records" {
@@ -211,14 +231,16 @@ func TestTaskForAPerson(t *testing.T) {
 	}
 	s.want(409, root, at, token+`{"status":"unknown"}}`)
 	s.advance(time.Hour)
-	if r := s.want(200, root, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`); len(r.tasks()) > 0 {
+	if r := s.want(200, root, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`); len(r.tasks()) > 0 {
 		t.Errorf("a program got it again: %s", r.text)
 	}
-	s.want(200, root, "POST /v1/operations/"+task.str("operation.id")+"/resolution", `{"outcome":{"status":"succeeded"},"reason":"seen",`+asAlice+`}`)
+	s.want(200, root, "POST /v1/operations/"+task.str("operation.id")+"/resolution",
+		`{"outcome":{"status":"succeeded"},"reason":"seen",`+asAlice+`}`)
 }
 
-// TestTaskOfKnownKind: with the provider's promise, a call may be repeated, and its timeout counts.
-func TestTaskOfKnownKind(t *testing.T) {
+// If the kind's provider deduplicates by idempotency key, a call can be retried. The kind's call timeout applies.
+func TestTaskUsesItsKindsTimings(t *testing.T) {
 	s := newServer(t)
 	r := s.want(201, root, "POST /v1/tasks", under("key", "k", `"intent":{"kind":"mail.send","details":{}}`))
 	if within := r.get("task.finish_within_ms").(float64); within < 60_000 {
@@ -230,13 +252,14 @@ func TestTaskOfKnownKind(t *testing.T) {
 	}
 }
 
-// TestCase_CA21_OwnerTokens: only the present owner's token starts a call.
+// Only the current owner's token can start a call.
 func TestCase_CA21_OwnerTokens(t *testing.T) {
 	s := newServer(t)
 	mine := s.want(201, root, "POST /v1/tasks", under("key", "k-1", `"start":false`, intent("x")))
 	other := s.want(201, root, "POST /v1/tasks", under("key", "k-2", `"start":false`, intent("x")))
 	s.advance(time.Minute)
-	now := s.want(200, root, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()
+	now := s.want(200, root, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()
 	if len(now) != 2 {
 		t.Fatalf("recovered %d tasks, want 2", len(now))
 	}

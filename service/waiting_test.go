@@ -50,7 +50,9 @@ func (s *watchedStore) Find(ctx context.Context, id driver.OperationID) (driver.
 
 type watchingStore struct{ *watchedStore }
 
-func (s watchingStore) Progress(ctx context.Context, ids []driver.OperationID) (map[driver.OperationID]driver.Progress, error) {
+func (s watchingStore) Progress(
+	ctx context.Context, ids []driver.OperationID,
+) (map[driver.OperationID]driver.Progress, error) {
 	s.polls.Add(1)
 	if err := s.trouble(ctx); err != nil || s.lies.Load() {
 		return nil, err
@@ -93,7 +95,8 @@ func newWaitingRoom(t *testing.T, watcher bool, people int) *waitingRoom {
 		gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true, Logger: quiet}, pawl.Handle(carrier{}))
 		w.must(err)
 		t.Cleanup(func() { w.must(gate.Close()) })
-		desk, err := approvals.New(t.Context(), gate, approvals.Rule{Kind: "shipment", People: people, MaxWaiting: 1000})
+		desk, err := approvals.New(t.Context(), gate,
+			approvals.Rule{Kind: "shipment", People: people, MaxWaiting: 1000})
 		w.must(err)
 		return gate, desk
 	}
@@ -176,26 +179,36 @@ type wayToWait struct {
 func eachWayToWait(t *testing.T, test func(t *testing.T, way wayToWait)) {
 	approve := func(w *waitingRoom, n int) { w.approve(w.otherDesk, n) }
 	for name, way := range map[string]wayToWait{
-		"Ask": {prepare: (*waitingRoom).ask, end: approve, wait: func(w *waitingRoom, n int, _ string, limit time.Duration) bool {
+		"Ask": {prepare: (*waitingRoom).ask, end: approve, wait: func(
+			w *waitingRoom, n int, _ string, limit time.Duration,
+		) bool {
 			_, err := w.desk.Ask(w.Context(), requestFor(n, limit))
 			return err == nil
 		}},
-		"GET of a request": {prepare: (*waitingRoom).ask, end: approve, wait: func(w *waitingRoom, _ int, id string, limit time.Duration) bool {
+		"GET of a request": {prepare: (*waitingRoom).ask, end: approve, wait: func(
+			w *waitingRoom, _ int, id string, limit time.Duration,
+		) bool {
 			return w.get("approvals/"+id, limit).Status == "approved"
 		}},
-		"a held tool call": {prepare: (*waitingRoom).ask, end: approve, wait: func(w *waitingRoom, _ int, id string, limit time.Duration) bool {
+		"a held tool call": {prepare: (*waitingRoom).ask, end: approve, wait: func(
+			w *waitingRoom, _ int, id string, limit time.Duration,
+		) bool {
 			r, _ := w.tools.(interface {
 				AwaitReview(context.Context, string, *api.Caller, time.Duration) (approvals.Review, error)
 			}).AwaitReview(w.Context(), id, nil, limit)
 			return r.Status == "approved"
 		}},
-		"Wait": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(w *waitingRoom, n int, _ string, limit time.Duration) bool {
+		"Wait": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(
+			w *waitingRoom, n int, _ string, limit time.Duration,
+		) bool {
 			ctx, cancel := context.WithTimeout(w.Context(), limit)
 			defer cancel()
 			_, err := w.gate.Wait(ctx, runOf(n))
 			return err == nil
 		}},
-		"GET of an operation": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(w *waitingRoom, _ int, id string, limit time.Duration) bool {
+		"GET of an operation": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(
+			w *waitingRoom, _ int, id string, limit time.Duration,
+		) bool {
 			return w.get("operations/"+id, limit).Status == "succeeded"
 		}},
 	} {
@@ -203,21 +216,21 @@ func eachWayToWait(t *testing.T, test func(t *testing.T, way wayToWait)) {
 	}
 }
 
-// crowd is callers that wait for a minute.
-type crowd struct {
+// A waiterGroup is a set of callers that each wait for up to a minute.
+type waiterGroup struct {
 	sync.WaitGroup
-	left, heard atomic.Int64
+	returned, sawEnd atomic.Int64
 }
 
-func (w *waitingRoom) fill(way wayToWait, callers int) *crowd {
-	c := &crowd{}
+func (w *waitingRoom) fill(way wayToWait, callers int) *waiterGroup {
+	c := &waiterGroup{}
 	for n := range callers {
 		id := way.prepare(w, n)
 		c.Go(func() {
 			if way.wait(w, n, id, time.Minute) {
-				c.heard.Add(1)
+				c.sawEnd.Add(1)
 			}
-			c.left.Add(1)
+			c.returned.Add(1)
 		})
 	}
 	synctest.Wait()
@@ -241,8 +254,9 @@ func TestWaitersShareTheirReads(t *testing.T) {
 			t.Errorf("%d reads and %d polls in 10 s", reads, polls)
 		}
 		way.end(w, 7)
-		if reads, _ := w.during(250 * time.Millisecond); reads != 1 || c.heard.Load() != 1 || c.left.Load() != 1 {
-			t.Errorf("after one end, %d reads, and %d of the %d callers that left heard of it", reads, c.heard.Load(), c.left.Load())
+		if reads, _ := w.during(250 * time.Millisecond); reads != 1 || c.sawEnd.Load() != 1 || c.returned.Load() != 1 {
+			t.Errorf("after one end, %d reads, and %d of the %d callers that returned saw it",
+				reads, c.sawEnd.Load(), c.returned.Load())
 		}
 		c.Wait()
 		if reads, polls := w.during(10 * time.Second); reads+polls > 0 {
@@ -251,7 +265,7 @@ func TestWaitersShareTheirReads(t *testing.T) {
 	})
 }
 
-func TestWaitersOnAStoreThatIsNoWatcher(t *testing.T) {
+func TestWaitersPollStoreWithoutWatcher(t *testing.T) {
 	eachWayToWait(t, func(t *testing.T, way wayToWait) {
 		w := newWaitingRoom(t, false, 1)
 		c := w.fill(way, 1)
@@ -259,14 +273,14 @@ func TestWaitersOnAStoreThatIsNoWatcher(t *testing.T) {
 			t.Errorf("%d reads in 10 s", reads)
 		}
 		way.end(w, 0)
-		if w.during(time.Second); c.heard.Load() != 1 {
+		if w.during(time.Second); c.sawEnd.Load() != 1 {
 			t.Error("the caller heard nothing within a second")
 		}
 		c.Wait()
 	})
 }
 
-// TestWaitersOnABrokenStore: only a waiter's own read ends its wait [A13], and no trouble makes it spin or stay.
+// Only a waiter's own read ends its wait [A13], and no store failure makes it spin or hang.
 func TestWaitersOnABrokenStore(t *testing.T) {
 	for _, trouble := range []string{"fails", "hangs", "lies"} {
 		t.Run(trouble, func(t *testing.T) {
@@ -284,8 +298,8 @@ func TestWaitersOnABrokenStore(t *testing.T) {
 				if reads, polls := w.during(time.Minute); reads > callers*most || polls > most {
 					t.Errorf("%d reads and %d polls in a minute", reads, polls)
 				}
-				if c.left.Load() != callers || c.heard.Load() != 0 {
-					t.Errorf("at the deadline, %d callers have left, and %d saw an end", c.left.Load(), c.heard.Load())
+				if c.returned.Load() != callers || c.sawEnd.Load() != 0 {
+					t.Errorf("at the deadline, %d callers have left, and %d saw an end", c.returned.Load(), c.sawEnd.Load())
 				}
 				c.Wait()
 			})
@@ -293,7 +307,7 @@ func TestWaitersOnABrokenStore(t *testing.T) {
 	}
 }
 
-func TestAskerOutlastsAnOutage(t *testing.T) {
+func TestRequesterKeepsWaitingThroughOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWaitingRoom(t, true, 1)
 		var err error
@@ -309,7 +323,7 @@ func TestAskerOutlastsAnOutage(t *testing.T) {
 	})
 }
 
-func TestYesOfTheSameProcessNeedsNoPoll(t *testing.T) {
+func TestInProcessApprovalNeedsNoPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWaitingRoom(t, true, 1)
 		var asking sync.WaitGroup
@@ -355,8 +369,8 @@ func TestCloseEndsEachWait(t *testing.T) {
 		time.Sleep(time.Second)
 		w.must(w.gate.Close())
 		synctest.Wait()
-		if c.left.Load() != 2 {
-			t.Errorf("%d of 2 callers have left", c.left.Load())
+		if c.returned.Load() != 2 {
+			t.Errorf("%d of 2 callers have left", c.returned.Load())
 		}
 		c.Wait()
 	})

@@ -19,7 +19,7 @@ var openapi []byte
 //go:embed pages.html
 var pagesTemplate string
 
-// document is what the pages show of openapi.yaml.
+// A document is the subset of openapi.yaml that the HTML documentation shows.
 type document struct {
 	Info struct {
 		Title, Description string
@@ -27,11 +27,11 @@ type document struct {
 	Tags []struct {
 		Name, Description string
 	}
-	Paths      named[pathItem]
+	Paths      orderedMap[pathItem]
 	Components struct {
 		Parameters map[string]*parameter
-		Responses  map[string]*result
-		Schemas    named[schema]
+		Responses  map[string]*responseSpec
+		Schemas    orderedMap[schema]
 	}
 }
 
@@ -47,7 +47,7 @@ type operation struct {
 	Description string
 	Parameters  []*parameter
 	RequestBody *content `yaml:"requestBody"`
-	Responses   named[*result]
+	Responses   orderedMap[*responseSpec]
 
 	Method, Path string `yaml:"-"`
 }
@@ -59,7 +59,7 @@ type parameter struct {
 	Schema      schema
 }
 
-type result struct {
+type responseSpec struct {
 	Ref         string `yaml:"$ref"`
 	Description string
 	Problems    []string `yaml:"x-problem-types"`
@@ -77,24 +77,24 @@ type schema struct {
 	Type        string
 	Const       string
 	Enum        []string
-	Meanings    named[string] `yaml:"x-enumDescriptions"`
+	Meanings    orderedMap[string] `yaml:"x-enumDescriptions"`
 	Pattern     string
 	Format      string
 	Items       *schema
 	OneOf       []*schema `yaml:"oneOf"`
 	Required    []string
-	Properties  named[*schema]
+	Properties  orderedMap[*schema]
 }
 
-// named is a map in the order of the document.
-type named[T any] []struct {
+// An orderedMap is a YAML mapping that preserves the order of its keys.
+type orderedMap[T any] []struct {
 	Name  string
 	Value T
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
-func (n *named[T]) UnmarshalYAML(node *yaml.Node) error {
-	*n = make(named[T], len(node.Content)/2)
+func (n *orderedMap[T]) UnmarshalYAML(node *yaml.Node) error {
+	*n = make(orderedMap[T], len(node.Content)/2)
 	for i := range *n {
 		(*n)[i].Name = node.Content[2*i].Value
 		if err := node.Content[2*i+1].Decode(&(*n)[i].Value); err != nil {
@@ -104,21 +104,21 @@ func (n *named[T]) UnmarshalYAML(node *yaml.Node) error {
 	return nil
 }
 
-// pages are the pages for people, by their paths.
-type pages map[string][]byte
+// docPages maps URL paths to rendered HTML: /docs, and one page for each problem type.
+type docPages map[string][]byte
 
-// newPages renders openapi.yaml, so that it is the only description of the API.
-func newPages() (pages, error) {
+// renderDocPages generates the HTML documentation from openapi.yaml, so that the API has a single description.
+func renderDocPages() (docPages, error) {
 	var d document
 	if err := yaml.Unmarshal(openapi, &d); err != nil {
 		return nil, driver.Errorf("", "openapi.yaml can't be read: %w", err)
 	}
-	d.resolve()
-	t, err := template.New("").Funcs(template.FuncMap{"text": text, "last": last}).Parse(pagesTemplate)
+	d.resolveRefs()
+	t, err := template.New("").Funcs(template.FuncMap{"text": renderMarkdown, "last": lastSegment}).Parse(pagesTemplate)
 	if err != nil {
 		return nil, err
 	}
-	all := pages{}
+	all := docPages{}
 	add := func(path, name string, data any) {
 		var b bytes.Buffer
 		if e := t.ExecuteTemplate(&b, name, data); e != nil {
@@ -137,8 +137,9 @@ func newPages() (pages, error) {
 	return all, err
 }
 
-// resolve replaces references to parameters and responses by what they refer to.
-func (d *document) resolve() {
+// resolveRefs replaces each $ref to a parameter or response with its target, and copies each path's name and parameters
+// into its operations.
+func (d *document) resolveRefs() {
 	for _, p := range d.Paths {
 		for method, op := range map[string]*operation{"GET": p.Value.Get, "POST": p.Value.Post} {
 			if op == nil {
@@ -148,12 +149,12 @@ func (d *document) resolve() {
 			op.Parameters = append(op.Parameters, p.Value.Parameters...)
 			for i, parameter := range op.Parameters {
 				if parameter.Ref != "" {
-					op.Parameters[i] = d.Components.Parameters[last(parameter.Ref)]
+					op.Parameters[i] = d.Components.Parameters[lastSegment(parameter.Ref)]
 				}
 			}
 			for i, r := range op.Responses {
 				if r.Value.Ref != "" {
-					op.Responses[i].Value = d.Components.Responses[last(r.Value.Ref)]
+					op.Responses[i].Value = d.Components.Responses[lastSegment(r.Value.Ref)]
 				}
 			}
 		}
@@ -172,29 +173,29 @@ func (d document) Operations(tag string) (found []*operation) {
 	return found
 }
 
-// Needs reports whether a schema needs a member, for the template.
-func (s schema) Needs(member string) bool {
+// Needs reports whether the schema requires a field, for the template.
+func (s schema) Needs(field string) bool {
 	for _, r := range s.Required {
-		if r == member {
+		if r == field {
 			return true
 		}
 	}
 	return false
 }
 
-func last(path string) string { return path[strings.LastIndex(path, "/")+1:] }
+func lastSegment(path string) string { return path[strings.LastIndex(path, "/")+1:] }
 
 var (
-	code = regexp.MustCompile("`([^`]+)`")
-	bold = regexp.MustCompile(`\*\*([^*]+)\*\*`)
+	codePattern = regexp.MustCompile("`([^`]+)`")
+	boldPattern = regexp.MustCompile(`\*\*([^*]+)\*\*`)
 )
 
-// text returns the part of Markdown that the document uses as HTML: paragraphs, lists, code, and bold text.
-func text(markdown string) template.HTML {
+// renderMarkdown converts the Markdown subset in openapi.yaml to HTML: paragraphs, lists, code, and bold text.
+func renderMarkdown(markdown string) template.HTML {
 	var b strings.Builder
 	for block := range strings.SplitSeq(strings.TrimSpace(markdown), "\n\n") {
 		html := template.HTMLEscapeString(block)
-		html = bold.ReplaceAllString(code.ReplaceAllString(html, "<code>$1</code>"), "<b>$1</b>")
+		html = boldPattern.ReplaceAllString(codePattern.ReplaceAllString(html, "<code>$1</code>"), "<b>$1</b>")
 		if strings.HasPrefix(html, "- ") {
 			html = strings.ReplaceAll("\n"+html, "\n- ", "\n<li>")
 			b.WriteString("<ul>" + html + "</ul>\n")
@@ -205,8 +206,7 @@ func text(markdown string) template.HTML {
 	return template.HTML(b.String())
 }
 
-// serve answers with the page for the path.
-func (p pages) serve(w http.ResponseWriter, r *http.Request) {
+func (p docPages) serve(w http.ResponseWriter, r *http.Request) {
 	page, ok := p[r.URL.Path]
 	if !ok {
 		writeNoSuchCall(w, http.StatusNotFound)

@@ -7,14 +7,14 @@ import (
 	"github.com/google/uuid"
 )
 
-// keysAway is a token that the server can't check now.
-const keysAway = "keys-away"
+// uncheckableToken is a token for which the authenticator returns ErrUnavailable.
+const uncheckableToken = "keys-away"
 
-// TestRights: each call needs a token, and one of its rights, before its body matters.
-func TestRights(t *testing.T) {
+// Each route checks the token and its permissions before it validates the body.
+func TestRoutesRequireTokenAndPermission(t *testing.T) {
 	s := newServer(t)
 	id := uuid.NewString()
-	for call, alices := range map[string]int{ // the status for alice, who has the right execute, and sends nothing
+	for call, alices := range map[string]int{ // the status for an empty request from alice, who can only execute
 		"POST /v1/grants":                             403,
 		"POST /v1/revocations":                        403,
 		"POST /v1/operations":                         400,
@@ -48,7 +48,7 @@ func TestRights(t *testing.T) {
 			t.Errorf("%s: no WWW-Authenticate", call)
 		}
 		s.want(401, "wrong", call, "")
-		s.want(503, keysAway, call, "")
+		s.want(503, uncheckableToken, call, "")
 		s.want(403, nothing, call, "")
 		s.want(alices, alice, call, "")
 	}
@@ -60,8 +60,7 @@ func TestRights(t *testing.T) {
 	s.want(200, "", "GET /healthz", "")
 }
 
-// TestCallers: only the right on_behalf may name another caller.
-func TestCallers(t *testing.T) {
+func TestNamingAnotherCallerRequiresOnBehalf(t *testing.T) {
 	s := newServer(t)
 	mine := s.want(200, alice, "POST /v1/operations", `{"under":{"key":"k"},`+intent("ok")+`}`).str("id")
 	s.want(403, alice, "POST /v1/operations", under("key", "k", intent("ok")))
@@ -118,9 +117,11 @@ func TestCase_CA27_Limits(t *testing.T) {
 	s.want(404, limited, "POST /v1/revocations", bobs(`"under":{"grant":"t-1"}`, `"reason":"r"`))
 	s.want(403, limited, "POST /v1/grants", strings.ReplaceAll(grant("t-2", "x"), `"tenant":"a"`, `"tenant":"b"`))
 	s.want(404, limited, "GET /v1/operations/"+id, "", "Pawl-Principal", "bob", "Pawl-Tenant", "b")
-	s.want(404, foreign, "GET /v1/operations/"+s.want(200, root, "POST /v1/operations", under("grant", "t-3")).str("id")+"/history", "")
+	s.want(404, foreign,
+		"GET /v1/operations/"+s.want(200, root, "POST /v1/operations", under("grant", "t-3")).str("id")+"/history", "")
 	s.advance(1 << 40)
-	if r := s.want(200, limited, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9,`+asAlice+`}`); len(r.tasks()) > 0 {
+	if r := s.want(200, limited, "POST /v1/tasks/recover",
+		`{"kinds":["credit.create"],"limit":9,`+asAlice+`}`); len(r.tasks()) > 0 {
 		t.Errorf("recovered another tenant's task: %s", r.text)
 	}
 	// The newest operations are outside the limits, and don't use up the page.
@@ -129,11 +130,13 @@ func TestCase_CA27_Limits(t *testing.T) {
 	if r := s.want(200, limited, "GET /v1/operations?limit=1", ""); !strings.Contains(r.text, "t-3") {
 		t.Errorf("the list of tenant a: %s", r.text)
 	}
-	if r := s.want(200, root, "GET /v1/operations?kind=credit.create&status=admitted&stalled=1s&limit=1", ""); !strings.Contains(r.text, id) {
+	if r := s.want(200, root,
+		"GET /v1/operations?kind=credit.create&status=admitted&stalled=1s&limit=1", ""); !strings.Contains(r.text, id) {
 		t.Errorf("an operator without limits doesn't see it: %s", r.text)
 	}
 	for token, want := range map[string]bool{root: true, limited: true, foreign: false} {
-		if r := s.want(200, token, "GET /v1/operations?grant=t-3&tenant=a", ""); strings.Contains(r.text, "t-3") != want {
+		if r := s.want(200, token,
+			"GET /v1/operations?grant=t-3&tenant=a", ""); strings.Contains(r.text, "t-3") != want {
 			t.Errorf("the operation by its grant's ID: %s", r.text)
 		}
 	}
@@ -166,7 +169,8 @@ func TestCase_CA27_Used(t *testing.T) {
 	s.want(200, root, "POST /v1/operations", under("grant", "t-1"))
 	for _, call := range []string{"POST /v1/operations", "POST /v1/tasks", "POST /v1/status"} {
 		for _, intent := range []string{intent("ok"), `"intent":null`} {
-			used, none := s.call(foreign, call, under("grant", "t-1", intent)), s.call(foreign, call, under("grant", "t-2", intent))
+			used, none := s.call(foreign, call, under("grant", "t-1", intent)),
+				s.call(foreign, call, under("grant", "t-2", intent))
 			if used.status < 400 || used.visible() != strings.ReplaceAll(none.visible(), "t-2", "t-1") {
 				t.Errorf("%s, %s: got %s, want the same as without the grant: %s", call, intent, used.text, none.text)
 			}
@@ -183,83 +187,98 @@ func TestLimits_Issuers(t *testing.T) {
 		s.want(403, foreign, call, under("grant", "t-1"))
 		s.want(403, keyed, call, under("grant", "t-1"))
 	}
-	history := "GET /v1/operations/" + s.want(200, keyed, "POST /v1/operations", under("key", "k", intent("ok"))).str("id") + "/history"
+	history := "GET /v1/operations/" +
+		s.want(200, keyed, "POST /v1/operations", under("key", "k", intent("ok"))).str("id") + "/history"
 	s.want(200, keyed, history, "")
 	s.want(404, foreign, history, "")
 }
 
-// TestCase_CE14_Evidence: only the right evidence, or an owner's token, reports an outcome.
+// Reporting an outcome requires the evidence permission or an owner's token.
 func TestCase_CE14_Evidence(t *testing.T) {
 	s := newServer(t)
 	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
 	id := task.str("operation.id")
 	at := "POST /v1/operations/" + id
 	success := func(account string) string {
-		return `{` + intent(account) + `,"outcome":{"status":"succeeded","result":"r"},"caller":{"principal":"billing"}}`
+		return `{` + intent(account) +
+			`,"outcome":{"status":"succeeded","result":"r"},"caller":{"principal":"billing"}}`
 	}
 	history := func() string { return s.want(200, root, "GET /v1/operations/"+id+"/history", "").text }
 	before := history()
 	mine := s.want(403, alice, at+"/observations", success("other"))
-	if none := s.want(403, alice, "POST /v1/operations/"+uuid.NewString()+"/observations", success("other")); none.visible() != mine.visible() {
+	if none := s.want(403, alice, "POST /v1/operations/"+uuid.NewString()+"/observations",
+		success("other")); none.visible() != mine.visible() {
 		t.Errorf("got %s and %s, want the same", mine.text, none.text)
 	}
 	if history() != before {
 		t.Error("an outcome without the right to report it changed something")
 	}
-	resolution := `{"outcome":{"status":"failed"},"reason":"not in the provider's records","caller":{"principal":"carol"}`
+	resolution := `{"outcome":{"status":"failed"},"reason":"not in the provider's records",` +
+		`"caller":{"principal":"carol"}`
 	s.want(409, root, at+"/resolution", resolution+`}`) // the lease is running
 	if r := s.want(200, root, at+"/observations", success("other")); r.str("status") != "conflict" {
 		t.Errorf("a success for another intent: %s", r.text)
 	}
 	s.advance(1 << 40)
-	s.want(409, root, at+"/resolution", resolution+`}`) // a call may have left
+	s.want(409, root, at+"/resolution", resolution+`}`) // a provider call may have been sent
 	s.want(400, root, at+"/resolution", `{"outcome":{"status":"failed"},"caller":{"principal":"carol"}}`)
-	s.want(400, root, at+"/resolution", strings.Replace(resolution, `"failed"`, `"failed","reason":"r"`, 1)+`,"may_still_run":true}`)
-	s.want(400, root, at+"/resolution", strings.Replace(resolution, "not in", strings.Repeat("x", 1025), 1)+`,"may_still_run":true}`)
-	if r := s.want(200, root, at+"/resolution", resolution+`,"may_still_run":true}`); r.str("status") != "failed" || r.str("settled_by") != "carol" {
+	s.want(400, root, at+"/resolution",
+		strings.Replace(resolution, `"failed"`, `"failed","reason":"r"`, 1)+`,"may_still_run":true}`)
+	s.want(400, root, at+"/resolution",
+		strings.Replace(resolution, "not in", strings.Repeat("x", 1025), 1)+`,"may_still_run":true}`)
+	if r := s.want(200, root, at+"/resolution", resolution+`,"may_still_run":true}`); r.str("status") != "failed" ||
+		r.str("settled_by") != "carol" {
 		t.Errorf("resolution: %s", r.text)
 	}
 	if r := s.want(200, root, at+"/observations", success("x")); r.str("status") != "succeeded" {
 		t.Errorf("a late success: %s", r.text)
 	}
-	if h := history(); !strings.Contains(h, "both a success and a failure were reported") || !strings.Contains(h, `"reason":"another intent"`) {
+	if h := history(); !strings.Contains(h, "both a success and a failure were reported") ||
+		!strings.Contains(h, `"reason":"another intent"`) {
 		t.Errorf("history: %s", history())
 	}
 }
 
-// TestObservedCaller: an empty part is compared, null is refused, and only the history has the reported values [M10, S1].
-func TestObservedCaller(t *testing.T) {
+// An empty field of the observed caller is compared, null is rejected, and only the history shows the reported values
+// [M10, S1].
+func TestObservedCallerIsComparedButNotLeaked(t *testing.T) {
 	s := newServer(t)
 	id := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x"))).str("operation.id")
 	observe := func(status int, caller string) string {
-		body := `{` + intent("x") + `,"for":` + caller + `,"outcome":{"status":"succeeded","result":"cr_8"},"caller":{"principal":"billing"}}`
+		body := `{` + intent("x") + `,"for":` + caller +
+			`,"outcome":{"status":"succeeded","result":"cr_8"},"caller":{"principal":"billing"}}`
 		return s.want(status, root, "POST /v1/operations/"+id+"/observations", body).text
 	}
-	for _, invalid := range []string{`{"tenant":null}`, `{"user":"eve"}`, `{"generation":0}`, `{"principal":""}`, `"eve"`} {
+	for _, invalid := range []string{
+		`{"tenant":null}`, `{"user":"eve"}`, `{"generation":0}`, `{"principal":""}`, `"eve"`,
+	} {
 		observe(400, invalid)
 	}
 	if got := observe(200, `{"principal":"eve","scopes":[]}`); !strings.Contains(got, "conflict") {
 		t.Errorf("a success for another caller: %s", got)
 	}
 	mine := s.call(root, "POST /v1/status", under("key", "k")).text
-	if !strings.Contains(mine, "what differs: principal") || strings.Contains(mine, `eve\"`) || strings.Contains(mine, "cr_8") {
+	if !strings.Contains(mine, "what differs: principal") ||
+		strings.Contains(mine, `eve\"`) || strings.Contains(mine, "cr_8") {
 		t.Errorf("the caller reads %s", mine)
 	}
 	s.want(403, alice, "GET /v1/operations/"+id+"/history", "")
-	if h := s.want(200, root, "GET /v1/operations/"+id+"/history", "").text; !strings.Contains(h, `the principal is \"eve\", not`) {
+	if h := s.want(200, root,
+		"GET /v1/operations/"+id+"/history", "").text; !strings.Contains(h, `the principal is \"eve\", not`) {
 		t.Errorf("history: %s", h)
 	}
 }
 
-// TestCase_CA27_Kinds: a grant or key of a kind outside a credential's limits looks like one that never existed, also if the
-// request names a kind within them.
+// A grant or key whose kind is outside a credential's limits is indistinguishable from a nonexistent one, even if the
+// request names a kind within the limits.
 func TestCase_CA27_Kinds(t *testing.T) {
 	s := newServer(t)
 	other := strings.ReplaceAll(grant("t-1", "x"), "credit.create", "mail.send")
 	s.want(201, root, "POST /v1/grants", other)
 	for _, state := range []string{"unused", "used"} {
 		for _, call := range []string{"POST /v1/operations", "POST /v1/tasks", "POST /v1/status"} {
-			hidden, none := s.call(limited, call, under("grant", "t-1", intent("x"))), s.call(limited, call, under("grant", "t-2", intent("x")))
+			hidden, none := s.call(limited, call, under("grant", "t-1", intent("x"))),
+				s.call(limited, call, under("grant", "t-2", intent("x")))
 			if hidden.status < 400 || hidden.visible() != strings.ReplaceAll(none.visible(), "t-2", "t-1") {
 				t.Errorf("%s, %s: got %s, want the same as without the grant: %s", state, call, hidden.text, none.text)
 			}

@@ -14,29 +14,29 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Answer writes the whole response to a request, from what a gate's method returned. Use it in your own
-// HTTP handlers. For a method that returns no operation, pass an empty one.
+// Answer writes a complete HTTP response from the result of a [pawl.Gate] method. Use it in your own handlers. If the
+// method returns no operation, pass the zero Operation. The response depends on err:
 //
 //   - nil: 200 with the operation, or 204 without one.
-//   - ErrPending: 202 with the operation. Retry-After says when to ask again.
-//   - Any other error: a problem document with the error's class, reason, and text, and the operation if there is
+//   - ErrPending: 202 with the operation, and a Retry-After header for the next poll.
+//   - Any other Pawl error: a problem document with the error's class, reason, and text, and the operation if there is
 //     one. The status is 400 for ErrInvalid, 403 or 409 for ErrRefused, 404 for ErrNotFound, 410 for
 //     ErrExpired, 422 for ErrKeyReused, 424 for ErrFailed, and 503 with Retry-After for ErrNotConfirmed and
 //     ErrUnavailable.
-//   - An error that isn't one of Pawl's: 500, without its text.
+//   - An error that isn't from Pawl: 500, without its message.
 //
-// With the status 500 or 503, an error's text can name a store's hosts, files, and settings. The response then has
-// only advice, and the request's ID if you set the response's header X-Request-Id. If the error is one of Pawl's,
-// Answer logs its text with slog.Default.
+// For status 500 or 503, the error's message can reveal the store's hosts, files, and settings. The response therefore
+// contains only generic advice, and the request ID if you set the X-Request-Id response header. If the error is from
+// Pawl, Answer logs its message with [slog.Default].
 func Answer(w http.ResponseWriter, op pawl.Operation, err error) {
-	if driver.ClassOf(err) != "" { // any other error can hold a token or a provider's text [S2]
-		logHidden(w, err)
+	if driver.ClassOf(err) != "" { // other errors can contain a token or a provider's response [S2]
+		logRedactedError(w, err)
 	}
-	respond(w, op, err)
+	writeResponse(w, op, err)
 }
 
-// logHidden logs an error if its response lacks its text.
-func logHidden(w http.ResponseWriter, err error) {
+// logRedactedError logs err if its message is withheld from the client.
+func logRedactedError(w http.ResponseWriter, err error) {
 	_, hidden := api.Explain(err)
 	if !hidden {
 		return
@@ -48,8 +48,8 @@ func logHidden(w http.ResponseWriter, err error) {
 	slog.Warn("pawl: request failed", attrs...)
 }
 
-// respond is Answer for the API's own routes, which have their own log.
-func respond(w http.ResponseWriter, op pawl.Operation, err error) {
+// writeResponse is like Answer, but doesn't log. The API's own routes use Options.Logger instead.
+func writeResponse(w http.ResponseWriter, op pawl.Operation, err error) {
 	status := driver.HTTPStatus(err)
 	if status == http.StatusServiceUnavailable || status == http.StatusAccepted {
 		w.Header().Set("Retry-After", retryAfter(op.Status))
@@ -59,25 +59,31 @@ func respond(w http.ResponseWriter, op pawl.Operation, err error) {
 	case err == nil && op.ID == "":
 		w.WriteHeader(http.StatusNoContent)
 	case err == nil:
-		write(w, status, body)
+		writeJSON(w, status, body)
 	case status == http.StatusAccepted && op.ID != "":
-		body.Detail = detail(w, err)
-		write(w, status, body)
+		body.Detail = clientMessage(w, err)
+		writeJSON(w, status, body)
 	case driver.ClassOf(err) == "":
-		writeProblem(w, api.Problem{Status: status, Title: "internal error", Detail: detail(w, err), Operation: body})
+		writeProblem(w, api.Problem{
+			Status:    status,
+			Title:     "internal error",
+			Detail:    clientMessage(w, err),
+			Operation: body,
+		})
 	default:
 		writeProblem(w, api.Problem{
 			Status:    status,
 			Title:     string(driver.ClassOf(err)),
-			Detail:    detail(w, err),
+			Detail:    clientMessage(w, err),
 			Reason:    reasonForCaller(err),
 			Operation: body,
 		})
 	}
 }
 
-// detail returns what a client reads of an error, and where an operator finds the rest.
-func detail(w http.ResponseWriter, err error) string {
+// clientMessage returns the error message that is safe to send to a client. If details were withheld, it adds the
+// request ID, with which an operator can find them in the log.
+func clientMessage(w http.ResponseWriter, err error) string {
 	text, hidden := api.Explain(err)
 	id := w.Header().Get(requestIDHeader)
 	if hidden && id != "" {
@@ -86,8 +92,8 @@ func detail(w http.ResponseWriter, err error) string {
 	return text
 }
 
-// reasonForCaller returns the reason of an error, or "" if the class says as much. Another caller's grant has the
-// reason of one that doesn't exist [S1].
+// reasonForCaller returns the error's reason code, or "" if it equals the error's class. Another caller's grant gets
+// the same reason as a nonexistent grant, so that the response doesn't reveal that it exists [S1].
 func reasonForCaller(err error) string {
 	if other, ok := errors.AsType[rules.OtherCaller](err); ok && driver.ReasonOf(err) == rules.ReasonCaller {
 		err = other.Refusal
@@ -99,7 +105,7 @@ func reasonForCaller(err error) string {
 	return reason
 }
 
-// retryAfter returns the seconds until the next request is useful. A person needs longer than a provider.
+// retryAfter returns the Retry-After value in seconds. It is longer if an operator must resolve the operation.
 func retryAfter(s pawl.Status) string {
 	if s == pawl.StatusNeedsReconciliation || s == pawl.StatusConflict {
 		return "60"
@@ -107,13 +113,13 @@ func retryAfter(s pawl.Status) string {
 	return "1"
 }
 
-// writeProblem writes a problem document, whose type follows from its title.
+// writeProblem writes an RFC 9457 problem document, and derives its type from its title.
 func writeProblem(w http.ResponseWriter, p api.Problem) {
 	p.Type = "/problems/" + strings.ReplaceAll(p.Title, " ", "-")
 	writeBody(w, p.Status, "application/problem+json", p)
 }
 
-// Problems that aren't the class of an error.
+// The following problem types exist only in HTTP, and have no corresponding error class.
 
 func writeUnauthorized(w http.ResponseWriter) {
 	w.Header().Set("WWW-Authenticate", "Bearer")
@@ -124,7 +130,7 @@ func writeUnauthorized(w http.ResponseWriter) {
 	})
 }
 
-func writeTooMany(w http.ResponseWriter) {
+func writeTooManyRequests(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
 	writeProblem(w, api.Problem{
 		Status: http.StatusTooManyRequests,
@@ -138,7 +144,7 @@ func writeNoSuchCall(w http.ResponseWriter, status int) {
 	writeProblem(w, api.Problem{Status: status, Title: "no such call", Detail: "see /docs for all calls"})
 }
 
-func write(w http.ResponseWriter, status int, v any) { writeBody(w, status, "application/json", v) }
+func writeJSON(w http.ResponseWriter, status int, v any) { writeBody(w, status, "application/json", v) }
 
 func writeBody(w http.ResponseWriter, status int, contentType string, v any) {
 	body, err := json.Marshal(v)
@@ -149,13 +155,13 @@ func writeBody(w http.ResponseWriter, status int, contentType string, v any) {
 }
 
 func writeBytes(w http.ResponseWriter, status int, contentType string, body []byte) {
-	setType(w, contentType)
+	setContentHeaders(w, contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // a client that left loses only the response
+	_, _ = w.Write(body) // a client that has disconnected loses only the response
 }
 
-func setType(w http.ResponseWriter, contentType string) {
+func setContentHeaders(w http.ResponseWriter, contentType string) {
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", "no-store")

@@ -15,8 +15,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// TestAnswer is the table of errors, HTTP statuses, and exit codes.
-func TestAnswer(t *testing.T) {
+func TestErrorsMapToStatusesAndExitCodes(t *testing.T) {
 	refused := func(reason string) error {
 		return &driver.Error{Class: pawl.ErrRefused, Reason: reason, Text: "text", Cause: errors.New("secret")}
 	}
@@ -53,7 +52,10 @@ func TestAnswer(t *testing.T) {
 		w := httptest.NewRecorder()
 		service.Answer(w, c.op, c.err)
 		r := decode(t, w.Result())
-		got := row{r.status, driver.ExitCode(c.err), r.header.Get("Retry-After"), r.str("type"), r.str("id") + r.str("operation.id")}
+		got := row{
+			r.status, driver.ExitCode(c.err), r.header.Get("Retry-After"),
+			r.str("type"), r.str("id") + r.str("operation.id"),
+		}
 		if got.Type == "" {
 			got.Type = r.header.Get("Content-Type")
 		}

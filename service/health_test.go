@@ -15,9 +15,8 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// TestReadiness: if the store confirms no write, the server isn't ready within seconds, and the log says why, once
-// (C-F8).
-func TestReadiness(t *testing.T) {
+// If the store stops confirming writes, the server becomes unready within seconds, and logs the cause once (C-F8).
+func TestReadinessFailsWhileStoreCannotWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := memstore.New(nil)
 		if err != nil {
@@ -29,18 +28,22 @@ func TestReadiness(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer gate.Close()
-		api, err := service.New(t.Context(), gate, service.Tokens{service.HashToken(root): {}}.Authenticate, &service.Options{Logger: slog.New(slog.NewTextHandler(s.log, nil))})
+		api, err := service.New(t.Context(), gate, service.Tokens{service.HashToken(root): {}}.Authenticate,
+			&service.Options{Logger: slog.New(slog.NewTextHandler(s.log, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}
 		expect := func(when string, status int) {
 			w := httptest.NewRecorder()
-			if api.ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil)); w.Code != status || strings.Contains(w.Body.String(), "disk") {
+			if api.ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil)); w.Code != status ||
+				strings.Contains(w.Body.String(), "disk") {
 				t.Errorf("%s: got %d %s, want %d", when, w.Code, w.Body, status)
 			}
 		}
 		expect("at first", 200)
-		full := error(&driver.Error{Class: driver.ErrUnavailable, Text: "the store can't be written to", Cause: errors.New("the disk is full")})
+		full := error(&driver.Error{
+			Class: driver.ErrUnavailable, Text: "the store can't be written to", Cause: errors.New("the disk is full"),
+		})
 		s.fault.Store(&full)
 		time.Sleep(3 * time.Second)
 		expect("with a full disk", 503)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestPages: a browser can read the document and each problem, without anything from another server.
-func TestPages(t *testing.T) {
+// TestDocPagesAreCompleteAndSelfContained: a browser can read the document and each problem, without anything from another server.
+func TestDocPagesAreCompleteAndSelfContained(t *testing.T) {
 	s := newServer(t)
 	docs := html.UnescapeString(s.want(200, "", "GET /docs", "").text)
 	for call, op := range document().calls {

@@ -20,7 +20,8 @@ import (
 // columns returns some columns of an export, with a line for each row.
 func (s *server) columns(token, call string, names ...string) (lines []string) {
 	s.t.Helper()
-	rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(s.want(200, token, call, "").text, "\ufeff"))).ReadAll()
+	rows, err := csv.NewReader(strings.NewReader(
+		strings.TrimPrefix(s.want(200, token, call, "").text, "\ufeff"))).ReadAll()
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -34,12 +35,12 @@ func (s *server) columns(token, call string, names ...string) (lines []string) {
 	return lines
 }
 
-// TestPeriodsOfRequests: wherever two periods meet, each event is in exactly one of them [L2].
-func TestPeriodsOfRequests(t *testing.T) {
+// TestAdjacentExportPeriodsPartitionEvents: wherever two periods meet, each event is in exactly one of them [L2].
+func TestAdjacentExportPeriodsPartitionEvents(t *testing.T) {
 	s := newServer(t)
 	s.want(202, office, "POST /v1/approvals", deployment("twice"))
 	s.advance(time.Minute)
-	s.want(200, office, "POST /v1/answers", s.yes("bob", "twice"), lead("bob")...)
+	s.want(200, office, "POST /v1/answers", s.approvalBody("bob", "twice"), lead("bob")...)
 	s.advance(100 * 24 * time.Hour)
 	s.want(202, office, "POST /v1/approvals", deployment("twice"))
 	s.want(202, office, "POST /v1/approvals", deployment("other"))
@@ -57,9 +58,12 @@ func TestPeriodsOfRequests(t *testing.T) {
 			t.Fatal(err)
 		}
 		exact, later := at.Format(time.RFC3339Nano), at.Add(time.Nanosecond).Format(time.RFC3339Nano)
-		for _, ends := range [][2]string{{exact, exact}, {later, later}, {at.Format(time.DateOnly), at.AddDate(0, 0, 1).Format(time.DateOnly)}} {
+		for _, ends := range [][2]string{
+			{exact, exact}, {later, later}, {at.Format(time.DateOnly), at.AddDate(0, 0, 1).Format(time.DateOnly)},
+		} {
 			first, second := events("until="+ends[0]), events("since="+ends[1])
-			if !slices.Equal(slices.Concat(first, second), all) || slices.Contains(second, event) != (ends[1] == exact) {
+			if !slices.Equal(slices.Concat(first, second), all) ||
+				slices.Contains(second, event) != (ends[1] == exact) {
 				t.Errorf("until %s has %q, and since %s has %q", ends[0], first, ends[1], second)
 			}
 		}
@@ -75,10 +79,11 @@ func TestPeriodsOfRequests(t *testing.T) {
 	}
 }
 
-func TestExportNamesEachAnswerer(t *testing.T) {
+func TestExportIdentifiesEachApprover(t *testing.T) {
 	s := newServer(t)
 	s.want(202, office, "POST /v1/approvals", deployment("d"))
-	s.want(200, office, "POST /v1/answers", s.yes("bob", "d"), append(lead("bob"), "Pawl-Identity-Provider", "=login")...)
+	s.want(200, office, "POST /v1/answers", s.approvalBody("bob", "d"),
+		append(lead("bob"), "Pawl-Identity-Provider", "=login")...)
 	s.want(200, root, "POST /v1/voids", `{"person":"bob"}`, "Pawl-Principal", "nina")
 	got := s.columns(auditor, "GET /v1/approvals.csv", "by", "by_identity_provider", "credential", "effect", "rule")
 	if want := "bob|'=login|office|is void|deploy: 2 people with the role team lead"; !slices.Contains(got, want) {
@@ -86,7 +91,7 @@ func TestExportNamesEachAnswerer(t *testing.T) {
 	}
 }
 
-// TestExportsAreLogged is [L3].
+// The server's log records each export [L3].
 func TestExportsAreLogged(t *testing.T) {
 	s := newServer(t)
 	s.want(202, office, "POST /v1/approvals", deployment("d"))
@@ -111,13 +116,16 @@ func TestExportsAreLogged(t *testing.T) {
 	hasLogged("of=requests via=http since=2020-01-01T00:00:00Z kinds=[deploy] tenants=[a] rows=1 broke_off=false")
 	s.want(400, auditor, "GET /v1/operations.csv?kind=A", "")
 	s.want(403, script, "POST /v1/exports", `{"of":"operations","rows":1}`)
-	for _, body := range []string{`{"of":"x","rows":1}`, `{"of":"requests","rows":-1}`, `{"of":"requests","rows":1,"for":"\u0000"}`} {
+	for _, body := range []string{
+		`{"of":"x","rows":1}`, `{"of":"requests","rows":-1}`, `{"of":"requests","rows":1,"for":"\u0000"}`,
+	} {
 		s.want(400, auditor, "POST /v1/exports", body)
 	}
 	hasLogged()
 	s.want(200, script, "POST /v1/exports", `{"of":"requests","rows":7,"broke_off":true}`, "Pawl-Principal", "nina")
 	s.want(200, dora, "POST /v1/exports", `{"of":"requests","rows":0}`, "Pawl-Principal", "nina")
-	hasLogged("of=requests via=command by=nina credential=script rows=7 broke_off=true", "of=requests via=command by=dora by_tenant=a rows=0")
+	hasLogged("of=requests via=command by=nina credential=script rows=7 broke_off=true",
+		"of=requests via=command by=dora by_tenant=a rows=0")
 
 	defer func() {
 		_ = recover() // the export breaks the connection
@@ -133,7 +141,7 @@ func (t testStore) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.P
 	return page, cmp.Or(t.failure(), err)
 }
 
-func TestAdminLog(t *testing.T) {
+func TestAuditLogPagesMatchItsExport(t *testing.T) {
 	s := newServer(t)
 	ctx := admin.WithActor(t.Context(), "@nina")
 	for _, caller := range []string{asAlice, asBob} {
@@ -172,10 +180,12 @@ func TestAdminLog(t *testing.T) {
 		}
 		exported := s.columns(c.token, "GET /v1/admin-log.csv?"+c.query, "what")
 		if strings.Join(paged, " ") != c.want || !slices.Equal(exported, paged) {
-			t.Errorf("%.7s with %q: the pages have %q, and the export has %q; want %s", c.token, c.query, paged, exported, c.want)
+			t.Errorf("%.7s with %q: the pages have %q, and the export has %q; want %s",
+				c.token, c.query, paged, exported, c.want)
 		}
 	}
-	if got := s.columns(limited, "GET /v1/admin-log.csv", "by", "at"); !slices.Equal(got, []string{"'@nina|" + times[3]}) {
+	if got := s.columns(limited, "GET /v1/admin-log.csv", "by", "at"); !slices.Equal(got,
+		[]string{"'@nina|" + times[3]}) {
 		t.Errorf("the tenant a has the entries %q", got)
 	}
 	for _, call := range []string{"GET /v1/admin-log", "GET /v1/admin-log.csv"} {

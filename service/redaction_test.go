@@ -68,7 +68,8 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 				headers = append(headers, "Pawl-Principal", "alice", "Pawl-Tenant", "a")
 			}
 			r := s.call(busy, strings.Replace(route, "{id}", id, 1), bodies[route], headers...)
-			if r.status < 500 || strings.Contains(r.visible(), storeText) || !strings.Contains(r.str("detail"), request) {
+			if r.status < 500 || strings.Contains(r.visible(), storeText) ||
+				!strings.Contains(r.str("detail"), request) {
 				t.Errorf("%s after %q: got %d %s", route, fault, r.status, r.text)
 			}
 			if !hasLine(s.log.String(), request, storeText) {
@@ -131,7 +132,8 @@ func TestUnavailableAuthenticator(t *testing.T) {
 	authenticate := func(_ context.Context, token string) (service.Credential, error) {
 		return service.Credential{}, fmt.Errorf("cannot look %s up on %s: %w", token, storeText, pawl.ErrUnavailable)
 	}
-	api, err := service.New(t.Context(), gate, authenticate, &service.Options{Logger: slog.New(slog.NewTextHandler(s.log, nil))})
+	api, err := service.New(t.Context(), gate, authenticate,
+		&service.Options{Logger: slog.New(slog.NewTextHandler(s.log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,13 +8,12 @@ import (
 	"github.com/pawl-go/pawl"
 )
 
-// TestQuotas: a quota follows its credential, and isn't kept when it says nothing.
-func TestQuotas(t *testing.T) {
+func TestQuotaFollowsCredentialAndIsEvictedWhenIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := quotas{of: map[account]*quota{}}
+		q := quotas{byAccount: map[account]*quota{}}
 		use := func(c Credential, token string) *quota {
-			u, _ := q.enter(c, accountOf(c, token))
-			defer q.leave(u)
+			u, _ := q.acquire(c, accountOf(c, token))
+			defer q.release(u)
 			u.requests.Allow()
 			return u
 		}
@@ -29,12 +28,12 @@ func TestQuotas(t *testing.T) {
 		if use(Credential{Caller: alice, Rate: 5}, "1") != first || first.requests.Burst() != 5 {
 			t.Errorf("the new rate is 5, and the quota %d", first.requests.Burst())
 		}
-		if q.forget(); len(q.of) != 3 {
-			t.Errorf("%d of 3 used quotas are kept", len(q.of))
+		if q.evictIdle(); len(q.byAccount) != 3 {
+			t.Errorf("%d of 3 used quotas are kept", len(q.byAccount))
 		}
 		time.Sleep(time.Minute)
-		if q.forget(); len(q.of) != 0 {
-			t.Errorf("%d quotas are kept, and all are like new", len(q.of))
+		if q.evictIdle(); len(q.byAccount) != 0 {
+			t.Errorf("%d quotas are kept, and all are like new", len(q.byAccount))
 		}
 	})
 }

@@ -1,0 +1,64 @@
+package service
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// Timing of the readiness checks.
+const (
+	storeCheckInterval = 2 * time.Second
+	storeCheckTimeout  = 5 * time.Second
+)
+
+// watchStore periodically checks the store and evicts idle quotas, until Stop is called.
+func (a *API) watchStore() {
+	for wait.Sleep(a.running, storeCheckInterval) {
+		a.checkStore()
+		a.quotas.evictIdle()
+	}
+}
+
+// checkStore updates a.ready, which is true if the store confirms a write and meets its guarantees. It logs only
+// changes in readiness, and includes the store's error.
+func (a *API) checkStore() {
+	ctx, cancel := context.WithTimeout(a.running, storeCheckTimeout)
+	defer cancel()
+	err := a.gates.Ready(ctx)
+	if a.running.Err() != nil || a.ready.Swap(err == nil) == (err == nil) {
+		return
+	}
+	if err != nil {
+		a.log.LogAttrs(ctx, slog.LevelError, "pawl: the store can't admit operations", errorChainAttrs(err)...)
+		return
+	}
+	a.log.LogAttrs(ctx, slog.LevelInfo, "pawl: the store admits operations again")
+}
+
+type healthBody struct {
+	Status string `json:"status"`
+}
+
+// serveHealth is the liveness probe. It doesn't depend on the store.
+func (a *API) serveHealth(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, healthBody{"ok"})
+}
+
+// serveReadiness is the readiness probe. It reports the last check's result, so a probe never queries the store.
+func (a *API) serveReadiness(w http.ResponseWriter, _ *http.Request) {
+	switch {
+	case a.running.Err() != nil:
+		writeResponse(w, pawl.Operation{}, api.Unavailable("the server is stopping; use another one"))
+	case !a.ready.Load():
+		writeResponse(w, pawl.Operation{},
+			api.Unavailable("the store can't admit operations now; the server's log says why"))
+	default:
+		writeJSON(w, http.StatusOK, healthBody{"ready"})
+	}
+}

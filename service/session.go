@@ -1,0 +1,47 @@
+package service
+
+import (
+	"net/http"
+
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/core"
+)
+
+// A sharedBackend gives the console an API's authentication, rate limits, and store access. API embeds it as a
+// core.Sealed value, which only Pawl's own packages can unwrap, so it isn't part of the public interface.
+type sharedBackend = core.Sealed[access.Entrance[Credential]]
+
+func (a *API) newSharedBackend() sharedBackend {
+	return core.Seal(access.Entrance[Credential]{
+		Gates:        a.gates,
+		Log:          a.log,
+		Authenticate: a.authenticate,
+		Convert:      Credential.toAccess,
+		Enter:        a.openSession,
+	})
+}
+
+// openSession implements access.Entrance.Enter.
+func (a *API) openSession(
+	w http.ResponseWriter, c Credential, token, right string,
+) (s *access.Session, release func()) {
+	return a.openSessionAs(w, c, accountOf(c, token), right)
+}
+
+// openSessionAs counts a request against acct's rate and concurrency limits, and returns a session that enforces c's
+// permissions. The session is nil if a limit is exceeded. In either case, call release when the request ends.
+//
+// The permission right isn't checked here. It only selects the additional rate limit for revocations.
+func (a *API) openSessionAs(
+	w http.ResponseWriter, c Credential, acct account, right string,
+) (s *access.Session, release func()) {
+	quota, ok := a.quotas.acquire(c, acct)
+	ok = takeToken(w, "requests", quota.requests) && ok
+	if right == access.Revoke { // [R4]
+		ok = takeToken(w, "revocations", quota.revocations) && ok
+	}
+	if ok {
+		s = a.gates.As(c.toAccess())
+	}
+	return s, func() { a.quotas.release(quota) }
+}
