@@ -34,7 +34,7 @@ func (v *visit) acceptForm(handle pageHandler) error {
 	if authentic && v.saveDraft() {
 		return v.redirect(v.Here())
 	}
-	return rejected("this form is too old, or was shown to another person, " +
+	return rejected("this form has expired or was shown to another user, " +
 		"so nothing was recorded; open the page again")
 }
 
@@ -70,7 +70,7 @@ func (v *visit) restoreDraft() {
 	}
 	v.r.Form.Set("reason", d.Reason)
 	v.r.Form.Set("result", d.Result)
-	v.Problem = "Your sign-in had ended when you sent the form. Read this page again, and then decide."
+	v.Problem = "Your session had ended when you submitted the form. Review this page again, and then decide."
 }
 
 // Typed returns the free-text fields of the submitted form. The error and sign-in pages show them, so that the user

@@ -147,7 +147,7 @@ func submitDecision(v *visit) error {
 		Seen: seen, Approve: new(decision == "approve"), Why: v.Value("reason"),
 	})
 	if driver.ReasonOf(err) == access.ReasonSameAction {
-		err = rejected("the warning about the same action changed while your page was open; read it, and then decide")
+		err = rejected("the duplicate warning changed while your page was open; read it, and then decide")
 	}
 	if err != nil {
 		return v.redisplayForm(serveRequest, err)

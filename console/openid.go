@@ -157,7 +157,8 @@ func (p *identityProvider) exchangeCode(ctx context.Context, verifier string, re
 	got, err := config.Exchange(oidc.ClientContext(ctx, p.client), response.Get("code"),
 		oauth2.VerifierOption(verifier))
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its message can include the authorization code [S2]
-		err = fmt.Errorf("the identity provider refused the code with %d %.40q; check the client's ID and secret",
+		err = fmt.Errorf("the identity provider rejected the authorization code with %d %.40q; "+
+			"check the client's ID and secret",
 			e.Response.StatusCode, e.ErrorCode)
 	}
 	if err != nil {
@@ -199,7 +200,7 @@ func (p *identityProvider) fetchUserInfo(ctx context.Context, t tokens) (map[str
 	}
 	subject, _ := claims["sub"].(string)
 	if subject == "" || t.claims["sub"] != subject { // OpenID Connect Core 5.3.2
-		return nil, errors.New("userinfo has another sub than the ID token")
+		return nil, errors.New("the sub claim in userinfo doesn't match the ID token")
 	}
 	return claims, nil
 }

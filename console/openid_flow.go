@@ -120,7 +120,7 @@ func (v *visit) finishAttempt(attempt signInAttempt, verifier string) error {
 	signIn := signInRecord{OpenID: true, Since: cmp.Or(attempt.Since, now())}
 	// A renewal must not extend a session beyond its lifetime, or undo a sign-out.
 	if v.console.remainingLifetime(signIn.Since) <= 0 || attempt.Since != 0 && v.signedOutAt() != 0 {
-		return rejected("your sign-in has ended; sign in again")
+		return rejected("your session has ended; sign in again")
 	}
 	t, err := v.console.provider.exchangeCode(v.ctx, verifier, v.r.Form)
 	if err != nil {
@@ -130,8 +130,8 @@ func (v *visit) finishAttempt(attempt signInAttempt, verifier string) error {
 	// user can remove it from the URL.
 	authTime, known := t.claims["auth_time"].(float64)
 	if known && authTime+keyset.ClockLeeway.Seconds() < float64(v.signedOutAt()) {
-		v.logRejectedSignIn("after a sign-out, the identity provider didn't ask who the person is")
-		return rejected("your organization still has the last person's sign-in; sign out there, and try again")
+		v.logRejectedSignIn("after a sign-out, the identity provider didn't reauthenticate the user")
+		return rejected("the previous user is still signed in at your organization; sign out there, and try again")
 	}
 	signIn.Token = t.id
 	credential, err := v.authenticate(signIn)
@@ -148,7 +148,7 @@ func (v *visit) finishAttempt(attempt signInAttempt, verifier string) error {
 	if len(credential.Groups) == 0 && claim != "" {
 		distributed, _ := t.claims["_claim_names"].(map[string]any) // OpenID Connect Core 5.6.2
 		signIn.Overage = distributed[claim] != nil
-		v.console.backend.Log.InfoContext(v.ctx, "pawl: the identity provider named none of a person's groups",
+		v.console.backend.Log.InfoContext(v.ctx, "pawl: the identity provider sent no groups for a user",
 			"principal", credential.Caller.Principal, "claim", claim, "overage", signIn.Overage)
 	}
 	if v.console.provider.hasSecret() {
@@ -161,7 +161,7 @@ func (v *visit) finishAttempt(attempt signInAttempt, verifier string) error {
 // hideProviderError logs cause, and returns a generic error for the user.
 func (v *visit) hideProviderError(cause error) error {
 	v.logRejectedSignIn(cause.Error())
-	return rejected("the identity provider didn't sign you in; the server's log says why")
+	return rejected("the identity provider didn't sign you in; see the server's log for the cause")
 }
 
 // rememberSignOut stores the sign-out time in a cookie, so that this browser's next sign-in requires reauthentication.

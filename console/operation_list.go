@@ -53,7 +53,7 @@ func (v *visit) parseQuery() (q access.Query, err error) {
 		}
 		t, parseErr := time.ParseInLocation(time.DateOnly, v.Value(name), v.Zone)
 		if parseErr != nil || t.Year() < 1970 {
-			err = invalid("a day must be like 2026-03-31, from 1970 on")
+			err = invalid("a date must have the form 2026-03-31, and can't be before 1970")
 		}
 		return t.AddDate(0, 0, add)
 	}

@@ -90,7 +90,7 @@ func submitResolution(v *visit) error {
 			Text:   "the operation changed while your page was open; read it again",
 		}
 	case r.Reason == "":
-		err = invalid("say how you found out")
+		err = invalid("describe how you determined the outcome")
 	default:
 		_, err = v.session.Resolve(v.ctx, p.ID.String(), r)
 	}

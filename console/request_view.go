@@ -111,7 +111,7 @@ func duplicateWarning(same admin.SameAction) *state {
 	const twice = "If you approve this, it can happen a second time."
 	switch same.Status {
 	case rules.RequestWaiting:
-		w.Headline = "The same action also waits under another ID"
+		w.Headline = "The same action is also pending under another ID"
 		w.Advice = "If both are approved, it happens twice."
 	case rules.RequestApproved:
 		w.Headline = "The same action was approved before"
@@ -120,7 +120,7 @@ func duplicateWarning(same admin.SameAction) *state {
 		w.Headline = "The same action was denied before"
 		w.Advice = "Find out why before you approve it."
 	case rules.RequestExpired, rules.RequestWithdrawn, "revoked":
-		w.Headline = "The same action was asked for before, and didn't start"
+		w.Headline = "The same action was requested before, and didn't start"
 		w.Tone = "off"
 	case "succeeded":
 		w.Headline = "The same action has already happened"
@@ -129,7 +129,7 @@ func duplicateWarning(same admin.SameAction) *state {
 		w.Headline = "The same action failed before"
 		w.Tone = "off"
 		if same.Resolved {
-			w.Headline = "A person recorded the same action as failed"
+			w.Headline = "An operator recorded the same action as failed"
 			w.Advice = "If that was a mistake and you approve this, it happens a second time."
 			w.Tone = "bad"
 		}

@@ -96,7 +96,7 @@ func (v *visit) authenticate(signIn signInRecord) (credential service.Credential
 	case !signIn.OpenID && v.console.options.Tokens:
 		credential, err = v.console.backend.Authenticate(v.ctx, signIn.Token)
 	default:
-		return credential, rejected("this way to sign in is turned off")
+		return credential, rejected("this sign-in method is disabled")
 	}
 	if err == nil {
 		return credential, nil
@@ -105,11 +105,11 @@ func (v *visit) authenticate(signIn signInRecord) (credential service.Credential
 	if errors.Is(err, driver.ErrUnavailable) {
 		return service.Credential{}, driver.Errorf(driver.ErrUnavailable, "a token can't be checked now")
 	}
-	return service.Credential{}, rejected("the token isn't accepted; the server's log says why")
+	return service.Credential{}, rejected("the token isn't accepted; see the server's log for the cause")
 }
 
 func (v *visit) logRejectedSignIn(cause string) {
-	v.console.backend.Log.InfoContext(v.ctx, "pawl: a sign-in to the console was refused", "error", cause)
+	v.console.backend.Log.InfoContext(v.ctx, "pawl: a sign-in to the console was rejected", "error", cause)
 }
 
 // promptSignIn responds to an unauthenticated request with the sign-in page. For a page navigation in an OpenID Connect
@@ -121,7 +121,7 @@ func (v *visit) promptSignIn(cause error) error {
 	case errors.Is(cause, driver.ErrUnavailable):
 		return cause
 	case v.r.Method == http.MethodPost: // the CSP's form-action forbids redirecting a form to the identity provider
-		v.Problem = "Your sign-in has ended, so nothing was recorded. Sign in, and try again."
+		v.Problem = "Your session has ended, so nothing was recorded. Sign in, and try again."
 		v.saveDraft()
 	case renewable && v.r.Header.Get("Sec-Fetch-Mode") == "navigate":
 		return v.redirectToProvider(signInAttempt{Next: v.Here(), Since: v.signIn.Since})
@@ -190,15 +190,15 @@ func (v *visit) saveSignIn(signIn signInRecord, credential service.Credential) e
 	log := v.console.backend.Log.With("principal", credential.Caller.Principal, "tenant", credential.Caller.Tenant,
 		"credential", credential.Name, "identity_provider", credential.Caller.IdentityProvider)
 
-	advice := "set cookie_secret_file (CookieSecret in Go), or give rights and roles to fewer of the person's groups"
+	advice := "set cookie_secret_file (CookieSecret in Go), or map fewer of the user's groups to rights and roles"
 	if len(text) > maxCookieParts*maxCookieBytes {
-		log.InfoContext(v.ctx, "pawl: a sign-in to the console was refused",
+		log.InfoContext(v.ctx, "pawl: a sign-in to the console was rejected",
 			"error", "it doesn't fit into a cookie; "+advice)
 		return rejected("your sign-in is too large for a cookie, probably because you have many groups; " +
-			"the server's log says what to do")
+			"see the server's log for the fix")
 	}
 	if signIn.OpenID && len(text) > proxySafeCookieBytes {
-		log.WarnContext(v.ctx, "pawl: a proxy can refuse the console's cookie as too large",
+		log.WarnContext(v.ctx, "pawl: a proxy might reject the console's cookie as too large",
 			"bytes", len(text), "advice", advice)
 	}
 	log.InfoContext(v.ctx, "pawl: signed in to the console")

@@ -21,7 +21,7 @@ func checkLink(kind, pattern string) error {
 	example := placeholder.ReplaceAllString(pattern, "x")
 	u, err := url.Parse(example)
 	if err != nil || u.Hostname() == "" || !fixedOrigin.MatchString(pattern) || strings.ContainsAny(example, "{}") {
-		return misconfigured("the link for the kind %q must be like https://tickets.example/browse/%s, "+
+		return misconfigured("the link for the kind %q must have the form https://tickets.example/browse/%s, "+
 			"with placeholders only after the host", kind, idPlaceholder)
 	}
 	return nil

@@ -74,13 +74,13 @@ func buildSteps(events []admin.Event, names map[string]string, zone *time.Locati
 func describeEvent(e admin.Event) eventText {
 	switch e.What {
 	case "asked":
-		return eventText{e.Source, "asked for approval", e.Reason, ""}
+		return eventText{e.Source, "requested approval", e.Reason, ""}
 	case "answered":
 		return describeDecision(e)
 	case "withdrawn":
 		return eventText{e.Source, "withdrew the request", e.Reason, "end"}
 	case "voided":
-		return eventText{e.Source, "voided an answer", e.Reason, ""}
+		return eventText{e.Source, "invalidated an approval", e.Reason, ""}
 	case "expired":
 		return eventText{"", "The request expired", e.Reason, ""}
 	case "approved":
@@ -90,9 +90,9 @@ func describeEvent(e admin.Event) eventText {
 	case "takeover":
 		return eventText{Text: "Recovery took over"}
 	case "another call":
-		return eventText{Text: "A worker got permission to call the provider again, with the same key"}
+		return eventText{Text: "A worker got a permit to call the provider again, with the same key"}
 	case "hand over":
-		return eventText{"", "Pawl left the outcome to a person", e.Reason, "ask"}
+		return eventText{"", "Pawl escalated the operation to an operator", e.Reason, "ask"}
 	case "resolution":
 		return eventText{e.Source, "recorded it as " + e.Outcome, e.Reason, ""}
 	case "report", "observation":
@@ -113,7 +113,7 @@ func describeDecision(e admin.Event) eventText {
 		l.Text, l.Tone = "denied this", "end"
 	}
 	if e.Own {
-		l.Text += " as its asker"
+		l.Text += " as the requester"
 	}
 	if e.Effect != "" {
 		l.Text += ", which " + e.Effect
@@ -124,7 +124,10 @@ func describeDecision(e admin.Event) eventText {
 func describeReport(e admin.Event) eventText {
 	l := eventText{
 		e.Source,
-		"reported " + cmp.Or(map[string]string{"succeeded": "a success", "failed": "a failure"}[e.Outcome], "no outcome"),
+		"reported " + cmp.Or(
+			map[string]string{"succeeded": "a success", "failed": "a failure"}[e.Outcome],
+			"no outcome",
+		),
 		e.Reason,
 		"",
 	}

@@ -62,7 +62,7 @@ func (c *Console) public(handle pageHandler) http.Handler {
 }
 
 // authenticated is like public, but also checks the user's identity, rate limit, and permission, and a POST's CSRF
-// token, in that order. If permission is empty, authorization is left to the access.Session methods that handle calls.
+// token, in that order. If permission is empty, only the methods of access.Session enforce permissions.
 func (c *Console) authenticated(handle pageHandler, permission string) http.Handler {
 	return c.public(func(v *visit) error {
 		err := v.identifyUser()
@@ -99,8 +99,8 @@ func (v *visit) Tenant() string        { return v.credential.Caller.Tenant }
 func (v *visit) May(right string) bool { return v.session != nil && v.session.Need(right) == nil }
 func (v *visit) Reloadable() bool      { return v.r.Method == http.MethodGet && v.status == http.StatusOK }
 
-// DisplayName returns the signed-in user's display name from the user directory (approvals.People), or else the
-// principal.
+// DisplayName returns the signed-in user's display name from the user directory (approvals.People) or the identity
+// provider. It falls back to the principal.
 func (v *visit) DisplayName() string {
 	return cmp.Or(v.session.DisplayName(), v.User())
 }
@@ -173,7 +173,7 @@ func (v *visit) renderError(err error) {
 	case errors.Is(err, driver.ErrNotFound):
 		title, text = "Not found", "This doesn't exist, or you have no access to it."
 	case v.status >= http.StatusInternalServerError:
-		title, text = "Pawl can't answer now", "Try again in a moment. The server's log has the cause."
+		title, text = "Pawl is unavailable", "Try again in a moment. The server's log has the cause."
 		if v.r.Method == http.MethodPost {
 			text = "It isn't known whether this was recorded. Go back and load the page again to see. " + text
 		}

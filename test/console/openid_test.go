@@ -82,7 +82,7 @@ func TestManyGroupsWithoutSecret(t *testing.T) {
 	p := s.withProvider("")
 	p.idToken["groups"] = groups(100, 36)
 	p.signIn().says(200, "Nothing needs you")
-	s.logs("a proxy can refuse the console's cookie", "cookie_secret_file")
+	s.logs("a proxy might reject the console's cookie", "cookie_secret_file")
 	p.idToken["groups"] = groups(500, 36)
 	p.signIn().says(403, "too large for a cookie")
 	s.logs("doesn't fit into a cookie")
@@ -263,7 +263,7 @@ func TestUserInfo(t *testing.T) {
 	p.signIn().says(403, "didn't sign you in")
 	responds(500, "s3cret")
 	p.signIn().says(403, "didn't sign you in")
-	s.logs("another sub", "at most 256 KiB", "responded with 500", "!s3cret")
+	s.logs("sub claim in userinfo doesn't match", "at most 256 KiB", "responded with 500", "!s3cret")
 
 	p.idToken["groups"] = "lead"
 	p.signIn().says(200, "Nothing needs you")
@@ -316,7 +316,7 @@ func TestSignOut(t *testing.T) {
 		if prompt := askedBy(next).Get("prompt"); prompt != "login" {
 			s.Errorf("the prompt is %q", prompt)
 		}
-		p.pass(next).says(403, "still has the last person's sign-in")
+		p.pass(next).says(403, "previous user is still signed in")
 		desk.get("").says(401)
 
 		p.askedAt = time.Now()
@@ -396,7 +396,7 @@ func TestOldFormKeepsItsText(t *testing.T) {
 		form.submit("reason", long).says(401, long)
 
 		bob.send("POST", "sign-in", url.Values{"token": {"bob"}}) // in another tab
-		form.submit("reason", long).says(403, "too old", long)
+		form.submit("reason", long).says(403, "form has expired", long)
 		again := form.submit("reason", "found it", "result", "cr_1").says(200, "Not recorded", "found it")
 		if got := again.all(`name="result"[^>]* value="([^"]*)"`); fmt.Sprint(got) != "[cr_1]" {
 			t.Errorf("the result is %q", got)

@@ -17,7 +17,7 @@ func (p page) tickets() []string { return p.all(`<td class="ticket"><code><bdi d
 func TestInboxOfABusyDay(t *testing.T) {
 	s := newSite(t).withBusyDay()
 	carol := s.signIn("carol") // who can't audit
-	p := carol.get("").says(200, "300 requests wait for you", "25 of 300",
+	p := carol.get("").says(200, "300 requests are waiting for you", "25 of 300",
 		"1,250.00 EUR", "Jonas Weber", "1 of 2", "same action denied")
 	if marks := p.all(`<mark>([^<]*)`); marks != nil {
 		t.Errorf("ordinary text has the marks %q", marks)
@@ -34,7 +34,7 @@ func TestInboxOfABusyDay(t *testing.T) {
 		"q=sup-4399": "1 of 1 that match", "q=Priya": "15 of 15", "kind=credit.create": "25 of 100", "q=parcel&kind=card.refund": "25 of 34",
 		"for=" + requesterID(3): "15 of 15", "q=SUP-3977": "No waiting request matches",
 	} {
-		carol.get("?"+query).says(200, "300 requests wait for you", want)
+		carol.get("?"+query).says(200, "300 requests are waiting for you", want)
 	}
 	carol.get("requests?q=SUP-3977").says(200, "denied", "Tomás Ortega")
 	if got := carol.get("requests?view=denied").says(200, "Waiting 300").
@@ -46,9 +46,10 @@ func TestInboxOfABusyDay(t *testing.T) {
 	} {
 		carol.get("requests?" + query).says(status)
 	}
-	s.signIn("dana").get("").says(200, "250 requests wait for you", "50 requests wait for another person")
-	s.signIn("root").get("health").says(200, "Wait for an answer", "300", "Undelivered notices0")
-	s.signIn("bob").get("health").says(200, "!Wait for an answer")
+	s.signIn("dana").get("").
+		says(200, "250 requests are waiting for you", "50 requests are waiting for another approver")
+	s.signIn("root").get("health").says(200, "Awaiting a decision", "300", "Undelivered notifications0")
+	s.signIn("bob").get("health").says(200, "!Awaiting a decision")
 
 	text := carol.get("requests/{SUP-4105}").says(200, "Refund 1,250.00 EUR", "items 2 items",
 		"Mei Chen at acme "+requesterID(5), "!Check the amount").text()
@@ -79,8 +80,8 @@ func TestDecisionOpensNextRequest(t *testing.T) {
 	third.submit("decision", "approve").says(400, "Confirm that you have read")
 	first := third.submit("decision", "approve", "read", "yes").says(200, "You approved a-3", "for a-1")
 	first.submit("decision", "approve", "read", "yes").says(200, "You approved this", "!Approve this")
-	carol.get("").says(200, "1 request waits for you", "b-1")
-	carol.get("requests/{b-1}/skip").says(200, "1 request waits for you")
+	carol.get("").says(200, "1 request is waiting for you", "b-1")
+	carol.get("requests/{b-1}/skip").says(200, "1 request is waiting for you")
 }
 
 func TestApproverCanRetractApproval(t *testing.T) {
@@ -90,16 +91,16 @@ func TestApproverCanRetractApproval(t *testing.T) {
 		s.answer("carol", name, true, "")
 	}
 	carol := s.signIn("carol")
-	s.signIn("bob").get("requests/{early}").says(200, "!Take back").
+	s.signIn("bob").get("requests/{early}").says(200, "!Retract").
 		submit("seen", s.ids["early"], "decision", "deny").says(410, "Not recorded")
-	form := carol.get("requests/{early}").says(200, "You approved this", "Take back your yes")
+	form := carol.get("requests/{early}").says(200, "You approved this", "Retract your approval")
 	for range 2 {
 		form.submit("decision", "deny", "reason", "wrong account").
-			says(200, "You denied this", "wrong account", "!Take back")
+			says(200, "You denied this", "wrong account", "!Retract")
 	}
 	form = carol.get("requests/{late}")
 	s.answer("dana", "late", true, "")
-	form.submit("decision", "deny").says(409, "Not recorded", "already approved", "!Take back")
+	form.submit("decision", "deny").says(409, "Not recorded", "already approved", "!Retract")
 }
 
 func TestWithdrawAndStop(t *testing.T) {
@@ -147,7 +148,7 @@ func TestEarlierSubmissionsAppearOnlyInHistory(t *testing.T) {
 		says(200, "second reason", "0 of 2").text(), "Approve this")
 	if strings.Contains(above, "first reason") || strings.Contains(above, "old yes") ||
 		!strings.Contains(below, "old yes") {
-		t.Errorf("the earlier asking belongs only in the history: %s | %s", above, below)
+		t.Errorf("the earlier submission belongs only in the history: %s | %s", above, below)
 	}
 }
 
@@ -167,7 +168,7 @@ func TestTicketLink(t *testing.T) {
 	if _, err := console.New(s.api, console.Options{
 		URL: prefix, Tokens: true, Links: map[string]string{"a": "https://{host}/"},
 	}); err == nil {
-		t.Error("a link whose host the asker chooses was accepted")
+		t.Error("a link whose host the requester chooses was accepted")
 	}
 	must(console.New(s.api, console.Options{
 		URL: prefix, Tokens: true, Sentences: map[string]string{"a": "Pay {cents(amount)}"},

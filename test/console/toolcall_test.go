@@ -29,8 +29,8 @@ func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 	}
 
 	_, _ = s.as("alice").Ask(s.Context(), api.Ask{ID: "first", Intent: call, Canceled: true}) // it still waits
-	bob.get("").says(200, "canceled; a yes still runs it")
-	bob.get("requests/{first}").says(200, "canceled this call", "A yes still runs it")
+	bob.get("").says(200, "canceled; approving still runs it")
+	bob.get("requests/{first}").says(200, "canceled this call", "Approving still runs it")
 	s.answer("bob", "first", true, "")
 	bob.get("requests/{first}").says(200, "!canceled")
 
@@ -71,7 +71,7 @@ func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
 		s.ask("alice", name, call, "")
 		want = append(want, s.ids[name])
 	}
-	p := s.signIn("carol").get("").says(200, "103 requests wait for you")
+	p := s.signIn("carol").get("").says(200, "103 requests are waiting for you")
 	got := p.rows()
 	for p.all(`(rel="next")`) != nil {
 		p = p.next()

@@ -117,9 +117,9 @@ test("another site can't send a form, or frame a page", async t => {
 test("the inbox keeps up to date, and says if it can't", async t => {
   const { page, go, origin } = await open(t);
   await go("");
-  await says(page, "3 requests wait");
+  await says(page, "3 requests are waiting");
   await fetch(origin + "/ask-again", { method: "POST" });
-  await says(page, "2 requests wait");
+  await says(page, "2 requests are waiting");
   await page.context().setOffline(true);
   await says(page, "may be out of date");
 });

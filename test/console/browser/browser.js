@@ -1,4 +1,4 @@
-// Starts Chromium, and has what the scripts do with it. TestBrowser runs the scripts.
+// Starts Chromium, and has what the scripts do with it. browser_test.go runs the scripts.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

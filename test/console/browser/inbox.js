@@ -26,7 +26,7 @@ const arrive = page => page.evaluate(() => document.getAnimations().forEach(anim
 
 test("the most urgent is first, a ticket is found, and ten take two clicks each", async t => {
   const { page, go, urgent, bobs } = await busy(t);
-  await says(page, "300 requests wait for you");
+  await says(page, "300 requests are waiting for you");
   assert.deepEqual(await page.locator("td.ticket").allTextContents(), urgent.slice(0, 25));
 
   await page.getByRole("searchbox").fill("SUP-4377");
@@ -44,7 +44,7 @@ test("the most urgent is first, a ticket is found, and ten take two clicks each"
   }
   assert.equal(await bobs(urgent[10]), "");
   await go("");
-  await says(page, "290 requests wait for you");
+  await says(page, "290 requests are waiting for you");
 });
 
 test("ten are answered by keyboard, without JavaScript", async t => {

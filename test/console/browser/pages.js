@@ -5,13 +5,13 @@ import axe from "axe-core";
 import { desktop, long, open, phone, says, screenshot } from "./browser.js";
 
 const pages = {
-  "": "4 requests wait for you",
-  "requests": "First those that wait",
+  "": "4 requests are waiting for you",
+  "requests": "Pending requests come first",
   "requests/{ticket-42}": "Written by alice, and not checked",
   "requests/{ticket-17}": "The action happened",
   "requests/{unruly-request}": "W".repeat(1100) + "END",
   "operations?tenant=acme": "Older",
-  "operations/{lost}": "A person must find out",
+  "operations/{lost}": "An operator must check",
   "operations/{lost}/failed": "may still arrive",
   "operations/{conflict}/succeeded": "What differs",
   "operations/{unruly-key}": "1U+202E00.05U+200B",
@@ -25,9 +25,9 @@ const pages = {
 
 const busyPages = {
   "requests/{SUP-4105}?previous={SUP-4101}": "Monitor arm",
-  "requests/{SUP-4102}": "Take back your yes",
+  "requests/{SUP-4102}": "Retract your approval",
   ...(long || process.env.PAWL_SCREENSHOTS) && {
-    "": "298 requests wait for you",
+    "": "298 requests are waiting for you",
     "requests/{SUP-4110}": "The same action was denied before",
     "requests/{SUP-4144}": "Check the amount",
     "requests/{SUP-4107}": "Written by",
@@ -74,7 +74,7 @@ if (process.env.PAWL_SCREENSHOTS) test("the health of all tenants", async t => {
   const { page, go, url } = await open(t);
   await page.request.post(url("sign-in"), { form: { token: "root" } });
   await go("health");
-  await says(page, "Undelivered notices");
+  await says(page, "Undelivered notifications");
   for (const viewport of [phone, desktop]) {
     await page.setViewportSize(viewport);
     await screenshot(page, `${viewport.width} health of all tenants`);
