@@ -7,7 +7,6 @@ import (
 	"testing"
 )
 
-// TestDocPagesAreCompleteAndSelfContained: a browser can read the document and each problem, without anything from another server.
 func TestDocPagesAreCompleteAndSelfContained(t *testing.T) {
 	s := newServer(t)
 	docs := html.UnescapeString(s.want(200, "", "GET /docs", "").text)

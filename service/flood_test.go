@@ -73,7 +73,7 @@ func TestHeldConnectionsDontBlockOtherClients(t *testing.T) {
 	s.waitFor(200, busy, "GET /v1/operations")
 }
 
-// TestSlowLargeBodiesUseBoundedMemory: clients that send large bodies slowly don't take much memory, and others can still send theirs.
+// Clients that send large bodies slowly don't use much memory, and others can still send theirs.
 func TestSlowLargeBodiesUseBoundedMemory(t *testing.T) {
 	s := newServer(t)
 	text := head("POST /v1/operations", busy, 200<<10) + strings.Repeat(" ", 199<<10)

@@ -57,7 +57,7 @@ func (a *API) serveReadiness(w http.ResponseWriter, _ *http.Request) {
 		writeResponse(w, pawl.Operation{}, api.Unavailable("the server is stopping; use another one"))
 	case !a.ready.Load():
 		writeResponse(w, pawl.Operation{},
-			api.Unavailable("the store can't admit operations now; the server's log says why"))
+			api.Unavailable("the store can't admit operations now; see the server's log for the cause"))
 	default:
 		writeJSON(w, http.StatusOK, healthBody{"ready"})
 	}

@@ -126,7 +126,7 @@ func writeUnauthorized(w http.ResponseWriter) {
 	writeProblem(w, api.Problem{
 		Status: http.StatusUnauthorized,
 		Title:  "unauthorized",
-		Detail: "send a valid bearer token in the header Authorization",
+		Detail: "send a valid bearer token in the Authorization header",
 	})
 }
 

@@ -31,7 +31,7 @@ func (a *API) openSession(
 // openSessionAs counts a request against acct's rate and concurrency limits, and returns a session that enforces c's
 // permissions. The session is nil if a limit is exceeded. In either case, call release when the request ends.
 //
-// The permission right isn't checked here. It only selects the additional rate limit for revocations.
+// The route's permission (right) isn't checked here. It only selects the additional rate limit for revocations.
 func (a *API) openSessionAs(
 	w http.ResponseWriter, c Credential, acct account, right string,
 ) (s *access.Session, release func()) {

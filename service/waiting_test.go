@@ -299,7 +299,8 @@ func TestWaitersOnABrokenStore(t *testing.T) {
 					t.Errorf("%d reads and %d polls in a minute", reads, polls)
 				}
 				if c.returned.Load() != callers || c.sawEnd.Load() != 0 {
-					t.Errorf("at the deadline, %d callers have left, and %d saw an end", c.returned.Load(), c.sawEnd.Load())
+					t.Errorf("at the deadline, %d callers have returned, and %d saw an end",
+						c.returned.Load(), c.sawEnd.Load())
 				}
 				c.Wait()
 			})
