@@ -5,27 +5,27 @@ import (
 	"github.com/pawl-go/pawl/internal/core"
 )
 
-// Core returns an internal form.
+// Core returns the handler's internal representation.
 //
-// Deprecated: Programs can't use the result.
+// Deprecated: Applications can't use the result.
 func (h Handler) Core() (core.Handler, error) { return core.Unseal(h), core.Unseal(h).Err }
 
-// Core returns an internal form.
+// Core returns the outcome's internal representation.
 //
-// Deprecated: Programs can't use the result.
+// Deprecated: Applications can't use the result.
 func (o Outcome) Core() core.Outcome { return core.Outcome(core.Unseal(o)) }
 
-// Core returns an internal form.
+// Core returns the configuration's internal representation.
 //
-// Deprecated: Programs can't use the result.
-func (c Config) Core() core.Config { return c.record() }
+// Deprecated: Applications can't use the result.
+func (c Config) Core() core.Config { return c.toCore() }
 
-// Core returns an internal form.
+// Core returns the request's internal representation.
 //
-// Deprecated: Programs can't use the result.
-func (r Request) Core() (core.Request, error) { return r.record() }
+// Deprecated: Applications can't use the result.
+func (r Request) Core() (core.Request, error) { return r.toCore() }
 
-// OperationOf returns a store's record as a gate does.
+// OperationOf converts a store's record to an [Operation].
 //
 // Deprecated: Use [Gate.Get], or package admin.
 func OperationOf(o driver.Operation) Operation { return operationOf(o) }

@@ -85,7 +85,7 @@ func ExampleGate_IssueToken() {
 	// succeeded cr_8812 <nil>
 }
 
-// No approval is needed. The caller names the action, so that repeating the request is safe.
+// An action that needs no approval uses an idempotency key, which makes the request safe to retry.
 func ExampleKey() {
 	ctx := context.Background()
 	store, closeStore := openStore(ctx)
@@ -117,13 +117,16 @@ func ExampleExecuteFunc() {
 
 	var api billingAPI
 	request := pawl.Request{
-		Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: Credit{Account: "A-1187", Amount: "250.00"},
+		Under:  pawl.Key("order-17"),
+		Caller: pawl.Caller{Principal: "alice"},
+		Intent: Credit{Account: "A-1187", Amount: "250.00"},
 	}
 	for range 2 {
-		op, err := pawl.ExecuteFunc(ctx, gate, request, func(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
-			id, err := api.CreateCredit(ctx, c.OperationID, c.Intent.Account, c.Intent.Amount)
-			return pawl.Succeeded(id), err
-		})
+		op, err := pawl.ExecuteFunc(ctx, gate, request,
+			func(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
+				id, err := api.CreateCredit(ctx, c.OperationID, c.Intent.Account, c.Intent.Amount)
+				return pawl.Succeeded(id), err
+			})
 		fmt.Println(op.Status, op.Result, err)
 	}
 	// Output:
@@ -142,14 +145,19 @@ func ExampleExecuteTx() {
 	defer gate.Close()
 
 	request := pawl.Request{
-		Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: Credit{Account: "A-1187", Amount: "250.00"},
+		Under:  pawl.Key("order-17"),
+		Caller: pawl.Caller{Principal: "alice"},
+		Intent: Credit{Account: "A-1187", Amount: "250.00"},
 	}
 	for range 2 {
-		op, err := pawl.ExecuteTx(ctx, gate, request, func(ctx context.Context, tx *sqlitestore.Tx, c pawl.Call[Credit]) (any, error) {
-			var balance int
-			err := tx.QueryRowContext(ctx, "UPDATE accounts SET balance = balance + ? WHERE id = ? RETURNING balance", c.Intent.Amount, c.Intent.Account).Scan(&balance)
-			return balance, err
-		})
+		op, err := pawl.ExecuteTx(ctx, gate, request,
+			func(ctx context.Context, tx *sqlitestore.Tx, c pawl.Call[Credit]) (any, error) {
+				var balance int
+				err := tx.QueryRowContext(ctx,
+					"UPDATE accounts SET balance = balance + ? WHERE id = ? RETURNING balance",
+					c.Intent.Amount, c.Intent.Account).Scan(&balance)
+				return balance, err
+			})
 		fmt.Println(op.Status, op.Result, err)
 	}
 	// Output:
@@ -162,7 +170,8 @@ func ExampleExecuteTx() {
 func TestExamplesOnPostgreSQL(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	dsn := server.DSN("postgres", "postgres")
-	examples := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^Example", "-test.skip=^ExampleExecuteTx$")
+	examples := exec.CommandContext(t.Context(), os.Args[0], "-test.v",
+		"-test.run=^Example", "-test.skip=^ExampleExecuteTx$")
 	examples.Env = append(os.Environ(), examplesVariable+"="+dsn)
 	if out, err := examples.CombinedOutput(); err != nil || strings.Count(string(out), "--- PASS: Example") != 4 {
 		t.Errorf("%v: %s", err, out)
@@ -177,13 +186,17 @@ func TestExamplesOnPostgreSQL(t *testing.T) {
 	check(err)
 	defer gate.Close()
 	request := pawl.Request{
-		Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: Credit{Account: "A-1187", Amount: "250.00"},
+		Under:  pawl.Key("order-17"),
+		Caller: pawl.Caller{Principal: "alice"},
+		Intent: Credit{Account: "A-1187", Amount: "250.00"},
 	}
 	for range 2 {
-		op, err := pawl.ExecuteTx(ctx, gate, request, func(ctx context.Context, tx pgx.Tx, c pawl.Call[Credit]) (any, error) {
-			_, err := tx.Exec(ctx, "UPDATE accounts SET balance = balance + $1 WHERE id = $2", c.Intent.Amount, c.Intent.Account)
-			return nil, err
-		})
+		op, err := pawl.ExecuteTx(ctx, gate, request,
+			func(ctx context.Context, tx pgx.Tx, c pawl.Call[Credit]) (any, error) {
+				_, err := tx.Exec(ctx, "UPDATE accounts SET balance = balance + $1 WHERE id = $2",
+					c.Intent.Amount, c.Intent.Account)
+				return nil, err
+			})
 		if err != nil || op.Status != pawl.StatusSucceeded {
 			t.Errorf("ExecuteTx returned %+v and %v", op, err)
 		}
@@ -201,7 +214,8 @@ func (billingAPI) CreateCredit(_ context.Context, key, account, amount string) (
 
 const (
 	examplesVariable = "PAWL_EXAMPLES_ON" // a connection string of PostgreSQL
-	accounts         = "CREATE TABLE accounts (id TEXT PRIMARY KEY, balance NUMERIC); INSERT INTO accounts VALUES ('A-1187', 0)"
+	accounts         = "CREATE TABLE accounts (id TEXT PRIMARY KEY, balance NUMERIC); " +
+		"INSERT INTO accounts VALUES ('A-1187', 0)"
 )
 
 // openStore makes a new folder the current one, and opens a new store.

@@ -13,24 +13,30 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Call is one call to the provider. All of it comes from the operation's record.
+// Call is the input to a handler's methods. All of its fields come from the operation's record.
 type Call[I Intent] struct {
-	OperationID string // pass it to the provider as the idempotency key: it is the same in each attempt; 36 characters, or 32 without hyphens
-	Intent      I
-	Caller      Caller
-	Attempt     int
+	// OperationID is the same in every attempt. Pass it to the provider as the idempotency key. It has 36 characters,
+	// or 32 if you remove the hyphens.
+	OperationID string
+
+	Intent  I
+	Caller  Caller
+	Attempt int // starts at 1, and increases each time recovery takes over the operation
 }
 
-// Performer is what a handler must have.
+// Performer is the interface that every handler implements. See [Handle].
 type Performer[I Intent] interface {
-	// Perform makes one call to the provider. After an error, the outcome is unknown.
+	// Perform makes one call to the provider, and returns [Succeeded], [Failed], or [NotSent]. If it returns an error,
+	// the outcome is unknown.
 	Perform(ctx context.Context, c Call[I]) (Outcome, error)
 }
 
-// Finder is what a handler should have, so that recovery can find out the outcome of a call.
+// Finder is an optional but recommended interface for handlers. Recovery uses it to look up the outcome of an
+// interrupted call.
 type Finder[I Intent] interface {
-	// Find asks the provider for the call with this operation ID. It returns the intent as the provider has
-	// it. If the provider's response lacks a part of the intent, return the zero Outcome.
+	// Find queries the provider for the call with c.OperationID. It returns the outcome, or [Absent] if the provider
+	// has no such call. theirs must be the intent as the provider recorded it, which Pawl compares with the approved
+	// intent. If the provider's response lacks part of the intent, return the zero Outcome.
 	Find(ctx context.Context, c Call[I]) (theirs I, out Outcome, err error)
 }
 
@@ -38,28 +44,29 @@ type prechecker[I Intent] interface {
 	Precheck(ctx context.Context, c Call[I]) error
 }
 
-type timed interface{ Timings() timings.Kind }
+type timingsSource interface{ Timings() timings.Kind }
 
 // Handler performs one kind of operation. Create one with [Handle].
 type Handler struct{ sealedHandler }
 
 type sealedHandler = core.Sealed[core.Handler]
 
-// Handle makes a handler of a value that has a Perform method. The value can also have these methods:
+// Handle returns a handler for [New] that runs intents of type I with p.Perform. p can also have these methods:
 //
 //	Find(ctx context.Context, c Call[I]) (theirs I, out Outcome, err error)
-//	Precheck(ctx context.Context, c Call[I]) error // refuses before the grant is used
-//	Timings() timings.Kind                         // the call's timeout, and what the provider promises about keys
-//	Kind() string                                  // only for Call[Intent], which is any intent
+//	Precheck(ctx context.Context, c Call[I]) error // rejects a request before its grant is used
+//	Timings() timings.Kind                         // the call timeout, and the provider's idempotency support
+//	Kind() string                                  // only for Call[Intent], whose type doesn't determine the kind
 //
-// [New] refuses a handler whose method has one of these names and another signature, or a pointer
-// receiver that p lacks.
+// [New] returns ErrMisconfigured if Find, Precheck, or Timings has a different signature, or has a pointer receiver
+// although p isn't a pointer.
 func Handle[I Intent](p Performer[I]) Handler {
 	h, err := newHandler(p)
 	h.Err = err
 	return Handler{core.Seal(h)}
 }
 
+// newHandler adapts p's typed methods to the engine's untyped handler.
 func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	if rules.IsNil(p) {
 		return h, driver.Errorf(ErrMisconfigured, "Handle got a nil handler")
@@ -69,7 +76,7 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	}
 	h.Perform = func(ctx context.Context, c core.Call) (rules.Outcome, error) {
 		call, err := newCall[I](c)
-		if err != nil { // another version of this program wrote the intent; nothing was sent
+		if err != nil { // a different version of the application stored the intent; nothing was sent
 			return rules.Outcome{Type: rules.OutcomeNotSent, Reason: err.Error()}, nil
 		}
 		out, err := p.Perform(ctx, call)
@@ -89,48 +96,54 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	finder, _ := p.(Finder[I])
 	if finder != nil {
 		h.Find = func(ctx context.Context, c core.Call) (driver.Intent, rules.Outcome, error) {
-			return find(ctx, finder, c)
+			return lookUpOutcome(ctx, finder, c)
 		}
 	}
-	timer, _ := p.(timed)
-	if timer != nil {
-		h.Timings = timer.Timings()
+	source, _ := p.(timingsSource)
+	if source != nil {
+		h.Timings = source.Timings()
 	}
-	found := map[string]bool{"Find": finder != nil, "Precheck": precheck != nil, "Timings": timer != nil}
-	for _, name := range slices.Sorted(maps.Keys(found)) {
-		if err := checkMethod(p, name, found[name]); err != nil {
+	implemented := map[string]bool{"Find": finder != nil, "Precheck": precheck != nil, "Timings": source != nil}
+	for _, name := range slices.Sorted(maps.Keys(implemented)) {
+		if err := checkOptionalMethod(p, name, implemented[name]); err != nil {
 			return h, err
 		}
 	}
 	return h, nil
 }
 
-func find[I Intent](ctx context.Context, f Finder[I], c core.Call) (driver.Intent, rules.Outcome, error) {
+// lookUpOutcome calls f.Find. It encodes the provider's copy of the intent only for a success or a failure.
+func lookUpOutcome[I Intent](ctx context.Context, f Finder[I], c core.Call) (driver.Intent, rules.Outcome, error) {
 	call, err := newCall[I](c)
 	if err != nil {
 		return driver.Intent{}, rules.Outcome{}, err
 	}
-	theirs, out, err := f.Find(ctx, call)
+	reported, out, err := f.Find(ctx, call)
 	if err != nil || core.Unseal(out).Type != rules.OutcomeSucceeded && core.Unseal(out).Type != rules.OutcomeFailed {
 		return driver.Intent{}, core.Unseal(out), err
 	}
-	intent, err := rules.Encode(theirs)
+	intent, err := rules.Encode(reported)
 	return intent, core.Unseal(out), err
 }
 
 func newCall[I Intent](c core.Call) (Call[I], error) {
-	intent, err := intentOf[I](c)
-	return Call[I]{OperationID: c.Operation.ID.String(), Intent: intent, Caller: Caller(c.Operation.Caller), Attempt: c.Attempt}, err
+	intent, err := decodeIntentCached[I](c)
+	return Call[I]{
+		OperationID: c.Operation.ID.String(),
+		Intent:      intent,
+		Caller:      Caller(c.Operation.Caller),
+		Attempt:     c.Attempt,
+	}, err
 }
 
-// intentOf decodes a call's intent, once for all calls of a request.
-func intentOf[I Intent](c core.Call) (intent I, err error) {
+// decodeIntentCached decodes the call's intent, and caches it in c.Kept so that a request decodes it only once.
+func decodeIntentCached[I Intent](c core.Call) (intent I, err error) {
 	if c.Kept != nil {
-		if kept, ok := (*c.Kept).(I); ok {
-			return kept, nil
+		if cached, ok := (*c.Kept).(I); ok {
+			return cached, nil
 		}
 	}
-	intent, err = decode[I](c.Operation.Intent)
+	intent, err = decodeIntent[I](c.Operation.Intent)
 	if err == nil && c.Kept != nil {
 		*c.Kept = intent
 	}
@@ -139,39 +152,46 @@ func intentOf[I Intent](c core.Call) (intent I, err error) {
 
 // kindOf returns the kind of the intents that a handler performs.
 func kindOf[I Intent](p Performer[I]) (string, error) {
-	own, named := p.(Intent)
+	handler, hasKind := p.(Intent)
 	if reflect.TypeFor[I]().Kind() == reflect.Interface {
-		if !named {
-			return "", driver.Errorf(ErrMisconfigured, "the handler %T is for any intent; give it a Kind method that returns the kind to perform", p)
+		if !hasKind {
+			return "", driver.Errorf(ErrMisconfigured,
+				"the handler %T is for any intent; give it a Kind method that returns the kind to perform", p)
 		}
-		return own.Kind(), nil
+		return handler.Kind(), nil
 	}
-	intent := zero[I]()
-	if kind := intent.Kind(); !named || own.Kind() == kind {
+	intent := zeroIntent[I]()
+	if kind := intent.Kind(); !hasKind || handler.Kind() == kind {
 		return kind, nil
 	}
-	return "", driver.Errorf(ErrMisconfigured, "the handler %T has the kind %q, but its intent %T has the kind %q; delete the handler's Kind method", p, own.Kind(), intent, intent.Kind())
+	return "", driver.Errorf(ErrMisconfigured,
+		"the handler %T has the kind %q, but its intent %T has the kind %q; delete the handler's Kind method",
+		p, handler.Kind(), intent, intent.Kind())
 }
 
-// zero returns an intent whose Kind method can be called.
-func zero[I Intent]() (intent I) {
+// zeroIntent returns an empty I whose Kind method is safe to call. If I is a pointer type, the result isn't nil.
+func zeroIntent[I Intent]() (intent I) {
 	if t := reflect.TypeFor[I](); t.Kind() == reflect.Pointer {
 		intent = reflect.New(t.Elem()).Interface().(I)
 	}
 	return intent
 }
 
-// checkMethod finds a method that has the right name and would still never be called.
-func checkMethod(p any, name string, found bool) error {
-	if found {
+// checkOptionalMethod returns an error if p has a method with the given name but doesn't implement its interface.
+// Without this check, a wrong signature or receiver would silently disable the method.
+func checkOptionalMethod(p any, name string, implemented bool) error {
+	if implemented {
 		return nil
 	}
 	t := reflect.TypeOf(p)
 	if m, ok := t.MethodByName(name); ok {
-		return driver.Errorf(ErrMisconfigured, "the method %s of the handler %T has the signature %v; see pawl.Handle for the right one", name, p, m.Type)
+		return driver.Errorf(ErrMisconfigured,
+			"the method %s of the handler %T has the signature %v; see pawl.Handle for the right one",
+			name, p, m.Type)
 	}
 	if _, ok := reflect.PointerTo(t).MethodByName(name); ok {
-		return driver.Errorf(ErrMisconfigured, "the method %s of the handler %T has a pointer receiver; pass a pointer to Handle", name, p)
+		return driver.Errorf(ErrMisconfigured,
+			"the method %s of the handler %T has a pointer receiver; pass a pointer to Handle", name, p)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (noKind) Perform(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, er
 	return pawl.Outcome{}, nil
 }
 
-func TestNewRefusesHandlersThatWouldSurprise(t *testing.T) {
+func TestNewRejectsMisconfiguredHandlers(t *testing.T) {
 	store, err := memstore.New(nil)
 	check(err)
 	for want, handlers := range map[string][]pawl.Handler{

@@ -7,13 +7,14 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Outcome is the outcome of a call. The zero value is unknown.
+// Outcome is the result of one provider call or lookup. Create one with [Succeeded], [Failed], [NotSent], or [Absent].
+// The zero value means that the outcome is unknown.
 type Outcome struct{ sealedOutcome }
 
 type sealedOutcome = core.Sealed[rules.Outcome]
 
-// Succeeded says that the action happened. Text and bytes are stored as they are, and anything else as
-// JSON. A result over 64 KiB is replaced by its size and hash.
+// Succeeded reports that the action happened. A string or []byte result is stored as is, and any other non-nil result
+// as JSON. A result over 64 KiB is replaced by its size and hash.
 func Succeeded(result any) Outcome {
 	out := rules.Outcome{Type: rules.OutcomeSucceeded}
 	switch r := result.(type) {
@@ -25,26 +26,26 @@ func Succeeded(result any) Outcome {
 	default:
 		var err error
 		if out.Result, err = json.Marshal(r); err != nil {
-			out.Result = []byte("the result can't be written as JSON") // the action happened all the same
+			out.Result = []byte("the result can't be written as JSON") // still a success: the action happened
 		}
 	}
 	return Outcome{core.Seal(out)}
 }
 
-// Failed says that the provider confirmed that nothing happened and nothing will.
+// Failed reports that the provider definitively declined the action: nothing happened, and nothing will.
 func Failed(reason string) Outcome {
 	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
 }
 
-// NotSent says that this call did nothing, and can be made again. Either no connection was opened, or the provider
-// turned the call away with a response that it documents as "not processed", such as many providers' 429. NotSent says
-// nothing about an earlier call. The gate tries again after a second, and then at growing intervals of up to 30 seconds.
+// NotSent reports that this call had no effect and is safe to retry. Either no connection was opened, or the provider
+// returned a response that it documents as "not processed", such as many providers' 429. NotSent implies nothing about
+// earlier calls. The gate retries after a second, and then with backoff of up to 30 seconds.
 //
-// A refused connection or a 429 proves that only if the client never repeats a request. With an Idempotency-Key
-// header, net/http does, unless the request's GetBody is nil.
+// A refused connection or a 429 proves this only if your client never retries on its own. net/http does retry a request
+// that has an Idempotency-Key header, unless the request's GetBody is nil.
 func NotSent(reason string) Outcome {
 	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason})}
 }
 
-// Absent says, in Find, that the provider answered and has no such call.
+// Absent reports that the provider responded and has no record of the call. Return it only from [Finder.Find].
 func Absent() Outcome { return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeAbsent})} }

@@ -1,36 +1,45 @@
-// Package pawl lets an approval be used only once, and records the outcome of the approved action.
+// Package pawl runs an approved action at most once, and records its outcome.
 //
-// A supervisor approves one refund, or a person approves one tool call of an AI agent. That becomes a
-// grant, under which the caller runs the action. The grant is used at most once, even after a double
-// click, a restart, or a lost response, and on any number of servers. Each repeat gets the operation,
-// which is the record of the action.
+// For example, a supervisor approves one refund, or a user approves one tool call of an AI agent. The approval becomes
+// a grant: a single-use authorization for one caller to run one action. A [Gate] uses the grant at most once, even
+// after a double click, a restart, or a lost response, and on any number of servers. A retry returns the [Operation],
+// which is the durable record of the action.
 //
-// To begin:
+// # Getting started
 //
-//  1. Open a store: package sqlitestore for one host, or package pgstore or mongostore for several.
-//  2. Write a type for what is approved, with a Kind method, and a type with a Perform method that calls
-//     the provider.
+//  1. Open a store, the database that all gates share: package sqlitestore for one host, or package pgstore or
+//     mongostore for several.
+//  2. Define an [Intent] type that describes the action, and a handler (a [Performer]) that calls the provider. The
+//     provider is the external system that carries out the action, such as a payment API.
 //  3. Create a gate with [New] and [Handle].
-//  4. Call [Gate.Issue] when a person approves, and [Gate.Execute] when the action should run.
+//  4. Call [Gate.Issue] when the action is approved, and [Gate.Execute] to run it.
 //
-// If the error of Execute is nil, the action happened. Otherwise, its class says what to do next.
+// If Execute returns a nil error, the action happened. Otherwise, the error's class determines what to do next.
 //
-// To ask people for the approval, use package approvals. For an action that needs none, use a [Key].
-// https://github.com/pawl-go/pawl/blob/main/docs/concepts.md explains the words.
+// To collect approvals from users, use package [github.com/pawl-go/pawl/approvals]. For an action that needs no
+// approval, use an idempotency [Key] instead of a grant.
+//
+// # Crash recovery
+//
+// A gate uses the grant and creates the operation in one atomic write, called admission. The process then owns the
+// operation for the duration of a lease. If the lease expires without a final outcome, a gate takes over. It looks up
+// the outcome at the provider (see [Finder]), calls again if that is safe, or escalates to an operator.
+//
+// For a glossary, see https://github.com/pawl-go/pawl/blob/main/docs/concepts.md.
 package pawl
 
 import "github.com/pawl-go/pawl/driver"
 
-// The classes of errors. Match them with errors.Is.
+// Error classes. Match them with [errors.Is].
 const (
 	ErrInvalid       = driver.ErrInvalid       // the request is invalid; nothing was written
 	ErrRefused       = driver.ErrRefused       // the grant doesn't allow this, or the caller's session changed
 	ErrExpired       = driver.ErrExpired       // the grant expired, and no operation is known yet
 	ErrKeyReused     = driver.ErrKeyReused     // the grant or key was used for a different intent
-	ErrNotConfirmed  = driver.ErrNotConfirmed  // nothing has run yet, but it can still run; repeat the same request
-	ErrUnavailable   = driver.ErrUnavailable   // the store can't be reached; repeat the call
+	ErrNotConfirmed  = driver.ErrNotConfirmed  // nothing has run yet, but it can still run; retry the same request
+	ErrUnavailable   = driver.ErrUnavailable   // the store can't be reached; retry the call
 	ErrPending       = driver.ErrPending       // the outcome isn't known yet
-	ErrFailed        = driver.ErrFailed        // the provider refused, and nothing happened
+	ErrFailed        = driver.ErrFailed        // the provider declined the action, and nothing happened
 	ErrNotFound      = driver.ErrNotFound      // there is no such operation for this caller
 	ErrMisconfigured = driver.ErrMisconfigured // the store, the timings, or a handler can't be used safely
 )

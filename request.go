@@ -10,30 +10,32 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Caller is who an operation is for. Always fill in the same fields: with another tenant or identity
-// provider, an old key is a new one.
+// Caller identifies the user or service that an operation runs for. Always set the same fields: with a different tenant
+// or identity provider, a used [Key] counts as new, and the action runs again.
 type Caller struct {
-	Principal        string
+	Principal        string   // the name of the user or service
 	Tenant           string   // optional
-	IdentityProvider string   // optional; needed if two of them can have the same principal
+	IdentityProvider string   // optional; needed if two identity providers can use the same principal
 	Scopes           []string // optional
-	Generation       string   // optional; changes when the caller signs in again
+	Generation       string   // optional; identifies the session, and changes when the caller signs in again
 }
 
-// SingleUse is what an operation runs under, and uses up: a [Grant], a [Token], or a [Key].
+// SingleUse is a value that can start at most one operation: a [Grant], a [Token], or a [Key].
 type SingleUse interface{ under() core.Under }
 
-// Grant names a stored grant. Its ID is the approval's.
+// Grant refers to a stored grant: the authorization for one caller to run one action once, before it expires.
+// [Gate.Issue] creates it, with the ID from [Approval.ID].
 type Grant struct {
 	Tenant string // the default is the caller's tenant
 	ID     string
 }
 
-// Token is a signed grant.
+// Token is a signed grant. See [Gate.IssueToken] and [Config.Verifier].
 type Token string
 
-// Key is the caller's own name for one action that needs no approval. The same key of another caller is
-// another action. If several people can start the same action, use one Caller for all of them.
+// Key is an idempotency key: a name that the caller chooses for one action that needs no approval. Keys are scoped to
+// the caller, so the same key from a different caller starts a different action. If several users can start the same
+// action, use one [Caller] for all of them.
 type Key string
 
 func (g Grant) under() core.Under {
@@ -42,23 +44,24 @@ func (g Grant) under() core.Under {
 func (t Token) under() core.Under { return core.Under{Type: core.UnderToken, Name: string(t)} }
 func (k Key) under() core.Under   { return core.Under{Type: core.UnderKey, Name: string(k)} }
 
-// String hides the token, so that no log shows it by accident. Use string(t) to send it.
+// String returns a placeholder, so that the token isn't logged by accident. Use string(t) to get the token.
 func (Token) String() string { return "signed grant" }
 
-// GoString hides the token.
+// GoString redacts the token for the %#v verb.
 func (t Token) GoString() string { return t.String() }
 
-// LogValue hides the token.
+// LogValue redacts the token for package slog.
 func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
 
-// Request asks for one operation. The same request always means the same operation, on every instance.
+// Request is the input to [Gate.Execute]. The same request always maps to the same operation on every instance, so it
+// is safe to retry.
 type Request struct {
-	Under  SingleUse
+	Under  SingleUse // the grant, token, or idempotency key to use
 	Caller Caller
-	Intent Intent // optional under a grant; if it is set, it must equal the approved one
+	Intent Intent // optional with a grant; if set, it must equal the approved intent
 }
 
-func (r Request) record() (core.Request, error) {
+func (r Request) toCore() (core.Request, error) {
 	intent, err := rules.Encode(r.Intent)
 	if err != nil {
 		return core.Request{}, err
@@ -70,10 +73,11 @@ func (r Request) record() (core.Request, error) {
 	return c, nil
 }
 
-// Approval is one action that somebody approved.
+// Approval describes one approved action. It is the input to [Gate.Issue].
 type Approval struct {
-	// ID names the action, such as a ticket's number. The same ID is the same approval, even if two people
-	// approve it. Don't use the ID of one attempt or of one tool call: another attempt would be another action.
+	// ID identifies the action, for example by a ticket number. Approvals with the same ID allow one action in total,
+	// even if they come from two approvers. Don't use the ID of an attempt or a tool call, because a retry would then
+	// count as a new action.
 	ID       string
 	By       string // who approved it
 	For      Caller // who may use it: principal, tenant, and identity provider
@@ -81,20 +85,20 @@ type Approval struct {
 	Lifetime time.Duration // how long the grant is valid; the default is 15 minutes
 }
 
-// Revocation says who revokes a grant, and why.
+// Revocation records who revokes a grant, and why. See [Gate.Revoke].
 type Revocation struct{ By, Reason string }
 
-// Observation is what a provider reports of one call.
+// Observation is a provider's out-of-band report of a call's outcome. See [Gate.Observe].
 type Observation struct {
 	OperationID string // the idempotency key of the call
-	Intent      Intent // as the provider has it
+	Intent      Intent // as the provider recorded it
 	Outcome     Outcome
-	Source      string
-	For         ObservedCaller // for whom the call ran, as the provider has it; optional
+	Source      string         // where the report came from, for the operation's history
+	For         ObservedCaller // the caller, as the provider recorded it; optional
 }
 
-// ObservedCaller has the parts of a [Caller] that a provider reports. Pawl compares each part that isn't nil with the operation's.
-// A pointer to an empty value says that the caller had no such part. The order of scopes doesn't matter.
+// ObservedCaller holds the [Caller] fields that a provider reports. Pawl compares each non-nil field with the
+// operation's caller. A pointer to an empty value means that the field was empty. The order of scopes doesn't matter.
 //
 //	pawl.ObservedCaller{Principal: &event.User, Generation: &event.Session}
 type ObservedCaller struct {
@@ -108,25 +112,25 @@ type ObservedCaller struct {
 // Status is the status of an operation.
 type Status string
 
-// The statuses.
+// Operation statuses.
 const (
-	StatusAdmitted            Status = "admitted"
-	StatusUnknown             Status = "unknown"
-	StatusNeedsReconciliation Status = "needs_reconciliation" // an operator must find out the outcome
-	StatusConflict            Status = "conflict"             // the provider reported a success for another intent or caller
-	StatusFailed              Status = "failed"
-	StatusSucceeded           Status = "succeeded"
-	StatusRevoked             Status = "revoked" // the grant was revoked before its use
+	StatusAdmitted            Status = "admitted"             // the operation exists, and has no outcome yet
+	StatusUnknown             Status = "unknown"              // the outcome isn't known yet; recovery will take over
+	StatusNeedsReconciliation Status = "needs_reconciliation" // an operator must determine the outcome
+	StatusConflict            Status = "conflict"             // a success was reported for another intent or caller
+	StatusFailed              Status = "failed"               // the action didn't happen
+	StatusSucceeded           Status = "succeeded"            // the action happened
+	StatusRevoked             Status = "revoked"              // the grant was revoked before its use
 )
 
-// Operation is the record of one action.
+// Operation is the durable record of one action.
 type Operation struct {
-	ID                 string          `json:"id"` // computed from the grant or key
+	ID                 string          `json:"id"` // derived from the grant or key
 	Kind               string          `json:"kind"`
-	Details            json.RawMessage `json:"details,omitempty"` // of the intent that was approved, and that runs
+	Details            json.RawMessage `json:"details,omitempty"` // the approved intent's JSON
 	Status             Status          `json:"status"`
-	Result             string          `json:"result,omitempty"` // of a success
-	Reason             string          `json:"reason,omitempty"` // of a failure, or why the outcome is unknown
+	Result             string          `json:"result,omitempty"` // set if the action succeeded
+	Reason             string          `json:"reason,omitempty"` // why it failed, or why the outcome is unknown
 	CreatedAt          time.Time       `json:"created_at"`
 	DuplicateSuspected bool            `json:"duplicate_suspected,omitempty"` // the action may have happened twice
 }
