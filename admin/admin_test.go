@@ -35,20 +35,21 @@ func newStore(t *testing.T) (s driver.Store, operationID string) {
 		}
 	})
 	request := pawl.Request{Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: refund{}}
-	op, err := pawl.ExecuteFunc(t.Context(), gate, request, func(context.Context, pawl.Call[refund]) (pawl.Outcome, error) {
-		return pawl.Outcome{}, nil
-	})
+	op, err := pawl.ExecuteFunc(t.Context(), gate, request,
+		func(context.Context, pawl.Call[refund]) (pawl.Outcome, error) {
+			return pawl.Outcome{}, nil
+		})
 	if !errors.Is(err, pawl.ErrPending) {
 		t.Fatal(err)
 	}
 	return s, op.ID
 }
 
-// unreadable are texts that PostgreSQL can't read.
+// unreadable holds strings that PostgreSQL can't store.
 var unreadable = map[string]string{"NUL": "a\x00b", "invalid UTF-8": "a\xffb"}
 
-// TestResolve_Reason: an invalid reason is refused, and changes nothing.
-func TestResolve_Reason(t *testing.T) {
+// An invalid reason is rejected, and changes nothing.
+func TestResolveValidatesReason(t *testing.T) {
 	s, id := newStore(t)
 	for name, why := range map[string]string{
 		"NUL": unreadable["NUL"], "invalid UTF-8": unreadable["invalid UTF-8"], "empty": "", "1025 bytes": strings.Repeat("x", 1025),
@@ -61,14 +62,16 @@ func TestResolve_Reason(t *testing.T) {
 	if op, _, err := admin.History(t.Context(), s, id); err != nil || op.Status != "unknown" {
 		t.Errorf("afterwards, the operation is %s, %v", op.Status, err)
 	}
-	op, err := admin.Resolve(t.Context(), s, id, admin.Resolution{Succeeded: true, By: "bob", Reason: strings.Repeat("x", 1024)})
+	op, err := admin.Resolve(t.Context(), s, id, admin.Resolution{
+		Succeeded: true, By: "bob", Reason: strings.Repeat("x", 1024),
+	})
 	if err != nil || op.Status != "succeeded" {
 		t.Errorf("1024 bytes: got %s, %v", op.Status, err)
 	}
 }
 
-// TestList_Filter: an empty list selects nothing, nil selects all, and an invalid name is refused.
-func TestList_Filter(t *testing.T) {
+// An empty list selects nothing, nil selects everything, and an invalid name is rejected.
+func TestListValidatesAndAppliesFilter(t *testing.T) {
 	s, _ := newStore(t)
 	none := []string{}
 	for name, c := range map[string]struct {
@@ -90,7 +93,13 @@ func TestList_Filter(t *testing.T) {
 		}
 	}
 	for name, text := range unreadable {
-		for i, f := range []admin.Filter{{Statuses: []string{text}}, {Kinds: []string{text}}, {Tenants: []string{text}}, {Issuers: []string{text}}, {Cursor: text}} {
+		for i, f := range []admin.Filter{
+			{Statuses: []string{text}},
+			{Kinds: []string{text}},
+			{Tenants: []string{text}},
+			{Issuers: []string{text}},
+			{Cursor: text},
+		} {
 			if _, _, err := admin.List(t.Context(), s, f); !errors.Is(err, pawl.ErrInvalid) {
 				t.Errorf("%s in filter %d: got %v, want ErrInvalid", name, i, err)
 			}
@@ -98,15 +107,16 @@ func TestList_Filter(t *testing.T) {
 	}
 }
 
-// TestRetainKeys: a store with only the released methods says that it can't, and the number of kinds has a limit.
-func TestRetainKeys(t *testing.T) {
+// RetainKeys rejects a store that isn't a driver.Retainer, and limits the number of kinds.
+func TestRetainKeysEnforcesLimits(t *testing.T) {
 	s, err := memstore.New(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	retain := func(s driver.Store, kind string, retention time.Duration, want driver.Class) {
 		t.Helper()
-		if err := admin.RetainKeys(t.Context(), s, kind, retention); driver.ClassOf(err) != want || want == "" && err != nil {
+		if err := admin.RetainKeys(t.Context(), s, kind, retention); driver.ClassOf(err) != want ||
+			want == "" && err != nil {
 			t.Errorf("%s for %v: got the error %v, want the class %q", kind, retention, err, want)
 		}
 	}

@@ -10,28 +10,28 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Filter selects operations. Fields that are nil or zero select all. An empty list that isn't nil selects
+// Filter selects operations for [List]. A nil or zero field matches everything, and an empty non-nil list matches
 // nothing.
 type Filter struct {
 	Statuses   []string
 	Kinds      []string
 	Tenants    []string
-	Issuers    []string      // of their grants; "" selects those under a key
-	StalledFor time.Duration // only those that recovery should have taken over this long ago
+	Issuers    []string      // grant issuers; "" matches operations that used an idempotency key
+	StalledFor time.Duration // only operations that have been due for recovery at least this long
 	Cursor     string        // from the previous page
 	Limit      int           // at most 1000; the default is 100
 
-	Since time.Time // only those that were created then or later
-	Until time.Time // only those that were created earlier
+	Since time.Time // only operations created at or after this time
+	Until time.Time // only operations created before this time
 }
 
-// List returns operations, the newest first, and the cursor of the next page. The cursor is empty on the
-// last page.
+// List returns one page of operations, newest first, and the cursor of the next page. The cursor is empty on the last
+// page.
 //
-// Unsettled operations have an index. For any other filter, List scans the operations in small steps until the page is full, so
-// set Since if few of them match.
+// Only operations without a final outcome are indexed. For any other filter, List scans operations in small batches
+// until the page is full, so set Since if few of them match.
 func List(ctx context.Context, s driver.Store, f Filter) (operations []Operation, next string, err error) {
-	filter, err := f.check()
+	filter, err := f.toDriver()
 	if err != nil {
 		return nil, "", err
 	}
@@ -48,7 +48,7 @@ func List(ctx context.Context, s driver.Store, f Filter) (operations []Operation
 	for _, k := range page.Items {
 		o := operationOf(*k.Operation)
 		if withApproval {
-			o = o.under(k.Grant)
+			o = o.withApproval(k.Grant)
 		}
 		operations = append(operations, o)
 	}
@@ -57,14 +57,15 @@ func List(ctx context.Context, s driver.Store, f Filter) (operations []Operation
 
 // needsScan reports whether the store could read many more rows for a filter than it returns.
 func needsScan(f driver.Filter) bool {
-	if _, err := driver.ParseCursor(f.Cursor); err != nil { // a store can have cursors of its own
+	if _, err := driver.ParseCursor(f.Cursor); err != nil { // the store may use its own cursor format
 		return false
 	}
 	filtered := f.Statuses != nil || f.Kinds != nil || f.Tenants != nil || f.Issuers != nil
 	return filtered && !rules.SelectsOnlyUnsettled(f)
 }
 
-// readOperations lets the store apply the filter. With withGrants, it also reads the grants that the store has issued.
+// readOperations lets the store apply the filter, and ends the list at the first operation older than since. If
+// withGrants is true, it also reads the operations' grants that this store issued.
 func readOperations(
 	ctx context.Context, s driver.Store, f driver.Filter, since time.Time, withGrants bool,
 ) (page driver.Page[driver.Known], _ error) {
@@ -73,8 +74,8 @@ func readOperations(
 		return page, err
 	}
 	page.Next = read.Next
-	var granted []driver.OperationID
-	var grantedAt []int // the index in the page of each granted operation
+	var grantIDs []driver.OperationID
+	var pageIndexes []int // grantIDs[i] belongs to page.Items[pageIndexes[i]]
 	for i, o := range read.Items {
 		if o.CreatedAt.Before(since) {
 			page.Next = ""
@@ -82,21 +83,22 @@ func readOperations(
 		}
 		page.Items = append(page.Items, driver.Known{Operation: &o})
 		if withGrants && o.Use.Issuer == s.Identity().Realm {
-			granted = append(granted, o.ID)
-			grantedAt = append(grantedAt, i)
+			grantIDs = append(grantIDs, o.ID)
+			pageIndexes = append(pageIndexes, i)
 		}
 	}
-	found, err := core.FindAll(ctx, s, granted)
+	found, err := core.FindAll(ctx, s, grantIDs)
 	if err != nil {
 		return page, err
 	}
 	for i, k := range found {
-		page.Items[grantedAt[i]].Grant = k.Grant
+		page.Items[pageIndexes[i]].Grant = k.Grant
 	}
 	return page, nil
 }
 
-// scanOperations applies the filter to the short forms of the operations, and then reads those that match.
+// scanOperations filters row summaries in this process, and then reads the full records of the matches. It collects one
+// extra match to detect whether there is a next page.
 func scanOperations(
 	ctx context.Context, s driver.Store, scanner driver.Scanner, f driver.Filter, since time.Time,
 ) (page driver.Page[driver.Known], _ error) {
@@ -127,20 +129,22 @@ func scanOperations(
 	}
 	page.Next = listed.Next
 	for _, k := range found {
-		if k.Operation != nil && matches(k.Operation.Brief()) { // it can have changed since the scan
+		if k.Operation != nil && matches(k.Operation.Brief()) { // the row may have changed since the scan
 			page.Items = append(page.Items, k)
 		}
 	}
 	return page, nil
 }
 
-// check returns the filter for the store.
-func (f Filter) check() (driver.Filter, error) {
+// toDriver validates f and converts it to the store's filter. That filter has no time range, so Until becomes a cursor,
+// and the caller must apply Since.
+func (f Filter) toDriver() (driver.Filter, error) {
 	after, err := driver.ParseCursor(f.Cursor)
 	if f.Until.IsZero() {
-		err = nil // a store can have cursors of its own
+		err = nil // the store may use its own cursor format
 	} else if f.Cursor == "" || !after.At.Before(f.Until) {
-		f.Cursor = driver.Position{At: f.Until.Add(time.Microsecond - 1)}.Cursor() // rounded up, as a store has microseconds
+		// Round up, because stored times have microsecond precision.
+		f.Cursor = driver.Position{At: f.Until.Add(time.Microsecond - 1)}.Cursor()
 	}
 	err = cmp.Or(err, rules.Limits{Tenants: f.Tenants, Kinds: f.Kinds, Issuers: f.Issuers}.Validate())
 	var statuses []driver.Status
@@ -148,8 +152,8 @@ func (f Filter) check() (driver.Filter, error) {
 		statuses = []driver.Status{}
 	}
 	for _, name := range f.Statuses {
-		status, wrong := rules.ParseStatus(name)
-		statuses, err = append(statuses, status), cmp.Or(err, wrong)
+		status, parseErr := rules.ParseStatus(name)
+		statuses, err = append(statuses, status), cmp.Or(err, parseErr)
 	}
 	return driver.Filter{
 		Statuses: statuses, Kinds: f.Kinds, Tenants: f.Tenants, Issuers: f.Issuers,

@@ -8,13 +8,15 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// RetainKeys makes the store delete a kind's operations under idempotency keys earlier than RetainOperations: when the
-// retention has passed since their outcome. After that, the same key runs a new action. Zero gives the kind RetainOperations again.
+// RetainKeys sets a shorter retention period than RetainOperations for a kind's operations that use idempotency keys.
+// The period starts at the operation's final outcome. Once the operation is deleted, the same key runs a new action. A
+// retention of zero restores RetainOperations.
 //
-// The store keeps the value for all instances, which can keep running. It also applies to operations that exist. It never applies to
-// operations under grants, unsettled operations, or suspected duplicates. No operation is deleted within its call window.
+// The setting is saved in the store. It applies to all instances without a restart, and to existing operations. It
+// never applies to operations that use grants, have no final outcome, or are suspected duplicates. No operation is
+// deleted within its CallWindow, the period in which a provider call may start.
 //
-// The [Log] records each change. Name who changes it with [WithActor].
+// The audit log ([Log]) records each change. Identify the operator with [WithActor].
 //
 // Errors:
 //   - ErrInvalid: the retention is below the store's CallWindow or above RetainOperations, or 100 other kinds have one.
@@ -25,14 +27,16 @@ func RetainKeys(ctx context.Context, s driver.Store, kind string, retention time
 	}
 	retainer, ok := s.(driver.Retainer)
 	if !ok {
-		return driver.Errorf(driver.ErrMisconfigured, "the store %T keeps all operations for RetainOperations; use a store that is a driver.Retainer", s)
+		return driver.Errorf(driver.ErrMisconfigured,
+			"the store %T keeps all operations for RetainOperations; use a store that is a driver.Retainer", s)
 	}
 	kinds, err := retainer.KeyRetentions(ctx)
 	if err != nil {
 		return err
 	}
 	if retention != 0 && kinds[kind] == 0 && len(kinds) >= rules.MostRetentions {
-		return driver.Errorf(driver.ErrInvalid, "%d kinds have a retention of their own, and no more can; remove one first", len(kinds))
+		return driver.Errorf(driver.ErrInvalid,
+			"%d kinds have a retention of their own, and no more can; remove one first", len(kinds))
 	}
 	return retainer.RetainKeys(ctx, kind, retention.Truncate(time.Microsecond))
 }

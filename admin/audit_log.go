@@ -8,40 +8,43 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// WithActor returns a context that names who acts, for the admin log. Pass it to [Erase], [InvalidateGrants], approvals.Release,
-// and the Open or Migrate of a store that adopts timings. Without it, their entries have no name.
+// WithActor returns a context that attributes changes to name in the audit log. Pass it to [Erase], [InvalidateGrants],
+// [RetainKeys], approvals.Release, and a store's Open or Migrate when that changes the stored timings. Without it,
+// their entries have no name.
 //
-// No name is refused. Control characters are replaced, and the name is cut to 255 bytes.
+// Any name is accepted. Control characters are replaced, and the name is truncated to 255 bytes.
 func WithActor(ctx context.Context, name string) context.Context { return driver.WithActor(ctx, name) }
 
-// LogEntry is one change by an operator.
+// LogEntry is one administrative change in the audit log.
 type LogEntry struct {
 	At   time.Time `json:"at"`   // on the store's clock
 	What string    `json:"what"` // "erase", "release", "invalidate-grants", or "change-timings"
-	By   string    `json:"by"`   // empty if the program named no actor
+	By   string    `json:"by"`   // the name from WithActor, if any
 
-	OperationID string `json:"operation_id,omitempty"` // that was erased
-	Kind        string `json:"kind,omitempty"`         // of that operation, or the kind that was released
-	Change      string `json:"change,omitempty"`       // the timings before and after, for people
+	OperationID string `json:"operation_id,omitempty"` // the erased operation
+	Kind        string `json:"kind,omitempty"`         // that operation's kind, or the kind passed to approvals.Release
+	Change      string `json:"change,omitempty"`       // the old and new timings, in human-readable form
 }
 
-// LogFilter selects entries. Fields that are nil or zero select all. An empty list that isn't nil selects nothing.
+// LogFilter selects entries for [Log]. A nil or zero field matches everything, and an empty non-nil list matches
+// nothing.
 type LogFilter struct {
 	Kinds   []string  // only erasures and releases have a kind
 	Tenants []string  // only erasures have a tenant
-	Since   time.Time // only those from then on
-	Until   time.Time // only earlier ones
+	Since   time.Time // only entries at or after this time
+	Until   time.Time // only entries before this time
 	Cursor  string    // from the previous page
 	Limit   int       // at most 1000; the default is 100
 }
 
-// Log returns who erased an operation, released a kind, invalidated all grants, or changed the timings, the newest first. It also
-// returns the cursor of the next page, which is empty on the last one.
+// Log returns one page of the audit log, newest first, and the cursor of the next page, which is empty on the last
+// page. The log records who erased an operation, removed a kind's approval requirement (approvals.Release), invalidated
+// all grants, or changed the stored timings.
 //
-// A store keeps an entry as long as an operation, and at least for 400 days. If the store keeps no admin log, or lacks its
-// table, the error is ErrMisconfigured.
+// Entries are retained as long as operations, and for at least 400 days. Log returns ErrMisconfigured if the store
+// doesn't support an audit log or lacks its table.
 func Log(ctx context.Context, s driver.Store, f LogFilter) (entries []LogEntry, next string, err error) {
-	checked, err := Filter{Kinds: f.Kinds, Tenants: f.Tenants, Cursor: f.Cursor, Until: f.Until}.check()
+	checked, err := Filter{Kinds: f.Kinds, Tenants: f.Tenants, Cursor: f.Cursor, Until: f.Until}.toDriver()
 	if err != nil {
 		return nil, "", err
 	}
@@ -73,17 +76,17 @@ func Log(ctx context.Context, s driver.Store, f LogFilter) (entries []LogEntry, 
 	return entries, page.Next, nil
 }
 
-// scanLog returns the matching entries of a page, and the first one after it. The log has no index for a filter, so it is read in
-// steps of a fixed size.
+// scanLog returns one page of matching entries, plus one extra entry if there is a next page. No index covers the
+// filter, so it reads the log in fixed-size batches.
 func scanLog(
 	ctx context.Context, log driver.AdminLogger, cursor string, f LogFilter, matches func(driver.AdminEntry) bool,
 ) (found []driver.AdminEntry, _ error) {
 	for {
-		step, err := log.AdminLog(ctx, driver.AdminFilter{Cursor: cursor, Limit: 1000})
+		batch, err := log.AdminLog(ctx, driver.AdminFilter{Cursor: cursor, Limit: 1000})
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range step.Items {
+		for _, e := range batch.Items {
 			if e.At.Before(f.Since) || len(found) > driver.PageSize(f.Limit) {
 				return found, nil
 			}
@@ -91,9 +94,9 @@ func scanLog(
 				found = append(found, e)
 			}
 		}
-		if step.Next == "" {
+		if batch.Next == "" {
 			return found, nil
 		}
-		cursor = step.Next
+		cursor = batch.Next
 	}
 }

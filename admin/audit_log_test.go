@@ -20,7 +20,7 @@ func emptyStore(t *testing.T) *memstore.Store {
 	return s
 }
 
-func TestNoActorIsRefused(t *testing.T) {
+func TestAnyActorNameIsAccepted(t *testing.T) {
 	for name, want := range map[string]string{
 		"":                        "",
 		"ni\x00na\n\xff":          "ni\ufffdna\ufffd\ufffd",
@@ -37,8 +37,8 @@ func TestNoActorIsRefused(t *testing.T) {
 	}
 }
 
-// TestStoreWithoutAdminLog: a store that was written for a release still makes each change.
-func TestStoreWithoutAdminLog(t *testing.T) {
+// A store that doesn't implement driver.AdminLogger still applies each change.
+func TestChangesSucceedWithoutAuditLog(t *testing.T) {
 	var log strings.Builder
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
@@ -48,12 +48,16 @@ func TestStoreWithoutAdminLog(t *testing.T) {
 		driver.Approver
 	}{inner, inner}
 	ctx, id := admin.WithActor(t.Context(), "nina"), driver.OperationID{1}
-	_, err := s.Revoke(ctx, driver.Revocation{StoreID: s.Identity().StoreID, ID: id, For: driver.Caller{Principal: "alice"}})
+	_, err := s.Revoke(ctx, driver.Revocation{
+		StoreID: s.Identity().StoreID, ID: id, For: driver.Caller{Principal: "alice"},
+	})
 	err = errors.Join(err, s.Guard(ctx, []string{"pay"}))
-	err = errors.Join(err, admin.Erase(ctx, s, id.String()), approvals.Release(ctx, s, "pay"), admin.InvalidateGrants(ctx, s))
+	err = errors.Join(err, admin.Erase(ctx, s, id.String()), approvals.Release(ctx, s, "pay"),
+		admin.InvalidateGrants(ctx, s))
 	k, unread := s.Find(ctx, id)
 	guarded, unlisted := s.Guarded(ctx)
-	if err = errors.Join(err, unread, unlisted); err != nil || k.Operation.Erased == nil || k.Epoch.Number != 1 || len(guarded) != 0 {
+	if err = errors.Join(err, unread, unlisted); err != nil || k.Operation.Erased == nil || k.Epoch.Number != 1 ||
+		len(guarded) != 0 {
 		t.Fatalf("got %+v and the guarded kinds %q, error = %v", k, guarded, err)
 	}
 	for _, what := range []string{"erase", "release", "invalidate-grants"} {
