@@ -1,15 +1,21 @@
-// Package approvals lets other people approve an action before it runs once.
+// Package approvals adds human-in-the-loop approval to a gate: it collects approvers' decisions, and then issues a
+// grant that lets the action run at most once.
+//
+// Create a [Desk] with rules that specify who must approve each kind of action. These rules auto-approve credits up to
+// 20 USD, require one lead up to 500 USD, and require two leads otherwise:
 //
 //	desk, err := approvals.New(ctx, gate,
 //		approvals.Rule{Kind: "credit.create", UpTo: "20.00 USD", Free: true},
 //		approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead"},
 //		approvals.Rule{Kind: "credit.create", People: 2, Role: "lead"})
 //
-// Alice, or an AI agent, calls [Desk.Ask] until it returns a grant, and passes that grant to the gate. Bob reads her request with
-// [Desk.List] or [Desk.Get], and answers with [Desk.Approve] or [Desk.Deny]. If Alice's program has died by then, each gate with a
-// handler for the kind starts the approved action by itself, within seconds.
+// The requester, such as a user or an AI agent, calls [Desk.Ask] until it returns a grant, and passes the grant to
+// [pawl.Gate.Execute]. An approver reads the request with [Desk.List] or [Desk.Get], and calls [Desk.Approve] or
+// [Desk.Deny]. If the requester's process has exited by then, a gate with a handler for the kind starts the approved
+// action automatically, within seconds.
 //
-// Your program signs people in: the desk believes each pawl.Caller. After ErrUnavailable from any call, repeat the call.
+// Your application must authenticate users: this package trusts every [pawl.Caller] that it receives. Errors have the
+// classes of package pawl. If any call returns ErrUnavailable, retry it.
 package approvals
 
 import (
@@ -23,19 +29,22 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Desk takes requests and answers. Create it with [New]. It needn't be closed.
+// Desk is the approvals API. It creates approval requests and records approvers' decisions. Create one with [New]. It
+// doesn't need to be closed.
 type Desk struct{ sealedDesk }
 
 type sealedDesk = core.Sealed[*desk.Desk]
 
-// New returns a desk with the gate's store and limits. Give all instances the same rules.
+// New returns a Desk that uses the gate's store and limits. Give all instances the same rules.
 //
-// From then on, an action of the rules' kinds runs only under a grant from [Desk.Ask]: on all instances, and even after you delete
-// its rules, until [Release]. Keys and other grants are refused, also unused ones from before.
+// New records in the store that the rules' kinds require approval. From then on, all instances run those kinds only
+// with a grant from [Desk.Ask]. They reject idempotency keys and other grants, including unused grants issued earlier.
+// Deleting the rules doesn't remove the requirement; only [Release] does.
 //
-// A store's first rule permanently locks out versions of Pawl without approvals, even while they run. Upgrade all instances first.
+// A store's first rule permanently locks out Pawl version 0.1, which can't enforce approvals, even while it is running.
+// Upgrade all instances first.
 //
-// The error is ErrMisconfigured if a rule is invalid, or if the store lacks the tables for approvals.
+// New returns ErrMisconfigured if a rule is invalid, or if the store lacks the tables for approvals.
 func New(ctx context.Context, gate *pawl.Gate, rules ...Rule) (*Desk, error) {
 	if gate == nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "approvals.New needs a gate")
@@ -54,8 +63,10 @@ func New(ctx context.Context, gate *pawl.Gate, rules ...Rule) (*Desk, error) {
 	return &Desk{core.Seal(d)}, nil
 }
 
-// Release lets actions of a kind run without an approval again. Delete the kind's rules first, or the next [New] undoes it. For a
-// kind that needs no approval, it changes nothing. The admin log records a release; name who releases with admin.WithActor.
+// Release removes a kind's approval requirement from the store. Delete the kind's rules first, or the next [New]
+// restores it. If the kind doesn't require approval, Release changes nothing.
+//
+// The audit log records the change. Identify the operator with admin.WithActor.
 func Release(ctx context.Context, store driver.Store, kind string) error {
 	a, err := desk.Approver(store)
 	if err != nil {
@@ -68,32 +79,35 @@ func Release(ctx context.Context, store driver.Store, kind string) error {
 	return a.Release(ctx, kind)
 }
 
-// Request asks for the approval of one action.
+// Request is an approval request for one action. It is the input to [Desk.Ask].
 type Request struct {
-	// ID names the action within the tenant, such as a ticket's number. The same ID is the same request, however often you ask.
-	// It must have nothing invisible at its ends.
+	// ID identifies the action within the tenant, for example by a ticket number. All calls with the same ID refer to
+	// the same request. It must not begin or end with an invisible character.
 	ID     string
-	For    pawl.Caller // who asks, and may then run the action
+	For    pawl.Caller // the requester, who may run the action once it is approved
 	Intent pawl.Intent
-	Why    string        // for the people who answer; optional, at most 1 KiB
+	Why    string        // the justification that approvers see; optional, at most 1 KiB
 	Wait   time.Duration // how long Ask waits for a decision; the default is not to wait
 }
 
-// Ask asks people to approve an action, and returns its grant if they did, even after the action has run.
+// Ask creates an approval request, or checks the existing request with the same ID. If the request is approved, Ask
+// returns its grant, even after the action has run.
 //
-// If the request has expired unapproved, or an operator invalidated all grants, Ask asks again. Earlier answers stay in the record,
-// and no longer count. If it was approved and didn't start in time, Ask revokes it, and the action needs a new ID.
+// If the request expired without approval, or an operator invalidated all grants, Ask resubmits it. Earlier decisions
+// stay in its history, but no longer count. If it was approved but the action didn't start in time, Ask revokes the
+// grant, and the action needs a new ID.
 //
 // Errors:
-//   - ErrPending: it isn't approved yet. Call Ask with the same request later.
-//   - ErrRefused: it was denied, withdrawn, or revoked, no rule covers it, too many requests of the asker wait, or it is past
-//     Rule.PerDay and no other rule needs people.
-//   - ErrExpired: the time to answer ended during the wait. The next call asks again.
+//   - ErrPending: the request isn't approved yet. Call Ask with the same request later.
+//   - ErrRefused: the request was denied, withdrawn, or revoked; no rule covers it; the requester has too many pending
+//     requests; or the [Rule.PerDay] quota is exhausted and no rule with approvers applies.
+//   - ErrExpired: the request expired while Ask was waiting. The next call resubmits it.
 //   - ErrKeyReused: the ID is in use for another intent or caller.
 func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
 	intent, err := rules.Encode(r.Intent)
 	if err == nil {
-		_, err = core.Unseal(d).Ask(ctx, person(r.For), desk.Request{ID: r.ID, Intent: intent, Why: r.Why, Wait: r.Wait})
+		_, err = core.Unseal(d).Ask(ctx, toPerson(r.For),
+			desk.Request{ID: r.ID, Intent: intent, Why: r.Why, Wait: r.Wait})
 	}
 	if err != nil {
 		return pawl.Grant{}, err
@@ -101,59 +115,66 @@ func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
 	return pawl.Grant{Tenant: r.For.Tenant, ID: r.ID}, nil
 }
 
-// Get returns a request by its ID or its OperationID. People see their own requests, those that they answered, and those of their
-// tenant whose rule asks for their role. For any other, the error is ErrNotFound.
+// Get returns a request by its ID or OperationID, as the user by sees it. Users can read their own requests, requests
+// that they approved or denied, and their tenant's requests whose rule requires their role. For any other request, Get
+// returns ErrNotFound.
 func (d *Desk) Get(ctx context.Context, by pawl.Caller, id string) (Review, error) {
-	return review(core.Unseal(d).Get(ctx, person(by), id))
+	return toReview(core.Unseal(d).Get(ctx, toPerson(by), id))
 }
 
-// List returns the requests that a person sees: first those that wait, and then the others. Unless the filter has an order,
-// the newest come first. Only the last page has no cursor; an earlier one can be short or empty. A request that changes between
-// two pages can be on both.
+// List returns one page of the requests that the user by can read, and the cursor of the next page. Pending requests
+// come first. The order is otherwise newest first, unless [Filter.Order] is set.
+//
+// Continue until the cursor is empty, because any page can be short or empty. A request that changes between two calls
+// can appear on both pages.
 func (d *Desk) List(ctx context.Context, by pawl.Caller, f Filter) (reviews []Review, next string, err error) {
-	page, err := core.Unseal(d).List(ctx, person(by), desk.Filter(f))
-	return reviewsOf(page.Reviews), page.Next, err
+	page, err := core.Unseal(d).List(ctx, toPerson(by), desk.Filter(f))
+	return toReviews(page.Reviews), page.Next, err
 }
 
-// Count counts the waiting requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
+// Count counts the pending requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
 func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, error) {
-	counts, err := core.Unseal(d).Count(ctx, person(by), desk.Filter(f))
+	counts, err := core.Unseal(d).Count(ctx, toPerson(by), desk.Filter(f))
 	return Counts(counts), err
 }
 
-// Approve says yes to a request, and returns the request as it is then. seen is the Seen of the Review that this person read. The
-// last yes that the rule needs issues the grant. Repeating the call changes nothing.
+// Approve records an approval from the user by, and returns the updated request. seen must be [Review.Seen] from the
+// review that this user read, and why is a comment. The last approval that the rule requires issues the grant. Approve
+// is idempotent.
 //
 // Errors:
-//   - ErrRefused: the person asked for it or lacks the role, or others have decided already.
-//   - ErrExpired: the time to answer is over, the request was asked again or got another rule, or Review.SameAction has
-//     something new. Read it again.
-//   - ErrNotFound: the person's tenant has no such request.
+//   - ErrRefused: the user is the requester or lacks the role, or the request is already decided.
+//   - ErrExpired: the request has expired, or the review is stale because the request was resubmitted, its rule
+//     changed, or its duplicate warning ([Review.SameAction]) has new information. Read the request again.
+//   - ErrNotFound: the user's tenant has no such request.
 func (d *Desk) Approve(ctx context.Context, by pawl.Caller, seen, why string) (Review, error) {
-	return review(core.Unseal(d).Answer(ctx, person(by), seen, why, true))
+	return toReview(core.Unseal(d).Answer(ctx, toPerson(by), seen, why, true))
 }
 
-// Deny says no to a request that waits. One no ends it: nothing ever runs under its ID. A person who said yes before has no new
-// Seen, and can pass the OperationID in its place. The errors are those of [Desk.Approve], except that a new warning
-// never stops a no.
+// Deny denies a pending request. One denial is final: no action ever runs with the request's ID. A user who has already
+// approved gets no new [Review.Seen], and can pass the OperationID as seen instead.
+//
+// Deny returns the same errors as [Desk.Approve], except that a new duplicate warning never blocks a denial.
 func (d *Desk) Deny(ctx context.Context, by pawl.Caller, seen, why string) (Review, error) {
-	return review(core.Unseal(d).Answer(ctx, person(by), seen, why, false))
+	return toReview(core.Unseal(d).Answer(ctx, toPerson(by), seen, why, false))
 }
 
-// Withdraw ends the asker's own request, also an approved one. If the error is nil, nothing ran under its ID, and nothing will.
+// Withdraw cancels the requester's own request, even if it is approved. A nil error means that no action has run with
+// the request's ID, and none will.
 //
 // Errors:
-//   - ErrRefused: the action has started, or another person asked for it.
-//   - ErrNotFound: the person sees no such request.
+//   - ErrRefused: the action has started, or the user isn't the requester.
+//   - ErrNotFound: the request doesn't exist, or the user can't read it.
 func (d *Desk) Withdraw(ctx context.Context, by pawl.Caller, id, why string) (Review, error) {
-	return review(core.Unseal(d).Withdraw(ctx, person(by), id, why))
+	return toReview(core.Unseal(d).Withdraw(ctx, toPerson(by), id, why))
 }
 
-func person(c pawl.Caller) desk.Person { return desk.Person{Caller: driver.Caller(c), Answers: true} }
+// toPerson returns c as a user with permission to decide requests. The approval rules still apply.
+func toPerson(c pawl.Caller) desk.Person { return desk.Person{Caller: driver.Caller(c), Answers: true} }
 
-func review(r desk.Review, err error) (Review, error) { return Review(r), err }
+func toReview(r desk.Review, err error) (Review, error) { return Review(r), err }
 
-func reviewsOf(list []desk.Review) (reviews []Review) {
+func toReviews(list []desk.Review) (reviews []Review) {
 	for _, r := range list {
 		reviews = append(reviews, Review(r))
 	}

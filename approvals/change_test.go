@@ -32,7 +32,7 @@ func TestAskingAgainNeverWeakens(t *testing.T) { // [Q7]
 		}
 		w.class("without the role", second(w.desk.Get(w.Context(), eve, "t-1")), pawl.ErrNotFound)
 		w.class("Bob", w.approve(bob, "t-1"), nil)
-		w.stands("t-1", "waiting", "bob")
+		w.wantStatus("t-1", "waiting", "bob")
 		w.class("Carol", w.approve(carol, "t-1"), nil)
 		_, err = w.execute("t-1", alice)
 		w.class("Execute", err, nil)
@@ -52,16 +52,16 @@ func TestUnrelatedRolesMustBothApprove(t *testing.T) { // [Q7]
 	for range 2 {
 		w.class("Dora", second(w.desk.Approve(t.Context(), dora, seen, "")), nil)
 	}
-	w.stands("t-1", "waiting")
+	w.wantStatus("t-1", "waiting")
 	w.class("Bob", w.approve(bob, "t-1"), nil)
-	if r := w.stands("t-1", "approved", "bob"); len(r.Events) != 3 || r.Events[1].Effect != "" {
+	if r := w.wantStatus("t-1", "approved", "bob"); len(r.Events) != 3 || r.Events[1].Effect != "" {
 		t.Errorf("the record is %+v", r.Events)
 	}
 
 	w.pass(25 * time.Hour)
 	w.ask("expires", usd("250.00"))
 	w.class("Dora", w.approve(dora, "expires"), nil)
-	w.stands("expires", "approved", "dora")
+	w.wantStatus("expires", "approved", "dora")
 }
 
 func TestRoleForLargerAmountsIsStricter(t *testing.T) { // [Q7]
@@ -74,12 +74,12 @@ func TestRoleForLargerAmountsIsStricter(t *testing.T) { // [Q7]
 		w.desk = w.newDesk(limit(order[1])...)
 		w.class("a lead", second(w.desk.Get(t.Context(), bob, "t-1")), pawl.ErrNotFound)
 		w.class("a director", w.approve(pawl.Caller{Principal: "dora", Scopes: []string{"director"}}, "t-1"), nil)
-		w.stands("t-1", "approved", "dora")
+		w.wantStatus("t-1", "approved", "dora")
 	}
 }
 
-// TestAnyTwoVersionsOfTheRules lets people answer at two instances with random rules. The request ends as approved, and
-// those who answered are enough for the rule that it was asked under, and for that of the instance that approved it [Q7].
+// Approvers decide on two instances with random rules. The request must end as approved, with approvals that satisfy
+// both the rule it was submitted under and the rule of the instance that approved it [Q7].
 func TestAnyTwoVersionsOfTheRules(t *testing.T) {
 	random := rand.New(rand.NewPCG(44, 4))
 	roles := []string{"", "lead", "director"}
@@ -87,11 +87,18 @@ func TestAnyTwoVersionsOfTheRules(t *testing.T) {
 		if random.IntN(5) == 0 {
 			return approvals.Rule{Kind: "credit.create", People: 1, OnlyAsker: true}
 		}
-		return approvals.Rule{Kind: "credit.create", People: 1 + random.IntN(3), Role: roles[random.IntN(3)], SelfApproval: random.IntN(3) == 0}
+		return approvals.Rule{
+			Kind:         "credit.create",
+			People:       1 + random.IntN(3),
+			Role:         roles[random.IntN(3)],
+			SelfApproval: random.IntN(3) == 0,
+		}
 	}
 	people := []pawl.Caller{{Principal: "alice", Scopes: roles[1:]}}
 	for i := range 9 {
-		people = append(people, pawl.Caller{Principal: fmt.Sprint("p", i), Scopes: slices.DeleteFunc([]string{roles[i%3]}, isEmpty)})
+		people = append(people, pawl.Caller{
+			Principal: fmt.Sprint("p", i), Scopes: slices.DeleteFunc([]string{roles[i%3]}, isEmpty),
+		})
 	}
 	for range 200 {
 		rules := []approvals.Rule{draw(), draw()}

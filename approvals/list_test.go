@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-// asks asks for an action of any kind.
-func (w *world) asks(id string, by pawl.Caller, kind, details, why string) {
+// askKind requests approval for an action of any kind.
+func (w *world) askKind(id string, by pawl.Caller, kind, details, why string) {
 	w.Helper()
 	intent, err := pawl.NewIntent(kind, json.RawMessage(details))
 	w.class("NewIntent", err, nil)
@@ -49,14 +49,14 @@ func TestWhatExpiresFirstComesFirst(t *testing.T) {
 	var slow []string
 	for i := range 250 { // more than a page of the store
 		if i == 20 {
-			w.asks("urgent", alice, "quick", `{}`, "")
+			w.askKind("urgent", alice, "quick", `{}`, "")
 		}
 		slow = append(slow, fmt.Sprint("t-", i))
-		w.asks(slow[i], alice, "slow", fmt.Sprintf(`{"n":%d,"text":%q}`, i, strings.Repeat("x", 5000*(i%2))), "")
+		w.askKind(slow[i], alice, "slow", fmt.Sprintf(`{"n":%d,"text":%q}`, i, strings.Repeat("x", 5000*(i%2))), "")
 	}
 	w.answers(bob, "t-0", false)
 	want := slices.Concat([]string{"urgent"}, slow[1:])
-	f := approvals.Filter{Order: approvals.ByExpiry, Limit: 83} // the last page of those that wait has one
+	f := approvals.Filter{Order: approvals.ByExpiry, Limit: 83} // the last page of pending requests has one
 	if diff := cmp.Diff(append(want, "t-0"), w.ids(bob, f)); diff != "" {
 		t.Errorf("all requests (-want +got):\n%s", diff)
 	}
@@ -76,10 +76,10 @@ func TestToolCallsKeepTheirOrder(t *testing.T) {
 		approvals.Rule{Kind: "mcp.files"},
 		approvals.Rule{Kind: "mcp.shell", AnswerWithin: 10 * time.Minute},
 		approvals.Rule{Kind: "payout", AnswerWithin: time.Hour})
-	w.asks("payout", alice, "payout", `{}`, "")
-	w.asks("write", alice, "mcp.files", `{"n":1}`, "")
-	w.asks("run", alice, "mcp.shell", `{}`, "")
-	w.asks("delete", alice, "mcp.files", `{"n":2}`, "")
+	w.askKind("payout", alice, "payout", `{}`, "")
+	w.askKind("write", alice, "mcp.files", `{"n":1}`, "")
+	w.askKind("run", alice, "mcp.shell", `{}`, "")
+	w.askKind("delete", alice, "mcp.files", `{"n":2}`, "")
 	got := w.ids(bob, approvals.Filter{Order: approvals.ByExpiry, Limit: 1})
 	if want := []string{"write", "run", "payout", "delete"}; !slices.Equal(got, want) {
 		t.Errorf("the order is %q, want %q", got, want)
@@ -88,14 +88,16 @@ func TestToolCallsKeepTheirOrder(t *testing.T) {
 
 func TestFiltersAndCounts(t *testing.T) {
 	onAll(t, func(w *world) {
-		w.desk = w.newDesk(approvals.Rule{Kind: "refund", People: 2, Role: "lead"}, approvals.Rule{Kind: "salary", Role: "finance"})
+		w.desk = w.newDesk(
+			approvals.Rule{Kind: "refund", People: 2, Role: "lead"},
+			approvals.Rule{Kind: "salary", Role: "finance"})
 		listed := []approvals.Person{{Name: "eve", DisplayName: "Ève Marsh"}}
 		w.class("SetPeople", w.desk.SetPeople(approvals.People{List: listed}), nil)
-		w.asks("a", alice, "refund", `{"ticket":"ZD-4711","path":"C:\\tmp"}`, "Parcel lost")
-		w.asks("b", eve, "refund", `{"ticket":"ZD-4712"}`, "parcel late")
-		w.asks("denied", eve, "refund", `{"ticket":"ZD-4713"}`, "")
-		w.asks("hidden", alice, "salary", `{"ticket":"ZD-4711"}`, "parcel") // [S1]
-		w.asks("foreign", pawl.Caller{Principal: "alice", Tenant: "globex"}, "refund", `{"ticket":"ZD-4711"}`, "")
+		w.askKind("a", alice, "refund", `{"ticket":"ZD-4711","path":"C:\\tmp"}`, "Parcel lost")
+		w.askKind("b", eve, "refund", `{"ticket":"ZD-4712"}`, "parcel late")
+		w.askKind("denied", eve, "refund", `{"ticket":"ZD-4713"}`, "")
+		w.askKind("hidden", alice, "salary", `{"ticket":"ZD-4711"}`, "parcel") // [S1]
+		w.askKind("foreign", pawl.Caller{Principal: "alice", Tenant: "globex"}, "refund", `{"ticket":"ZD-4711"}`, "")
 		w.answers(bob, "b", true)
 		w.answers(bob, "denied", false)
 		for _, c := range []struct {
@@ -122,7 +124,8 @@ func TestFiltersAndCounts(t *testing.T) {
 				}
 			}
 			counts, err := w.desk.Count(w.Context(), bob, c.filter)
-			if err != nil || counts.Waiting != c.waiting || counts.Answerable != c.answerable || counts.Kinds["refund"] != c.waiting ||
+			if err != nil || counts.Waiting != c.waiting || counts.Answerable != c.answerable ||
+				counts.Kinds["refund"] != c.waiting ||
 				len(counts.Kinds) > 1 {
 				w.Errorf("%+v counts %+v, with the error %v", c.filter, counts, err)
 			}

@@ -8,33 +8,36 @@ import (
 	"github.com/pawl-go/pawl/internal/desk"
 )
 
-// People says which names belong to one person, and who has which role. It serves only for answering and for display.
-// It never changes a caller or an operation's ID, and gives no credential a right.
+// People is a user directory that lists each user's aliases and roles. Pawl uses it only for approval decisions and for
+// display. It never changes a caller or an operation's ID, and grants no permissions to a credential.
 type People struct {
 	List []Person
-	// Roles has the groups that have each role. A person's groups are Caller.Scopes, and service.Credential.Groups.
+	// Roles maps each role to the groups that have it. A user's groups come from pawl.Caller.Scopes and
+	// service.Credential.Groups.
 	Roles map[string][]string
 }
 
-// Person is one person, who counts once under all of these names, and can't answer their own request under another one.
+// Person is one user in [People]. All of the user's names count as one approver, so the user can't use an alias to
+// approve twice or to approve their own request.
 type Person struct {
-	Name        string   // a principal; grants name their approvers by it
-	DisplayName string   // for pages; the default is Name
-	OtherNames  []string // the other principals under which the person asks or signs in
+	Name        string   // the primary principal, which grants record as the approver
+	DisplayName string   // the name to show in a UI; the default is Name
+	OtherNames  []string // aliases: other principals with which the user requests approval or signs in
 
-	// A caller gets Roles and AnswersFor only if it has exactly one of the names, this Tenant, and either no identity
-	// provider or one of IdentityProviders. By default, that is each provider.
+	// Tenant and IdentityProviders restrict which callers get Roles and AnswersFor. The caller's principal must match
+	// one of the names exactly, and its tenant must equal Tenant. Its identity provider must be empty or in
+	// IdentityProviders, which by default allows all providers.
 	Tenant            string
 	IdentityProviders []string
 
-	Roles      []string // for Rule.Role
-	AnswersFor []string // the other tenants whose requests the person can answer; at most 100
+	Roles      []string // compared with Rule.Role
+	AnswersFor []string // other tenants whose requests the user can approve or deny; at most 100
 }
 
-// SetPeople replaces the desk's list of people. You can call it at any time. Give all instances the same list.
-// If you remove a person, also call [Desk.Void].
+// SetPeople replaces the user directory. You can call it at any time. Give all instances the same directory. When you
+// remove a user, also call [Desk.Void].
 //
-// The error is ErrMisconfigured if a name is invalid, or if two people of a tenant have names that look alike.
+// SetPeople returns ErrMisconfigured if a name is invalid, or if two users in a tenant have names that look alike.
 func (d *Desk) SetPeople(p People) error {
 	var list []desk.Listed
 	for _, person := range p.List {
@@ -48,13 +51,15 @@ func (d *Desk) SetPeople(p People) error {
 	return nil
 }
 
-// Void makes a person's yes stop counting in each request that still waits, for example after the person has left.
-// Each of these requests records that by did so, and why. The name can be any of the person's, or their subject.
-// Take the person's access away first, or they can answer again. Your program decides who may call Void.
+// Void invalidates a user's approvals on all pending requests, for example after the user leaves the company. name can
+// be any of the user's names, or their subject at the identity provider. Each affected request records by and why in
+// its history.
 //
-// Void returns these requests. It also returns those that the person helped to approve, and whose action hasn't
-// started. They have the status "approved", and stay so unless you revoke their grants.
+// Remove the user's access first, or they can approve again. Your application decides who may call Void.
+//
+// Void returns the affected requests. It also returns the fully approved requests that have this user's approval and
+// whose actions haven't started. Those keep the status "approved" unless you revoke their grants.
 func (d *Desk) Void(ctx context.Context, by pawl.Caller, name, why string) ([]Review, error) {
-	list, err := core.Unseal(d).Void(ctx, person(by), name, why)
-	return reviewsOf(list), err
+	list, err := core.Unseal(d).Void(ctx, toPerson(by), name, why)
+	return toReviews(list), err
 }

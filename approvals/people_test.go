@@ -27,8 +27,8 @@ func (w *world) setPeople(p approvals.People) {
 	}
 }
 
-// stands checks a request's status, and whose yes counts.
-func (w *world) stands(id, status string, approved ...string) approvals.Review {
+// wantStatus checks a request's status, and whose approvals count.
+func (w *world) wantStatus(id, status string, approved ...string) approvals.Review {
 	w.Helper()
 	r, err := w.desk.Get(w.Context(), alice, id)
 	if err != nil || r.Status != status || !slices.Equal(r.Approved, approved) {
@@ -48,11 +48,13 @@ func TestOnePersonUnderSeveralNames(t *testing.T) { // [Q3]
 		if r := w.list(byAddress)["t-1"]; r.Seen != "" || !strings.Contains(r.Note, "asked for this") {
 			w.Errorf("Alice can answer under her address: %+v", r)
 		}
-		if r := w.stands("t-1", "waiting", "bob"); r.DisplayNames["bob"] != "Bob from Support" {
+		if r := w.wantStatus("t-1", "waiting", "bob"); r.DisplayNames["bob"] != "Bob from Support" {
 			w.Errorf("the display names are %q", r.DisplayNames)
 		}
-		w.class("a member of the group", w.approve(pawl.Caller{Principal: "dora", Scopes: []string{"support-leads"}}, "t-1"), nil)
-		w.stands("t-1", "approved", "bob", "dora")
+		w.class("a member of the group", w.approve(pawl.Caller{
+			Principal: "dora", Scopes: []string{"support-leads"},
+		}, "t-1"), nil)
+		w.wantStatus("t-1", "approved", "bob", "dora")
 	})
 }
 
@@ -64,7 +66,7 @@ func TestListShowsLaterWhoIsOnePerson(t *testing.T) { // [Q3]
 	}
 	w.setPeople(company())
 	w.class("Carol", w.approve(carol, "t-1"), nil)
-	w.stands("t-1", "waiting", "bob", "carol")
+	w.wantStatus("t-1", "waiting", "bob", "carol")
 }
 
 func TestOnlyTheExactNameGetsARole(t *testing.T) {
@@ -93,7 +95,8 @@ func TestOnlyTheExactNameGetsARole(t *testing.T) {
 	w.class("another tenant", second(w.desk.Get(t.Context(), nina, "of-c")), pawl.ErrNotFound)
 	r, err := w.desk.Get(t.Context(), nina, "of-b")
 	w.class("Get", err, nil)
-	if r, err = w.desk.Approve(t.Context(), nina, r.Seen, ""); err != nil || r.Status != "approved" || r.YourAnswer != "yes" {
+	if r, err = w.desk.Approve(t.Context(), nina, r.Seen, ""); err != nil || r.Status != "approved" ||
+		r.YourAnswer != "yes" {
 		t.Errorf("after Nina's yes: %+v, %v", r, err)
 	}
 
@@ -113,12 +116,13 @@ func TestListChangesNoOperation(t *testing.T) {
 	before, err := w.gate.Execute(t.Context(), request)
 	w.class("Execute", err, nil)
 	w.setPeople(company())
-	if after, err := w.gate.Execute(t.Context(), request); err != nil || after.ID != before.ID || len(w.billing.ran()) != 1 {
+	if after, err := w.gate.Execute(t.Context(), request); err != nil || after.ID != before.ID ||
+		len(w.billing.ran()) != 1 {
 		t.Errorf("the operation was %s, and is %s, with the error %v", before.ID, after.ID, err)
 	}
 }
 
-func TestPeopleWhoCannotBeMeant(t *testing.T) {
+func TestInvalidUserDirectoryIsRejected(t *testing.T) {
 	w := inMemory(t)
 	for name, people := range map[string]approvals.People{
 		"no name":         {List: []approvals.Person{{}}},
@@ -130,10 +134,12 @@ func TestPeopleWhoCannotBeMeant(t *testing.T) {
 	} {
 		w.class(name, w.desk.SetPeople(people), pawl.ErrMisconfigured)
 	}
-	w.setPeople(approvals.People{List: []approvals.Person{{Name: "bob", OtherNames: []string{"Bob"}}, {Name: "bob", Tenant: "a"}}})
+	w.setPeople(approvals.People{
+		List: []approvals.Person{{Name: "bob", OtherNames: []string{"Bob"}}, {Name: "bob", Tenant: "a"}},
+	})
 }
 
-func TestVoid(t *testing.T) { // [Q11]
+func TestVoidInvalidatesPendingApprovals(t *testing.T) { // [Q11]
 	onAll(t, func(w *world) {
 		w.setPeople(company())
 		for id, amount := range map[string]string{"half": "900.00", "decided": "250.00", "carol's": "900.00"} {
@@ -148,20 +154,21 @@ func TestVoid(t *testing.T) { // [Q11]
 		if err != nil || len(list) != 2 || list[0].ID != "half" || list[1].Status != "approved" {
 			w.Fatalf("Void returns %+v, %v", list, err)
 		}
-		w.stands("decided", "approved", "bob")
-		w.stands("carol's", "waiting", "carol")
+		w.wantStatus("decided", "approved", "bob")
+		w.wantStatus("carol's", "waiting", "carol")
 		list, err = w.desk.Void(w.Context(), nina, "bob", "left")
 		if err != nil || len(list) != 1 {
 			w.Errorf("the second Void returns %+v, %v", list, err)
 		}
 
 		w.class("Approve", w.approve(carol, "half"), nil)
-		events := w.stands("half", "waiting", "carol").Events
-		if len(events) != 4 || events[1].Effect != "is void" || events[2].Source != "nina" || events[2].Reason != "the yes of f3b1 is void: left" {
+		events := w.wantStatus("half", "waiting", "carol").Events
+		if len(events) != 4 || events[1].Effect != "is void" || events[2].Source != "nina" ||
+			events[2].Reason != "the yes of f3b1 is void: left" {
 			w.Errorf("the record is %+v", events)
 		}
 		w.class("a person in his place", w.approve(pawl.Caller{Principal: "dora", Scopes: bob.Scopes}, "half"), nil)
-		w.stands("half", "approved", "carol", "dora")
+		w.wantStatus("half", "approved", "carol", "dora")
 		_, err = w.desk.Void(w.Context(), nina, "", "")
 		w.class("no name", err, pawl.ErrInvalid)
 	})
@@ -172,24 +179,27 @@ func TestVoidOutlastsAChangeOfRules(t *testing.T) { // [Q11]
 	w := inMemory(t, two)
 	w.ask("t-1", usd("900.00"))
 	w.class("Approve", w.approve(bob, "t-1"), nil)
-	_, err := w.newDesk(three).Void(t.Context(), eve, "bob", "") // under this rule, his yes doesn't count anyway
+	_, err := w.newDesk(three).Void(t.Context(), eve, "bob", "") // under this rule, his approval doesn't count anyway
 	w.class("Void", err, nil)
 	w.class("Approve", w.approve(carol, "t-1"), nil)
-	w.stands("t-1", "waiting", "carol")
+	w.wantStatus("t-1", "waiting", "carol")
 }
 
 func TestOnlyAsker(t *testing.T) { // [Q3]
 	w := inMemory(t, approvals.Rule{Kind: "credit.create", OnlyAsker: true})
 	w.ask("t-1", usd("5.00"))
-	id := w.stands("t-1", "waiting").OperationID
+	id := w.wantStatus("t-1", "waiting").OperationID
 	signedIn := pawl.Caller{Principal: "alice@example.com", IdentityProvider: "staff"}
-	for _, other := range []pawl.Caller{bob, {Principal: "Alice"}, {Principal: "alice", IdentityProvider: "x"}, signedIn} {
+	for _, other := range []pawl.Caller{
+		bob, {Principal: "Alice"}, {Principal: "alice", IdentityProvider: "x"}, signedIn,
+	} {
 		w.class("a yes of "+other.Principal, second(w.desk.Approve(t.Context(), other, id, "")), pawl.ErrRefused)
 		w.class("a look of "+other.Principal, second(w.desk.Get(t.Context(), other, id)), pawl.ErrNotFound)
 	}
 	w.setPeople(company())
 	w.class("Alice under her address", w.approve(signedIn, "t-1"), nil)
-	if r := w.stands("t-1", "approved", "alice@example.com"); !r.Events[1].Own || r.Rule != "credit.create: only the asker" {
+	if r := w.wantStatus("t-1", "approved", "alice@example.com"); !r.Events[1].Own ||
+		r.Rule != "credit.create: only the asker" {
 		t.Errorf("the record is %+v", r)
 	}
 }
@@ -205,5 +215,5 @@ func TestRecordOutlastsTheList(t *testing.T) { // [Q3, Q11]
 	}
 	_, err := w.desk.Void(t.Context(), eve, "bob", "")
 	w.class("Void", err, nil)
-	w.stands("t-1", "waiting")
+	w.wantStatus("t-1", "waiting")
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-// story checks the events of a request or an operation.
-func (w *world) story(events []admin.Event, want string) {
+// wantEvents checks the events of a request or an operation.
+func (w *world) wantEvents(events []admin.Event, want string) {
 	w.Helper()
 	var got []string
 	for _, e := range events {
@@ -29,14 +29,15 @@ func TestHistoryKeepsEarlierAnswers(t *testing.T) { // [Q7, Q8]
 	w.ask("ticket-1", usd("900.00"))
 	w.class("Approve", w.approve(bob, "ticket-1"), nil)
 	w.pass(24 * time.Hour)
-	w.story(w.list(alice)["ticket-1"].Events, "asked alice; answered bob yes; expired")
+	w.wantEvents(w.list(alice)["ticket-1"].Events, "asked alice; answered bob yes; expired")
 	w.ask("ticket-1", usd("900.00"))
 	w.class("Approve", w.approve(carol, "ticket-1"), nil)
 	w.class("Approve", w.approve(bob, "ticket-1"), nil)
 	op, _ := w.execute("ticket-1", alice)
 	_, events, err := admin.History(t.Context(), w.store, op.ID)
 	w.class("History", err, nil)
-	w.story(events, "asked alice; answered bob yes no longer counts; expired; asked alice; answered carol yes; answered bob yes; approved carol, bob; admitted; succeeded")
+	w.wantEvents(events, "asked alice; answered bob yes no longer counts; expired; "+
+		"asked alice; answered carol yes; answered bob yes; approved carol, bob; admitted; succeeded")
 }
 
 func TestSelfApproval(t *testing.T) { // [Q3]
@@ -45,13 +46,14 @@ func TestSelfApproval(t *testing.T) { // [Q3]
 		w.ask(id, usd("900.00"))
 		w.class("Approve", w.approve(by, id), nil)
 		op, _ := w.execute(id, alice)
-		if o, events, err := admin.History(t.Context(), w.store, op.ID); err != nil || o.ApprovedBy != id || events[1].Own != (id != "bob") {
+		if o, events, err := admin.History(t.Context(), w.store, op.ID); err != nil || o.ApprovedBy != id ||
+			events[1].Own != (id != "bob") {
 			t.Errorf("approved by %q, with the events %v, error = %v", o.ApprovedBy, events, err)
 		}
 	}
 }
 
-func TestYesThenNo(t *testing.T) {
+func TestApproverCanDenyAfterApproving(t *testing.T) {
 	w := inMemory(t)
 	w.ask("ticket-1", usd("900.00"))
 	w.class("Approve", w.approve(bob, "ticket-1"), nil)
@@ -61,7 +63,7 @@ func TestYesThenNo(t *testing.T) {
 		w.class("Deny", second(w.desk.Deny(t.Context(), bob, id, "wrong account")), nil)
 	}
 	w.class("Approve again", second(w.desk.Approve(t.Context(), bob, id, "")), pawl.ErrRefused)
-	w.story(w.list(alice)["ticket-1"].Events, "asked alice; answered bob yes; answered bob no")
+	w.wantEvents(w.list(alice)["ticket-1"].Events, "asked alice; answered bob yes; answered bob no")
 }
 
 func TestWithdrawAndErase(t *testing.T) {
@@ -83,7 +85,8 @@ func TestWithdrawAndErase(t *testing.T) {
 		for _, id := range []string{"withdrawn", "expired"} {
 			r, _ := w.desk.Get(ctx, bob, id)
 			w.class("Erase", admin.Erase(ctx, w.store, r.OperationID), nil)
-			if left := fmt.Sprint(admin.History(ctx, w.store, r.OperationID)); r.Status != id || strings.Contains(left, "alice") || strings.Contains(left, "parcel") {
+			if left := fmt.Sprint(admin.History(ctx, w.store, r.OperationID)); r.Status != id ||
+				strings.Contains(left, "alice") || strings.Contains(left, "parcel") {
 				w.Errorf("%s was %s, and this is left: %s", id, r.Status, left)
 			}
 			w.class("Get", second(w.desk.Get(ctx, alice, id)), pawl.ErrNotFound)
@@ -93,7 +96,7 @@ func TestWithdrawAndErase(t *testing.T) {
 	})
 }
 
-func TestLimitsOfOneAsker(t *testing.T) { // [Q10]
+func TestRequesterLimitsAreEnforced(t *testing.T) { // [Q10]
 	w := inMemory(t, approvals.Rule{Kind: "credit.create", MaxWaiting: 1})
 	ask := func(id string, want error) {
 		t.Helper()
@@ -112,8 +115,9 @@ func TestLimitsOfOneAsker(t *testing.T) { // [Q10]
 	ask("new", pawl.ErrPending)
 }
 
-func TestPages(t *testing.T) {
-	w := inMemory(t, approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead", MaxWaiting: 999}, approvals.Rule{Kind: "credit.create", Role: "director", MaxWaiting: 999})
+func TestListPaginatesPendingRequestsFirst(t *testing.T) {
+	w := inMemory(t, approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead", MaxWaiting: 999},
+		approvals.Rule{Kind: "credit.create", Role: "director", MaxWaiting: 999})
 	var waiting, others []string
 	for i := range 330 {
 		id := fmt.Sprint(i)
@@ -136,14 +140,17 @@ func TestPages(t *testing.T) {
 			}
 			f.Cursor = next
 		}
-		if want := slices.Concat(waiting, others); f.Waiting && !slices.Equal(got, waiting) || !f.Waiting && !slices.Equal(got, want) {
+		if want := slices.Concat(waiting, others); f.Waiting && !slices.Equal(got, waiting) ||
+			!f.Waiting && !slices.Equal(got, want) {
 			t.Errorf("%+v: got %v, want %v", f, got, want)
 		}
 	}
 }
 
-func TestOtherMembersAndCents(t *testing.T) { // [Q7]
-	w := inMemory(t, approvals.Rule{Kind: "refund", UpTo: "2000 usd", Amount: "sum.in_cents", Currency: "unit", Free: true}, approvals.Rule{Kind: "refund"})
+func TestRuleReadsCustomFieldsAndCents(t *testing.T) { // [Q7]
+	w := inMemory(t, approvals.Rule{
+		Kind: "refund", UpTo: "2000 usd", Amount: "sum.in_cents", Currency: "unit", Free: true,
+	}, approvals.Rule{Kind: "refund"})
 	for sum, want := range map[string]error{
 		`{"in_cents":2000}`: nil, `{"in_cents":"2000"}`: nil, `{"in_cents":2001}`: pawl.ErrPending, `{"in_cents":-1}`: pawl.ErrPending,
 		`{"in_cents":1.5}`: pawl.ErrPending, `{"in_cents":null}`: pawl.ErrPending, `5`: pawl.ErrPending, `{"in_cents":1,"inCents":9000}`: pawl.ErrPending,

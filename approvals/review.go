@@ -9,74 +9,85 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Review is a request as one person sees it. ID, Details, For, and Why are the asker's text: show all of it, and only as text.
+// Review is one user's view of an approval request.
+//
+// ID, Details, For, and Why are untrusted input from the requester. Display them in full, and only as plain text.
 type Review struct {
 	ID          string `json:"id"`
-	OperationID string `json:"operation_id"` // of the action, also before it starts
-	// Status is "waiting", "approved", "denied", "withdrawn", or "expired". A request whose grant was revoked is "withdrawn".
-	// After the action has started, this is the status of its operation, such as "succeeded".
+	OperationID string `json:"operation_id"` // available even before the action starts
+	// Status is "waiting" (pending), "approved", "denied", "withdrawn", or "expired". A request whose grant was revoked
+	// is "withdrawn". Once the action has started, Status is the operation's status, such as "succeeded".
 	Status  string          `json:"status"`
 	Kind    string          `json:"kind"`
-	Details json.RawMessage `json:"details"` // of a tool call, with the fields in the order in which the tool gets them
+	Details json.RawMessage `json:"details"` // the intent's JSON; for a tool call, in the field order the tool gets
 
-	For              string    `json:"for"` // the asker's principal
+	For              string    `json:"for"` // the requester's principal
 	Tenant           string    `json:"tenant,omitempty"`
 	IdentityProvider string    `json:"identity_provider,omitempty"`
-	Why              string    `json:"why,omitempty"` // from the last asking; of a tool call, from the first
-	AskedAt          time.Time `json:"asked_at"`      // the last time
-	AnswerBy         time.Time `json:"answer_by"`
+	Why              string    `json:"why,omitempty"` // the latest justification; for a tool call, the first
+	AskedAt          time.Time `json:"asked_at"`      // when the request was last submitted
+	AnswerBy         time.Time `json:"answer_by"`     // the deadline for decisions
 
-	Rule     string   `json:"rule"`               // in words
-	People   int      `json:"people"`             // how many must approve
-	Approved []string `json:"approved,omitempty"` // the people whose yes counts
+	Rule     string   `json:"rule"`               // a human-readable description of the rule that applies
+	People   int      `json:"people"`             // the number of approvals required
+	Approved []string `json:"approved,omitempty"` // the approvers whose approvals count
 
-	Seen       string `json:"seen,omitempty"`        // for Approve and Deny; empty unless this person's answer is wanted now
-	YourAnswer string `json:"your_answer,omitempty"` // "yes" or "no", if this person has answered
-	Note       string `json:"note,omitempty"`        // why a request that waits has no Seen; along with Seen, SameAction in words
+	// Seen is the token to pass to [Desk.Approve] or [Desk.Deny]. It binds the decision to what this user read. It is
+	// empty unless the request is awaiting this user's decision.
+	Seen string `json:"seen,omitempty"`
+	// YourAnswer is "yes" if this user has approved the request, and "no" if they have denied it.
+	YourAnswer string `json:"your_answer,omitempty"`
+	// Note explains why a pending request has no Seen. If Seen is set, Note is the text of the duplicate warning.
+	Note string `json:"note,omitempty"`
 
-	Result string        `json:"result,omitempty"` // of the action; bytes that aren't UTF-8 are replaced
-	Reason string        `json:"reason,omitempty"` // why it was denied, was withdrawn, expired, or failed
-	Events []admin.Event `json:"events,omitempty"` // each question, answer, and expiry, the oldest first; see [Review.SinceAsked]
+	Result string `json:"result,omitempty"` // the action's result, with invalid UTF-8 replaced
+	Reason string `json:"reason,omitempty"` // why it was denied, was withdrawn, expired, or failed
+	// Events lists each submission, decision, and expiry, oldest first. See also [Review.SinceAsked].
+	Events []admin.Event `json:"events,omitempty"`
 
-	// DisplayNames has what people call those in For, Approved, Candidates, and the sources of Events, by principal.
-	// A name is from [People], or else from the person's identity provider, so show the principal along with it.
+	// DisplayNames maps the principals in For, Approved, Candidates, and the sources of Events to display names. A name
+	// comes from [People], or else from the user's identity provider, so always show the principal next to it.
 	DisplayNames map[string]string `json:"display_names,omitempty"`
 
 	// SettledAt is when the action succeeded or failed.
 	SettledAt time.Time `json:"settled_at,omitzero"`
-	// After is the ID of an earlier request for the same tool call. If the tool answered that one with an error, the
-	// deciding yes of a person with the right operate records it as failed. [Desk.Approve] leaves it open.
+	// After is the ID of an earlier request for the same MCP tool call. If the tool returned an error for that call, a
+	// final approval from a user with the operate permission resolves it as failed. [Desk.Approve] leaves it open.
 	After string `json:"after,omitempty"`
-	// CanceledAt is when the agent's client canceled a tool call that waited. A yes still runs the call.
+	// CanceledAt is when the agent's client canceled a pending tool call. Approving the request still runs the call.
 	CanceledAt time.Time `json:"canceled_at,omitzero"`
 
-	// SameAction warns that the tenant has the same intent under other IDs. Show it before the person answers. Only a
-	// review with a Seen has it. It covers each request, whatever its status, each operation that isn't settled, and
-	// those that settled within the last day. It names at most 10; MoreSameAction counts the others.
+	// SameAction is the duplicate warning: the tenant's requests and operations that have the same intent and a
+	// different ID. Show it before the user decides. It is set only if Seen is.
+	//
+	// The search covers requests with any status, operations without a final outcome, and operations that got one
+	// within the last day. SameAction lists at most 10 matches, and MoreSameAction counts the rest.
 	SameAction     []admin.SameAction `json:"same_action,omitempty"`
 	MoreSameAction int                `json:"more_same_action,omitzero"`
-	// SearchedSince is zero if that search was complete. Otherwise, it left out the settled operations that started
-	// before this time and have no request.
+	// SearchedSince is zero if the duplicate search was complete. Otherwise, the search skipped finished operations
+	// that started before this time and have no approval request.
 	SearchedSince time.Time `json:"searched_since,omitzero"`
 
-	// Amount and Currency are those that the kind's rules read, as the details have them, such as "250.00" and "USD".
-	// Amount is empty unless it is clear.
+	// Amount and Currency are the values in Details that the kind's rules compare with [Rule.UpTo], such as "250.00"
+	// and "USD". Amount is empty unless it is unambiguous.
 	Amount   string `json:"amount,omitempty"`
 	Currency string `json:"currency,omitempty"`
-	// Unclear says why no limit of the kind could read the amount or the currency of a request that waits. Show it.
+	// Unclear explains why a pending request's amount or currency couldn't be compared with any of the kind's limits.
+	// Show it to the approver.
 	Unclear string `json:"unclear,omitempty"`
 
-	// WaitsFor says in words who must still answer, such as "1 more person with the role lead".
+	// WaitsFor describes the approvals that are still required, such as "1 more person with the role lead".
 	WaitsFor string `json:"waits_for,omitempty"`
-	// Candidates are up to 10 of them, from [People]. Others can have the role from their scopes or groups.
+	// Candidates lists up to 10 users from [People] who can still approve. Other users may have the role through their
+	// scopes or groups.
 	Candidates []string `json:"candidates,omitempty"`
 
-	// Can lists what this person can do now: "approve", "deny", "withdraw", and on a server, "revoke". After a yes that
-	// didn't decide, "deny" takes it back, and ends the request.
+	// Can lists what this user can do now: "approve", "deny", "withdraw", and on a server, "revoke". A user who has
+	// approved a request that is still pending can deny it, which ends the request.
 	Can []string `json:"can,omitempty"`
 }
 
-// SinceAsked returns the end of Events that begins with the last question. Earlier answers no longer count.
+// SinceAsked returns the events from the request's latest submission onward. Earlier decisions no longer count.
 func (r Review) SinceAsked() []admin.Event {
 	for i, e := range slices.Backward(r.Events) {
 		if e.What == rules.EntryAsked {
@@ -86,32 +97,32 @@ func (r Review) SinceAsked() []admin.Event {
 	return r.Events
 }
 
-// Filter selects requests. The zero value is the first page of all.
+// Filter selects requests for [Desk.List] and [Desk.Count]. The zero value selects the first page of all requests.
 type Filter struct {
-	Waiting bool     // only those that wait for an answer
-	Kinds   []string // nil is all
+	Waiting bool     // only pending requests
+	Kinds   []string // nil matches all kinds
 	Cursor  string   // from the previous page
 	Limit   int      // at most 100; the default is 50; a page of large tool calls has fewer
 
-	Answerable bool   // only those that wait for this person's answer
-	Status     string // only those with this status, such as "denied"
-	For        string // only those that this principal asked for
+	Answerable bool   // only requests that await this user's decision
+	Status     string // only requests with this status, such as "denied"
+	For        string // only requests from this principal
 
-	// Search has up to 10 words. A request must have each of them, in any case: as its OperationID, or as a part of
-	// its ID, its asker's principal or display name, its reason, its kind, or its details.
+	// Search holds up to 10 case-insensitive words, all of which must match. A word matches if it equals the request's
+	// OperationID, or occurs in its ID, justification, kind, details, or requester's principal or display name.
 	Search string
 
-	// Order is that of the requests that wait. It is [ByExpiry], or empty for the newest first.
+	// Order is the sort order of pending requests: [ByExpiry], or empty for newest first.
 	Order string
 }
 
-// ByExpiry is the order in which the request comes first that expires first, of all that wait. Tool calls keep the order
-// of asking among themselves, because a call can need an earlier one.
+// ByExpiry is the [Filter.Order] that sorts all pending requests by expiry, soonest first. MCP tool calls keep their
+// submission order relative to each other, because a call can depend on an earlier one.
 const ByExpiry = "expiry"
 
-// Counts are the numbers of all waiting requests that a person sees and that fit a filter.
+// Counts holds the numbers of pending requests that match a filter and that a user can read.
 type Counts struct {
 	Waiting    int            `json:"waiting"`
-	Answerable int            `json:"answerable"` // those of them that wait for this person's answer
+	Answerable int            `json:"answerable"` // how many of them await this user's decision
 	Kinds      map[string]int `json:"kinds"`      // Waiting, by kind
 }

@@ -34,11 +34,12 @@ func TestReviewSaysWhatTheRulesRead(t *testing.T) {
 		{"payout", `{"amount":"12,50","currency":"EUR"}`, "", ""},
 	} {
 		id := fmt.Sprint(i)
-		w.asks(id, alice, c.kind, c.details, "")
+		w.askKind(id, alice, c.kind, c.details, "")
 		r := w.get(bob, id)
 		amount := strings.TrimSpace(r.Amount + " " + r.Currency)
 		if amount != c.amount || !strings.Contains(r.Unclear, c.unclear) || (r.Unclear == "") != (c.unclear == "") {
-			t.Errorf("%s has the amount %q and says %q, want %q and %q", c.details, amount, r.Unclear, c.amount, c.unclear)
+			t.Errorf("%s has the amount %q and says %q, want %q and %q",
+				c.details, amount, r.Unclear, c.amount, c.unclear)
 		}
 	}
 }
@@ -75,14 +76,14 @@ func TestReviewSaysWhoCanDoWhat(t *testing.T) {
 	check(alice, "", "", "")
 }
 
-func TestReviewShowsThePresentAsking(t *testing.T) {
+func TestReviewShowsLatestSubmission(t *testing.T) {
 	w := inMemory(t, approvals.Rule{Kind: "credit", People: 2}, approvals.Rule{Kind: "mcp.files"})
-	w.asks("t-1", alice, "credit", `{}`, "parcel lost")
-	w.asks("call", alice, "mcp.files", `{}`, "from the first proxy")
+	w.askKind("t-1", alice, "credit", `{}`, "parcel lost")
+	w.askKind("call", alice, "mcp.files", `{}`, "from the first proxy")
 	w.answers(bob, "t-1", true)
 	w.pass(25 * time.Hour)
-	w.asks("t-1", alice, "credit", `{}`, "customer called again")
-	w.asks("call", alice, "mcp.files", `{}`, "from another proxy")
+	w.askKind("t-1", alice, "credit", `{}`, "customer called again")
+	w.askKind("call", alice, "mcp.files", `{}`, "from another proxy")
 	w.answers(carol, "t-1", true)
 
 	r := w.get(bob, "t-1")
@@ -90,7 +91,8 @@ func TestReviewShowsThePresentAsking(t *testing.T) {
 	for _, e := range r.SinceAsked() {
 		present = append(present, e.What+" "+e.Source)
 	}
-	if r.Why != "customer called again" || !slices.Equal(present, []string{"asked alice", "answered carol"}) || len(r.Events) != 5 {
+	if r.Why != "customer called again" || !slices.Equal(present, []string{"asked alice", "answered carol"}) ||
+		len(r.Events) != 5 {
 		t.Errorf("the reason is %q, with %q of %d events", r.Why, present, len(r.Events))
 	}
 	if why := w.get(bob, "call").Why; why != "from the first proxy" {

@@ -36,7 +36,7 @@ func TestCountPerDay(t *testing.T) { // [Q12]
 	w.askSmall("expires", pawl.ErrPending)
 
 	w.pass(12*time.Hour + time.Second)
-	w.askSmall("third", pawl.ErrPending) // although there is a place now
+	w.askSmall("third", pawl.ErrPending) // although a quota slot is available now
 	w.askSmall("fourth", nil)
 	w.askSmall("fifth", pawl.ErrPending)
 	w.class("Approve", w.approve(bob, "third"), nil)
@@ -48,7 +48,7 @@ func TestCountPerDay(t *testing.T) { // [Q12]
 	w.askSmall("seventh", nil)
 }
 
-func TestCountWithoutAnotherRule(t *testing.T) { // [Q12]
+func TestExhaustedQuotaRejectsWithoutFallbackRule(t *testing.T) { // [Q12]
 	w := inMemory(t, twoADay())
 	w.askSmall("first", nil)
 	w.askSmall("second", nil)
@@ -88,20 +88,22 @@ func TestCountOfManyAtOnce(t *testing.T) { // [Q12]
 	})
 }
 
-func TestCountOfListedTenants(t *testing.T) { // [Q12]
+func TestListedTenantsHaveSeparateQuotas(t *testing.T) { // [Q12]
 	w := inMemory(t)
 	w.gate = w.gate.Within(pawl.Limits{Tenants: []string{"a", "b"}})
 	w.desk = w.newDesk(twoADay())
 	for _, tenant := range []string{"a", "b"} {
 		for i, want := range []error{nil, nil, pawl.ErrRefused} {
 			asker := pawl.Caller{Principal: "agent", Tenant: tenant}
-			_, err := w.desk.Ask(t.Context(), approvals.Request{ID: fmt.Sprint("t-", i), For: asker, Intent: usd("5.00")})
+			_, err := w.desk.Ask(t.Context(), approvals.Request{
+				ID: fmt.Sprint("t-", i), For: asker, Intent: usd("5.00"),
+			})
 			w.class(fmt.Sprint(tenant, i), err, want)
 		}
 	}
 }
 
-func TestNewRulesThatCannotBeMeant(t *testing.T) {
+func TestInvalidQuotaAndRequesterOnlyRulesAreRejected(t *testing.T) {
 	w := inMemory(t)
 	for name, rules := range map[string][]approvals.Rule{
 		"a count with people":          {{PerDay: 5}},

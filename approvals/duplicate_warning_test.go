@@ -18,7 +18,7 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// These tests are about the warning of the same action [Q13].
+// These tests cover the duplicate warning [Q13].
 
 func (w *world) get(by pawl.Caller, id string) approvals.Review {
 	w.Helper()
@@ -54,8 +54,8 @@ func (w *world) runs(id string) {
 	_, _ = w.execute(id, alice) // the ledger decides how it ends
 }
 
-// warns checks a review's warning. Each row is an ID and a status.
-func (w *world) warns(r approvals.Review, want ...string) {
+// wantWarning checks a review's warning. Each row is an ID and a status.
+func (w *world) wantWarning(r approvals.Review, want ...string) {
 	w.Helper()
 	var got []string
 	for _, same := range r.SameAction {
@@ -101,7 +101,7 @@ type withoutMatcher struct {
 	driver.Approver
 }
 
-// alsoWithoutMatcher is onAll, and a store that only has what the releases asked of one.
+// alsoWithoutMatcher runs test on every store, and on a store that doesn't implement driver.Matcher.
 func alsoWithoutMatcher(t *testing.T, test func(w *world)) {
 	onAll(t, test)
 	t.Run("without Matcher", func(t *testing.T) {
@@ -125,21 +125,24 @@ func TestWarningCoversEachRequest(t *testing.T) {
 		_, _ = w.desk.Ask(ctx, approvals.Request{ID: "other tenant", For: elsewhere, Intent: usd("250.00")})
 
 		r := w.get(carol, "new")
-		w.warns(r, "denied denied", "withdrawn withdrawn", "approved approved",
+		w.wantWarning(r, "denied denied", "withdrawn withdrawn", "approved approved",
 			"succeeded succeeded", "resolved failed", "waiting waiting")
 		for _, part := range []string{`"denied" was denied by "bob"`, `"resolved" was manually resolved as failed (`} {
 			if !strings.Contains(r.Note, part) {
 				w.Errorf("the note %q lacks %q", r.Note, part)
 			}
 		}
-		denial := r.SameAction[slices.IndexFunc(r.SameAction, func(s admin.SameAction) bool { return s.ID == "denied" })]
-		if denial.Reason != "fraud?" || denial.For != "alice" || denial.At.IsZero() || r.SameAction[5].Status == "denied" {
+		denial := r.SameAction[slices.IndexFunc(r.SameAction, func(s admin.SameAction) bool {
+			return s.ID == "denied"
+		})]
+		if denial.Reason != "fraud?" || denial.For != "alice" || denial.At.IsZero() ||
+			r.SameAction[5].Status == "denied" {
 			w.Errorf("the warning is %+v", r.SameAction)
 		}
 		if diff := cmp.Diff(r, w.list(carol)["new"]); diff != "" {
 			w.Errorf("a list has another review:\n%s", diff)
 		}
-		w.warns(w.get(carol, "other amount"))
+		w.wantWarning(w.get(carol, "other amount"))
 		if own := w.get(alice, "new"); own.SameAction != nil {
 			w.Errorf("the asker, who can't answer, sees %+v", own.SameAction)
 		}
@@ -190,7 +193,7 @@ func TestFailureThatWasASuccessIsReadFirst(t *testing.T) {
 	w.class("a no needs no second reading", second(w.desk.Deny(w.Context(), bob, failed, "")), nil)
 }
 
-// A person who read all of a list knows of their own answers, however many requests are the same.
+// An approver's own decisions don't make the rest of a list stale, however many of its requests are duplicates.
 func TestEqualRequestsAreAnsweredTogether(t *testing.T) {
 	for _, n := range []int{2, 25} {
 		w := inMemory(t)
@@ -208,7 +211,7 @@ func TestEqualRequestsAreAnsweredTogether(t *testing.T) {
 	}
 }
 
-func TestManyRequestsBuryNoDenial(t *testing.T) {
+func TestWarningShowsDenialAmongManyDuplicates(t *testing.T) {
 	w := inMemory(t)
 	w.pending("denied", "succeeded")
 	w.answers(bob, "denied", false)
@@ -267,13 +270,13 @@ func TestWarningCoversOperations(t *testing.T) {
 	}
 }
 
-// shortSighted reads two rows in each call, in place of thousands. It counts its calls for requests.
-type shortSighted struct {
+// smallBatchStore reads two rows in each call, in place of thousands. It counts its calls for requests.
+type smallBatchStore struct {
 	*memstore.Store
 	calls *int
 }
 
-func (s shortSighted) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, time.Time, error) {
+func (s smallBatchStore) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, time.Time, error) {
 	if p.Of == driver.AllRequests {
 		*s.calls++
 	}
@@ -282,9 +285,9 @@ func (s shortSighted) Match(ctx context.Context, p driver.Pattern) ([]driver.Mat
 }
 
 func TestSearchMissesNoRequest(t *testing.T) {
-	writer := inMemory(t) // as a released instance would, it tells the other desk nothing
+	writer := inMemory(t) // like an older version, it doesn't notify the other Desk
 	calls := 0
-	w := newWorld(t, shortSighted{writer.store.(*memstore.Store), &calls})
+	w := newWorld(t, smallBatchStore{writer.store.(*memstore.Store), &calls})
 	writer.pending("old")
 	writer.answers(bob, "old", false)
 	for i := range 20 {
@@ -295,14 +298,14 @@ func TestSearchMissesNoRequest(t *testing.T) {
 	writer.pending("new")
 	for range 2 {
 		r := w.get(carol, "new")
-		w.warns(r, "old denied")
+		w.wantWarning(r, "old denied")
 		if since := r.AskedAt.Sub(r.SearchedSince); since < 23*time.Hour || since > 24*time.Hour {
 			t.Errorf("the newest two operations are those of the last day, and the search says %v", since)
 		}
 	}
 
 	_, _ = writer.ask("single", usd("300.00"))
-	w.warns(w.get(carol, "single"))
+	w.wantWarning(w.get(carol, "single"))
 	calls = 0
 	plain := w.get(carol, "single").Seen
 	if calls > 3 {
@@ -319,7 +322,7 @@ func TestWarningKeepsSecrets(t *testing.T) { // [S1]
 	w.answers(alice, "secret-ticket", false)
 	_, _ = w.desk.Ask(w.Context(), approvals.Request{ID: "mine", For: eve, Intent: usd("250.00")})
 	r := w.get(eve, "mine")
-	w.warns(r, " denied")
+	w.wantWarning(r, " denied")
 	for _, secret := range []string{"secret-ticket", "alice", "fraud", w.idOf("secret-ticket").String()} {
 		if strings.Contains(fmt.Sprintf("%+v", r), secret) {
 			t.Errorf("eve learns %q from %+v", secret, r)
@@ -327,18 +330,18 @@ func TestWarningKeepsSecrets(t *testing.T) { // [S1]
 	}
 }
 
-// blind can't search.
-type blind struct{ *memstore.Store }
+// failingMatcher can't search.
+type failingMatcher struct{ *memstore.Store }
 
-func (blind) Match(context.Context, driver.Pattern) ([]driver.Match, time.Time, error) {
+func (failingMatcher) Match(context.Context, driver.Pattern) ([]driver.Match, time.Time, error) {
 	return nil, time.Time{}, driver.ErrUnavailable
 }
 
-func TestNoYesWithoutASearch(t *testing.T) {
+func TestApprovalRequiresDuplicateSearch(t *testing.T) {
 	healthy := inMemory(t)
 	healthy.pending("t-1")
 	seen := healthy.seen(bob, "t-1")
-	w := newWorld(t, blind{healthy.store.(*memstore.Store)})
+	w := newWorld(t, failingMatcher{healthy.store.(*memstore.Store)})
 	w.class("Get", second(w.desk.Get(w.Context(), bob, "t-1")), pawl.ErrUnavailable)
 	w.class("Approve", second(w.desk.Approve(w.Context(), bob, seen, "")), pawl.ErrUnavailable)
 	w.class("Get by the asker", second(w.desk.Get(w.Context(), alice, "t-1")), nil)
