@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Backlog counts the requests and notices that people may have missed.
+// Backlog counts the approval requests and notifications that users may have missed.
 type Backlog struct {
-	// Expiring counts the requests at the stage StageWaiting that are in the last quarter of the time from AskedAt to
-	// AnswerBy, and at most an hour before AnswerBy.
+	// Expiring counts the pending requests (StageWaiting) that are in the last quarter of the time from AskedAt to
+	// AnswerBy, and at most an hour from AnswerBy.
 	Expiring int
 
-	// Expired counts the requests without an operation whose deadline has passed within the period. The deadline is the
-	// expiry of the request's grant, or without a grant, AnswerBy. A store may read only the 20,000 newest requests for this.
+	// Expired counts the requests without an operation whose deadline passed within the period. The deadline is the
+	// grant's expiry, or AnswerBy if there is no grant. A store may limit this count to the 20,000 newest requests.
 	Expired int
 
-	// Undelivered counts the notices of operations and requests that have a Problem. It leaves out a notice that has been
-	// due for 24 hours, because no sender tries to send such a notice any more.
+	// Undelivered counts the operation and request notifications whose last delivery failed (Problem is set). It
+	// excludes notifications that have been due for 24 hours, because no sender is retrying them.
 	Undelivered int
 }
 
-// BacklogCounter is a Store that can count its backlog for metrics.
+// BacklogCounter is an optional [Store] interface that provides backlog metrics.
 type BacklogCounter interface {
-	// CountBacklog returns the present backlog. The period ends now.
+	// CountBacklog returns the current backlog. period is how far back [Backlog.Expired] counts.
 	CountBacklog(ctx context.Context, period time.Duration) (Backlog, error)
 }

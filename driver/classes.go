@@ -3,20 +3,20 @@ package driver
 // HTTPStatus returns the HTTP status for an error: 200 for nil, and 500 for an internal
 // error.
 func HTTPStatus(err error) int {
-	status, _ := codes(err)
+	status, _ := statusAndExitCode(err)
 	return status
 }
 
 // ExitCode returns the exit code of a command that ended with an error: 0 for nil, and 1 for an internal
 // error.
 func ExitCode(err error) int {
-	_, exit := codes(err)
+	_, exit := statusAndExitCode(err)
 	return exit
 }
 
-// codes is the one table of what an error looks like outside of Go. It has numbers, so that programs
-// without a server don't link net/http.
-func codes(err error) (status, exit int) {
+// statusAndExitCode maps an error's class to its HTTP status and exit code. It uses numeric statuses, so that
+// applications without a server don't link net/http.
+func statusAndExitCode(err error) (status, exit int) {
 	if err == nil {
 		return 200, 0
 	}
@@ -24,8 +24,8 @@ func codes(err error) (status, exit int) {
 	case ErrInvalid:
 		return 400, 2
 	case ErrRefused:
-		// The reasons are those of internal/rules. These say that the present state rules it out, and the others
-		// that it isn't allowed.
+		// These reasons, defined in internal/rules, mean a conflict with the current state. All others mean that the
+		// request is forbidden.
 		switch ReasonOf(err) {
 		case "used", "revoked", "not_resolvable":
 			return 409, 3

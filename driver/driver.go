@@ -1,12 +1,22 @@
-// Package driver has the records that a store keeps, and the interfaces that the author of a store implements.
+// Package driver defines the interfaces that a Pawl store implements, and the records that it keeps.
 //
-// Applications need only a few of its names: [ReasonOf] for the exact reason of an error, [Writer] in the function of a
-// store's InTx, and [SignedGrant] with its parts to sign a grant without a gate.
+// Applications need only a few names from this package: [ReasonOf] for the specific reason of an error, [Writer] for
+// the callback of a store's InTx, and [SignedGrant] and its field types to sign a grant without a gate.
 //
-// A store decides three things: what is atomic, what time it is, and how long a row is kept. All rules
-// about grants, owners, and outcomes are in Pawl itself, above every store. Test a new store with
-// package storetest. https://github.com/pawl-go/pawl/blob/main/docs/internals/write-a-store.md has the steps, and says
-// what is lost without each optional interface.
+// To support a new database, implement [Store] and test it with package storetest. A store is responsible for
+// atomicity, the clock, and retention. The rules for grants, owners, and outcomes are in Pawl itself, and are the same
+// for every store. For the steps, and the features that each optional interface enables, see
+// https://github.com/pawl-go/pawl/blob/main/docs/internals/write-a-store.md.
+//
+// # Terms
+//
+//   - A [Grant] authorizes one action, and an [Operation] records it. Both have the same ID.
+//   - Admission is the insert that creates an operation. It can succeed only once, which makes a grant single-use.
+//   - An operation's owner is the process that holds its lease. When the lease expires, recovery takes over with a new
+//     owner and a higher fencing token.
+//   - A call permit is a durable record, written before a provider call, that the call may be sent. It stays
+//     outstanding unless the owner releases it by reporting that the call wasn't sent.
+//   - An operation is open while a provider call may still start, and settled once its outcome is final.
 package driver
 
 import (
@@ -14,82 +24,79 @@ import (
 	"time"
 )
 
-// Writer is the part of a store that can also work inside a transaction of the caller's.
+// Writer is the subset of [Store] that is also available inside an application's transaction.
 //
-// Each call is one atomic write or one snapshot, on the store's clock. If the caller's context ends,
-// the caller stops waiting. That never cancels a statement that writes.
+// Each call is one atomic write or one snapshot read, and uses the store's clock. If the context is canceled, the
+// caller stops waiting, but a statement that writes is never canceled.
 //
-// An admission that waits for its turn longer than StoreCallTimeout ends, and nothing was written. The writes of owners
-// are Change, Report, and TakeOver. They should go before the admissions that wait, and should be able to wait for
-// StoreCallTimeout + AdmissionBound + ReplicationWaitBound. Otherwise, a slow store admits more than it can finish.
+// An admission that is queued for longer than StoreCallTimeout fails without writing. Owners' writes (Change, Report,
+// and TakeOver) should have priority over queued admissions, and should be able to wait for StoreCallTimeout +
+// AdmissionBound + ReplicationWaitBound. Otherwise, a slow store admits more operations than it can finish.
 //
-// If a write wasn't acknowledged as durable, the error is ErrNotConfirmed from Admit, and
-// ErrUnavailable from the others. An error without a class is an internal error, such as a violated
-// constraint.
+// If a write isn't acknowledged as durable, Admit returns ErrNotConfirmed, and the other methods return ErrUnavailable.
+// An error without a [Class] is an internal error, such as a constraint violation.
 //
-// If it is certain that a call has written nothing and never will, [Error.Reason] can say so: "overloaded" if the call
-// didn't get its turn or a connection in time, "unreachable" if no connection could be made, and "closed" after Close.
-// Pawl then needn't look for the row. If in doubt, give none of these reasons.
+// If a failed call certainly wrote nothing and never will, the store can set [Error.Reason], so that Pawl doesn't have
+// to check for the row. Use "overloaded" if the call timed out in a queue or a connection pool, "unreachable" if no
+// connection could be opened, and "closed" after Close. If in doubt, use none of these reasons.
 type Writer interface {
-	// Admit inserts the operation if its grant's terms hold, and returns it. If it returns false,
-	// nothing was written, and Find tells why. See [NewOperation] for the terms.
+	// Admit inserts and returns the operation if the conditions listed at [NewOperation] hold. Otherwise, it writes
+	// nothing and returns false, and the caller uses Find to determine why.
 	Admit(ctx context.Context, n NewOperation) (Operation, bool, error)
 
-	// Find returns what is known under an ID. If that is nothing, the error is still nil.
+	// Find returns all records with the given ID. The error is nil even if there are none.
 	Find(ctx context.Context, id OperationID) (Known, error)
 
-	// Change locks one operation, calls decide, and writes its answer, also beside an error, which it
-	// then returns. It may call decide more than once; only the last answer is written. Without such an
-	// operation, the error is ErrNotFound.
+	// Change locks one operation, calls decide, and writes the returned change. If decide also returns an error, Change
+	// still writes the change, and then returns that error. It may call decide more than once, and writes only the last
+	// result. It returns ErrNotFound if the operation doesn't exist.
 	Change(ctx context.Context, id OperationID, decide Decision) error
 }
 
-// Store keeps operations and grants. A call with another StoreID than the store's writes nothing.
+// Store persists operations and grants. A call whose StoreID differs from the store's writes nothing.
 type Store interface {
 	Writer
 
-	// Identity returns what was read when the store was opened.
+	// Identity returns the identity that was read when the store was opened.
 	Identity() Identity
 
-	// Revoke inserts the operation of a grant with the status Revoked. If it returns false, the ID
-	// exists, and nothing was written.
+	// Revoke inserts an operation with the status Revoked, which blocks the grant's admission. If an operation with
+	// that ID exists, it writes nothing and returns false.
 	Revoke(ctx context.Context, r Revocation) (bool, error)
 
-	// Issue inserts a grant and returns what is known under its ID. If there is a grant or an operation
-	// already, it stays as it is, and no grant is inserted. There is one exception: a grant of an earlier
-	// epoch that has no operation, and whose Use, For, and Intent are equal, gets new times and the
-	// present epoch, and keeps its By.
+	// Issue inserts a grant and returns all records with its ID. If a grant or an operation already exists, Issue
+	// changes nothing, with one exception: it renews a grant from an earlier [Epoch] that has no operation and has the
+	// same Use, For, and Intent. That grant gets new times and the current epoch, and keeps its By.
 	Issue(ctx context.Context, i Issuance) (Known, error)
 
-	// TakeOver locks up to Limit operations that are due for recovery, the longest due first, calls
-	// decide for each, writes the answers, and returns the changed operations. It skips an operation
-	// that somebody else has locked.
+	// TakeOver locks up to s.Limit operations that are due for recovery, most overdue first. It calls decide for each,
+	// writes the changes, and returns the changed operations. It skips operations that are already locked.
 	TakeOver(ctx context.Context, s Stalled, decide Decision) ([]Operation, error)
 
-	// Operations lists operations, the newest first.
+	// Operations lists operations, newest first.
 	Operations(ctx context.Context, f Filter) (Page[Operation], error)
 
-	// Grants lists grants, the newest first.
+	// Grants lists grants, newest first.
 	Grants(ctx context.Context, f GrantFilter) (Page[Known], error)
 
-	// Entries returns an operation's log, the oldest entry first.
+	// Entries returns an operation's log, oldest entry first.
 	Entries(ctx context.Context, id OperationID) ([]Entry, error)
 
-	// Erase empties Use, Intent.Details, Caller, Result, and the reasons of a settled operation and of
-	// its log, deletes its grant, and stores hashes in Erased. If the operation isn't settled, the error
-	// is ErrRefused. Erasing it again changes nothing.
+	// Erase clears a settled operation's Use, Intent.Details, Caller, Result, and Reason, and the reasons in its log.
+	// It deletes the grant, and stores hashes in [Operation.Erased]. It returns ErrRefused if the operation isn't
+	// settled. Erasing an operation again changes nothing.
 	Erase(ctx context.Context, id OperationID, hashes []byte) error
 
-	// Purge deletes at most limit rows that are no longer needed. See [PurgeReport]. With the limit 0, it only
-	// reports.
+	// Purge deletes up to limit rows whose retention period has ended; see [PurgeReport]. If limit is 0, it only
+	// returns the report.
 	Purge(ctx context.Context, limit int) (PurgeReport, error)
 
-	// RaiseEpoch invalidates all grants that were issued before. It also marks each unsettled operation
-	// as having ManyStanding permissions, ends its lease, and adds 1 to its fence. RecoverAt stays as it is.
+	// RaiseEpoch starts a new [Epoch], which invalidates all earlier grants. For each unsettled operation, it also adds
+	// [ManyStanding] outstanding call permits, ends the lease, and increments Fence. RecoverAt is unchanged.
 	RaiseEpoch(ctx context.Context) (Epoch, error)
 
-	// Check confirms a write, as an admission does, and reads the facts of the deployment that the
-	// guarantees depend on.
+	// Check verifies that the store can confirm a write, as an admission requires, and reads the deployment settings
+	// that Pawl's guarantees depend on.
 	Check(ctx context.Context) (Facts, error)
 
 	// Close waits for running calls and frees the store's resources. Later calls return ErrNotConfirmed
@@ -97,26 +104,25 @@ type Store interface {
 	Close() error
 }
 
-// ManyStanding is what RaiseEpoch adds to the standing permissions of an unsettled operation. Calls that
-// were made after the backup left no trace, so the operation always counts as called several times.
+// ManyStanding is the number of outstanding call permits that RaiseEpoch adds to [Operation.Standing]. A restored
+// backup has no record of later provider calls, so an unsettled operation must always count as called several times.
 const ManyStanding = 1000
 
-// Decision decides what happens to a locked operation. now is the store's time, read after any wait
-// for the lock.
+// Decision computes the change to a locked operation. now is the store's time, read after the lock was acquired.
 type Decision func(o Operation, now time.Time) (Change, error)
 
-// Change is the answer of a Decision.
+// Change is the result of a [Decision].
 type Change struct {
-	Write   bool // if false, nothing is written
-	Next    Operation
-	Entries []Entry
+	Write   bool      // if false, nothing is written
+	Next    Operation // the operation's new state
+	Entries []Entry   // appended to the operation's log
 }
 
-// Reporter is a Store that can write an owner's outcome in one conditional statement.
+// Reporter is an optional [Store] interface that saves an owner's outcome with one conditional update.
 type Reporter interface {
-	// Report writes the outcome if the operation is as its first owner left it: the same fence and start
-	// of ownership, the status Admitted, and at most one standing permission. If it returns false,
-	// nothing was written, and the caller uses Change. The row is then exactly as Change would leave it.
+	// Report saves the outcome if the operation is as its first owner left it: Fence and OwnedSince match, the status
+	// is Admitted, and at most one call permit is outstanding. The resulting row must be exactly what Change would
+	// write. Otherwise, Report writes nothing and returns false, and the caller falls back to Change.
 	Report(ctx context.Context, r Report) (bool, error)
 }
 
@@ -128,57 +134,60 @@ type Report struct {
 	Status     Status // Succeeded, Failed, or Unknown
 	Result     []byte
 	Reason     string
-	Pause      time.Duration // for Unknown: how long recovery waits
+	Pause      time.Duration // for Unknown, the delay before recovery takes over
 }
 
-// TxStore is a Store whose transactions can also hold the caller's own writes. T is the type of the
-// transaction.
+// TxStore is a [Store] whose transactions can include the application's own writes. T is the transaction's type.
 type TxStore[T any] interface {
 	Store
 	// InTx runs do in one transaction, under the same time limit as an admission. If do returns an
 	// error, everything is rolled back, and InTx returns that error. If the commit wasn't acknowledged,
 	// the error is ErrNotConfirmed.
 	//
-	// However many transactions are running, the store's other calls should get a connection, or their turn between two
-	// transactions. A transaction that doesn't get its own turn within StoreCallTimeout ends with ErrNotConfirmed and the
-	// reason "overloaded", before do is called.
+	// Transactions should not starve the store's other calls, which should still get a connection or run between two
+	// transactions. If a transaction can't start within StoreCallTimeout, InTx returns ErrNotConfirmed with the reason
+	// "overloaded", without calling do.
 	InTx(ctx context.Context, do func(ctx context.Context, tx T, in Writer) error) error
 }
 
-// MultiTxStore is a [TxStore] that can also pass its transactions as other types, such as *sql.Tx.
+// MultiTxStore is a [TxStore] that supports additional transaction types, such as *sql.Tx.
 type MultiTxStore interface {
-	// TxStores returns the same store as a TxStore of each other type.
+	// TxStores returns a TxStore view of this store for each additional type.
 	TxStores() []Store
 }
 
-// TxPerformer is a [TxStore] that needs fewer round trips if it knows that a transaction is one whole operation.
+// TxPerformer is a [TxStore] that saves round trips when a transaction consists of one complete operation.
 type TxPerformer[T any] interface {
-	// Itself reports whether s is this very store. A store that embeds it can have its own InTx, which a gate must then use.
+	// Itself reports whether s is this store, and not a wrapper that embeds it. A wrapper may override InTx, which a
+	// gate must not bypass by calling PerformTx.
 	Itself(s Store) bool
 
-	// PerformTx admits an operation as Admit does, calls write, and records a success with write's result, which isn't nil.
-	// All of that is one transaction, with the time limit and the errors of InTx. The row is then exactly as
-	// Change would leave it at the time settled. If PerformTx returns false and no error, the operation wasn't
-	// admitted, and write didn't run.
-	PerformTx(ctx context.Context, n NewOperation, write func(ctx context.Context, tx T, o Operation) (result []byte, err error)) (settled time.Time, ok bool, err error)
+	// PerformTx admits an operation as Admit does, calls write, and records a success with write's non-nil result. It
+	// does so in one transaction, with the time limit and errors of InTx. The resulting row must be exactly what Change
+	// would write at the returned time. If PerformTx returns false and a nil error, the operation wasn't admitted, and
+	// write didn't run.
+	PerformTx(
+		ctx context.Context, n NewOperation,
+		write func(ctx context.Context, tx T, o Operation) (result []byte, err error),
+	) (settled time.Time, ok bool, err error)
 }
 
-// NewOperation is an operation to be admitted. One atomic write checks these terms on the store's
-// clock, and inserts the row:
+// NewOperation is the input to [Writer.Admit]. In one atomic write, the store checks these conditions on its own clock
+// and inserts the row:
 //
-//   - The store's ID is StoreID, and the session's settings are those that the guarantees need.
-//   - If Terms is TermsStored: there is a grant with this ID, with equal Use, Intent, and identity, of
-//     the present epoch, and now is before its expiry + AdmissionLeeway. Its expiry becomes GrantExpiry.
+//   - The store's ID is StoreID, and the database session has the settings that the guarantees require.
+//   - If Terms is TermsStored: a grant with this ID exists in the current epoch, its Use, Intent, and caller identity
+//     match, and now is before its expiry + AdmissionLeeway. Its expiry becomes GrantExpiry.
 //   - If Terms is TermsSigned: IssuedAt is not before Epoch.Since and at most IssueSkew ahead of now;
 //     ExpiresAt - IssuedAt is at most MaxGrantLifetime; and now is before ExpiresAt + AdmissionLeeway.
 //     If MaxGrantLifetime was raised, the old value still applies to grants issued before the raise,
 //     and Find returns it in Known.Limits.
-//   - If Terms is TermsNone, Use is a key, and there is nothing to check.
+//   - If Terms is TermsNone, Use is an idempotency key, and there is nothing to check.
 //   - There is no row with this ID. If there is one, nothing is written.
 //
-// The new operation has the status Admitted, fence 1, and times that count from the write: OwnedSince
-// and CreatedAt are now, LeaseUntil and RecoverAt are now + Lease, and CallBy is now + CallWindow. If
-// Permission is true, Standing is 1, and Permitted is the fence.
+// The new operation has the status Admitted and the fencing token 1. OwnedSince and CreatedAt are now, LeaseUntil and
+// RecoverAt are now + Lease, and CallBy is now + CallWindow. If Permission is true, the row includes a call permit:
+// Standing is 1, and Permitted equals the fencing token. [NewOperation.At] builds this row.
 type NewOperation struct {
 	StoreID    [16]byte
 	ID         OperationID
@@ -192,24 +201,24 @@ type NewOperation struct {
 	CallWindow time.Duration
 	Permission bool
 
-	// Fence replaces the fence 1, unless it is zero. It is a random number below 2^52, by which a process recognizes its
-	// own row after a lost confirmation. It is always zero unless the store has [Identity.TakesFence], and
-	// in PerformTx.
+	// Fence, if not zero, is the initial fencing token instead of 1. It is a random number below 2^52, which lets a
+	// process recognize its own row if the store's confirmation is lost. It is always zero in PerformTx, and for stores
+	// that don't set [Identity.TakesFence].
 	Fence uint64
 }
 
-// Terms says which terms an admission checks. The zero value is invalid.
+// Terms selects the grant conditions that an admission checks; see [NewOperation]. The zero value is invalid.
 type Terms uint8
 
-// The terms.
+// Values of [Terms].
 const (
-	TermsNone   Terms = iota + 1 // under a key
-	TermsStored                  // of a grant that this store issued, stored or signed
-	TermsSigned                  // of a grant that another issuer signed
+	TermsNone   Terms = iota + 1 // an idempotency key
+	TermsStored                  // a grant that this store issued, whether stored or signed
+	TermsSigned                  // a grant that another issuer signed
 )
 
-// Revocation is a grant to be revoked. Its row has the status Revoked, fence 1, SettledAt and CreatedAt
-// now, and By in SettledBy.
+// Revocation is the input to [Store.Revoke]. The resulting row has the status Revoked and the fencing token 1. Its
+// SettledAt and CreatedAt are now, and its SettledBy is By.
 type Revocation struct {
 	StoreID   [16]byte
 	ID        OperationID
@@ -221,7 +230,7 @@ type Revocation struct {
 	Reason    string
 }
 
-// Issuance is a grant to be issued. Its times count from the write.
+// Issuance is the input to [Store.Issue]. The grant's lifetime starts at the time of the write.
 type Issuance struct {
 	StoreID  [16]byte
 	ID       OperationID
@@ -234,14 +243,13 @@ type Issuance struct {
 
 // Stalled selects operations that are due for recovery: the status is open, and RecoverAt has passed.
 type Stalled struct {
-	Kinds   []string // nil is all
-	Tenants []string // nil is all
-	Issuers []string // nil is all; a key has the issuer ""
+	Kinds   []string // nil matches all
+	Tenants []string // nil matches all
+	Issuers []string // nil matches all; "" matches idempotency keys
 	Limit   int
 }
 
-// Filter selects operations. Fields that are nil or zero select all. An empty list that isn't nil selects
-// nothing.
+// Filter selects operations. A nil or zero field matches everything, and an empty non-nil list matches nothing.
 type Filter struct {
 	Statuses   []Status
 	Kinds      []string
@@ -252,7 +260,7 @@ type Filter struct {
 	Limit      int // 1 to 1000; the default is 100
 }
 
-// GrantFilter selects grants. Fields that are nil select all.
+// GrantFilter selects grants. A nil field matches everything.
 type GrantFilter struct {
 	Tenants []string
 	Kinds   []string
@@ -266,7 +274,7 @@ type Page[T any] struct {
 	Next  string // the cursor of the next page; empty on the last one
 }
 
-// PurgeReport says what one call of Purge did. Purge deletes:
+// PurgeReport is the result of one call to [Store.Purge], which deletes:
 //
 //   - an operation, with its log and its grant, if it is settled, RetainOperations have passed since
 //     SettledAt, and now is after GrantExpiry + AdmissionLeeway + PurgeMargin;
@@ -275,26 +283,26 @@ type Page[T any] struct {
 // A [Retainer] deletes some operations earlier.
 type PurgeReport struct {
 	Operations int
-	Grants     int           // those without an operation
+	Grants     int           // deleted grants that had no operation
 	More       bool          // there is more to delete now
-	Held       string        // why nothing may be deleted, or ""
-	Overdue    time.Duration // for how long the oldest remaining row has been due
-	Requests   int           // for approval, without an operation; see Approver
+	Held       string        // why deletion is suspended, or ""
+	Overdue    time.Duration // how long the oldest remaining row has been due for deletion
+	Requests   int           // deleted approval requests that had no operation; see Approver
 }
 
-// Facts are what a store found out about its deployment.
+// Facts is the result of a store's health check, [Store.Check].
 type Facts struct {
-	Guarantee string   // in a sentence: who shares the store, and what a used grant survives
-	Settings  []string // what was read, such as "synchronous_commit = on"
-	Declared  []string // what the operator declared and nothing can verify
-	Problems  []string // what breaks a guarantee, each with what to change; a store with one refuses to open
-	Warnings  []string // what works less well than it could, each with what to change
+	Guarantee string   // one sentence: who shares the store, and which failures the use of a grant survives
+	Settings  []string // the settings that were read, such as "synchronous_commit = on"
+	Declared  []string // the operator's declarations, which the store can't verify
+	Problems  []string // conditions that break a guarantee, each with a fix; any of them makes opening the store fail
+	Warnings  []string // less serious conditions, each with a fix
 
 	Unsettled int           // operations without a final outcome
-	Waiting   int           // of these, operations that need a person
+	Waiting   int           // unsettled operations that require manual reconciliation
 	Stalled   int           // open operations that no process took over for ten RecoveryIntervals
 	Oldest    time.Duration // the age of the oldest unsettled operation
 
-	OldestWaiting time.Duration // the age of the oldest operation that needs a person
+	OldestWaiting time.Duration // the age of the oldest operation that requires manual reconciliation
 	OldestOpen    time.Duration // the age of the oldest open operation: one that is admitted or unknown; optional
 }

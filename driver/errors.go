@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// Class is the class of an error. It is an error itself: match it with errors.Is. The text of an
-// error is not part of the API.
+// Class is the category of an error. It implements error, so match it with [errors.Is]. Error messages aren't part of
+// the API.
 type Class string
 
-// The classes. An error without one is an internal error.
+// Error classes, which package pawl describes. An error without a class is an internal error.
 const (
 	ErrInvalid       Class = "invalid"
 	ErrRefused       Class = "refused"
@@ -21,13 +21,13 @@ const (
 	ErrFailed        Class = "failed"
 	ErrNotFound      Class = "not found"
 	ErrMisconfigured Class = "misconfigured"
-	ErrNotOwner      Class = "not the owner" // only for programs that make the provider call themselves, over HTTP
+	ErrNotOwner      Class = "not the owner" // only for HTTP API clients that call the provider themselves
 )
 
 // Error returns the name of the class.
 func (c Class) Error() string { return string(c) }
 
-// Error is an error with its class.
+// Error is an error that has a [Class].
 type Error struct {
 	Class  Class
 	Reason string // the exact reason for logs and metrics, such as "wrong_caller"; optional
@@ -38,7 +38,7 @@ type Error struct {
 // Error returns the text.
 func (e *Error) Error() string { return e.Text }
 
-// Unwrap returns the class and the cause. A cause of another class is left out, because an error has
+// Unwrap returns the class and the cause. It omits a cause that has a different class, so that [errors.Is] matches only
 // one class.
 func (e *Error) Unwrap() []error {
 	if c := ClassOf(e.Cause); e.Cause == nil || c != "" && c != e.Class {
@@ -47,7 +47,8 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Class, e.Cause}
 }
 
-// Errorf returns an error of a class. A verb %w adds a cause whose text everybody may read.
+// Errorf returns an [Error] of class c. The %w verb sets the cause and includes its message, so use it only for errors
+// that any caller may see.
 func Errorf(c Class, format string, args ...any) error {
 	text := fmt.Errorf(format, args...)
 	return &Error{Class: c, Text: text.Error(), Cause: errors.Unwrap(text)}
@@ -58,14 +59,16 @@ func ClassOf(err error) Class {
 	if err == nil {
 		return ""
 	}
-	if e, ok := err.(*Error); ok && e.Class != "" { // an overloaded gate asks this for each refusal, and Unwrap allocates
+	// Fast path: an overloaded gate classifies every rejection, and Unwrap allocates.
+	if e, ok := err.(*Error); ok && e.Class != "" {
 		return e.Class
 	}
 	c, _ := errors.AsType[Class](err)
 	return c
 }
 
-// ReasonOf returns the exact reason of an error, or its class if it has none.
+// ReasonOf returns an error's machine-readable reason, such as "wrong_caller", or its class if it has no reason. It
+// returns "" for nil and for an internal error.
 func ReasonOf(err error) string {
 	if err == nil {
 		return ""

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// Matcher is a Store that finds requests and operations by their intents. Pawl uses it to warn a person who is about to
-// approve the same action once more. On another store, Pawl reads the rows and compares them itself, which is slower.
+// Matcher is an optional [Store] interface that finds approval requests and operations by intent. Pawl uses it to warn
+// approvers about duplicates. Without it, Pawl reads and compares the rows itself, which is slower.
 type Matcher interface {
-	// Match reads the p.Limit newest rows of p's period, of all tenants, and each further row with the same time as the
-	// last one. It returns those that fit p, in any order. If it read at least p.Limit rows, end is the time of the
-	// last one. Otherwise, end is zero.
+	// Match examines the newest p.Limit rows in p's time range, across all tenants, plus any rows with the same
+	// timestamp as the last one. It returns those that match p, in any order. If it examined at least p.Limit rows, end
+	// is the last row's timestamp. Otherwise, end is zero.
 	//
 	// Match must also find the rows that older versions of Pawl wrote.
 	Match(ctx context.Context, p Pattern) (found []Match, end time.Time, err error)
 }
 
-// Screener is a Store that can rule out the same action faster than it can find it.
+// Screener is an optional [Store] interface that rules out duplicates faster than a search can find them.
 //
 // Deprecated: Pawl no longer calls Screen. Implement [Matcher] with an index instead; see [Pattern.UseIndex].
 type Screener interface {
@@ -30,30 +30,30 @@ type Screener interface {
 	Screen(ctx context.Context, requests []*Request, limit int) (unique []bool, end time.Time, err error)
 }
 
-// AllRequests names the requests for approval, whatever their status. Only a [Matcher] reads these rows.
+// AllRequests selects approval requests with any status. Only a [Matcher] supports it.
 const AllRequests Rows = "requests"
 
-// Pattern selects the rows that have one of its tenants, one of its kinds, and one of its details, byte by byte.
+// Pattern matches the rows whose tenant, kind, and details each appear in its lists. Comparisons are byte for byte.
 type Pattern struct {
-	// Of is AllRequests, AllOperations, or UnsettledOperations. A store reads all unsettled operations, whatever the
-	// period and the limit are, and never returns an end for them.
+	// Of is AllRequests, AllOperations, or UnsettledOperations. For UnsettledOperations, the store ignores the time
+	// range and Limit, and always returns a zero end.
 	Of Rows
 
 	Tenants []string
 	Kinds   []string
 	Details []string
 
-	// The period applies to a request's AskedAt, and to an operation's CreatedAt. A zero time is no bound.
-	Since  time.Time // the first time in the period
-	Before time.Time // the first time after it
+	// The time range applies to a request's AskedAt, and to an operation's CreatedAt. A zero time means unbounded.
+	Since  time.Time // inclusive
+	Before time.Time // exclusive
 	Limit  int
 
-	// UseIndex allows a store that has an index of intents to ignore Limit. It then returns every row of the period that
-	// fits, and a zero end. Other stores ignore this field.
+	// UseIndex allows a store that indexes intents to ignore Limit. It then returns every match in the time range, and
+	// a zero end. Other stores ignore this field.
 	UseIndex bool
 }
 
-// Match is a row that fits a [Pattern].
+// Match is a row that matches a [Pattern].
 type Match struct {
 	Position
 	Issuer  string
@@ -67,7 +67,7 @@ type Match struct {
 	SettledBy string
 }
 
-// Validate returns ErrInvalid unless a store can match p.
+// Validate returns ErrInvalid if p.Limit isn't positive or p.Of isn't supported.
 func (p Pattern) Validate() error {
 	if p.Limit < 1 || p.Of != AllRequests && p.Of != AllOperations && p.Of != UnsettledOperations {
 		return Errorf(ErrInvalid, "cannot match %d rows of %q; set Of and Limit", p.Limit, p.Of)
@@ -75,8 +75,8 @@ func (p Pattern) Validate() error {
 	return nil
 }
 
-// Match compares k's request or operation with p, without regard to the period and the limit. k must have that row.
-// The position is set even if the row doesn't fit.
+// Match compares p with k's request or operation, as p.Of selects, which must not be nil. It ignores the time range and
+// Limit. m.Position is set even if the row doesn't match.
 func (p Pattern) Match(k Known) (m Match, fits bool) {
 	var intent Intent
 	if q := k.Request; p.Of == AllRequests {

@@ -2,20 +2,20 @@ package driver
 
 import "context"
 
-// Watcher is a Store that reads the progress under many IDs in one call. All callers of a gate that wait for an answer
-// or an outcome share that call. On another store, each of them calls Find about once a second.
+// Watcher is an optional [Store] interface that polls many IDs in one call. A gate shares that call among all callers
+// that are waiting for a decision or an outcome. Without it, each caller polls Find about once a second.
 type Watcher interface {
-	// Progress returns the progress under each ID, as [Known.Progress] computes it. It can leave out the IDs whose
-	// progress is zero. Pawl passes at most 1,000 IDs, each of them once.
+	// Progress returns [Known.Progress] for each ID. It may omit IDs whose progress is the zero value. Pawl passes at
+	// most 1,000 IDs, without duplicates.
 	//
-	// The result only decides which callers call Find again. So it needn't be one snapshot, and needn't survive a
-	// failover. It must include what older versions of Pawl wrote.
+	// The result only determines which callers call Find again, so it doesn't have to be a consistent snapshot or
+	// survive a failover. It must include rows that older versions of Pawl wrote.
 	Progress(ctx context.Context, ids []OperationID) (map[OperationID]Progress, error)
 }
 
-// Progress says how far the request or operation under an ID is.
+// Progress summarizes the state of an approval request or operation.
 type Progress struct {
-	Waiting bool   // a request is at the stage StageWaiting, and so has no operation
+	Waiting bool   // the request is pending (StageWaiting), and so has no operation
 	Status  Status // zero if there is no operation
 }
 

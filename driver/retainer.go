@@ -5,23 +5,24 @@ import (
 	"time"
 )
 
-// Retainer is a Store that can forget the idempotency keys of some kinds earlier than RetainOperations.
+// Retainer is an optional [Store] interface that lets a kind's idempotency keys have a shorter retention period than
+// RetainOperations.
 //
-// If a kind has its own retention, Purge also deletes each operation of that kind, with its log and notices, if:
+// For such a kind, Purge also deletes an operation, with its log and notifications, if all of these hold:
 //
-//   - it ran under a key, so its Use.Issuer and its GrantExpiry are zero;
-//   - it has succeeded or failed, and has no mark;
-//   - the retention has passed since SettledAt, and PurgeMargin has passed since CallBy.
+//   - It used an idempotency key, so its Use.Issuer and GrantExpiry are zero.
+//   - It has succeeded or failed, and isn't a suspected duplicate (Marks is zero).
+//   - The retention period has passed since SettledAt, and PurgeMargin has passed since CallBy.
 //
-// Purge may delete such an operation later, if one that was settled before it must still wait for its CallBy. Purge must
-// remember how far it has searched, so that its work doesn't grow with the number of operations that stay.
-// [PurgeReport.More] can therefore be true although nothing was deleted.
+// Purge may postpone the deletion while an operation that settled earlier is still waiting for its CallBy. Purge must
+// save its scan position, so that its work doesn't grow with the number of retained operations. [PurgeReport.More] can
+// therefore be true even if nothing was deleted.
 type Retainer interface {
-	// RetainKeys sets the retention of a kind for all instances, also for operations that exist. Zero removes it.
-	// If that changes the retention, an [AdminLogger] records it as a change of timings, in the same atomic write.
-	// If the store lacks the tables for retentions, the error is ErrMisconfigured.
+	// RetainKeys sets a kind's retention period for all instances, including for existing operations. Zero removes it.
+	// If the period changes, an [AdminLogger] records a "change-timings" entry in the same atomic write. RetainKeys
+	// returns ErrMisconfigured if the retention tables are missing.
 	RetainKeys(ctx context.Context, kind string, retention time.Duration) error
 
-	// KeyRetentions returns the retention of each kind that has one. Without the tables, there is none.
+	// KeyRetentions returns the retention periods by kind. If the tables are missing, the result is empty.
 	KeyRetentions(ctx context.Context) (map[string]time.Duration, error)
 }

@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// Scanner is a Store that reads many rows in short form. The console needs it to search and count.
+// Scanner is an optional [Store] interface that reads row summaries in bulk. The web console requires it for searching
+// and counting.
 type Scanner interface {
-	// Scan returns up to s.Limit rows, in the order of [Position]. Without Tenants, Kinds, and Issuers, its work must not
-	// grow with the number of settled operations that have no mark.
+	// Scan returns up to s.Limit rows, in [Position] order. If Tenants, Kinds, and Issuers are nil, its cost must not
+	// grow with the number of settled operations that have no [Marks].
 	Scan(ctx context.Context, s Scan) ([]Brief, error)
 }
 
-// Scan selects rows. A list that is nil selects all.
+// Scan selects rows for a [Scanner]. A nil list matches everything.
 type Scan struct {
 	Of                      Rows
 	Tenants, Kinds, Issuers []string
@@ -20,54 +21,61 @@ type Scan struct {
 	Limit                   int
 }
 
-// Rows names the rows that a scan reads.
+// Rows identifies the set of rows that a scan reads.
 type Rows string
 
-// The rows that a store can scan. For others, the error is ErrInvalid.
+// Row sets that a [Scanner] supports. It returns ErrInvalid for any other value.
 const (
 	AllOperations       Rows = "operations"
 	UnsettledOperations Rows = "unsettled"
-	MarkedOperations    Rows = "marked"
+	MarkedOperations    Rows = "marked" // suspected duplicates; see Marks
 	AllGrants           Rows = "grants"
 )
 
-// BriefDetails is the size in bytes of the longest details in a [Brief].
+// BriefDetails is the maximum size, in bytes, of the intent details in a [Brief].
 const BriefDetails = 1024
 
-// Brief is an operation or a grant in short form.
+// Brief is the summary of an operation or a grant.
 type Brief struct {
 	Position
 	Issuer, Name string // as in Use
-	Intent       Intent // longer details than BriefDetails are empty
+	Intent       Intent // Details is empty if it exceeds BriefDetails
 	Caller       Caller // without scopes and generation
 
-	Used bool // only of a grant: it has an operation
+	Used bool // for a grant, whether it has an operation
 
-	// Only an operation has these.
+	// These fields are set only for an operation.
 	Status    Status
 	Marks     Marks
 	RecoverAt time.Time
 }
 
-// Brief returns the short form of an operation.
+// Brief returns the summary of an operation.
 func (o Operation) Brief() Brief {
 	b := Grant{ID: o.ID, IssuedAt: o.CreatedAt, Use: o.Use, Intent: o.Intent, For: o.Caller}.Brief()
 	b.Status, b.Marks, b.RecoverAt = o.Status, o.Marks, o.RecoverAt
 	return b
 }
 
-// Brief returns the short form of a grant that has no operation.
+// Brief returns the summary of a grant, with Used set to false.
 func (g Grant) Brief() Brief {
 	if len(g.Intent.Details) > BriefDetails {
 		g.Intent.Details = ""
 	}
 	g.For.Scopes, g.For.Generation = nil, ""
-	return Brief{Position: Position{g.IssuedAt, g.ID}, Issuer: g.Use.Issuer, Name: g.Use.Name, Intent: g.Intent, Caller: g.For}
+	return Brief{
+		Position: Position{g.IssuedAt, g.ID},
+		Issuer:   g.Use.Issuer,
+		Name:     g.Use.Name,
+		Intent:   g.Intent,
+		Caller:   g.For,
+	}
 }
 
 // Start returns the position after which a scan starts. If the scan is invalid, the error is ErrInvalid.
 func (s Scan) Start() (Position, error) {
-	if s.Limit < 1 || s.Of != AllOperations && s.Of != UnsettledOperations && s.Of != MarkedOperations && s.Of != AllGrants {
+	if s.Limit < 1 ||
+		s.Of != AllOperations && s.Of != UnsettledOperations && s.Of != MarkedOperations && s.Of != AllGrants {
 		return Position{}, Errorf(ErrInvalid, "cannot scan %d rows of %q; set Of and Limit", s.Limit, s.Of)
 	}
 	return ParseCursor(s.Cursor)

@@ -12,10 +12,10 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// This file has what every store needs to build its rows. Nothing here reads a clock.
+// This file contains helpers that stores use to build identities, rows, and pages. None of them reads a clock.
 
-// NewIdentity returns the identity of a new store, with random secrets. If realm is empty, the store
-// gets a random one. The error is ErrMisconfigured if the timings don't fit together.
+// NewIdentity returns the identity for a new store, with random secrets. If realm is empty, it generates a random
+// realm. It returns ErrMisconfigured if the timings violate their constraints.
 func NewIdentity(realm string, t timings.Timings) (Identity, error) {
 	t = t.Filled()
 	if err := t.Validate(); err != nil {
@@ -31,8 +31,8 @@ func NewIdentity(realm string, t timings.Timings) (Identity, error) {
 	return i, nil
 }
 
-// StoreIDOf computes a store's ID. A store compares it when it is opened, so that a changed realm or
-// secret is noticed.
+// StoreIDOf computes a store's ID. When a store opens, it compares the result with the saved ID to detect a changed
+// realm or secret.
 func StoreIDOf(realm string, secret [32]byte) [16]byte {
 	sum := sha256.Sum256(append(secret[:], realm...))
 	return [16]byte(sum[:16])
@@ -43,8 +43,8 @@ func (c Caller) SameIdentity(o Caller) bool {
 	return c.IdentityProvider == o.IdentityProvider && c.Tenant == o.Tenant && c.Principal == o.Principal
 }
 
-// At returns the row of an operation that is admitted now. grantExpiry is the expiry of the stored
-// grant, n.ExpiresAt for TermsSigned, and zero under a key.
+// At returns the row for an operation admitted at now. grantExpiry is the stored grant's expiry for TermsStored,
+// n.ExpiresAt for TermsSigned, and zero for TermsNone.
 func (n NewOperation) At(now, grantExpiry time.Time) Operation {
 	o := Operation{
 		ID: n.ID, Use: n.Use, Intent: n.Intent, Caller: n.Caller,
@@ -58,7 +58,7 @@ func (n NewOperation) At(now, grantExpiry time.Time) Operation {
 	return o
 }
 
-// At returns the row of a grant that is revoked now.
+// At returns the operation row for a grant revoked at now.
 func (r Revocation) At(now time.Time) Operation {
 	return Operation{
 		ID: r.ID, Use: r.Use, Intent: r.Intent, Caller: r.For,
@@ -68,7 +68,7 @@ func (r Revocation) At(now time.Time) Operation {
 	}
 }
 
-// At returns the grant that is issued now, in the present epoch.
+// At returns the row for a grant issued at now, in the given epoch.
 func (i Issuance) At(now time.Time, epoch int64) Grant {
 	return Grant{
 		ID: i.ID, Use: i.Use, By: i.By, For: i.For, Intent: i.Intent,
@@ -76,33 +76,34 @@ func (i Issuance) At(now time.Time, epoch int64) Grant {
 	}
 }
 
-// Position is a row's place in a list. Lists are sorted by time and then by ID, as bytes, the newest
-// first. The zero value comes before the first row.
+// Position is a row's sort key for pagination. Lists are sorted by time and then by the ID's bytes, newest first. The
+// zero value comes before the first row.
 type Position struct {
 	At time.Time // CreatedAt of an operation, IssuedAt of a grant
 	ID OperationID
 }
 
-// Cursor returns p as the cursor of the rows after it.
+// Cursor encodes p as a cursor that selects the rows after p.
 func (p Position) Cursor() string {
 	b := binary.BigEndian.AppendUint64(nil, uint64(p.At.UnixMicro()))
 	return base64.RawURLEncoding.EncodeToString(append(b, p.ID[:]...))
 }
 
-// ParseCursor returns the position of a cursor. An empty cursor is the zero value. The error is
-// ErrInvalid.
+// ParseCursor decodes the result of [Position.Cursor]. It returns the zero Position for an empty cursor, and ErrInvalid
+// for a malformed one.
 func ParseCursor(cursor string) (Position, error) {
 	if cursor == "" {
 		return Position{}, nil
 	}
 	b, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil || len(b) != 8+16 {
-		return Position{}, Errorf(ErrInvalid, "%q is not a cursor; use the one that came with the previous page", cursor)
+		return Position{}, Errorf(ErrInvalid,
+			"%q is not a cursor; use the one that came with the previous page", cursor)
 	}
 	return Position{time.UnixMicro(int64(binary.BigEndian.Uint64(b))).UTC(), OperationID(b[8:])}, nil
 }
 
-// PageSize returns the number of items of a page: 100 if limit is zero, and at most 1000.
+// PageSize returns the page size for a requested limit: 100 unless limit is positive, and at most 1000.
 func PageSize(limit int) int {
 	if limit <= 0 {
 		return 100
@@ -110,8 +111,8 @@ func PageSize(limit int) int {
 	return min(limit, 1000)
 }
 
-// PageOf returns one page of the rows that a store read. Read one row more than PageSize(limit), to
-// find out whether there is a next page.
+// PageOf builds a page from the rows that a store read. Read PageSize(limit)+1 rows, so that PageOf can detect whether
+// there is a next page.
 func PageOf[T any](rows []T, limit int, position func(T) Position) Page[T] {
 	size := PageSize(limit)
 	if len(rows) <= size {

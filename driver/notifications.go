@@ -1,0 +1,66 @@
+package driver
+
+import (
+	"context"
+	"time"
+)
+
+// Notification events for operations.
+const (
+	EventWaiting            = "waiting"             // an operator must resolve it: NeedsReconciliation or Conflict
+	EventDuplicateSuspected = "duplicate_suspected" // the action may have happened twice; see Marks
+	EventSettled            = "settled"             // it has a final outcome, or its grant was revoked
+)
+
+// Notification events for approval requests. A [Request] tracks its own notifications, so a [Notifier] never receives
+// these events.
+const (
+	EventRequestWaiting  = "request_waiting"  // it awaits a decision
+	EventRequestAnswered = "request_answered" // an approver approved or denied it, or the requester withdrew it
+	EventRequestExpired  = "request_expired"  // it wasn't approved in time, or its action didn't start in time
+
+	// EventRequestExpiring is the single reminder for a pending request. It is due when a quarter of the time to
+	// respond remains, but no earlier than an hour before the request expires.
+	EventRequestExpiring = "request_expiring"
+)
+
+// Notice is an undelivered notification about an operation.
+type Notice struct {
+	Operation Operation // the operation's current state
+	Event     string
+	Attempts  int       // how often TakeNotices returned it
+	Problem   string    // why the last delivery failed
+	DueAt     time.Time // TakeNotices doesn't return it earlier
+}
+
+// Notifier is an optional [Store] interface that queues notifications for a receiver, such as a webhook endpoint.
+//
+// Each event of an operation has one notification, until the receiver accepts it or Purge deletes the operation. Only
+// TakeNotices creates notifications: it searches for new events whenever none is due. Operations that settled more than
+// a minute before the first search for EventSettled get no notification for that event.
+type Notifier interface {
+	// TakeNotices leases up to limit due notifications for the given events, most overdue first. They become due again
+	// after lease. It skips notifications that a concurrent call is taking.
+	TakeNotices(ctx context.Context, events []string, limit int, lease time.Duration) ([]Notice, error)
+
+	// AnswerNotice records the result of a delivery attempt. An empty problem means that the receiver accepted the
+	// notification. Otherwise, it becomes due again after pause. If it has been leased again since, nothing is written.
+	AnswerNotice(ctx context.Context, n Notice, problem string, pause time.Duration) error
+
+	// Notices returns up to limit undelivered notifications, earliest DueAt first.
+	Notices(ctx context.Context, limit int) ([]Notice, error)
+
+	// RetryNotices makes every notification that was leased but not accepted due now, and returns their number.
+	RetryNotices(ctx context.Context) (int, error)
+}
+
+// Pacer is a [Notifier] that stores a short string of rate limiter state for each receiver, so that the senders on all
+// instances share one rate limit.
+type Pacer interface {
+	// ChangePace calls decide with a receiver's state and the store's time, and stores the result, in one atomic write.
+	// The state is empty at first. If decide returns it unchanged, nothing is written.
+	//
+	// decide may be called more than once, even after the caller has stopped waiting. Only its last result is stored.
+	// Purge never deletes the state.
+	ChangePace(ctx context.Context, receiver string, decide func(state string, now time.Time) string) error
+}
