@@ -1,7 +1,12 @@
-// Package timings holds all durations that must fit together, and the constraints between them.
+// Package timings defines Pawl's timeouts, leases, and retention periods, and the constraints between them.
 //
-// Set the few that your deployment determines, such as the timeout of a provider call. The others
-// follow from these.
+// Most applications use the defaults. Otherwise, pass [Timings] in a store's options, and set only the durations that
+// your deployment dictates, such as the provider call timeout. Pawl derives the rest. To configure one kind of action,
+// return a [Kind] from its handler's Timings method.
+//
+// Admission is the write that creates an operation. An operation's owner is the one process that may call the provider
+// for it, until its lease expires. For diagrams, see
+// https://github.com/pawl-go/pawl/blob/main/docs/reference/timings.md.
 package timings
 
 import (
@@ -13,11 +18,11 @@ import (
 	"time"
 )
 
-// None means zero, in fields whose zero value stands for the default.
+// None sets a duration to zero, in fields whose zero value selects the default.
 const None time.Duration = -1
 
-// Timings are the durations of one store and of the gates on it. A field that is zero gets its
-// default, which fits the fields that are set.
+// Timings holds the durations of one store and the gates that use it. A zero field selects its default, which can
+// depend on the other fields.
 type Timings struct {
 	// CallTimeout is the timeout for one provider call. The default is 10 s.
 	CallTimeout time.Duration
@@ -40,11 +45,11 @@ type Timings struct {
 
 	// AdmissionBound is the time limit for an admission. The database enforces it. The default is 5 s.
 	AdmissionBound time.Duration
-	// ReplicationWaitBound is the maximum time that a commit waits for a standby. You declare it, and Pawl can't enforce
-	// it. The default is 5 s.
+	// ReplicationWaitBound is the maximum time that a commit waits for a standby. You declare it, and Pawl can't
+	// enforce it. The default is 5 s.
 	ReplicationWaitBound time.Duration
-	// ClockStepBound is the maximum jump of the store's clock, including at failover. You declare it, and Pawl can't enforce
-	// it. The default is 5 s.
+	// ClockStepBound is the maximum jump of the store's clock, including at failover. You declare it, and Pawl can't
+	// enforce it. The default is 5 s.
 	ClockStepBound time.Duration
 
 	// ExecutionLease is how long the process that starts an operation owns it. By default, it is the minimum that the
@@ -61,40 +66,40 @@ type Timings struct {
 	AdmissionLeeway time.Duration
 	// IssueSkew is how far a grant issuer's clock may be ahead of the store's. The default is 5 s.
 	IssueSkew time.Duration
-	// PurgeMargin is the minimum time that an operation is kept after its grant could last be used. The default is 30 s.
-	// With longer bounds, it is twice AdmissionBound + ReplicationWaitBound + ClockStepBound.
+	// PurgeMargin is the minimum time that an operation is kept after its grant could last be used. The default is 30
+	// s. With longer bounds, it is twice AdmissionBound + ReplicationWaitBound + ClockStepBound.
 	PurgeMargin time.Duration
 	// MaxGrantLifetime is the maximum time from a grant's issuance to its expiry. The default is 30 days.
 	MaxGrantLifetime time.Duration
-	// RetainOperations is how long an operation is kept after it settles. The default is 90 days. admin.RetainKeys sets a
-	// shorter period for one kind's idempotency keys.
+	// RetainOperations is how long an operation is kept after it settles. The default is 90 days. admin.RetainKeys sets
+	// a shorter period for one kind's idempotency keys.
 	RetainOperations time.Duration
 }
 
-// Kind are the timings of one kind of operation. Its handler returns them.
+// Kind holds the timings for one kind of action. A handler returns it from its Timings method.
 type Kind struct {
 	CallTimeout time.Duration // the timeout for one provider call; the default is the store's CallTimeout
 	Provider    Provider
 }
 
-// Provider says what a provider promises about idempotency keys. Fill it in from the provider's
-// documentation. Unless all four fields are set, recovery never repeats a call.
+// Provider declares a provider's idempotency support. Copy the values from the provider's documentation. Unless all
+// four fields are set, recovery never retries a call that may have reached the provider.
 type Provider struct {
-	AtomicKeys      bool          // of concurrent requests with one key, the provider performs one
-	SameParameters  bool          // a repeated key with the same parameters returns the first response
+	AtomicKeys      bool          // the provider performs only one of several concurrent requests with the same key
+	SameParameters  bool          // a retry with the same key and parameters returns the first response
 	KeepsKeysFor    time.Duration // how long the provider retains an idempotency key
 	ClockDifference time.Duration // the maximum clock skew between the provider and the store
 }
 
-// Complete reports whether the promise is complete, so that a call may be repeated under its key.
+// Complete reports whether all four fields are set, so that a call can safely be retried with the same key.
 func (p Provider) Complete() bool {
 	return p.AtomicKeys && p.SameParameters && p.KeepsKeysFor > 0 && p.ClockDifference > 0
 }
 
 const (
 	day = 24 * time.Hour
-	// longest bounds each duration, so that no sum of them overflows.
-	longest = 10 * 365 * day
+	// maxDuration limits each duration, so that their sums can't overflow.
+	maxDuration = 10 * 365 * day
 )
 
 // Filled returns t with each zero field set to its default, and each None to zero.
@@ -115,64 +120,66 @@ func (t Timings) Filled() Timings {
 	set(&t.AdmissionBound, 5*time.Second)
 	set(&t.ReplicationWaitBound, 5*time.Second)
 	set(&t.ClockStepBound, 5*time.Second)
-	set(&t.ExecutionLease, t.leastLease())
-	set(&t.RecoveryLease, t.leastLease()+t.FindTimeout)
-	set(&t.CallWindow, t.defaultWindow())
+	set(&t.ExecutionLease, t.minLease())
+	set(&t.RecoveryLease, t.minLease()+t.FindTimeout)
+	set(&t.CallWindow, t.defaultCallWindow())
 	if t.FirstCallWithin > 0 {
 		set(&t.CallWithin, t.FirstCallWithin)
 	}
-	set(&t.CallWithin, t.storeShare())
+	set(&t.CallWithin, t.storeWaitBudget())
 	set(&t.FirstCallWithin, min(time.Second, t.ExecutionLease/20))
 	set(&t.AdmissionLeeway, 5*time.Second)
 	set(&t.IssueSkew, 5*time.Second)
 	set(&t.PurgeMargin, max(30*time.Second, 2*(t.AdmissionBound+t.ReplicationWaitBound+t.ClockStepBound)))
 	set(&t.MaxGrantLifetime, 30*day)
-	set(&t.RetainOperations, max(90*day, t.leastRetention()))
+	set(&t.RetainOperations, max(90*day, t.minRetention()))
 	return t
 }
 
-// leastLease covers everything that the first owner does, waits for locks and standbys included [O4].
-func (t Timings) leastLease() time.Duration {
-	return t.storeShare() + t.CallTimeout + t.LeaseMargin + t.ClockStepBound
+// minLease returns the shortest lease that covers all of the first owner's work, including waits for locks and standbys
+// [O4].
+func (t Timings) minLease() time.Duration {
+	return t.storeWaitBudget() + t.CallTimeout + t.LeaseMargin + t.ClockStepBound
 }
 
-// storeShare is the part of a lease that an owner can spend waiting for the store.
-func (t Timings) storeShare() time.Duration {
+// storeWaitBudget returns the part of a lease that an owner can spend waiting for the store.
+func (t Timings) storeWaitBudget() time.Duration {
 	return t.AdmissionBound + t.ReplicationWaitBound + 2*t.StoreCallTimeout
 }
 
-func (t Timings) leastWindow() time.Duration {
+func (t Timings) minCallWindow() time.Duration {
 	return t.ExecutionLease + t.RecoveryInterval + t.RecoveryLease
 }
 
-func (t Timings) defaultWindow() time.Duration { return max(10*time.Minute, 2*t.leastWindow()) }
+func (t Timings) defaultCallWindow() time.Duration { return max(10*time.Minute, 2*t.minCallWindow()) }
 
-func (t Timings) leastRetention() time.Duration {
+func (t Timings) minRetention() time.Duration {
 	return t.MaxGrantLifetime + t.IssueSkew + t.AdmissionLeeway + t.PurgeMargin
 }
 
-// For returns the timings of one kind, with what follows from its call's timeout and from the provider's
-// promise. Call it on timings that are filled, and validate the result.
+// For returns t adjusted for one kind of action. It derives FindTimeout, the leases, and CallWindow from the kind's
+// call timeout and its provider's idempotency support. Call it on the result of [Timings.Filled], and then call
+// [Timings.Validate].
 func (t Timings) For(k Kind) Timings {
 	if k.CallTimeout != 0 && k.CallTimeout != t.CallTimeout {
 		t.CallTimeout, t.FindTimeout = k.CallTimeout, k.CallTimeout
-		t.ExecutionLease = t.leastLease()
-		t.RecoveryLease = t.leastLease() + t.FindTimeout
-		t.CallWindow = t.defaultWindow()
+		t.ExecutionLease = t.minLease()
+		t.RecoveryLease = t.minLease() + t.FindTimeout
+		t.CallWindow = t.defaultCallWindow()
 	}
 	if k.Provider.Complete() {
-		t.CallWindow = t.lastKeptCall(k.Provider)
+		t.CallWindow = t.idempotentCallWindow(k.Provider)
 	}
 	return t
 }
 
-// lastKeptCall is how long after the admission a call can start and still arrive while the provider
-// remembers the key of the first one.
-func (t Timings) lastKeptCall(p Provider) time.Duration {
+// idempotentCallWindow returns how long after admission a retry can start and still arrive while the provider retains
+// the first call's idempotency key.
+func (t Timings) idempotentCallWindow(p Provider) time.Duration {
 	return p.KeepsKeysFor - t.CallTimeout - t.LeaseMargin - p.ClockDifference
 }
 
-// Rule is one constraint between durations, with both values.
+// Rule is one constraint between durations, with the values of its two sides.
 type Rule struct {
 	Text        string // such as "PurgeMargin > AdmissionBound + ReplicationWaitBound + ClockStepBound"
 	Left, Right time.Duration
@@ -182,51 +189,57 @@ type Rule struct {
 // String returns the rule with both values.
 func (r Rule) String() string { return fmt.Sprintf("%s (%v and %v)", r.Text, r.Left, r.Right) }
 
-// Rules returns all rules with their present values, also those that hold.
+// Rules evaluates the constraints between t's durations, and returns all of them, whether or not they hold. It adds a
+// violated rule for each duration that is out of range.
 func (t Timings) Rules() []Rule {
 	var rules []Rule
 	add := func(holds bool, text string, left, right time.Duration) {
 		rules = append(rules, Rule{text, left, right, holds})
 	}
 	for _, f := range t.fields() {
-		least := time.Duration(0)
+		minimum := time.Duration(0)
 		if f.positive {
-			least = 1
+			minimum = 1
 		}
-		if *f.value < least {
+		if *f.value < minimum {
 			add(false, f.name+" > 0", *f.value, 0)
 		}
-		if *f.value > longest {
-			add(false, f.name+" <= ten years", *f.value, longest)
+		if *f.value > maxDuration {
+			add(false, f.name+" <= ten years", *f.value, maxDuration)
 		}
 	}
 	above := func(text string, left, right time.Duration) { add(left > right, text, left, right) }
-	least := func(text string, left, right time.Duration) { add(left >= right, text, left, right) }
-	least("ExecutionLease >= AdmissionBound + ReplicationWaitBound + 2 × StoreCallTimeout + CallTimeout + LeaseMargin + ClockStepBound", t.ExecutionLease, t.leastLease())
-	least("RecoveryLease >= the same + FindTimeout", t.RecoveryLease, t.leastLease()+t.FindTimeout)
-	above("CallWindow > ExecutionLease + RecoveryInterval + RecoveryLease", t.CallWindow, t.leastWindow())
+	atLeast := func(text string, left, right time.Duration) { add(left >= right, text, left, right) }
+	atLeast("ExecutionLease >= AdmissionBound + ReplicationWaitBound + 2 × StoreCallTimeout + "+
+		"CallTimeout + LeaseMargin + ClockStepBound",
+		t.ExecutionLease, t.minLease())
+	atLeast("RecoveryLease >= the same + FindTimeout", t.RecoveryLease, t.minLease()+t.FindTimeout)
+	above("CallWindow > ExecutionLease + RecoveryInterval + RecoveryLease", t.CallWindow, t.minCallWindow())
 	above("ExecutionLease / 10 > FirstCallWithin", t.ExecutionLease/10, t.FirstCallWithin)
-	above("PurgeMargin > AdmissionBound + ReplicationWaitBound + ClockStepBound", t.PurgeMargin, t.AdmissionBound+t.ReplicationWaitBound+t.ClockStepBound)
-	least("RetainOperations >= MaxGrantLifetime + IssueSkew + AdmissionLeeway + PurgeMargin", t.RetainOperations, t.leastRetention())
+	above("PurgeMargin > AdmissionBound + ReplicationWaitBound + ClockStepBound",
+		t.PurgeMargin, t.AdmissionBound+t.ReplicationWaitBound+t.ClockStepBound)
+	atLeast("RetainOperations >= MaxGrantLifetime + IssueSkew + AdmissionLeeway + PurgeMargin",
+		t.RetainOperations, t.minRetention())
 	return rules
 }
 
-// Validate reports each broken rule with both values. Call it on timings that are filled.
+// Validate returns an error that lists each violated constraint with its values, or nil. Call it on the result of
+// [Timings.Filled].
 func (t Timings) Validate() error {
-	var broken []error
+	var violations []error
 	for _, r := range t.Rules() {
 		if !r.Holds {
-			broken = append(broken, errors.New(r.String()))
+			violations = append(violations, errors.New(r.String()))
 		}
 	}
-	return errors.Join(broken...)
+	return errors.Join(violations...)
 }
 
 type field struct {
 	name     string
 	value    *time.Duration
-	positive bool
-	agreed   bool // all instances must agree on it
+	positive bool // zero is invalid
+	stored   bool // saved in the store, because all instances must use the same value
 }
 
 func (t *Timings) fields() []field {
@@ -252,40 +265,41 @@ func (t *Timings) fields() []field {
 	}
 }
 
-// Agreed are the durations that all instances of one store must agree on, by name. The store keeps
-// them.
+// Agreed holds the stored durations, keyed by their field names in [Timings]. The store saves these durations because
+// all of its instances must use the same values.
 type Agreed map[string]time.Duration
 
-// Agreed returns the part of t that all instances must agree on. Call it on timings that are filled.
+// Agreed returns the durations in t that the store saves. Call it on the result of [Timings.Filled].
 func (t Timings) Agreed() Agreed {
 	a := Agreed{}
 	for _, f := range t.fields() {
-		if f.agreed {
+		if f.stored {
 			a[f.name] = *f.value
 		}
 	}
 	return a
 }
 
-// Adopt returns the timings of an instance that replaces the values of a by those that it sets.
-func (a Agreed) Adopt(asked Timings) Timings {
+// Adopt is like [Agreed.Join], but the fields that are set in requested override the stored durations. It doesn't
+// modify a.
+func (a Agreed) Adopt(requested Timings) Timings {
 	next := maps.Clone(a)
-	for _, f := range asked.fields() {
-		if f.agreed && *f.value != 0 {
+	for _, f := range requested.fields() {
+		if f.stored && *f.value != 0 {
 			next[f.name] = max(*f.value, 0)
 		}
 	}
-	joined, _ := next.Join(asked) // it asks for nothing else than next has
+	joined, _ := next.Join(requested) // can't fail, because next contains the requested values
 	return joined
 }
 
-// Timings returns timings that set only the durations in a. The error names those that instances needn't
-// agree on.
+// Timings returns a Timings in which only the durations in a are set. It returns an error if a contains a name that
+// isn't a stored duration.
 func (a Agreed) Timings() (t Timings, err error) {
-	left := maps.Clone(a)
+	unknown := maps.Clone(a)
 	var names []string
 	for _, f := range t.fields() {
-		if !f.agreed {
+		if !f.stored {
 			continue
 		}
 		names = append(names, f.name)
@@ -295,32 +309,33 @@ func (a Agreed) Timings() (t Timings, err error) {
 				*f.value = None
 			}
 		}
-		delete(left, f.name)
+		delete(unknown, f.name)
 	}
-	if len(left) > 0 {
-		name := slices.Sorted(maps.Keys(left))[0]
+	if len(unknown) > 0 {
+		name := slices.Sorted(maps.Keys(unknown))[0]
 		return t, fmt.Errorf("instances don't agree on a duration %q, but on %s", name, strings.Join(names, ", "))
 	}
 	return t, nil
 }
 
-// Join returns the timings that an instance uses on a store that keeps the values of a. A field that
-// the instance doesn't set, or sets to less, gets the stored value. If a field asks for more, Join
-// returns an error with both values.
-func (a Agreed) Join(asked Timings) (Timings, error) {
-	var differ []error
-	for _, f := range asked.fields() {
+// Join combines an instance's requested timings with the stored durations in a, and fills in the defaults. A stored
+// value replaces a requested value that is unset or smaller. If a requested value is larger, Join returns an error that
+// shows both.
+func (a Agreed) Join(requested Timings) (Timings, error) {
+	var conflicts []error
+	for _, f := range requested.fields() {
 		stored, ok := a[f.name]
-		if !f.agreed || !ok {
+		if !f.stored || !ok {
 			continue
 		}
 		if *f.value > stored {
-			differ = append(differ, fmt.Errorf("%s is %v in the store and %v here; use the stored value, or change it with pawl migrate --adopt-timings", f.name, stored, *f.value))
+			conflicts = append(conflicts, fmt.Errorf("%s is %v in the store and %v here; "+
+				"use the stored value, or change it with pawl migrate --adopt-timings", f.name, stored, *f.value))
 		}
 		*f.value = stored
 		if stored == 0 {
 			*f.value = None
 		}
 	}
-	return asked.Filled(), errors.Join(differ...)
+	return requested.Filled(), errors.Join(conflicts...)
 }

@@ -27,7 +27,7 @@ func (want values) check(t *testing.T, what string, got Timings) {
 	}
 }
 
-func TestFilled(t *testing.T) {
+func TestFilledDerivesDefaults(t *testing.T) {
 	for name, c := range map[string]struct {
 		set  Timings
 		want values
@@ -41,8 +41,10 @@ func TestFilled(t *testing.T) {
 			"MaxGrantLifetime": 30 * day, "RetainOperations": 90 * day,
 		}},
 		"a slow provider": {
-			set:  Timings{CallTimeout: 200 * s},
-			want: values{"FindTimeout": 200 * s, "ExecutionLease": 221 * s, "RecoveryLease": 421 * s, "CallWindow": 1286 * s},
+			set: Timings{CallTimeout: 200 * s},
+			want: values{
+				"FindTimeout": 200 * s, "ExecutionLease": 221 * s, "RecoveryLease": 421 * s, "CallWindow": 1286 * s,
+			},
 		},
 		"a fast lookup": {set: Timings{FindTimeout: s}, want: values{"ExecutionLease": 31 * s, "RecoveryLease": 32 * s}},
 		"a slow store":  {set: Timings{StoreCallTimeout: 3 * s}, want: values{"ExecutionLease": 33 * s}},
@@ -68,7 +70,7 @@ func TestFilled(t *testing.T) {
 	}
 }
 
-func TestFor(t *testing.T) {
+func TestForDerivesTimingsOfKind(t *testing.T) {
 	promise := Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: 8 * s}
 	store := Timings{FindTimeout: 3 * s}.Filled()
 	for name, c := range map[string]struct {
@@ -79,7 +81,9 @@ func TestFor(t *testing.T) {
 		"the store's timeout": {kind: Kind{CallTimeout: 10 * s}, want: values{"FindTimeout": 3 * s}},
 		"its own timeout": {
 			kind: Kind{CallTimeout: 200 * s},
-			want: values{"FindTimeout": 200 * s, "ExecutionLease": 221 * s, "RecoveryLease": 421 * s, "CallWindow": 1286 * s},
+			want: values{
+				"FindTimeout": 200 * s, "ExecutionLease": 221 * s, "RecoveryLease": 421 * s, "CallWindow": 1286 * s,
+			},
 		},
 		"a promise": {kind: Kind{Provider: promise}, want: values{"CallWindow": time.Hour - 20*s}},
 		"both":      {kind: Kind{CallTimeout: 20 * s, Provider: promise}, want: values{"CallWindow": time.Hour - 30*s}},
@@ -134,7 +138,7 @@ func TestEachDurationIsBounded(t *testing.T) {
 		if f.Type != reflect.TypeFor[time.Duration]() {
 			continue
 		}
-		for d, rule := range map[time.Duration]string{-2: " > 0", longest + 1: " <= ten years"} {
+		for d, rule := range map[time.Duration]string{-2: " > 0", maxDuration + 1: " <= ten years"} {
 			timings := Timings{}.Filled()
 			*value(&timings, f.Name) = d
 			if !breaks(timings, f.Name+rule) {
