@@ -11,7 +11,9 @@ import (
 
 // A token of an identity provider becomes a credential for package service.
 func ExampleNew() {
-	keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(keySet("key-1")) }))
+	keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Write(keySet("key-1"))
+	}))
 	defer keys.Close()
 	authenticate, err := jwtauth.New(jwtauth.IdentityProvider{
 		Issuer:   "https://login.example/realms/main",

@@ -1,5 +1,5 @@
-// Package jwtauth accepts tokens of identity providers, such as Keycloak, Auth0, Entra ID, and Kubernetes, as
-// credentials for package service.
+// Package jwtauth authenticates requests to package service with JWTs from identity providers, such as Keycloak, Auth0,
+// Entra ID, and Kubernetes.
 //
 //	authenticate, err := jwtauth.New(jwtauth.IdentityProvider{
 //		Issuer:   "https://login.example/realms/main",
@@ -8,21 +8,23 @@
 //	})
 //	api, err := service.New(ctx, gate, authenticate, nil)
 //
-// A token is a signed JWT (EdDSA, Ed25519, ES256, PS256, or RS256) with the claims iss, aud, and exp. Its user is the
-// caller of the requests. So issue grants for the user's ID in the token, with the issuer as the identity provider.
-// A token can have up to 256 KiB.
+// A token must be a signed JWT (EdDSA, Ed25519, ES256, PS256, or RS256) of at most 256 KiB, with the claims iss, aud,
+// and exp. Its user becomes the request's caller. When you issue a grant for that user, set the principal to the user
+// ID in the token, and the identity provider to the token's issuer.
 //
-// If a token has email_verified: false, and its user or one of its scopes is its email address, the person can't answer requests
-// for approval. All other rights apply.
+// If a token has email_verified: false, and its user or one of its scopes equals its email address, the user can't
+// approve or deny requests. All other permissions still apply.
 //
-// A token's preferred_username, and its email if email_verified is true, are extra names that can only block an approval.
-// See [service.Credential].
+// Pawl uses a token's preferred_username, and its email if email_verified is true, to recognize one user under two
+// names. These claims can block an approval, but never authorize one. See [service.Credential].
 //
-// If the provider has only one key, a token needs no kid. Pawl then notices a new key at a URL within five minutes.
+// If the identity provider has only one key, tokens can omit kid. Pawl then picks up a new key from a URL within five
+// minutes.
 //
-// If a token is refused, the response is 401 without a reason. The log has the reason, in the message "pawl: request failed".
+// A rejected token gets a 401 response that doesn't reveal the reason. The server logs the reason with the message
+// "pawl: request failed".
 //
-// https://github.com/pawl-go/pawl/blob/main/docs/reference/identity-providers.md has the settings for each of these products.
+// For each product's settings, see https://github.com/pawl-go/pawl/blob/main/docs/reference/identity-providers.md.
 package jwtauth
 
 import (
@@ -41,40 +43,46 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// largestToken has room for 500 groups whose names have 255 bytes.
-const largestToken = 256 << 10
+// maxTokenSize has room for 500 groups whose names have 255 bytes.
+const maxTokenSize = 256 << 10
 
-// IdentityProvider signs tokens. Its fields Issuer, Audience, and Keys are required. User, Tenant, Generation, and
-// Scopes are names of claims: a string, or a list of strings. A dot leads into an object, as in realm_access.roles, unless
-// the token has a claim with the whole name.
+// IdentityProvider configures one trusted token issuer. Issuer, Audience, and Keys are required.
+//
+// User, Tenant, Generation, and Scopes each name a claim whose value is a string or a list of strings. Use dots for
+// nested claims, as in realm_access.roles. A top-level claim with the full dotted name takes precedence.
 type IdentityProvider struct {
-	Issuer   string // the claim iss of its tokens, compared byte by byte
-	Audience string // the claim aud has it; use a name that means only Pawl, because programs pass on tokens for others
+	// Issuer must equal the token's iss claim, byte for byte.
+	Issuer string
 
-	// Keys is where the public keys are, as a JWK set: an https URL, or the path of a file.
+	// Audience must appear in the token's aud claim. Use a value that identifies only Pawl, because applications
+	// forward tokens that are meant for other services.
+	Audience string
+
+	// Keys is the location of the public keys, as a JWK set: an https URL or a file path.
 	//
-	// A file is read at each use. From a URL, keys are cached for five minutes. If the URL doesn't
-	// respond within ten seconds, the cached keys are used for up to a day. If a token names an unknown key,
-	// the URL is read again, at most once every five seconds.
+	// A file is read on every use. Keys from a URL are cached for five minutes. If the URL doesn't respond within ten
+	// seconds, the cached keys are used for up to a day. An unknown key ID triggers a refresh, at most once every five
+	// seconds.
 	Keys string
 
-	User       string // the caller's principal; the default is sub
-	Tenant     string // the caller's tenant; optional, but if it is set, each token needs this claim
-	Generation string // the caller's generation, such as sid; optional, and tokens without this claim have none
+	User       string // the claim for Caller.Principal; the default is sub
+	Tenant     string // the claim for Caller.Tenant; optional, but if set, every token must have it
+	Generation string // the claim for Caller.Generation (the session), such as sid; optional, and tokens may omit it
 
-	// Scopes is the claim that says what a token may do. The default is scope. The values of the claims scope and scp
-	// are lists with spaces.
+	// Scopes names the claim that lists the token's scopes, roles, or groups. The default is scope. The claims scope
+	// and scp are split at spaces.
 	Scopes string
 
-	// Rights are the rights that each scope gives. By default, the scope pawl:issue gives the right issue, and so on
-	// for the other rights. To give all tokens the same rights, set Scopes to aud, and name the audience here.
+	// Rights maps each scope to the permissions that it grants. By default, the scope pawl:issue grants the issue
+	// permission, and so on. To give all tokens the same permissions, set Scopes to aud, and use the audience as the
+	// key.
 	//
-	// No scope gives the right approve by default. Only the scopes named here become the caller's, so also name each role of
-	// the rules for approvals.
+	// No scope grants the approve permission by default. Only the scopes in this map are copied to Caller.Scopes, so
+	// also add each role that your approval rules use.
 	Rights map[string][]service.Right
 
-	// Limits are what all these credentials can see. If Tenant is set, the default for Limits.Tenants is the
-	// token's own tenant.
+	// Limits restrict what this provider's tokens can access. If Tenant is set, Limits.Tenants defaults to the token's
+	// own tenant.
 	Limits pawl.Limits
 }
 
@@ -96,29 +104,34 @@ type provider struct {
 	keys keyset.Source
 }
 
-// New returns an authenticator for the tokens of these identity providers. It has no goroutines and needn't be
-// closed.
+// New returns an authenticator that accepts tokens from the given identity providers. It starts no goroutines and
+// doesn't need to be closed.
 //
-// The error is ErrMisconfigured. New doesn't read the keys, so a provider may be unavailable when a server starts.
+// New returns ErrMisconfigured if there are no providers or a provider's settings are invalid. It doesn't fetch keys,
+// so a server can start while an identity provider is unavailable.
 func New(providers ...IdentityProvider) (service.Authenticator, error) {
 	if len(providers) == 0 {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "jwtauth.New needs at least one identity provider")
 	}
 	byIssuer := map[string]provider{}
 	for _, p := range providers {
-		if _, twice := byIssuer[p.Issuer]; twice || p.Issuer == "" || p.Audience == "" {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "each identity provider needs an issuer of its own and an audience; one has %q and %q", p.Issuer, p.Audience)
+		if _, duplicate := byIssuer[p.Issuer]; duplicate || p.Issuer == "" || p.Audience == "" {
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"each identity provider needs an issuer of its own and an audience; one has %q and %q",
+				p.Issuer, p.Audience)
 		}
 		keys, err := keyset.Open(p.Keys)
 		if err != nil {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "the keys of the identity provider %q can't be used: %w", p.Issuer, err)
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"the keys of the identity provider %q can't be used: %w", p.Issuer, err)
 		}
 		p = p.withDefaults()
 		for _, scope := range slices.Sorted(maps.Keys(p.Rights)) {
 			rights := p.Rights[scope]
 			for _, r := range rights {
 				if known := append(service.AllRights(), service.Approve); !slices.Contains(known, r) {
-					return nil, driver.Errorf(driver.ErrMisconfigured, "the scope %q gives the right %q; the rights are %q", scope, r, known)
+					return nil, driver.Errorf(driver.ErrMisconfigured,
+						"the scope %q gives the right %q; the rights are %q", scope, r, known)
 				}
 			}
 		}
@@ -129,36 +142,44 @@ func New(providers ...IdentityProvider) (service.Authenticator, error) {
 	}, nil
 }
 
-// authenticate checks the token's text before its signature, so that an expired one never causes a request for
-// keys.
-func authenticate(ctx context.Context, providers map[string]provider, token string) (none service.Credential, err error) {
-	jws, err := keyset.ParseUpTo(token, largestToken)
+// authenticate verifies a token and returns its credential. It checks the claims before the signature, so that an
+// expired token never triggers a key fetch. Until the signature is verified, claims only select the provider or reject
+// the token.
+func authenticate(
+	ctx context.Context, providers map[string]provider, token string,
+) (none service.Credential, err error) {
+	jws, err := keyset.ParseUpTo(token, maxTokenSize)
 	if err != nil {
 		return none, err
 	}
-	// Other JWTs of the same keys, such as signed grants or logout tokens, have a type of their own.
+	// Check typ, so that other JWTs signed with the same keys, such as grants or logout tokens, aren't credentials.
 	typ, _ := jws.Signatures[0].Protected.ExtraHeaders["typ"].(string)
 	if !slices.Contains([]string{"", "jwt", "at+jwt"}, strings.TrimPrefix(strings.ToLower(typ), "application/")) {
-		return none, driver.Errorf(driver.ErrRefused, "the token's typ is %.80q; a credential has the typ JWT or at+jwt, or none", typ)
+		return none, driver.Errorf(driver.ErrRefused,
+			"the token's typ is %.80q; a credential has the typ JWT or at+jwt, or none", typ)
 	}
 	var standard jwt.Claims
 	var c claims
-	for _, into := range []any{&standard, &c} { // this package refuses repeated names
+	for _, into := range []any{&standard, &c} { // go-jose's json package rejects duplicate field names
 		if json.Unmarshal(jws.UnsafePayloadWithoutVerification(), into) != nil {
-			return none, driver.Errorf(driver.ErrInvalid, "the token's claims must be a JSON object, with iss, sub, aud, exp, nbf, and iat as in RFC 7519")
+			return none, driver.Errorf(driver.ErrInvalid,
+				"the token's claims must be a JSON object, with iss, sub, aud, exp, nbf, and iat as in RFC 7519")
 		}
 	}
 	p, ok := providers[standard.Issuer]
 	switch {
 	case !ok:
-		return none, driver.Errorf(driver.ErrRefused, "tokens of the issuer %.80q aren't accepted; add it to the identity providers", standard.Issuer)
+		return none, driver.Errorf(driver.ErrRefused,
+			"tokens of the issuer %.80q aren't accepted; add it to the identity providers", standard.Issuer)
 	case !standard.Audience.Contains(p.Audience):
-		return none, driver.Errorf(driver.ErrRefused, "the token is for the audience %.80q, not for %q", strings.Join(standard.Audience, " "), p.Audience)
+		return none, driver.Errorf(driver.ErrRefused,
+			"the token is for the audience %.80q, not for %q", strings.Join(standard.Audience, " "), p.Audience)
 	case standard.Expiry == nil:
 		return none, driver.Errorf(driver.ErrRefused, "the token needs the claim exp")
 	}
 	if err := standard.ValidateWithLeeway(jwt.Expected{}, keyset.ClockLeeway); err != nil {
-		return none, driver.Errorf(driver.ErrRefused, "the token has expired, or isn't valid yet; get a new one, and check the clocks")
+		return none, driver.Errorf(driver.ErrRefused,
+			"the token has expired, or isn't valid yet; get a new one, and check the clocks")
 	}
 	if err := p.keys.Verify(ctx, p.Issuer, token, jws); err != nil {
 		return none, err
@@ -166,11 +187,11 @@ func authenticate(ctx context.Context, providers map[string]provider, token stri
 	return p.Credential(c)
 }
 
-// claims are all claims of a token.
+// claims is a token's decoded payload.
 type claims map[string]any
 
-// find returns the value at a path, or nil. Names can have dots themselves, as in kubernetes.io.namespace, so
-// the longest name counts.
+// find returns the value at a dotted path, or nil. Claim names can contain dots themselves, as in
+// kubernetes.io.namespace, so the longest matching name wins.
 func (c claims) find(path string) any {
 	if value, ok := c[path]; ok {
 		return value
@@ -183,26 +204,27 @@ func (c claims) find(path string) any {
 	return nil
 }
 
-// texts returns a claim that is a text or a list of texts.
-func (c claims) texts(name string) (texts []string) {
+// stringValues returns the values of a claim that is a string or a list of strings. It ignores other types.
+func (c claims) stringValues(name string) (values []string) {
 	switch value := c.find(name).(type) {
 	case string:
-		if name == "scope" || name == "scp" { // RFC 8693 has spaces between scopes; a user's name can have them too
+		// Scopes are space-separated (RFC 8693). Don't split other claims, because a user's name can contain spaces.
+		if name == "scope" || name == "scp" {
 			return strings.Fields(value)
 		}
 		return []string{value}
 	case []any:
 		for _, v := range value {
 			if text, ok := v.(string); ok {
-				texts = append(texts, text)
+				values = append(values, text)
 			}
 		}
 	}
-	return texts
+	return values
 }
 
-// unverified reports whether a name is the token's email address, and the provider says that it hasn't verified that address.
-func (c claims) unverified(name string) bool {
+// isUnverifiedEmail reports whether name is the token's email address and email_verified is explicitly false.
+func (c claims) isUnverifiedEmail(name string) bool {
 	address, _ := c["email"].(string)
 	if address == "" || !strings.EqualFold(name, address) {
 		return false
@@ -220,8 +242,8 @@ func (c claims) verifiedEmail() string {
 	return address
 }
 
-// Credential returns the credential for a person's claims, as encoding/json decodes them. It verifies nothing, so pass only
-// claims that you know to be from this provider. If the user or the tenant is missing, the error is ErrRefused.
+// Credential maps a user's claims, as decoded by encoding/json, to a credential. It doesn't verify them, so pass only
+// claims that you know come from this provider. It returns ErrRefused if the user or tenant claim is missing.
 func (p IdentityProvider) Credential(verified map[string]any) (service.Credential, error) {
 	p = p.withDefaults()
 	c := claims(verified)
@@ -233,24 +255,27 @@ func (p IdentityProvider) Credential(verified map[string]any) (service.Credentia
 	}{
 		{p.User, false, &result.Caller.Principal},
 		{p.Tenant, p.Tenant == "", &result.Caller.Tenant},
-		{p.Generation, true, &result.Caller.Generation}, // a program that signs in for itself has no session
+		{p.Generation, true, &result.Caller.Generation}, // a service account has no session
 	} {
-		texts := c.texts(field.claim)
-		if texts == nil && field.optional {
+		values := c.stringValues(field.claim)
+		if values == nil && field.optional {
 			continue
 		}
-		if len(texts) != 1 || texts[0] == "" {
-			return service.Credential{}, driver.Errorf(driver.ErrRefused, "the token needs one text in the claim %q", field.claim)
+		if len(values) != 1 || values[0] == "" {
+			return service.Credential{}, driver.Errorf(driver.ErrRefused,
+				"the token needs one text in the claim %q", field.claim)
 		}
-		*field.into = texts[0]
+		*field.into = values[0]
 	}
 	result.Subject, _ = c["sub"].(string)
 	result.DisplayName, _ = c["name"].(string)
 	result.Username, _ = c["preferred_username"].(string)
 	result.Email = c.verifiedEmail()
-	result.Groups = c.texts(p.Scopes)
-	result.Unverified = c.unverified(result.Caller.Principal) || slices.ContainsFunc(result.Groups, c.unverified)
-	for _, scope := range result.Groups { // with others, tokens of one user can differ
+	result.Groups = c.stringValues(p.Scopes)
+	result.Unverified = c.isUnverifiedEmail(result.Caller.Principal) ||
+		slices.ContainsFunc(result.Groups, c.isUnverifiedEmail)
+	// Keep only the configured scopes, because the others can differ between one user's tokens.
+	for _, scope := range result.Groups {
 		if rights, ok := p.Rights[scope]; ok {
 			result.Rights, result.Caller.Scopes = append(result.Rights, rights...), append(result.Caller.Scopes, scope)
 		}

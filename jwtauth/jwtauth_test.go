@@ -75,7 +75,9 @@ func goodHeader() members { return members{"alg": "EdDSA", "typ": "JWT", "kid": 
 // goodClaims are valid for five minutes.
 func goodClaims() members {
 	now := time.Now().Unix()
-	return members{"iss": issuer, "aud": "pawl", "sub": "alice", "scope": "openid pawl:execute", "iat": now, "exp": now + 300}
+	return members{
+		"iss": issuer, "aud": "pawl", "sub": "alice", "scope": "openid pawl:execute", "iat": now, "exp": now + 300,
+	}
 }
 
 // forge signs any header and claims with the key of an ID.
@@ -96,7 +98,7 @@ func open(t *testing.T, p jwtauth.IdentityProvider) service.Authenticator {
 	return authenticate
 }
 
-// wantError checks the class, that no rights come along, and that the text doesn't repeat the token.
+// wantError checks the error's class, that no permissions are returned, and that the message omits the token.
 func wantError(t *testing.T, authenticate service.Authenticator, token string, class driver.Class) {
 	t.Helper()
 	got, err := authenticate(t.Context(), token)
@@ -117,9 +119,11 @@ func wantError(t *testing.T, authenticate service.Authenticator, token string, c
 	}
 }
 
-// TestRefused changes one thing in a token that is accepted otherwise.
-func TestRefused(t *testing.T) {
-	authenticate := open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2"))})
+// Each case changes one part of an otherwise valid token.
+func TestInvalidTokensAreRejected(t *testing.T) {
+	authenticate := open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2")),
+	})
 	wantError(t, authenticate, changed(nil), "")
 	now := time.Now().Unix()
 	for name, changes := range map[string]members{
@@ -142,10 +146,16 @@ func TestRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, changed(changes), "") })
 	}
-	for name, changes := range map[string]members{"expiry as text": {"exp": "never"}, "user as number": {"sub": 7}, "padding": {"x": strings.Repeat("x", 256<<10)}} {
+	for name, changes := range map[string]members{
+		"expiry as text": {"exp": "never"},
+		"user as number": {"sub": 7},
+		"padding":        {"x": strings.Repeat("x", 256<<10)},
+	} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, changed(changes), driver.ErrInvalid) })
 	}
-	for name, token := range map[string]string{"empty": "", "another token": "alice-0123456789abcdef", "1 MB": strings.Repeat("a", 1<<20)} {
+	for name, token := range map[string]string{
+		"empty": "", "another token": "alice-0123456789abcdef", "1 MB": strings.Repeat("a", 1<<20),
+	} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, token, driver.ErrInvalid) })
 	}
 	t.Run("a claim twice", func(t *testing.T) {
@@ -165,7 +175,9 @@ func mustDecode(text string) []byte {
 }
 
 func TestForgedSignatures(t *testing.T) {
-	authenticate := open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2"))})
+	authenticate := open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2")),
+	})
 	good := strings.Split(changed(nil), ".")
 	withHeader := func(changes members) string { return forge("key-1", goodHeader().with(changes), goodClaims()) }
 	hs256 := goodHeader().with(members{"alg": "HS256"}).encode() + "." + goodClaims().encode()
@@ -195,8 +207,8 @@ func TestForgedSignatures(t *testing.T) {
 	}
 }
 
-// TestGrants has one key for grants and for credentials. Neither works as the other.
-func TestGrants(t *testing.T) {
+// Even with a shared signing key, a grant doesn't work as a credential, or the reverse.
+func TestGrantsAndCredentialsAreNotInterchangeable(t *testing.T) {
 	keys, err := jwtgrant.OpenKeys(filepath.Join(t.TempDir(), "grants.keys"))
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +216,8 @@ func TestGrants(t *testing.T) {
 	now := time.Now().Truncate(time.Second)
 	grant, err := keys.Sign(t.Context(), driver.SignedGrant{
 		Issuer: issuer, ID: "ticket-42", Realm: "pawl", For: driver.Caller{Principal: "alice"},
-		Intent: driver.Intent{Kind: "credit.create", Details: `{}`}, IssuedAt: now.UTC(), ExpiresAt: now.Add(time.Minute).UTC(),
+		Intent:   driver.Intent{Kind: "credit.create", Details: `{}`},
+		IssuedAt: now.UTC(), ExpiresAt: now.Add(time.Minute).UTC(),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -221,22 +234,28 @@ func TestGrants(t *testing.T) {
 	if _, err := verifier.Verify(t.Context(), grant); err != nil {
 		t.Fatalf("the grant itself is refused: %v", err)
 	}
-	wantError(t, open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: published}), grant, driver.ErrRefused)
+	wantError(t, open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: published,
+	}), grant, driver.ErrRefused)
 
 	verifier, err = jwtgrant.NewVerifier("pawl", nil, jwtgrant.Issuer{Name: issuer, Keys: keyFile(t, keySet("key-1"))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	credential := goodClaims().with(members{"scope": nil, "jti": "ticket-42", "kind": "credit.create", "details": members{}})
-	if _, err := verifier.Verify(t.Context(), forge("key-1", goodHeader(), credential)); driver.ClassOf(err) != driver.ErrInvalid {
+	credential := goodClaims().with(members{
+		"scope": nil, "jti": "ticket-42", "kind": "credit.create", "details": members{},
+	})
+	if _, err := verifier.Verify(t.Context(),
+		forge("key-1", goodHeader(), credential)); driver.ClassOf(err) != driver.ErrInvalid {
 		t.Errorf("a credential as a grant: got error %v, want invalid", err)
 	}
-	if _, err := verifier.Verify(t.Context(), forge("key-1", goodHeader().with(members{"typ": "pawl-grant+jwt"}), credential)); err != nil {
+	if _, err := verifier.Verify(t.Context(),
+		forge("key-1", goodHeader().with(members{"typ": "pawl-grant+jwt"}), credential)); err != nil {
 		t.Errorf("the same claims as a grant: %v", err)
 	}
 }
 
-func TestMisconfigured(t *testing.T) {
+func TestNewRejectsInvalidProviders(t *testing.T) {
 	good := jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: "jwks.json"}
 	change := func(f func(*jwtauth.IdentityProvider)) jwtauth.IdentityProvider { p := good; f(&p); return p }
 	for name, providers := range map[string][]jwtauth.IdentityProvider{
@@ -255,12 +274,16 @@ func TestMisconfigured(t *testing.T) {
 }
 
 func TestHeadersOfProviders(t *testing.T) {
-	authenticate := open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1"))})
+	authenticate := open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")),
+	})
 	for _, changes := range []members{{"alg": "Ed25519"}, {"kid": nil}} {
 		header := goodHeader().with(changes)
 		wantError(t, authenticate, forge("key-1", header, goodClaims()), "")
 		wantError(t, authenticate, forge("key-2", header, goodClaims()), driver.ErrRefused)
-		wantError(t, authenticate, forge("key-1", header.with(members{"crit": []string{"x"}, "x": 1}), goodClaims()), driver.ErrRefused)
+		wantError(t, authenticate, forge("key-1", header.with(members{
+			"crit": []string{"x"}, "x": 1,
+		}), goodClaims()), driver.ErrRefused)
 	}
 }
 
@@ -277,7 +300,8 @@ func TestNestedClaims(t *testing.T) {
 		"realm_access": nil, "roles": nil, "realm_access.roles.more": nil, "resource_access.pawl.roles": nil,
 	} {
 		got, err := open(t, jwtauth.IdentityProvider{
-			Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Scopes: path, Tenant: "kubernetes.io.namespace",
+			Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")),
+			Scopes: path, Tenant: "kubernetes.io.namespace",
 		})(t.Context(), token)
 		if err != nil || !cmp.Equal(got.Rights, want) || got.Caller.Tenant != "billing" {
 			t.Errorf("%s: got %+v, error %v, want the rights %v in the tenant billing", path, got, err, want)

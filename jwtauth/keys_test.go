@@ -53,11 +53,12 @@ func withKeyServer(t *testing.T, test func(*testing.T, *keyServer, service.Authe
 	defer func() { http.DefaultTransport = before }()
 	synctest.Test(t, func(t *testing.T) {
 		s := &keyServer{connections: make(chan net.Conn)}
-		transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-			ours, theirs := net.Pipe()
-			s.connections <- theirs
-			return ours, nil
-		}}
+		transport := &http.Transport{DisableKeepAlives: true,
+			DialContext: func(context.Context, string, string) (net.Conn, error) {
+				ours, theirs := net.Pipe()
+				s.connections <- theirs
+				return ours, nil
+			}}
 		http.DefaultTransport = transport
 		go http.Serve(s, s)
 		defer close(s.connections)
@@ -65,53 +66,55 @@ func withKeyServer(t *testing.T, test func(*testing.T, *keyServer, service.Authe
 	})
 }
 
-// by returns a good token that was signed with the key of an ID.
-func by(id string) string { return forge(id, goodHeader().with(members{"kid": id}), goodClaims()) }
+// signedBy returns a good token that was signed with the key of an ID.
+func signedBy(id string) string {
+	return forge(id, goodHeader().with(members{"kid": id}), goodClaims())
+}
 
-func TestRotation(t *testing.T) {
+func TestKeyRotationIsPickedUp(t *testing.T) {
 	withKeyServer(t, func(t *testing.T, s *keyServer, authenticate service.Authenticator) {
 		s.publish("key-1")
-		wantError(t, authenticate, by("key-1"), "")
+		wantError(t, authenticate, signedBy("key-1"), "")
 		time.Sleep(10 * time.Second)
 		s.publish("key-1", "key-2")
-		wantError(t, authenticate, by("key-2"), "") // immediately
-		wantError(t, authenticate, by("key-1"), "")
+		wantError(t, authenticate, signedBy("key-2"), "") // immediately
+		wantError(t, authenticate, signedBy("key-1"), "")
 		s.publish("key-2")
 		time.Sleep(10 * time.Minute)
-		wantError(t, authenticate, by("key-1"), driver.ErrRefused) // withdrawn
+		wantError(t, authenticate, signedBy("key-1"), driver.ErrRefused) // withdrawn
 		if n := s.asked.Load(); n != 3 {
 			t.Errorf("the keys were read %d times, want 3", n)
 		}
 	})
 }
 
-func TestOutage(t *testing.T) {
+func TestCachedKeysLastOneDayInOutage(t *testing.T) {
 	withKeyServer(t, func(t *testing.T, s *keyServer, authenticate service.Authenticator) {
-		wantError(t, authenticate, by("key-1"), driver.ErrUnavailable) // down since the start
+		wantError(t, authenticate, signedBy("key-1"), driver.ErrUnavailable) // down since the start
 		s.publish("key-1")
 		time.Sleep(10 * time.Second)
-		wantError(t, authenticate, by("key-1"), "")
+		wantError(t, authenticate, signedBy("key-1"), "")
 		s.set.Store(nil)
 		time.Sleep(23 * time.Hour)
-		wantError(t, authenticate, by("key-1"), "")
-		wantError(t, authenticate, by("key-2"), driver.ErrUnavailable)
+		wantError(t, authenticate, signedBy("key-1"), "")
+		wantError(t, authenticate, signedBy("key-2"), driver.ErrUnavailable)
 		time.Sleep(2 * time.Hour)
-		wantError(t, authenticate, by("key-1"), driver.ErrUnavailable)
+		wantError(t, authenticate, signedBy("key-1"), driver.ErrUnavailable)
 	})
 }
 
-// TestFlood has many tokens with unknown keys. The provider gets few requests for them, and none for tokens that
-// are refused anyway.
-func TestFlood(t *testing.T) {
+// A flood of tokens with unknown key IDs causes few key fetches, and tokens with invalid claims cause none.
+func TestKeyFetchesAreRateLimited(t *testing.T) {
 	withKeyServer(t, func(t *testing.T, s *keyServer, authenticate service.Authenticator) {
-		wantError(t, authenticate, forge("key-1", goodHeader(), goodClaims().with(members{"exp": 1})), driver.ErrRefused)
+		wantError(t, authenticate, forge("key-1", goodHeader(), goodClaims().with(members{"exp": 1})),
+			driver.ErrRefused)
 		if n := s.asked.Load(); n != 0 {
 			t.Errorf("an expired token caused %d requests for keys", n)
 		}
 		s.publish("key-1")
-		start, good := time.Now(), by("key-1")
+		start, good := time.Now(), signedBy("key-1")
 		for i := range 100 {
-			if _, err := authenticate(t.Context(), by(fmt.Sprint("unknown-", i))); err == nil {
+			if _, err := authenticate(t.Context(), signedBy(fmt.Sprint("unknown-", i))); err == nil {
 				t.Fatal("a token with an unknown key was accepted")
 			}
 			wantError(t, authenticate, good, "")

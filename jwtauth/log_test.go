@@ -15,8 +15,8 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// TestOnlyTheLogSaysWhy sends refused tokens to the API. All get the same response, and the log has no token [S2].
-func TestOnlyTheLogSaysWhy(t *testing.T) {
+// All rejected tokens get the same response from the API, and the log contains no token [S2].
+func TestRejectionReasonIsOnlyLogged(t *testing.T) {
 	store, err := memstore.New(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -28,12 +28,16 @@ func TestOnlyTheLogSaysWhy(t *testing.T) {
 	}
 	defer gate.Close()
 	var log strings.Builder
-	authenticate := open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2"))})
+	authenticate := open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2")),
+	})
 	quoting := func(ctx context.Context, token string) (service.Credential, error) {
 		_, err := authenticate(ctx, token)
 		return service.Credential{}, fmt.Errorf("%s: %w", token, err)
 	}
-	api, err := service.New(t.Context(), gate, quoting, &service.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	api, err := service.New(t.Context(), gate, quoting, &service.Options{
+		Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +47,7 @@ func TestOnlyTheLogSaysWhy(t *testing.T) {
 		`audience \"account\", not for \"pawl\"`: changed(members{"aud": "account"}),
 		`issuer \"elsewhere\"`:                   changed(members{"iss": "elsewhere"}),
 		"has expired":                            changed(members{"exp": 1}),
-		`no usable key \"key-3\"`:                by("key-3"),
+		`no usable key \"key-3\"`:                signedBy("key-3"),
 		"has no kid":                             forge("key-1", goodHeader().with(members{"kid": nil}), goodClaims()),
 		"signature isn't from":                   forge("key-2", goodHeader(), goodClaims()),
 		"must be a JWT":                          "0123456789abcdef",
@@ -54,7 +58,8 @@ func TestOnlyTheLogSaysWhy(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+token)
 		api.ServeHTTP(w, r)
 		responses[w.Header().Get("WWW-Authenticate")+w.Body.String()] = true
-		if w.Code != http.StatusUnauthorized || !strings.Contains(log.String(), why) || token != "" && strings.Contains(log.String(), token[len(token)-16:]) {
+		if w.Code != http.StatusUnauthorized || !strings.Contains(log.String(), why) ||
+			token != "" && strings.Contains(log.String(), token[len(token)-16:]) {
 			t.Errorf("got %d and the log %s; want 401 and %s, without the token", w.Code, &log, why)
 		}
 	}

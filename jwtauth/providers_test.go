@@ -22,8 +22,8 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// TestProviders has claims as the products issue them, and the settings that the manual names.
-func TestProviders(t *testing.T) {
+// The cases use claims as each product issues them, with the documented settings.
+func TestProviderClaimsMapToCredentials(t *testing.T) {
 	const entra = "https://login.microsoftonline.com/72f988bf-86f1-41af-91ab-2d7cd011db47/v2.0"
 	for name, c := range map[string]struct {
 		settings jwtauth.IdentityProvider
@@ -35,14 +35,20 @@ func TestProviders(t *testing.T) {
 			`{"jti":"onrtac:8d9e","iss":"https://login.example/realms/main","aud":["pawl","account"],"sub":"0a5b3c52","typ":"Bearer","azp":"shop",
 			"sid":"6a1e0b","acr":"1","realm_access":{"roles":["offline_access"]},"scope":"profile pawl:issue email pawl:execute"}`,
 			service.Credential{
-				Caller:  pawl.Caller{Principal: "0a5b3c52", IdentityProvider: issuer, Generation: "6a1e0b", Scopes: []string{"pawl:issue", "pawl:execute"}},
+				Caller: pawl.Caller{
+					Principal:        "0a5b3c52",
+					IdentityProvider: issuer,
+					Generation:       "6a1e0b",
+					Scopes:           []string{"pawl:issue", "pawl:execute"},
+				},
 				Rights:  []service.Right{service.Issue, service.Execute},
 				Subject: "0a5b3c52", Groups: []string{"profile", "pawl:issue", "email", "pawl:execute"},
 			},
 		},
 		"Keycloak, a program": {
 			jwtauth.IdentityProvider{Issuer: issuer, Generation: "sid"},
-			`{"iss":"https://login.example/realms/main","aud":"pawl","sub":"77c1","typ":"Bearer","client_id":"worker","scope":"pawl:on_behalf"}`,
+			`{"iss":"https://login.example/realms/main","aud":"pawl","sub":"77c1","typ":"Bearer",` +
+				`"client_id":"worker","scope":"pawl:on_behalf"}`,
 			service.Credential{
 				Caller:  pawl.Caller{Principal: "77c1", IdentityProvider: issuer, Scopes: []string{"pawl:on_behalf"}},
 				Rights:  []service.Right{service.OnBehalf},
@@ -54,14 +60,22 @@ func TestProviders(t *testing.T) {
 			`{"iss":"https://acme.auth0.com/","sub":"auth0|5f7c","aud":["pawl","https://acme.auth0.com/userinfo"],"azp":"x","scope":"openid",
 			"org_id":"org_9yb","permissions":["pawl:operate"]}`,
 			service.Credential{
-				Caller: pawl.Caller{Principal: "auth0|5f7c", Tenant: "org_9yb", IdentityProvider: "https://acme.auth0.com/", Scopes: []string{"pawl:operate"}},
+				Caller: pawl.Caller{
+					Principal:        "auth0|5f7c",
+					Tenant:           "org_9yb",
+					IdentityProvider: "https://acme.auth0.com/",
+					Scopes:           []string{"pawl:operate"},
+				},
 				Rights: []service.Right{service.Operate}, Limits: pawl.Limits{Tenants: []string{"org_9yb"}},
 				Subject: "auth0|5f7c", Groups: []string{"pawl:operate"}, OwnTenant: true,
 			},
 		},
 		"Entra ID": {
-			jwtauth.IdentityProvider{Issuer: entra, User: "oid", Scopes: "roles", Limits: pawl.Limits{Kinds: []string{"credit.create"}}},
-			`{"aud":"pawl","iss":"` + entra + `","oid":"690222be","sub":"HKZpfaHy","tid":"72f988bf","scp":"User.Read","roles":["pawl:execute","reader"],"ver":"2.0"}`,
+			jwtauth.IdentityProvider{
+				Issuer: entra, User: "oid", Scopes: "roles", Limits: pawl.Limits{Kinds: []string{"credit.create"}},
+			},
+			`{"aud":"pawl","iss":"` + entra + `","oid":"690222be","sub":"HKZpfaHy","tid":"72f988bf",` +
+				`"scp":"User.Read","roles":["pawl:execute","reader"],"ver":"2.0"}`,
 			service.Credential{
 				Caller: pawl.Caller{Principal: "690222be", IdentityProvider: entra, Scopes: []string{"pawl:execute"}},
 				Rights: []service.Right{service.Execute}, Limits: pawl.Limits{Kinds: []string{"credit.create"}},
@@ -69,25 +83,32 @@ func TestProviders(t *testing.T) {
 			},
 		},
 		"Kubernetes": {
-			jwtauth.IdentityProvider{Issuer: "https://kubernetes.default.svc", Scopes: "sub", Rights: map[string][]service.Right{
-				"system:serviceaccount:billing:worker": {service.Execute, service.Evidence},
-			}},
+			jwtauth.IdentityProvider{Issuer: "https://kubernetes.default.svc",
+				Scopes: "sub", Rights: map[string][]service.Right{
+					"system:serviceaccount:billing:worker": {service.Execute, service.Evidence},
+				}},
 			`{"aud":["pawl"],"iss":"https://kubernetes.default.svc","kubernetes.io":{"namespace":"billing","serviceaccount":{"name":"worker","uid":"14ee"}},
 			"sub":"system:serviceaccount:billing:worker"}`,
 			service.Credential{
 				Caller: pawl.Caller{
-					Principal: "system:serviceaccount:billing:worker", IdentityProvider: "https://kubernetes.default.svc",
-					Scopes: []string{"system:serviceaccount:billing:worker"},
+					Principal:        "system:serviceaccount:billing:worker",
+					IdentityProvider: "https://kubernetes.default.svc",
+					Scopes:           []string{"system:serviceaccount:billing:worker"},
 				},
 				Rights:  []service.Right{service.Execute, service.Evidence},
-				Subject: "system:serviceaccount:billing:worker", Groups: []string{"system:serviceaccount:billing:worker"},
+				Subject: "system:serviceaccount:billing:worker",
+				Groups:  []string{"system:serviceaccount:billing:worker"},
 			},
 		},
 		"the same rights for all, and a name with spaces": {
-			jwtauth.IdentityProvider{Issuer: issuer, Scopes: "aud", Rights: map[string][]service.Right{"pawl": {service.Execute}}},
+			jwtauth.IdentityProvider{
+				Issuer: issuer, Scopes: "aud", Rights: map[string][]service.Right{"pawl": {service.Execute}},
+			},
 			`{"iss":"https://login.example/realms/main","aud":"pawl","sub":"a pawl:issue"}`,
 			service.Credential{
-				Caller: pawl.Caller{Principal: "a pawl:issue", IdentityProvider: issuer, Scopes: []string{"pawl"}}, Rights: []service.Right{service.Execute},
+				Caller: pawl.Caller{
+					Principal: "a pawl:issue", IdentityProvider: issuer, Scopes: []string{"pawl"},
+				}, Rights: []service.Right{service.Execute},
 				Subject: "a pawl:issue", Groups: []string{"pawl"},
 			},
 		},
@@ -111,7 +132,9 @@ func TestProviders(t *testing.T) {
 
 // TestTenantIsRequired has tokens without exactly one tenant. They must not become callers without a tenant.
 func TestTenantIsRequired(t *testing.T) {
-	authenticate := open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Tenant: "org"})
+	authenticate := open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Tenant: "org",
+	})
 	for name, org := range map[string]any{"missing": nil, "empty": "", "two": []string{"a", "b"}, "a number": 7} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, changed(members{"org": org}), "refused") })
 	}
@@ -120,7 +143,8 @@ func TestTenantIsRequired(t *testing.T) {
 
 func TestListedTenantsAreNotOwn(t *testing.T) {
 	got, err := open(t, jwtauth.IdentityProvider{
-		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Tenant: "org", Limits: pawl.Limits{Tenants: []string{"a"}},
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Tenant: "org",
+		Limits: pawl.Limits{Tenants: []string{"a"}},
 	})(t.Context(), changed(members{"org": "a"}))
 	if err != nil || got.OwnTenant {
 		t.Errorf("got %+v, error %v", got, err)
@@ -142,7 +166,9 @@ func TestUnverifiedAddress(t *testing.T) {
 		{user: "email", verified: nil},
 		{user: "email", verified: []string{"false"}},
 	} {
-		token := changed(members{"email": "Bob@example.com", "preferred_username": "bob@example.com", "email_verified": c.verified})
+		token := changed(members{
+			"email": "Bob@example.com", "preferred_username": "bob@example.com", "email_verified": c.verified,
+		})
 		got, err := open(t, jwtauth.IdentityProvider{
 			Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), User: c.user, Scopes: c.scopes,
 		})(t.Context(), token)
@@ -153,7 +179,9 @@ func TestUnverifiedAddress(t *testing.T) {
 }
 
 func TestExtraNames(t *testing.T) {
-	authenticate := open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1"))})
+	authenticate := open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")),
+	})
 	for _, c := range []struct {
 		verified any
 		email    string
@@ -173,8 +201,8 @@ func TestExtraNames(t *testing.T) {
 	}
 }
 
-// TestAlgorithms signs with go-jose, as most programs in Go do.
-func TestAlgorithms(t *testing.T) {
+// The tokens are signed with go-jose, as in most Go applications.
+func TestSupportedAlgorithmsAreAccepted(t *testing.T) {
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -186,7 +214,9 @@ func TestAlgorithms(t *testing.T) {
 	for algorithm, key := range map[jose.SignatureAlgorithm]crypto.Signer{
 		jose.RS256: rsaKey, jose.PS256: rsaKey, jose.ES256: ecKey, jose.EdDSA: testKey("key-1"),
 	} {
-		signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: jose.JSONWebKey{Key: key, KeyID: "key-1"}}, nil)
+		signer, err := jose.NewSigner(jose.SigningKey{
+			Algorithm: algorithm, Key: jose.JSONWebKey{Key: key, KeyID: "key-1"},
+		}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -203,14 +233,18 @@ func TestAlgorithms(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Run(string(algorithm), func(t *testing.T) {
-			wantError(t, open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keyFile(t, set)}), token, "")
+			wantError(t, open(t, jwtauth.IdentityProvider{
+				Issuer: issuer, Audience: "pawl", Keys: keyFile(t, set),
+			}), token, "")
 		})
 	}
 }
 
-// TestService sends tokens to the HTTP API, with the keys behind a URL.
-func TestService(t *testing.T) {
-	keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(keySet("key-1")) }))
+// The tokens go through the HTTP API, and the keys come from a URL.
+func TestTokensAuthenticateAPIRequests(t *testing.T) {
+	keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Write(keySet("key-1"))
+	}))
 	defer keys.Close()
 	store, err := memstore.New(nil)
 	if err != nil {
@@ -222,7 +256,9 @@ func TestService(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer gate.Close()
-	api, err := service.New(t.Context(), gate, open(t, jwtauth.IdentityProvider{Issuer: issuer, Audience: "pawl", Keys: keys.URL}), nil)
+	api, err := service.New(t.Context(), gate, open(t, jwtauth.IdentityProvider{
+		Issuer: issuer, Audience: "pawl", Keys: keys.URL,
+	}), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
