@@ -1,23 +1,23 @@
-// Package jwtgrant signs grants as JSON Web Tokens, and verifies them.
+// Package jwtgrant signs and verifies grants as JSON Web Tokens. A grant authorizes one caller to run one action once.
 //
-// To issue and accept signed grants in one program, open a key file and give it to both sides:
+// To issue and accept signed grants in one application, open a key file and use it for both signing and verification:
 //
 //	keys, err := jwtgrant.OpenKeys("grants.keys")
 //	verifier, err := jwtgrant.NewVerifier(store.Identity().Realm, keys)
 //	gate, err := pawl.New(ctx, store, &pawl.Config{Verifier: verifier}, handlers...)
 //	token, err := gate.IssueToken(ctx, keys, approval)
 //
-// # Grants of other issuers
+// # Grants from other issuers
 //
-// Another service can approve actions too, in any language. Name it to NewVerifier as an [Issuer]. In
-// Go, it signs with [Keys.Sign] and publishes [Keys.PublicSet].
+// Another service, written in any language, can also issue grants. Pass it to [NewVerifier] as an [Issuer]. In Go, that
+// service signs with [Keys.Sign] and publishes [Keys.PublicSet].
 //
-// The token is a signed JWT. Its header has alg (EdDSA, Ed25519, ES256, PS256, or RS256), typ (pawl-grant+jwt),
-// and kid (the ID of the key; optional if the issuer has only one). It has these claims and no others, because an
-// unknown claim could limit the grant in a way that Pawl doesn't check:
+// The token is a signed JWT. Its header has alg (EdDSA, Ed25519, ES256, PS256, or RS256), typ (pawl-grant+jwt), and kid
+// (the key ID; optional if the issuer has only one key). Only the following claims are allowed, because an unknown
+// claim could restrict the grant in a way that Pawl doesn't enforce:
 //
 //	iss                the issuer's name, as in Issuer.Name
-//	aud                the realm of the store that may admit the grant
+//	aud                the name (realm) of the only store that may accept the grant
 //	jti                the grant's ID; the issuer never uses it for another grant
 //	sub                the principal that may use the grant
 //	tenant             the principal's tenant; optional

@@ -49,7 +49,9 @@ func Example() {
 	defer gate.Close()
 
 	alice := pawl.Caller{Principal: "alice"}
-	token, err := gate.IssueToken(ctx, keys, pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: Credit{"A-1187", "250.00"}})
+	token, err := gate.IssueToken(ctx, keys, pawl.Approval{
+		ID: "ticket-42", By: "bob", For: alice, Intent: Credit{"A-1187", "250.00"},
+	})
 	check(err)
 	for range 2 { // the second time, nothing runs
 		op, err := gate.Execute(ctx, pawl.Request{Under: token, Caller: alice})
@@ -84,8 +86,10 @@ func ExampleIssuer() {
 	})
 	check(err)
 
-	// The program with the store names the other service as an issuer.
-	verifier, err := jwtgrant.NewVerifier("billing-eu", nil, jwtgrant.Issuer{Name: "https://approvals.example", Keys: published})
+	// The application that has the store trusts the other service as an issuer.
+	verifier, err := jwtgrant.NewVerifier("billing-eu", nil, jwtgrant.Issuer{
+		Name: "https://approvals.example", Keys: published,
+	})
 	check(err)
 	grant, err := verifier.Verify(ctx, token)
 	fmt.Println(grant.ID, grant.Intent.Details, err)

@@ -79,8 +79,12 @@ func goodHeader() members {
 
 func goodClaims() members {
 	return members{
-		"iss": approvals, "aud": realm, "jti": "ticket-42", "sub": "alice", "tenant": "acme", "identity_provider": "https://login.example",
-		"kind": "credit.create", "details": json.RawMessage(`{"account":"A-1187","amount":"250.00"}`), "iat": issuedAt, "exp": issuedAt + 900,
+		"iss": approvals, "aud": realm, "jti": "ticket-42", "sub": "alice", "tenant": "acme",
+		"identity_provider": "https://login.example",
+		"kind":              "credit.create",
+		"details":           json.RawMessage(`{"account":"A-1187","amount":"250.00"}`),
+		"iat":               issuedAt,
+		"exp":               issuedAt + 900,
 	}
 }
 

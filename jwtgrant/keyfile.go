@@ -22,21 +22,23 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// The states of a key. All processes know the next key before it signs, so a rotation refuses no grant.
+// Key states. A key is distributed as "next" before it signs, so that a rotation never produces a grant that another
+// process can't verify.
 const (
-	next    = "next"
-	signing = "signing"
-	old     = "old" // only verifies; its private half is deleted
+	stateNext    = "next"
+	stateSigning = "signing"
+	stateOld     = "old" // used only for verification; the private key is deleted
 )
 
-// storedKey is a key as the file has it. The oldest key is first; the last is the next one, and the one
-// before it signs.
+// A storedKey is one element of the key file's JSON array. The array is ordered oldest first: any old keys, then the
+// signing key, then the next key.
 type storedKey struct {
 	State string          `json:"state"`
 	Since time.Time       `json:"since"`
 	JWK   jose.JSONWebKey `json:"jwk"`
 }
 
+// A parsedFile caches the keys that were parsed from the file contents in raw.
 type parsedFile struct {
 	raw  []byte
 	keys []storedKey
@@ -46,35 +48,39 @@ func newKey() storedKey {
 	seed := make([]byte, ed25519.SeedSize)
 	rand.Read(seed) // never fails
 	private := ed25519.NewKeyFromSeed(seed)
-	return storedKey{JWK: jose.JSONWebKey{Key: private, KeyID: rand.Text()[:12], Algorithm: string(jose.EdDSA), Use: "sig"}}
+	return storedKey{JWK: jose.JSONWebKey{
+		Key: private, KeyID: rand.Text()[:12], Algorithm: string(jose.EdDSA), Use: "sig",
+	}}
 }
 
-// arrange adds the keys that are missing, and gives each key the state that follows from its place.
-func arrange(keys []storedKey) []storedKey {
-	for len(keys) < 2 || keys[len(keys)-2].State == old {
+// assignStates generates keys until there is a signing key and a next key, and sets each key's state from its position.
+// A key that becomes old loses its private part.
+func assignStates(keys []storedKey) []storedKey {
+	for len(keys) < 2 || keys[len(keys)-2].State == stateOld {
 		keys = append(keys, newKey())
 	}
 	for i := range keys {
-		state := old
+		state := stateOld
 		switch i {
 		case len(keys) - 1:
-			state = next
+			state = stateNext
 		case len(keys) - 2:
-			state = signing
+			state = stateSigning
 		}
 		if keys[i].State == state {
 			continue
 		}
 		keys[i].State, keys[i].Since = state, time.Now().UTC().Truncate(time.Second)
-		if state == old {
+		if state == stateOld {
 			keys[i].JWK = keys[i].JWK.Public()
 		}
 	}
 	return keys
 }
 
-// read returns the keys that the file has now.
-func (k *Keys) read() ([]storedKey, error) {
+// readKeys returns the file's current keys, which the caller must not modify. Except on Windows, it rejects a file that
+// the group can write or other users can access.
+func (k *Keys) readKeys() ([]storedKey, error) {
 	if k == nil || k.path == "" {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "the keys weren't opened; use jwtgrant.OpenKeys")
 	}
@@ -86,22 +92,24 @@ func (k *Keys) read() ([]storedKey, error) {
 	if err != nil {
 		return nil, driver.Errorf(driver.ErrUnavailable, "cannot read the keys: %w", err)
 	}
-	last := k.last.Load()
-	if last == nil || !bytes.Equal(raw, last.raw) { // parsing costs more than a signature
+	cached := k.cache.Load()
+	if cached == nil || !bytes.Equal(raw, cached.raw) { // parsing costs more than a signature
 		keys, err := parseKeys(raw)
 		if err != nil {
 			return nil, driver.Errorf(driver.ErrMisconfigured, "%s can't be used: %w", k.path, err)
 		}
-		last = &parsedFile{raw, keys}
-		k.last.Store(last)
+		cached = &parsedFile{raw, keys}
+		k.cache.Store(cached)
 	}
 	if mode := info.Mode().Perm(); mode&0o027 != 0 && runtime.GOOS != "windows" {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "other users can read or change %s, because its mode is %04o; run chmod 600, "+
-			"or in Kubernetes, set defaultMode: 0440 for the secret's volume and fsGroup for the pod", k.path, mode)
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"other users can read or change %s, because its mode is %04o; run chmod 600, "+
+				"or in Kubernetes, set defaultMode: 0440 for the secret's volume and fsGroup for the pod", k.path, mode)
 	}
-	return last.keys, nil
+	return cached.keys, nil
 }
 
+// parseKeys parses a key file, and checks that the signing key and the next key are private Ed25519 keys.
 func parseKeys(raw []byte) ([]storedKey, error) {
 	var keys []storedKey
 	complete := json.Unmarshal(raw, &keys) == nil && len(keys) >= 2
@@ -115,16 +123,16 @@ func parseKeys(raw []byte) ([]storedKey, error) {
 	return keys, nil
 }
 
-// create creates the file unless it exists. If several processes do so at the same time, all use the
-// file of the first one.
-func (k *Keys) create() error {
+// createFile creates the key file unless it exists. It hard-links a complete temporary file into place, so if several
+// processes race, all of them use the first one's file.
+func (k *Keys) createFile() error {
 	if _, err := os.Stat(k.path); !errors.Is(err, fs.ErrNotExist) {
-		return nil // read reports other errors
+		return nil // readKeys reports other errors
 	}
 	f, err := os.CreateTemp(filepath.Dir(k.path), filepath.Base(k.path)+".*")
 	if err == nil {
 		defer os.Remove(f.Name())
-		err = write(f, arrange(nil))
+		err = writeAndClose(f, assignStates(nil))
 	}
 	if err == nil {
 		err = os.Link(f.Name(), k.path) // fails if the file exists
@@ -132,24 +140,25 @@ func (k *Keys) create() error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return driver.Errorf(driver.ErrMisconfigured, "cannot create the key file: %w%s", err, spelling.Hint(k.path))
 	}
-	return syncFolder(k.path)
+	return syncParentDir(k.path)
 }
 
-// change edits the keys. The error has the class of edit's error, ErrMisconfigured, or ErrUnavailable.
-func (k *Keys) change(edit func([]storedKey) ([]storedKey, error)) error {
-	if _, err := k.read(); err != nil {
+// updateKeys applies edit to the key file. It returns edit's error, ErrMisconfigured, or ErrUnavailable.
+func (k *Keys) updateKeys(edit func([]storedKey) ([]storedKey, error)) error {
+	if _, err := k.readKeys(); err != nil {
 		return err
 	}
-	err := k.replace(edit)
+	err := k.replaceFile(edit)
 	if err != nil && driver.ClassOf(err) == "" {
 		return driver.Errorf(driver.ErrUnavailable, "cannot change the keys: %w", err)
 	}
 	return err
 }
 
-// replace replaces the file as a whole. The new file is also the lock: only one process can create it.
-func (k *Keys) replace(edit func([]storedKey) ([]storedKey, error)) error {
-	path, err := filepath.EvalSymlinks(k.path) // a link stays a link
+// replaceFile writes the edited keys to a ".new" file, and atomically renames it over the key file. The ".new" file
+// also serves as a lock against concurrent updates, because only one process can create it.
+func (k *Keys) replaceFile(edit func([]storedKey) ([]storedKey, error)) error {
+	path, err := filepath.EvalSymlinks(k.path) // replace a symlink's target, not the symlink
 	if err != nil {
 		return err
 	}
@@ -164,12 +173,12 @@ func (k *Keys) replace(edit func([]storedKey) ([]storedKey, error)) error {
 	if err != nil {
 		return err
 	}
-	keys, err := k.read()
+	keys, err := k.readKeys()
 	if err == nil {
-		keys, err = edit(slices.Clone(keys)) // others read the cached ones
+		keys, err = edit(slices.Clone(keys)) // other goroutines read the cached slice
 	}
 	if err == nil {
-		err = write(f, arrange(keys))
+		err = writeAndClose(f, assignStates(keys))
 	}
 	if err == nil {
 		err = os.Rename(f.Name(), path)
@@ -179,23 +188,23 @@ func (k *Keys) replace(edit func([]storedKey) ([]storedKey, error)) error {
 		os.Remove(f.Name())
 		return err
 	}
-	return syncFolder(path)
+	return syncParentDir(path)
 }
 
-func write(f *os.File, keys []storedKey) error {
+func writeAndClose(f *os.File, keys []storedKey) error {
 	e := json.NewEncoder(f)
 	e.SetIndent("", "  ")
 	return cmp.Or(e.Encode(keys), f.Sync(), f.Close())
 }
 
-// syncFolder makes a new or renamed file survive a power failure. Otherwise, a withdrawn key could return.
-func syncFolder(path string) error {
-	if runtime.GOOS == "windows" { // it can't sync folders
+// syncParentDir makes a file's creation or rename durable. Otherwise, a power failure could restore a withdrawn key.
+func syncParentDir(path string) error {
+	if runtime.GOOS == "windows" { // Windows can't sync directories
 		return nil
 	}
-	folder, err := os.Open(filepath.Dir(path))
+	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	return cmp.Or(folder.Sync(), folder.Close())
+	return cmp.Or(dir.Sync(), dir.Close())
 }

@@ -13,21 +13,21 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Keys are the keys that sign grants, in one file. They also verify these grants: see [NewVerifier].
+// Keys is a file of Ed25519 keys that sign and verify grants. Open one with [OpenKeys], and pass it to [NewVerifier].
 //
-// Each use reads the file, so a change takes effect immediately, in every process. If instances run on
-// several hosts, each host needs a copy of the same file. A change replaces the file, so make it as the
-// user that the instances run as.
+// The file is read on every use, so changes take effect immediately in every process. If instances run on several
+// hosts, each host needs a copy of the same file. [Keys.Rotate] and [Keys.Withdraw] replace the file, so call them as
+// the operating system user that the instances run as.
 type Keys struct {
-	path string
-	last atomic.Pointer[parsedFile]
+	path  string
+	cache atomic.Pointer[parsedFile]
 }
 
-// Key describes one key of a file.
+// Key describes one key in a key file.
 type Key struct {
 	ID    string
-	State string    // "next", "signing", or "old"
-	Since time.Time // when it got this state
+	State string    // "next" (signs after the next rotation), "signing", or "old" (only verifies)
+	Since time.Time // when the key entered this state
 }
 
 var _ driver.Signer = (*Keys)(nil)
@@ -38,18 +38,18 @@ var _ driver.Signer = (*Keys)(nil)
 // If the file can't be used, the error is ErrMisconfigured or ErrUnavailable.
 func OpenKeys(path string) (*Keys, error) {
 	k := &Keys{path: path}
-	if err := k.create(); err != nil {
+	if err := k.createFile(); err != nil {
 		return nil, err
 	}
-	if _, err := k.read(); err != nil {
+	if _, err := k.readKeys(); err != nil {
 		return nil, err
 	}
 	return k, nil
 }
 
-// List returns the keys, the oldest first.
+// List returns the keys, oldest first.
 func (k *Keys) List() ([]Key, error) {
-	stored, err := k.read()
+	stored, err := k.readKeys()
 	if err != nil {
 		return nil, err
 	}
@@ -60,23 +60,23 @@ func (k *Keys) List() ([]Key, error) {
 	return keys, nil
 }
 
-// Rotate makes the next key the signing one, and creates a new next key. Grants that the old key signed
-// stay valid. If other hosts have copies of the file, copy it again before the next rotation.
+// Rotate promotes the next key to signing key, and generates a new next key. Grants signed with the previous key stay
+// valid. If other hosts have copies of the file, update them before you rotate again.
 func (k *Keys) Rotate() error {
-	return k.change(func(keys []storedKey) ([]storedKey, error) {
+	return k.updateKeys(func(keys []storedKey) ([]storedKey, error) {
 		return append(keys, newKey()), nil
 	})
 }
 
-// Withdraw deletes a key. From then on, all grants that it signed are refused. If it was the signing or
-// the next key, a new key takes its place.
+// Withdraw deletes a key, so that all tokens signed with it are rejected. If it was the signing key or the next key,
+// another key replaces it.
 //
-// Withdraw an old key when its last grant has expired, or any key that other people may know. If they
-// may know the file, withdraw all its keys.
+// Withdraw an old key after its last grant has expired, and any key that may be compromised. If the file may have
+// leaked, withdraw all of its keys.
 //
-// If the ID is unknown, the error is ErrNotFound.
+// Withdraw returns ErrNotFound if the ID is unknown.
 func (k *Keys) Withdraw(id string) error {
-	return k.change(func(keys []storedKey) ([]storedKey, error) {
+	return k.updateKeys(func(keys []storedKey) ([]storedKey, error) {
 		rest := slices.DeleteFunc(keys, func(s storedKey) bool { return s.JWK.KeyID == id })
 		if len(rest) == len(keys) {
 			return nil, driver.Errorf(driver.ErrNotFound, "%s has no key %q; List returns its keys", k.path, id)
@@ -88,15 +88,15 @@ func (k *Keys) Withdraw(id string) error {
 // PublicSet returns the public keys as a JWK set in JSON. Publish it for services that verify these
 // grants and don't have the file.
 func (k *Keys) PublicSet() ([]byte, error) {
-	set, err := k.public()
+	set, err := k.publicKeys()
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(set)
 }
 
-func (k *Keys) public() (jose.JSONWebKeySet, error) {
-	stored, err := k.read()
+func (k *Keys) publicKeys() (jose.JSONWebKeySet, error) {
+	stored, err := k.readKeys()
 	set := jose.JSONWebKeySet{Keys: make([]jose.JSONWebKey, len(stored))}
 	for i, s := range stored {
 		set.Keys[i] = s.JWK.Public()
@@ -104,18 +104,17 @@ func (k *Keys) public() (jose.JSONWebKeySet, error) {
 	return set, err
 }
 
-func (k *Keys) find(_ context.Context, id string) ([]jose.JSONWebKey, error) {
-	set, err := k.public()
+func (k *Keys) findKey(_ context.Context, id string) ([]jose.JSONWebKey, error) {
+	set, err := k.publicKeys()
 	return set.Key(id), err
 }
 
-// Sign returns the token of a grant. Gate.IssueToken calls it. Another issuer calls it directly, with
-// its own name, and with an ID that it never uses again.
+// Sign returns g as a signed token. pawl.Gate.IssueToken calls it for you. An external issuer calls it directly, with
+// its own name as g.Issuer, and an ID that it never uses for another grant.
 //
-// The token has whole seconds: Sign rounds the times down. If no verifier would accept the token, the
-// error is ErrInvalid.
+// Sign rounds times down to whole seconds. It returns ErrInvalid if no verifier would accept the token.
 func (k *Keys) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
-	keys, err := k.read()
+	keys, err := k.readKeys()
 	if err != nil {
 		return "", err
 	}
@@ -126,25 +125,27 @@ func (k *Keys) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
 		IssuedAt: g.IssuedAt.Unix(), ExpiresAt: g.ExpiresAt.Unix(),
 	})
 	if err != nil {
-		return "", invalid("the details of the grant must be a JSON object")
+		return "", invalidf("the details of the grant must be a JSON object")
 	}
-	text, err := sign(keys[len(keys)-2].JWK, payload)
+	text, err := signPayload(keys[len(keys)-2].JWK, payload)
 	if err != nil {
 		return "", err
 	}
-	t, err := parse(text)
+	// Parse the token back, and check that it represents g exactly, apart from canonicalization and rounding.
+	t, err := parseToken(text)
 	if err != nil {
 		return "", err
 	}
 	g.Intent.Details, g.IssuedAt, g.ExpiresAt = t.grant.Intent.Details, t.grant.IssuedAt, t.grant.ExpiresAt
-	if !reflect.DeepEqual(t.grant, g) { // json.Marshal replaced invalid UTF-8
-		return "", invalid("a signed grant must be valid UTF-8, without scopes and generation")
+	if !reflect.DeepEqual(t.grant, g) { // for example, json.Marshal replaces invalid UTF-8
+		return "", invalidf("a signed grant must be valid UTF-8, without scopes and generation")
 	}
 	return text, nil
 }
 
-func sign(key jose.JSONWebKey, payload []byte) (string, error) {
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: key}, new(jose.SignerOptions).WithType(tokenType))
+func signPayload(key jose.JSONWebKey, payload []byte) (string, error) {
+	signer, err := jose.NewSigner(
+		jose.SigningKey{Algorithm: jose.EdDSA, Key: key}, new(jose.SignerOptions).WithType(tokenType))
 	if err != nil {
 		return "", err
 	}

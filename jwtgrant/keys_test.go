@@ -61,7 +61,7 @@ func wantStates(t *testing.T, k *Keys, want ...string) {
 	}
 }
 
-func TestRotate(t *testing.T) {
+func TestRotatePromotesNextKey(t *testing.T) {
 	k := openKeys(t)
 	verifier := func() *Verifier { // as another process has it
 		t.Helper()
@@ -112,7 +112,7 @@ func TestRotate(t *testing.T) {
 	}
 }
 
-func TestWithdraw(t *testing.T) {
+func TestWithdrawnKeyStopsVerifying(t *testing.T) {
 	for position, state := range []string{"old", "signing", "next"} {
 		t.Run(state, func(t *testing.T) {
 			k := openKeys(t)
@@ -221,7 +221,7 @@ func TestInterruptedChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := list(t, k)
-	err := k.change(func(keys []storedKey) ([]storedKey, error) {
+	err := k.updateKeys(func(keys []storedKey) ([]storedKey, error) {
 		keys[0].State = "changed"
 		return nil, errors.New("disk full")
 	})
@@ -255,7 +255,8 @@ func TestKeyFile(t *testing.T) {
 			t.Errorf("%s: got %v, want misconfigured", name, err)
 		}
 	}
-	if _, err := OpenKeys(filepath.Join(t.TempDir(), "missing", "grants.keys")); driver.ClassOf(err) != driver.ErrMisconfigured {
+	if _, err := OpenKeys(filepath.Join(t.TempDir(), "missing",
+		"grants.keys")); driver.ClassOf(err) != driver.ErrMisconfigured {
 		t.Errorf("a missing folder: %v, want misconfigured", err)
 	}
 	if err := os.Remove(k.path); err != nil {
@@ -271,7 +272,9 @@ func TestModeAndLink(t *testing.T) {
 		t.Skip("Windows has no modes")
 	}
 	k := openKeys(t)
-	for mode, ok := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o440: true, 0o640: true, 0o644: false, 0o660: false, 0o604: false} {
+	for mode, ok := range map[os.FileMode]bool{
+		0o600: true, 0o400: true, 0o440: true, 0o640: true, 0o644: false, 0o660: false, 0o604: false,
+	} {
 		if err := os.Chmod(k.path, mode); err != nil {
 			t.Fatal(err)
 		}
@@ -299,7 +302,7 @@ func TestModeAndLink(t *testing.T) {
 	}
 }
 
-func TestSignRefuses(t *testing.T) {
+func TestSignRejectsInvalidGrants(t *testing.T) {
 	k := openKeys(t)
 	for name, change := range map[string]func(*driver.SignedGrant){
 		"no ID":              func(g *driver.SignedGrant) { g.ID = "" },
@@ -319,7 +322,8 @@ func TestSignRefuses(t *testing.T) {
 		}
 	}
 	g := ownGrant()
-	g.IssuedAt, g.ExpiresAt, g.Intent.Details = g.IssuedAt.Add(1), g.ExpiresAt.Add(time.Second-1), `{"amount":"250.00", "account":"A-1187"}`
+	g.IssuedAt, g.ExpiresAt, g.Intent.Details = g.IssuedAt.Add(1), g.ExpiresAt.Add(time.Second-1),
+		`{"amount":"250.00", "account":"A-1187"}`
 	token, err := k.Sign(t.Context(), g)
 	if err != nil {
 		t.Fatal(err)

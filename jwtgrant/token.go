@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// tokenType keeps other tokens of the same issuer from being read as grants.
-	tokenType  = "pawl-grant+jwt"
-	maxID      = 255
-	maxDetails = 16 << 10
+	// tokenType is the required typ header. It prevents an issuer's other JWTs from being accepted as grants.
+	tokenType      = "pawl-grant+jwt"
+	maxClaimSize   = 255
+	maxDetailsSize = 16 << 10
 
-	// Times are in seconds between the years 2001 and 5138. Present times in milliseconds are later.
-	earliest int64 = 1_000_000_000
-	latest   int64 = 100_000_000_000
+	// Timestamps must be in seconds, between the years 2001 and 5138. The upper bound catches milliseconds.
+	minUnixTime int64 = 1_000_000_000
+	maxUnixTime int64 = 100_000_000_000
 )
 
 type header struct {
@@ -46,23 +46,23 @@ type claims struct {
 	ExpiresAt        int64           `json:"exp"`
 }
 
-// audience is the only audience of a token. Many libraries write it as a list of one.
+// An audience is an aud claim with exactly one value. Many libraries encode it as a one-element array.
 type audience string
 
-// UnmarshalJSON reads text, or a list of one text.
+// UnmarshalJSON accepts a string, or an array of one string.
 func (a *audience) UnmarshalJSON(raw []byte) error {
 	one := strings.TrimSuffix(strings.TrimPrefix(string(raw), "["), "]")
 	return json.Unmarshal([]byte(one), (*string)(a))
 }
 
-// token is a token that was read. Nothing in it is trusted until its signature was verified.
+// A token is a parsed JWT. Its contents are untrusted until the signature is verified.
 type token struct {
 	jws   *jose.JSONWebSignature
 	grant driver.SignedGrant
 }
 
-// parse reads a token. It checks everything that needs no key.
-func parse(text string) (token, error) {
+// parseToken parses a token and validates its header and claims. It doesn't verify the signature.
+func parseToken(text string) (token, error) {
 	jws, err := keyset.Parse(text)
 	if err != nil {
 		return token{}, err
@@ -70,37 +70,37 @@ func parse(text string) (token, error) {
 	first, _, _ := strings.Cut(text, ".")
 	rawHeader, err := base64.RawURLEncoding.DecodeString(first)
 	if err != nil {
-		return token{}, invalid("the token's header must be in base64url")
+		return token{}, invalidf("the token's header must be in base64url")
 	}
 	var h header
-	if err := decode("header", rawHeader, &h); err != nil {
+	if err := decodePart("header", rawHeader, &h); err != nil {
 		return token{}, err
 	}
 	if h.Type != tokenType {
-		return token{}, invalid("the token's typ is %.80q; a grant has the typ %s", h.Type, tokenType)
+		return token{}, invalidf("the token's typ is %.80q; a grant has the typ %s", h.Type, tokenType)
 	}
 	var c claims
-	if err := decode("claims", jws.UnsafePayloadWithoutVerification(), &c); err != nil {
+	if err := decodePart("claims", jws.UnsafePayloadWithoutVerification(), &c); err != nil {
 		return token{}, err
 	}
-	grant, err := c.grant()
+	grant, err := c.toGrant()
 	return token{jws, grant}, err
 }
 
-// decode reads a part of a token, which must have only known members, and each only once. An unknown
-// one could change the meaning of the others.
-func decode(part string, raw []byte, into any) error {
+// decodePart decodes a token's header or claims. It rejects duplicate and unknown fields, because an unknown field
+// could change the meaning of the others.
+func decodePart(part string, raw []byte, into any) error {
 	err := canonical.Decode(raw, keyset.MaxToken, into)
 	var e *canonical.Error
 	if errors.As(err, &e) {
-		member, _, _ := strings.Cut(strings.TrimPrefix(e.Pointer, "/"), "/") // no names inside the details
-		return invalid("the token's %s can't be used: %s at %.80q", part, e.Reason, "/"+member)
+		field, _, _ := strings.Cut(strings.TrimPrefix(e.Pointer, "/"), "/") // don't reveal field names from the details
+		return invalidf("the token's %s can't be used: %s at %.80q", part, e.Reason, "/"+field)
 	}
 	return err
 }
 
-// grant returns what the claims say, if they are complete.
-func (c claims) grant() (driver.SignedGrant, error) {
+// toGrant validates the claims and converts them to a grant.
+func (c claims) toGrant() (driver.SignedGrant, error) {
 	for _, f := range []struct {
 		name, value string
 		optional    bool
@@ -114,24 +114,30 @@ func (c claims) grant() (driver.SignedGrant, error) {
 		{"kind", c.Kind, false},
 	} {
 		if f.value == "" && !f.optional {
-			return driver.SignedGrant{}, invalid("the token needs the claim %s", f.name)
+			return driver.SignedGrant{}, invalidf("the token needs the claim %s", f.name)
 		}
-		if len(f.value) > maxID || strings.ContainsFunc(f.value, unicode.IsControl) {
-			return driver.SignedGrant{}, invalid("the token's claim %s must have at most %d bytes and no control characters", f.name, maxID)
+		if len(f.value) > maxClaimSize || strings.ContainsFunc(f.value, unicode.IsControl) {
+			return driver.SignedGrant{}, invalidf(
+				"the token's claim %s must have at most %d bytes and no control characters", f.name, maxClaimSize)
 		}
 	}
 	if len(c.Kind) > 64 || strings.Trim(c.Kind, "abcdefghijklmnopqrstuvwxyz0123456789._-") != "" {
-		return driver.SignedGrant{}, invalid("the token's claim kind must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen")
+		return driver.SignedGrant{}, invalidf(
+			"the token's claim kind must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen")
 	}
-	if c.IssuedAt < earliest || c.ExpiresAt <= c.IssuedAt || c.ExpiresAt > latest {
-		return driver.SignedGrant{}, invalid("the token needs the claims iat and exp in seconds, and exp must be later; they are %d and %d", c.IssuedAt, c.ExpiresAt)
+	if c.IssuedAt < minUnixTime || c.ExpiresAt <= c.IssuedAt || c.ExpiresAt > maxUnixTime {
+		return driver.SignedGrant{}, invalidf(
+			"the token needs the claims iat and exp in seconds, and exp must be later; they are %d and %d",
+			c.IssuedAt, c.ExpiresAt)
 	}
 	if c.NotBefore > c.IssuedAt {
-		return driver.SignedGrant{}, invalid("the token's nbf is later than its iat, which isn't supported; issue the grant when it may be used")
+		return driver.SignedGrant{}, invalidf(
+			"the token's nbf is later than its iat, which isn't supported; issue the grant when it may be used")
 	}
-	details, err := canonical.Object(c.Details, maxDetails)
+	details, err := canonical.Object(c.Details, maxDetailsSize)
 	if err != nil {
-		return driver.SignedGrant{}, invalid("the token's claim details must be a JSON object of at most %d bytes: %w", maxDetails, err)
+		return driver.SignedGrant{}, invalidf(
+			"the token's claim details must be a JSON object of at most %d bytes: %w", maxDetailsSize, err)
 	}
 	return driver.SignedGrant{
 		Issuer:    c.Issuer,
@@ -144,6 +150,6 @@ func (c claims) grant() (driver.SignedGrant, error) {
 	}, nil
 }
 
-func invalid(format string, args ...any) error {
+func invalidf(format string, args ...any) error {
 	return driver.Errorf(driver.ErrInvalid, format, args...)
 }

@@ -33,7 +33,9 @@ func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 		"1125899906842624", "4611686018427387904", "9223372036854775808", "1e400", `"infinity"`, `"1772367300"`, "1772367300000",
 		"1772367300.5", "17723673e2", "0", "-1", "null", "1772366400", "1772366399",
 	} {
-		t.Run("exp "+exp, func(t *testing.T) { wantError(t, v, changed(members{"exp": json.RawMessage(exp)}), driver.ErrInvalid) })
+		t.Run("exp "+exp, func(t *testing.T) {
+			wantError(t, v, changed(members{"exp": json.RawMessage(exp)}), driver.ErrInvalid)
+		})
 	}
 	for name, changes := range map[string]members{
 		"iat in milliseconds":  {"iat": issuedAt * 1000, "exp": issuedAt*1000 + 900},
@@ -44,7 +46,7 @@ func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 	}
 	// The store decides about these: only it knows the time [A4].
 	for name, changes := range map[string]members{
-		"nbf at iat": {"nbf": issuedAt}, "expired": {"iat": earliest, "exp": earliest + 1}, "iat in the future": {"iat": latest - 1, "exp": latest},
+		"nbf at iat": {"nbf": issuedAt}, "expired": {"iat": minUnixTime, "exp": minUnixTime + 1}, "iat in the future": {"iat": maxUnixTime - 1, "exp": maxUnixTime},
 	} {
 		if _, err := v.Verify(t.Context(), changed(changes)); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -103,7 +105,7 @@ func TestInvalidClaims(t *testing.T) {
 		"details are text":           {"details": "{}"},
 		"C-B12 amount is rounded":    {"details": json.RawMessage(`{"amount":9007199254740993}`)},
 		"C-B12 a member twice":       {"details": json.RawMessage(`{"amount":1,"amount":2}`)},
-		"details of more than 16 kB": {"details": members{"a": strings.Repeat("a", maxDetails)}},
+		"details of more than 16 kB": {"details": members{"a": strings.Repeat("a", maxDetailsSize)}},
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, v, changed(changes), driver.ErrInvalid) })
 	}
@@ -178,7 +180,8 @@ func TestTokensOfAnotherLibrary(t *testing.T) {
 	}
 	for algorithm, token := range vectors.Tokens {
 		want := goodGrant()
-		want.ID, want.For.IdentityProvider, want.Intent.Details = algorithm, "", `{"amount":"250.00","to":"Café <&> Zürich"}`
+		want.ID, want.For.IdentityProvider, want.Intent.Details = algorithm, "",
+			`{"amount":"250.00","to":"Café <&> Zürich"}`
 		wantGrant(t, v, token, want)
 	}
 }
@@ -187,7 +190,9 @@ func TestTokensOfAnotherLibrary(t *testing.T) {
 // grant.
 func FuzzClaims(f *testing.F) {
 	f.Add(goodHeader().with(nil), goodClaims().with(nil))
-	f.Add(goodHeader().with(members{"crit": []string{"b64"}}), goodClaims().with(members{"aud": []string{realm}, "nbf": issuedAt}))
+	f.Add(goodHeader().with(members{"crit": []string{"b64"}}), goodClaims().with(members{
+		"aud": []string{realm}, "nbf": issuedAt,
+	}))
 	keys := openKeys(f)
 	f.Fuzz(func(t *testing.T, header, claims string) {
 		got, err := (*Verifier)(nil).Read(forge("key-1", header, claims))

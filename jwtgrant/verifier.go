@@ -7,19 +7,19 @@ import (
 	"github.com/pawl-go/pawl/internal/keyset"
 )
 
-// Issuer is another service whose signed grants a verifier accepts.
+// Issuer is an external service whose signed grants a [Verifier] accepts.
 type Issuer struct {
-	Name string // the claim iss of its tokens, compared byte by byte
+	Name string // must equal the token's iss claim, byte for byte
 
-	// Keys is where the issuer's public keys are, as a JWK set: an https URL, or the path of a file.
+	// Keys is the location of the issuer's public keys, as a JWK set: an https URL or a file path.
 	//
-	// A file is read at each use. From a URL, keys are cached for five minutes. If the URL doesn't
-	// respond within ten seconds, the cached keys are used for up to a day. If a token names an unknown key,
-	// the URL is read again, at most once every five seconds.
+	// A file is read on every use. Keys from a URL are cached for five minutes. If the URL doesn't respond within ten
+	// seconds, the cached keys are used for up to a day. An unknown key ID triggers a refresh, at most once every five
+	// seconds.
 	Keys string
 }
 
-// Verifier verifies signed grants for one store. Create one with NewVerifier.
+// Verifier verifies signed grants for one store. Create one with [NewVerifier], and set it as pawl.Config.Verifier.
 type Verifier struct {
 	realm   string
 	sources map[string]keyset.Source // by issuer
@@ -27,42 +27,46 @@ type Verifier struct {
 
 var _ driver.Verifier = (*Verifier)(nil)
 
-// NewVerifier returns a verifier for the store with this realm. It accepts grants that the store issued
-// and signed with own, and grants of the other issuers.
+// NewVerifier returns a verifier for the store named realm, which is store.Identity().Realm. It accepts grants that the
+// store issued and signed with own, and grants from the other issuers.
 //
-// If another process issues the store's grants, own can be nil: name that process as an Issuer whose
-// name is the realm.
+// If another process issues the store's grants, own can be nil. Pass that process as an [Issuer] whose Name is realm.
 //
-// The error is ErrMisconfigured.
+// NewVerifier returns ErrMisconfigured if realm is empty, there are no keys or issuers, or an issuer has an empty or
+// duplicate name or an invalid key location.
 func NewVerifier(realm string, own *Keys, others ...Issuer) (*Verifier, error) {
 	v := &Verifier{realm: realm, sources: map[string]keyset.Source{}}
 	if own != nil {
-		v.sources[realm] = own.find
+		v.sources[realm] = own.findKey
 	}
-	for _, i := range others { // no other issuer has the realm's name [A5]
-		if _, twice := v.sources[i.Name]; twice || i.Name == "" {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "each issuer must have a name of its own, other than the realm; one is named %q", i.Name)
+	for _, i := range others { // names must be unique, so that no issuer can impersonate the store [A5]
+		if _, duplicate := v.sources[i.Name]; duplicate || i.Name == "" {
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"each issuer must have a name of its own, other than the realm; one is named %q", i.Name)
 		}
 		source, err := keyset.Open(i.Keys)
 		if err != nil {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "the keys of the issuer %q can't be used: %w", i.Name, err)
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"the keys of the issuer %q can't be used: %w", i.Name, err)
 		}
 		v.sources[i.Name] = source
 	}
 	if realm == "" || len(v.sources) == 0 {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "a verifier needs the store's realm, and keys or at least one issuer")
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"a verifier needs the store's realm, and keys or at least one issuer")
 	}
 	return v, nil
 }
 
-// Read returns what a token says, without checking its signature. The error is ErrInvalid.
+// Read returns a token's claims without verifying its signature, so the result is untrusted. It returns ErrInvalid for
+// a malformed token.
 func (v *Verifier) Read(token string) (driver.SignedGrant, error) {
-	t, err := parse(token)
+	t, err := parseToken(token)
 	return t.grant, err
 }
 
-// Verify returns what a token says, if it is a grant for this store and one of its issuers signed it. It
-// doesn't check whether the grant has expired: the store does that.
+// Verify returns a token's claims if it is a grant for this store, signed by a trusted issuer. It doesn't check expiry,
+// which the store does on its own clock.
 //
 // Errors:
 //   - ErrInvalid: the token isn't a complete grant.
@@ -70,18 +74,21 @@ func (v *Verifier) Read(token string) (driver.SignedGrant, error) {
 //   - ErrUnavailable: the issuer's keys can't be read now.
 func (v *Verifier) Verify(ctx context.Context, token string) (driver.SignedGrant, error) {
 	if v == nil || v.realm == "" {
-		return driver.SignedGrant{}, driver.Errorf(driver.ErrMisconfigured, "this verifier accepts nothing; create one with jwtgrant.NewVerifier")
+		return driver.SignedGrant{}, driver.Errorf(driver.ErrMisconfigured,
+			"this verifier accepts nothing; create one with jwtgrant.NewVerifier")
 	}
-	t, err := parse(token)
+	t, err := parseToken(token)
 	if err != nil {
 		return driver.SignedGrant{}, err
 	}
-	if t.grant.Realm != v.realm { // [A1]
-		return driver.SignedGrant{}, driver.Errorf(driver.ErrRefused, "the grant is for the realm %q; this store's realm is %q", t.grant.Realm, v.realm)
+	if t.grant.Realm != v.realm { // otherwise, one grant could be used once in each store [A1]
+		return driver.SignedGrant{}, driver.Errorf(driver.ErrRefused,
+			"the grant is for the realm %q; this store's realm is %q", t.grant.Realm, v.realm)
 	}
 	source, ok := v.sources[t.grant.Issuer]
 	if !ok {
-		return driver.SignedGrant{}, driver.Errorf(driver.ErrRefused, "grants of the issuer %q aren't accepted; add it to jwtgrant.NewVerifier", t.grant.Issuer)
+		return driver.SignedGrant{}, driver.Errorf(driver.ErrRefused,
+			"grants of the issuer %q aren't accepted; add it to jwtgrant.NewVerifier", t.grant.Issuer)
 	}
 	if err := source.Verify(ctx, t.grant.Issuer, token, t.jws); err != nil {
 		return driver.SignedGrant{}, err

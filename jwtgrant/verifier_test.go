@@ -46,7 +46,8 @@ func TestRealmAndIssuers(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantError(t, v, changed(members{"iss": "https://other.example"}), driver.ErrRefused)
-		wantError(t, v, forge("key-2", goodHeader().with(members{"kid": "key-2"}), goodClaims().with(nil)), driver.ErrRefused)
+		wantError(t, v, forge("key-2", goodHeader().with(members{"kid": "key-2"}), goodClaims().with(nil)),
+			driver.ErrRefused)
 	})
 	t.Run("the store's own issuer in another process", func(t *testing.T) {
 		v, err := NewVerifier(realm, nil, Issuer{realm, path})
@@ -59,7 +60,7 @@ func TestRealmAndIssuers(t *testing.T) {
 	})
 }
 
-func TestMisconfigured(t *testing.T) {
+func TestNewVerifierRejectsInvalidSettings(t *testing.T) {
 	keys := openKeys(t)
 	for name, make := range map[string]func() (*Verifier, error){
 		"no realm":                  func() (*Verifier, error) { return NewVerifier("", keys) },
@@ -77,7 +78,9 @@ func TestMisconfigured(t *testing.T) {
 			t.Errorf("%s: got error %v, want misconfigured", name, err)
 		}
 	}
-	for _, url := range []string{"https://a.example/jwks", "http://127.0.0.1:8080/jwks", "http://[::1]/jwks", "http://localhost/jwks"} {
+	for _, url := range []string{
+		"https://a.example/jwks", "http://127.0.0.1:8080/jwks", "http://[::1]/jwks", "http://localhost/jwks",
+	} {
 		if _, err := NewVerifier(realm, nil, Issuer{"a", url}); err != nil {
 			t.Errorf("%s: %v", url, err)
 		}
@@ -116,7 +119,7 @@ func signRSA(t *testing.T, key *rsa.PrivateKey, salt int) string {
 	return input + "." + encode(string(signature))
 }
 
-func TestRSA(t *testing.T) {
+func TestRSAChecksSaltLengthAndAlgorithm(t *testing.T) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -128,7 +131,9 @@ func TestRSA(t *testing.T) {
 			wantError(t, v, signRSA(t, key, salt), driver.ErrRefused)
 		}
 	}
-	for algorithm, class := range map[string]driver.Class{"PS256": "", "RS256": driver.ErrRefused} { // a key for one algorithm only
+	for algorithm, class := range map[string]driver.Class{
+		"PS256": "", "RS256": driver.ErrRefused,
+	} { // a key for one algorithm only
 		set := keySet(t, jose.JSONWebKey{Key: key.Public(), KeyID: "key-1", Algorithm: algorithm})
 		if err := os.WriteFile(path, set, 0o600); err != nil {
 			t.Fatal(err)
