@@ -74,9 +74,11 @@ func TestMetricsOfFiles(t *testing.T) {
 
 // Each alert has a test, a line in the guide, and a link to what to do.
 func TestAlertsAreExplained(t *testing.T) {
-	rules, tests, guide := read(t, monitoring+"alerts.yaml"), read(t, monitoring+"alerts_test.yaml"), read(t, guides+"monitor.md")
+	rules, tests, guide := read(t, monitoring+"alerts.yaml"),
+		read(t, monitoring+"alerts_test.yaml"), read(t, guides+"monitor.md")
 	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1)
-	links := regexp.MustCompile(`runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/([\w.-]+)#?(.*)`).FindAllStringSubmatch(rules, -1)
+	links := regexp.MustCompile(`runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/([\w.-]+)#?(.*)`).
+		FindAllStringSubmatch(rules, -1)
 	if len(alerts) == 0 || len(alerts) != len(links) {
 		t.Errorf("there are %d alerts, and %d links to guides", len(alerts), len(links))
 	}
@@ -89,10 +91,12 @@ func TestAlertsAreExplained(t *testing.T) {
 		}
 	}
 	for _, link := range links {
-		headings := regexp.MustCompile(`(?m)^#+ (.*)$`).ReplaceAllStringFunc(read(t, guides+link[1]), func(heading string) string {
-			return "#" + strings.ReplaceAll(strings.ToLower(strings.TrimLeft(heading, "# ")), " ", "-")
-		})
-		hasAnchor := strings.Contains(headings, "\n#"+link[2]+"\n") || strings.Contains(headings, `<a id="`+link[2]+`"></a>`)
+		headings := regexp.MustCompile(`(?m)^#+ (.*)$`).ReplaceAllStringFunc(read(t, guides+link[1]),
+			func(heading string) string {
+				return "#" + strings.ReplaceAll(strings.ToLower(strings.TrimLeft(heading, "# ")), " ", "-")
+			})
+		hasAnchor := strings.Contains(headings, "\n#"+link[2]+"\n") ||
+			strings.Contains(headings, `<a id="`+link[2]+`"></a>`)
 		if !hasAnchor && link[2] != "" {
 			t.Errorf("%s has no heading for #%s", link[1], link[2])
 		}
@@ -105,7 +109,9 @@ func TestGuideConfiguresPrometheus(t *testing.T) {
 	if configuration == "" {
 		t.Fatal("the guide has no configuration for Prometheus")
 	}
-	for name, text := range map[string]string{"prometheus.yml": configuration, "alerts.yaml": read(t, monitoring+"alerts.yaml")} {
+	for name, text := range map[string]string{
+		"prometheus.yml": configuration, "alerts.yaml": read(t, monitoring+"alerts.yaml"),
+	} {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +129,7 @@ func promtool(t *testing.T, args ...string) {
 	}
 }
 
-func TestAlerts(t *testing.T) {
+func TestAlertRulesPassPromtool(t *testing.T) {
 	promtool(t, "check", "rules", monitoring+"alerts.yaml")
 	promtool(t, "test", "rules", monitoring+"alerts_test.yaml")
 }
@@ -143,7 +149,8 @@ func TestDashboardQueries(t *testing.T) {
 	rules := "groups:\n- name: dashboard\n  rules:\n"
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			rules += fmt.Sprintf("  - {record: query, labels: {of: %q}, expr: %q}\n", panel.Title, variables.Replace(target.Expr))
+			rules += fmt.Sprintf("  - {record: query, labels: {of: %q}, expr: %q}\n",
+				panel.Title, variables.Replace(target.Expr))
 		}
 	}
 	path := filepath.Join(t.TempDir(), "queries.yaml")

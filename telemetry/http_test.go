@@ -22,10 +22,12 @@ import (
 
 const routes = "pawl_http_request_duration_seconds_count"
 
-func TestService(t *testing.T) {
+func TestAPIRequestsAreCountedByRoute(t *testing.T) {
 	gate, telemetry := start(t, performer(succeed))
 	authenticate := func(context.Context, string) (service.Credential, error) {
-		return service.Credential{Caller: pawl.Caller{Principal: "alice"}, Rights: []service.Right{service.Execute}}, nil
+		return service.Credential{
+			Caller: pawl.Caller{Principal: "alice"}, Rights: []service.Right{service.Execute},
+		}, nil
 	}
 	api, err := service.New(t.Context(), gate, authenticate, &service.Options{OnEvent: telemetry.OnEvent})
 	if err != nil {
@@ -100,7 +102,7 @@ func record(t *testing.T) *tracetest.SpanRecorder {
 	return spans
 }
 
-func TestTrace(t *testing.T) {
+func TestSpansContinueClientTrace(t *testing.T) {
 	spans := record(t)
 	var inHandler trace.SpanContext
 	gate, telemetry := start(t, performer(func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
@@ -109,7 +111,9 @@ func TestTrace(t *testing.T) {
 	}))
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /credits/{id}", func(w http.ResponseWriter, r *http.Request) {
-		request := pawl.Request{Under: pawl.Key(r.PathValue("id")), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"}}
+		request := pawl.Request{
+			Under: pawl.Key(r.PathValue("id")), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"},
+		}
 		op, err := gate.Execute(r.Context(), request)
 		service.Answer(w, op, err)
 	})
@@ -125,18 +129,23 @@ func TestTrace(t *testing.T) {
 	for _, s := range spans.Ended() {
 		tree = append(tree, names[s.Parent().SpanID().String()]+" > "+s.Name())
 	}
-	want := []string{"POST /credits/{id} > pawl call", "POST /credits/{id} > pawl request", "the client > POST /credits/{id}"}
+	want := []string{
+		"POST /credits/{id} > pawl call", "POST /credits/{id} > pawl request", "the client > POST /credits/{id}",
+	}
 	if diff := cmp.Diff(want, tree); diff != "" {
 		t.Errorf("the spans differ (-want +got):\n%s", diff)
 	}
-	if names[inHandler.SpanID().String()] != "POST /credits/{id}" || inHandler.TraceID().String() != "0af7651916cd43dd8448eb211c80319c" {
+	if names[inHandler.SpanID().String()] != "POST /credits/{id}" ||
+		inHandler.TraceID().String() != "0af7651916cd43dd8448eb211c80319c" {
 		t.Errorf("the handler's context has the span %v, which isn't the caller's", inHandler)
 	}
 }
 
 func TestSpanOfFailedCall(t *testing.T) {
 	spans := record(t)
-	New(nil).OnEvent(t.Context(), pawl.Event{Type: pawl.EventCall, Kind: "credit.create", Elapsed: time.Second, Err: &http.MaxBytesError{}})
+	New(nil).OnEvent(t.Context(), pawl.Event{
+		Type: pawl.EventCall, Kind: "credit.create", Elapsed: time.Second, Err: &http.MaxBytesError{},
+	})
 	ended := spans.Ended()
 	if len(ended) != 1 {
 		t.Fatalf("there are %d spans, want 1", len(ended))
@@ -166,7 +175,7 @@ func TestRouteOfSpan(t *testing.T) {
 	}
 }
 
-func TestVersion(t *testing.T) {
+func TestBuildInfoReportsVersion(t *testing.T) {
 	same(t, scrape(t, New(nil), "pawl_build_info"), `
 pawl_build_info{version="(devel)"} 1
 `)

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	readEvery  = 10 * time.Second // however often /metrics is read
-	readWithin = 5 * time.Second  // half of the time that Prometheus waits by default
+	storeCacheTTL     = 10 * time.Second // limits the load on the store, however often /metrics is scraped
+	storeCheckTimeout = 5 * time.Second  // half of Prometheus's default scrape timeout
 )
 
-// pooled is a store that keeps a pool of connections.
-type pooled interface{ Stats() sql.DBStats }
+// A pooledStore is a store that reports connection pool statistics.
+type pooledStore interface{ Stats() sql.DBStats }
 
-// storeState reads the state of a store when its metrics are read. All instances report the same numbers of
-// operations, so they have the store's realm as a label.
-type storeState struct {
+// A storeCollector queries a store when its metrics are scraped. All instances that share a store report the same
+// operation counts, so the metrics are labeled with the store's name (realm).
+type storeCollector struct {
 	store driver.Store
 
 	up, problems, open, stalled, waiting, oldest, purgeLag *prometheus.Desc
@@ -30,7 +30,7 @@ type storeState struct {
 	requests, oldestRequest, oldestOpen                    *prometheus.Desc
 	expiring, expired, undelivered                         *prometheus.Desc
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards the cached result below
 	readAt time.Time
 	err    error
 	facts  storeFacts
@@ -39,40 +39,46 @@ type storeState struct {
 type storeFacts struct {
 	driver.Facts
 	backlog access.Backlog
-	overdue time.Duration
+	overdue time.Duration // how far the purge is behind
 }
 
-func newStoreState(store driver.Store) *storeState {
+func newStoreCollector(store driver.Store) *storeCollector {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, nil, prometheus.Labels{"realm": access.Realm(store)})
 	}
-	return &storeState{
+	return &storeCollector{
 		store:    store,
 		up:       desc("pawl_store_up", "1 if this instance can write to the store and read from it, otherwise 0."),
 		problems: desc("pawl_store_problems", "Settings of the store that break a guarantee."),
-		open:     desc("pawl_operations_open", "Operations that an instance works on, or that recovery will take over."),
-		stalled:  desc("pawl_operations_stalled", "Open operations that no instance takes over."),
-		waiting:  desc("pawl_operations_waiting", "Operations that wait for a person."),
-		oldest:   desc("pawl_operations_waiting_oldest_seconds", "The age of the oldest operation that waits for a person."),
+		open: desc("pawl_operations_open",
+			"Operations that an instance works on, or that recovery will take over."),
+		stalled: desc("pawl_operations_stalled", "Open operations that no instance takes over."),
+		waiting: desc("pawl_operations_waiting", "Operations that wait for a person."),
+		oldest: desc("pawl_operations_waiting_oldest_seconds",
+			"The age of the oldest operation that waits for a person."),
 		purgeLag: desc("pawl_purge_lag_seconds", "How long the oldest row has been due for deletion."),
 
 		oldestOpen: desc("pawl_operations_open_oldest_seconds", "The age of the oldest open operation."),
 
-		requests:      desc("pawl_approvals_waiting", "Requests for approval that wait for an answer."),
-		oldestRequest: desc("pawl_approvals_waiting_oldest_seconds", "The age of the oldest request that waits for an answer."),
-		expiring:      desc("pawl_approvals_expiring", "Requests that wait for an answer, and will expire soon."),
-		expired:       desc("pawl_approvals_expired_last_hour", "Requests that expired in the last hour, and weren't asked again."),
-		undelivered:   desc("pawl_notices_undelivered", "Notices that the receiver didn't accept at the last attempt."),
+		requests: desc("pawl_approvals_waiting", "Requests for approval that wait for an answer."),
+		oldestRequest: desc("pawl_approvals_waiting_oldest_seconds",
+			"The age of the oldest request that waits for an answer."),
+		expiring: desc("pawl_approvals_expiring", "Requests that wait for an answer, and will expire soon."),
+		expired: desc("pawl_approvals_expired_last_hour",
+			"Requests that expired in the last hour, and weren't asked again."),
+		undelivered: desc("pawl_notices_undelivered", "Notices that the receiver didn't accept at the last attempt."),
 
 		connections:      desc("pawl_store_connections_max", "The greatest number of connections to the store."),
 		connectionsInUse: desc("pawl_store_connections_in_use", "Connections to the store that are in use."),
-		waits:            desc("pawl_store_connection_waits_total", "Calls that had to wait for a connection to the store."),
-		waited:           desc("pawl_store_connection_wait_seconds_total", "How long calls waited for a connection to the store."),
+		waits: desc("pawl_store_connection_waits_total",
+			"Calls that had to wait for a connection to the store."),
+		waited: desc("pawl_store_connection_wait_seconds_total",
+			"How long calls waited for a connection to the store."),
 	}
 }
 
 // Describe implements prometheus.Collector.
-func (s *storeState) Describe(descriptions chan<- *prometheus.Desc) {
+func (s *storeCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	always := []*prometheus.Desc{
 		s.up, s.problems, s.open, s.oldestOpen, s.stalled, s.waiting, s.oldest, s.purgeLag, s.requests, s.oldestRequest,
 		s.expiring, s.expired, s.undelivered,
@@ -80,7 +86,7 @@ func (s *storeState) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range always {
 		descriptions <- d
 	}
-	if _, ok := s.store.(pooled); ok {
+	if _, ok := s.store.(pooledStore); ok {
 		for _, d := range []*prometheus.Desc{s.connections, s.connectionsInUse, s.waits, s.waited} {
 			descriptions <- d
 		}
@@ -88,19 +94,19 @@ func (s *storeState) Describe(descriptions chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (s *storeState) Collect(metrics chan<- prometheus.Metric) {
+func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	send := func(d *prometheus.Desc, t prometheus.ValueType, v float64) {
 		metrics <- prometheus.MustNewConstMetric(d, t, v)
 	}
-	if p, ok := s.store.(pooled); ok {
+	if p, ok := s.store.(pooledStore); ok {
 		stats := p.Stats()
 		send(s.connections, prometheus.GaugeValue, float64(stats.MaxOpenConnections))
 		send(s.connectionsInUse, prometheus.GaugeValue, float64(stats.InUse))
 		send(s.waits, prometheus.CounterValue, float64(stats.WaitCount))
 		send(s.waited, prometheus.CounterValue, stats.WaitDuration.Seconds())
 	}
-	facts, err := s.read()
-	if err != nil { // the last numbers may be wrong by now
+	facts, err := s.readCachedFacts()
+	if err != nil { // omit the other gauges instead of reporting stale values
 		send(s.up, prometheus.GaugeValue, 0)
 		return
 	}
@@ -119,12 +125,12 @@ func (s *storeState) Collect(metrics chan<- prometheus.Metric) {
 	send(s.undelivered, prometheus.GaugeValue, float64(facts.backlog.Undelivered))
 }
 
-// read checks the store, unless that was done a short time ago.
-func (s *storeState) read() (storeFacts, error) {
+// readCachedFacts runs the store's health check, and caches the result or error for storeCacheTTL.
+func (s *storeCollector) readCachedFacts() (storeFacts, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readAt.IsZero() || time.Since(s.readAt) >= readEvery {
-		ctx, cancel := context.WithTimeout(context.Background(), readWithin)
+	if s.readAt.IsZero() || time.Since(s.readAt) >= storeCacheTTL {
+		ctx, cancel := context.WithTimeout(context.Background(), storeCheckTimeout)
 		defer cancel()
 		s.facts.Facts, s.facts.overdue, s.err = access.Check(ctx, s.store)
 		if s.err == nil {

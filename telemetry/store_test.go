@@ -53,11 +53,11 @@ pawl_store_up{realm="shop"} 1
 		state(first)
 		fail = false
 		execute("done", nil)
-		time.Sleep(readEvery - 1)
+		time.Sleep(storeCacheTTL - 1)
 		state(first) // the store wasn't read again
 
 		retained := gate.Store().Identity().Timings.RetainOperations
-		time.Sleep(retained + time.Minute - readEvery + 1)
+		time.Sleep(retained + time.Minute - storeCacheTTL + 1)
 		state(`
 pawl_operations_open{realm="shop"} 1
 pawl_operations_open_oldest_seconds{realm="shop"} 7.77606e+06
@@ -69,7 +69,7 @@ pawl_store_problems{realm="shop"} 0
 pawl_store_up{realm="shop"} 1
 `)
 		gate.Store().Close()
-		time.Sleep(readEvery)
+		time.Sleep(storeCacheTTL)
 		state("\npawl_store_up{realm=\"shop\"} 0\n")
 	})
 }
@@ -86,7 +86,7 @@ func (poolStore) Stats() sql.DBStats {
 	return sql.DBStats{MaxOpenConnections: 4, InUse: 3, WaitCount: 2, WaitDuration: 1500 * time.Millisecond}
 }
 
-func TestConnections(t *testing.T) {
+func TestConnectionPoolIsReported(t *testing.T) {
 	same(t, scrape(t, New(poolStore{}), "pawl_store_connection"), `
 pawl_store_connection_wait_seconds_total{realm="shop"} 1.5
 pawl_store_connection_waits_total{realm="shop"} 2
@@ -95,7 +95,7 @@ pawl_store_connections_max{realm="shop"} 4
 `)
 }
 
-func TestBacklog(t *testing.T) {
+func TestApprovalBacklogIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate, telemetry := start(t, performer(func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 			return pawl.Succeeded(nil), nil
@@ -105,7 +105,9 @@ func TestBacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 		ask := func(id string) {
-			_, err := desk.Ask(t.Context(), approvals.Request{ID: id, For: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"}})
+			_, err := desk.Ask(t.Context(), approvals.Request{
+				ID: id, For: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"},
+			})
 			if !errors.Is(err, pawl.ErrPending) {
 				t.Fatal(err)
 			}

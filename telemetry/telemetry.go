@@ -1,4 +1,4 @@
-// Package telemetry reports what a gate does to Prometheus and OpenTelemetry.
+// Package telemetry exports a gate's Prometheus metrics and OpenTelemetry traces.
 //
 // Create a [Telemetry] before the gate, pass its OnEvent to the gate's Config, and serve it at /metrics:
 //
@@ -6,7 +6,7 @@
 //	gate, err := pawl.New(ctx, store, &pawl.Config{OnEvent: t.OnEvent}, handlers...)
 //	http.Handle("GET /metrics", t)
 //
-// The guide "Monitor Pawl" explains each metric, and has a dashboard and alert rules.
+// For the metrics, a dashboard, and alert rules, see https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md.
 package telemetry
 
 import (
@@ -25,8 +25,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Telemetry counts events of gates, reads the state of their store, and creates spans. It is also a
-// prometheus.Collector, for programs that have a registry of their own.
+// Telemetry turns gate events into metrics and spans, and reports the store's health. Create one with [New]. Serve it
+// as an [http.Handler], or register it as a [prometheus.Collector] with your own registry.
 type Telemetry struct {
 	kinds   map[string]bool
 	tracer  trace.Tracer
@@ -39,18 +39,18 @@ type Telemetry struct {
 	outcomes   *prometheus.CounterVec
 	takeovers  *prometheus.CounterVec
 	duplicates *prometheus.CounterVec
-	rejections *prometheus.CounterVec
+	authErrors *prometheus.CounterVec
 	approvals  *prometheus.CounterVec
 	http       *prometheus.HistogramVec
 }
 
-// New returns the telemetry of the gates on a store. In a program without a store, such as a remote worker,
+// New returns a Telemetry for the gates that use store. In an application without a store, such as a remote worker,
 // pass nil.
 //
-// The kinds are those that the program works with, such as "credit.create". All other kinds are counted
-// together, as "other", because a client could send any number of them.
+// kinds lists the kinds of action that get their own label value, such as "credit.create". All other kinds are labeled
+// "other", so that clients can't create unbounded label cardinality.
 //
-// Spans go to the global tracer provider of OpenTelemetry. Without one, there are none.
+// Spans go to OpenTelemetry's global tracer provider. If none is set, they are discarded.
 func New(store driver.Store, kinds ...string) *Telemetry {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
@@ -60,43 +60,56 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, labels)
 	}
 	t := &Telemetry{
-		kinds:      map[string]bool{},
-		tracer:     otel.Tracer("github.com/pawl-go/pawl/telemetry"),
-		requests:   counter("pawl_requests_total", "Requests to run an operation, by their result.", "kind", "result"),
-		refusals:   counter("pawl_refusals_total", "Requests to run an operation that were refused, by the exact reason.", "reason"),
-		steps:      durations("pawl_step_duration_seconds", "How long the steps of an operation took.", "kind", "step", "result"),
-		outcomes:   counter("pawl_outcomes_total", "Outcomes that owners reported, by the status that the operation then had.", "kind", "status"),
-		takeovers:  counter("pawl_takeovers_total", "Operations that were taken over because their owner stopped.", "kind"),
-		duplicates: counter("pawl_suspected_duplicates_total", "Reasons to suspect that an action happened twice.", "kind"),
-		rejections: counter("pawl_provider_credentials_rejected_total", "Calls and lookups of a provider file whose credentials didn't work.", "kind"),
-		approvals:  counter("pawl_approval_events_total", "Requests for approval, and the answers to them.", "kind", "event"),
-		http:       durations("pawl_http_request_duration_seconds", "How long HTTP requests took.", "route", "status"),
+		kinds:    map[string]bool{},
+		tracer:   otel.Tracer("github.com/pawl-go/pawl/telemetry"),
+		requests: counter("pawl_requests_total", "Requests to run an operation, by their result.", "kind", "result"),
+		refusals: counter("pawl_refusals_total",
+			"Requests to run an operation that were refused, by the exact reason.", "reason"),
+		steps: durations("pawl_step_duration_seconds",
+			"How long the steps of an operation took.", "kind", "step", "result"),
+		outcomes: counter("pawl_outcomes_total",
+			"Outcomes that owners reported, by the status that the operation then had.", "kind", "status"),
+		takeovers: counter("pawl_takeovers_total",
+			"Operations that were taken over because their owner stopped.", "kind"),
+		duplicates: counter("pawl_suspected_duplicates_total",
+			"Reasons to suspect that an action happened twice.", "kind"),
+		authErrors: counter("pawl_provider_credentials_rejected_total",
+			"Calls and lookups of a provider file whose credentials didn't work.", "kind"),
+		approvals: counter("pawl_approval_events_total",
+			"Requests for approval, and the answers to them.", "kind", "event"),
+		http: durations("pawl_http_request_duration_seconds", "How long HTTP requests took.", "route", "status"),
 	}
 	for _, kind := range append([]string{otherKind}, kinds...) {
 		t.kinds[kind] = true
-		// Prometheus sees an increase only if it saw the counter before.
+		// Initialize the counters to zero. Otherwise, Prometheus would miss their first increase.
 		t.takeovers.WithLabelValues(kind)
 		t.duplicates.WithLabelValues(kind)
-		t.rejections.WithLabelValues(kind)
-		for _, event := range []pawl.EventType{pawl.EventAsked, pawl.EventApproved, pawl.EventDenied, pawl.EventWithdrawn} {
+		t.authErrors.WithLabelValues(kind)
+		for _, event := range []pawl.EventType{
+			pawl.EventAsked, pawl.EventApproved, pawl.EventDenied, pawl.EventWithdrawn,
+		} {
 			t.approvals.WithLabelValues(kind, string(event))
 		}
-		for _, result := range results() {
+		for _, result := range resultLabels() {
 			t.requests.WithLabelValues(kind, result)
 		}
 	}
 	t.refusals.WithLabelValues("wrong_caller")
-	t.parts = []prometheus.Collector{t.requests, t.refusals, t.steps, t.outcomes, t.takeovers, t.duplicates, t.rejections, t.approvals, t.http, buildInfo()}
+	t.parts = []prometheus.Collector{
+		t.requests, t.refusals, t.steps, t.outcomes, t.takeovers, t.duplicates, t.authErrors, t.approvals, t.http,
+		buildInfo(),
+	}
 	if store != nil {
-		t.parts = append(t.parts, newStoreState(store))
+		t.parts = append(t.parts, newStoreCollector(store))
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(t, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(t,
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	t.metrics = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	return t
 }
 
-// buildInfo reports the version of Pawl's module, also in a program that imports it.
+// buildInfo returns a gauge labeled with Pawl's version, whether Pawl is the main module or a dependency.
 func buildInfo() prometheus.Collector {
 	version := "(devel)"
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -107,11 +120,13 @@ func buildInfo() prometheus.Collector {
 		}
 	}
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "pawl_build_info", Help: "Always 1. The label has Pawl's version.", ConstLabels: prometheus.Labels{"version": version},
+		Name:        "pawl_build_info",
+		Help:        "Always 1. The label has Pawl's version.",
+		ConstLabels: prometheus.Labels{"version": version},
 	}, func() float64 { return 1 })
 }
 
-// ServeHTTP answers /metrics: the metrics of Pawl, of the Go runtime, and of the process.
+// ServeHTTP serves Pawl's metrics, along with Go runtime and process metrics, in the Prometheus format.
 func (t *Telemetry) ServeHTTP(w http.ResponseWriter, r *http.Request) { t.metrics.ServeHTTP(w, r) }
 
 // Describe implements prometheus.Collector.
@@ -128,7 +143,7 @@ func (t *Telemetry) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// OnEvent counts an event of a gate. Pass it to pawl.Config.
+// OnEvent records a gate's event in the metrics and traces. Use it as [pawl.Config.OnEvent].
 func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 	kind := e.Kind
 	if !t.kinds[kind] {
@@ -137,7 +152,7 @@ func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 	switch e.Type {
 	case pawl.EventRequest, pawl.EventRepeat:
 		t.requests.WithLabelValues(kind, resultOf(e)).Inc()
-		refused := driver.HTTPStatus(e.Err)/100 == 4 || driver.ReasonOf(e.Err) == overloaded
+		refused := driver.HTTPStatus(e.Err)/100 == 4 || driver.ReasonOf(e.Err) == reasonOverloaded
 		if e.Operation == "" && refused {
 			t.refusals.WithLabelValues(strings.ReplaceAll(driver.ReasonOf(e.Err), " ", "_")).Inc()
 		}
@@ -149,8 +164,8 @@ func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 			t.outcomes.WithLabelValues(kind, string(e.Status)).Inc()
 		}
 		t.steps.WithLabelValues(kind, string(e.Type), result).Observe(e.Elapsed.Seconds())
-		if driver.ReasonOf(e.Err) == providerCredentials {
-			t.rejections.WithLabelValues(kind).Inc()
+		if driver.ReasonOf(e.Err) == reasonProviderCredentials {
+			t.authErrors.WithLabelValues(kind).Inc()
 		}
 	case pawl.EventTakeover:
 		if e.Err == nil { // otherwise, recovery couldn't reach the store
@@ -161,16 +176,19 @@ func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 	case pawl.EventDuplicate:
 		t.duplicates.WithLabelValues(kind).Inc()
 	}
-	t.trace(ctx, e)
+	t.recordSpan(ctx, e)
 }
 
 const otherKind = "other"
 
-// results are the results of requests.
-func results() []string {
-	return []string{"first_use", "repeat", "refused", "revoked", "expired", "key_reused", "invalid", "unavailable", "error"}
+// resultLabels returns every value that resultOf can return.
+func resultLabels() []string {
+	return []string{
+		"first_use", "repeat", "refused", "revoked", "expired", "key_reused", "invalid", "unavailable", "error",
+	}
 }
 
+// resultOf returns an event's result label for pawl_requests_total.
 func resultOf(e pawl.Event) string {
 	switch {
 	case e.Type == pawl.EventRepeat:
@@ -191,8 +209,8 @@ func resultOf(e pawl.Event) string {
 	return "error"
 }
 
-// overloaded is the reason of a request that the store had no room for.
-const overloaded = "overloaded"
+// reasonOverloaded is the error reason for a request that load shedding rejected.
+const reasonOverloaded = "overloaded"
 
-// providerCredentials is the reason of a call or a lookup whose credentials the provider rejected.
-const providerCredentials = "provider_credentials"
+// reasonProviderCredentials is the error reason for a call or lookup whose credentials the provider rejected.
+const reasonProviderCredentials = "provider_credentials"

@@ -80,7 +80,8 @@ func scrape(t *testing.T, h http.Handler, names ...string) string {
 	found := "\n"
 	for line := range strings.Lines(string(text)) {
 		for _, name := range names {
-			if strings.HasPrefix(line, name) && !(strings.Contains(line, "_total{") && strings.HasSuffix(line, " 0\n")) {
+			if strings.HasPrefix(line, name) &&
+				!(strings.Contains(line, "_total{") && strings.HasSuffix(line, " 0\n")) {
 				found += line
 			}
 		}
@@ -95,20 +96,24 @@ func same(t *testing.T, got, want string) {
 	}
 }
 
-func TestRequests(t *testing.T) {
+func TestRequestsAreCountedByResult(t *testing.T) {
 	const failedSteps = `pawl_step_duration_seconds_count{kind="credit.create",result="error"`
 	synctest.Test(t, func(t *testing.T) {
 		gate, telemetry := start(t, performer(succeed))
 		alice := pawl.Caller{Principal: "alice"}
 		execute := func(under pawl.SingleUse, by pawl.Caller, intent pawl.Intent, want error) {
 			t.Helper()
-			if _, err := gate.Execute(t.Context(), pawl.Request{Under: under, Caller: by, Intent: intent}); !errors.Is(err, want) {
+			if _, err := gate.Execute(t.Context(), pawl.Request{
+				Under: under, Caller: by, Intent: intent,
+			}); !errors.Is(err, want) {
 				t.Errorf("under %v, Execute returned the error %v, want %v", under, err, want)
 			}
 		}
 		var grants []pawl.Grant
 		for _, id := range []string{"used", "revoked", "expired"} {
-			grant, err := gate.Issue(t.Context(), pawl.Approval{ID: id, By: "bob", For: alice, Intent: credit{"250.00"}})
+			grant, err := gate.Issue(t.Context(), pawl.Approval{
+				ID: id, By: "bob", For: alice, Intent: credit{"250.00"},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -149,10 +154,12 @@ pawl_step_duration_seconds_count{kind="credit.create",result="error",step="admis
 	})
 }
 
-func TestRecovery(t *testing.T) {
+func TestRecoveryStepsAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate, telemetry := start(t, billing{})
-		request := pawl.Request{Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"}}
+		request := pawl.Request{
+			Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"},
+		}
 		op, err := gate.Execute(t.Context(), request)
 		if !errors.Is(err, pawl.ErrPending) {
 			t.Fatalf("Execute returned the error %v, want ErrPending", err)
@@ -162,7 +169,9 @@ func TestRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 { // the second report gives no new reason
-			err = gate.Observe(t.Context(), pawl.Observation{OperationID: op.ID, Intent: request.Intent, Outcome: pawl.Failed("declined"), Source: "webhook"})
+			err = gate.Observe(t.Context(), pawl.Observation{
+				OperationID: op.ID, Intent: request.Intent, Outcome: pawl.Failed("declined"), Source: "webhook",
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

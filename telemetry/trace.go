@@ -13,19 +13,20 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// trace creates the span of a step that ended now. It belongs to the trace of the caller, because a gate passes
-// on the values of the caller's context.
-func (t *Telemetry) trace(ctx context.Context, e pawl.Event) {
-	role := trace.SpanKindInternal
+// recordSpan creates a backdated span for a step that has just ended. The span joins the caller's trace, because the
+// gate propagates the values of the caller's context.
+func (t *Telemetry) recordSpan(ctx context.Context, e pawl.Event) {
+	spanKind := trace.SpanKindInternal
 	switch e.Type {
 	case pawl.EventRequest, pawl.EventRepeat:
 	case pawl.EventCall, pawl.EventLookup:
-		role = trace.SpanKindClient
+		spanKind = trace.SpanKindClient
 	default:
 		return
 	}
 	end := time.Now()
-	_, span := t.tracer.Start(ctx, "pawl "+string(e.Type), trace.WithSpanKind(role), trace.WithTimestamp(end.Add(-e.Elapsed)))
+	_, span := t.tracer.Start(ctx, "pawl "+string(e.Type),
+		trace.WithSpanKind(spanKind), trace.WithTimestamp(end.Add(-e.Elapsed)))
 	defer span.End(trace.WithTimestamp(end))
 	if !span.IsRecording() {
 		return
@@ -38,7 +39,7 @@ func (t *Telemetry) trace(ctx context.Context, e pawl.Event) {
 	if e.Err == nil {
 		return
 	}
-	reason := cmp.Or(driver.ReasonOf(e.Err), "error") // not the text of a handler's error, which can hold anything
+	reason := cmp.Or(driver.ReasonOf(e.Err), "error") // never the error's message, which can contain sensitive data
 	span.SetAttributes(attribute.String("pawl.reason", reason))
 	if driver.HTTPStatus(e.Err) >= 500 {
 		span.SetStatus(codes.Error, reason)
