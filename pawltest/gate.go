@@ -1,9 +1,9 @@
-// Package pawltest tests your own handlers, and the code around them.
+// Package pawltest helps you test your handlers, and application code that uses a gate.
 //
-// [Run] breaks the calls of a handler to your fake provider or sandbox, and fails if the handler could pay twice.
-// [NewGate] returns a gate whose clock the test moves.
+// [Run] injects faults into a handler's calls to your fake provider or sandbox, and fails the test if the handler could
+// perform an action twice. [NewGate] returns an in-memory gate with a fake clock.
 //
-// The guide is https://github.com/pawl-go/pawl/blob/main/docs/guides/test-a-handler.md.
+// For a walkthrough, see https://github.com/pawl-go/pawl/blob/main/docs/guides/test-a-handler.md.
 package pawltest
 
 import (
@@ -18,15 +18,15 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// Gate is a gate on a new store in memory. The store's clock doesn't move until the test calls Advance.
+// Gate is a [pawl.Gate] with its own in-memory store. The store's clock moves only when the test calls [Gate.Advance].
 type Gate struct {
 	*pawl.Gate
 	tb    testing.TB
 	clock *clock
 }
 
-// NewGate returns a gate that closes when the test ends. The configuration can be nil. The gate is always passive and has strict
-// names. By default, it logs to the test's output. If a handler is invalid, the test fails.
+// NewGate returns a gate that is closed when the test ends. c may be nil. Passive and StrictNames are always enabled,
+// and the default logger writes to the test's output. If a handler is invalid, the test fails.
 func NewGate(tb testing.TB, c *pawl.Config, handlers ...pawl.Handler) *Gate {
 	tb.Helper()
 	config := *cmp.Or(c, &pawl.Config{})
@@ -39,32 +39,32 @@ func NewGate(tb testing.TB, c *pawl.Config, handlers ...pawl.Handler) *Gate {
 	return &Gate{gate, tb, clock}
 }
 
-// Advance moves the store's clock forward in one step, as if all processes were down for this time. It then makes one recovery pass,
-// waits for its end, and purges. Advance doesn't end the context of a running call.
+// Advance moves the store's clock forward by d in one step, as if all processes had been down for that long. It then
+// runs one recovery pass to completion, and purges old records. It doesn't cancel the contexts of in-flight calls.
 func (g *Gate) Advance(d time.Duration) {
 	g.tb.Helper()
 	if d < 0 {
 		g.tb.Fatalf("pawltest: Advance got %v; a store's clock can only move forward", d)
 	}
-	g.clock.moved.Add(int64(d))
+	g.clock.offset.Add(int64(d))
 	must(g.tb, g.Recover(g.tb.Context()))
 	_, err := admin.Purge(g.tb.Context(), g.Store())
 	must(g.tb, err)
 }
 
 type clock struct {
-	start time.Time
-	moved atomic.Int64
+	start  time.Time
+	offset atomic.Int64
 }
 
-func (c *clock) now() time.Time { return c.start.Add(time.Duration(c.moved.Load())) }
+func (c *clock) now() time.Time { return c.start.Add(time.Duration(c.offset.Load())) }
 
 func newStore(tb testing.TB) (*memstore.Store, *clock) {
 	tb.Helper()
 	c := &clock{start: time.Now().Add(-time.Minute).Truncate(time.Microsecond)}
 	store, err := memstore.New(&memstore.Options{Now: c.now})
 	must(tb, err)
-	c.moved.Add(int64(time.Minute)) // in its first seconds, a store refuses the grants of other issuers
+	c.offset.Add(int64(time.Minute)) // a new store rejects other issuers' grants for its first few seconds
 	return store, c
 }
 

@@ -20,7 +20,9 @@ func (c losesResponses) CreateRefund(ctx context.Context, key string, r Refund) 
 
 func TestAdvanceRecoversAndPurges(t *testing.T) {
 	gate := pawltest.NewGate(t, &pawl.Config{}, pawl.Handle(Payments{losesResponses{&Fake{}}}))
-	r := pawl.Request{Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: Refund{"17", "25.00"}}
+	r := pawl.Request{
+		Under: pawl.Key("order-17"), Caller: pawl.Caller{Principal: "alice"}, Intent: Refund{"17", "25.00"},
+	}
 	_, _ = gate.Execute(t.Context(), r)
 	for _, step := range []struct {
 		by   time.Duration

@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/pawltest"
 )
 
-func TestPayments(t *testing.T) {
+func TestPaymentsHandlesFaults(t *testing.T) {
 	pawltest.Run(t, func(t *testing.T) pawltest.Subject {
 		fake := &Fake{}
 		server := httptest.NewServer(fake)
@@ -34,22 +34,30 @@ type overNetwork struct {
 }
 
 func (c overNetwork) CreateRefund(ctx context.Context, key string, r Refund) (Receipt, error) {
-	return pawltest.Call(ctx, c.network, func(ctx context.Context) (Receipt, error) { return c.fake.CreateRefund(ctx, key, r) })
+	return pawltest.Call(ctx, c.network, func(ctx context.Context) (Receipt, error) {
+		return c.fake.CreateRefund(ctx, key, r)
+	})
 }
 
 func (c overNetwork) RefundByKey(ctx context.Context, key string) (Receipt, error) {
-	return pawltest.Call(ctx, c.network, func(ctx context.Context) (Receipt, error) { return c.fake.RefundByKey(ctx, key) })
+	return pawltest.Call(ctx, c.network, func(ctx context.Context) (Receipt, error) {
+		return c.fake.RefundByKey(ctx, key)
+	})
 }
 
 func TestApprovalExpires(t *testing.T) {
 	gate := pawltest.NewGate(t, nil, pawl.Handle(Payments{client: &Fake{}}))
 	alice := pawl.Caller{Principal: "alice"}
-	grant, err := gate.Issue(t.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: Refund{Order: "17", Amount: "25.00"}})
+	grant, err := gate.Issue(t.Context(), pawl.Approval{
+		ID: "ticket-42", By: "bob", For: alice, Intent: Refund{Order: "17", Amount: "25.00"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	gate.Advance(16 * time.Minute)
-	if _, err := gate.Execute(t.Context(), pawl.Request{Under: grant, Caller: alice}); !errors.Is(err, pawl.ErrExpired) {
+	if _, err := gate.Execute(t.Context(), pawl.Request{
+		Under: grant, Caller: alice,
+	}); !errors.Is(err, pawl.ErrExpired) {
 		t.Errorf("got %v, want ErrExpired", err)
 	}
 }

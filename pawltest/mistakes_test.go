@@ -73,7 +73,8 @@ func (v variant) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome
 	case v.has("drops errors"):
 		return out, nil
 	case v.has("error fails"), v.has("timeout fails") && errors.Is(err, context.DeadlineExceeded),
-		v.has("500 fails") && strings.HasPrefix(err.Error(), "500"), v.has("bad JSON fails") && errors.Is(err, io.ErrUnexpectedEOF):
+		v.has("500 fails") && strings.HasPrefix(err.Error(), "500"),
+		v.has("bad JSON fails") && errors.Is(err, io.ErrUnexpectedEOF):
 		return pawl.Failed("error"), nil
 	case v.has("4xx fails") && strings.HasPrefix(err.Error(), "4"), v.has(err.Error() + " fails"):
 		return pawl.Failed("refused"), nil
@@ -170,7 +171,7 @@ func TestSafeHandlersPass(t *testing.T) {
 	}
 }
 
-func TestMistakesAreFound(t *testing.T) {
+func TestHandlerBugsAreDetected(t *testing.T) {
 	guide := words(t, "../docs/guides/write-a-handler.md")
 	for s, want := range map[traits]struct{ scenario, text string }{
 		"error fails":                          {"response_lost", "definitively declined"},
@@ -211,7 +212,9 @@ func TestMistakesAreFound(t *testing.T) {
 	} {
 		t.Run(string(s), func(t *testing.T) {
 			found := map[string]string{}
-			pawltest.RunWith(t, s.setup, func(t *testing.T, message ...any) { found[path.Base(t.Name())] = fmt.Sprint(message...) })
+			pawltest.RunWith(t, s.setup, func(t *testing.T, message ...any) {
+				found[path.Base(t.Name())] = fmt.Sprint(message...)
+			})
 			if !strings.Contains(found[want.scenario], want.text) {
 				t.Errorf("want %v in %v", want, found)
 			}
@@ -245,7 +248,8 @@ func TestRunFails(t *testing.T) {
 		test := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestRunFails$/slow_request")
 		test.Env = append(os.Environ(), "TRAITS="+s)
 		out, err := test.CombinedOutput()
-		if got := strings.Join(strings.Fields(string(out)), " "); err == nil || want == "" || !strings.Contains(got, want) || !strings.Contains(got, "mistakes_test.go:") {
+		if got := strings.Join(strings.Fields(string(out)), " "); err == nil || want == "" ||
+			!strings.Contains(got, want) || !strings.Contains(got, "mistakes_test.go:") {
 			t.Errorf("%s: want a failure with %q, got %v:\n%s", s, want, err, out)
 		}
 	}

@@ -33,7 +33,7 @@ type Client interface {
 	RefundByKey(ctx context.Context, key string) (Receipt, error)
 }
 
-// Payments is a handler without mistakes.
+// Payments is a correct handler.
 type Payments struct{ client Client }
 
 func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
@@ -53,12 +53,16 @@ func (p Payments) Find(ctx context.Context, c pawl.Call[Refund]) (Refund, pawl.O
 }
 
 func (Payments) Timings() timings.Kind {
-	return timings.Kind{Provider: timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute}}
+	return timings.Kind{
+		Provider: timings.Provider{
+			AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
+		},
+	}
 }
 
 type HTTPClient struct {
 	URL      string
-	SendOnce bool // keeps net/http from repeating a request
+	SendOnce bool // stops net/http from retrying a request
 }
 
 func (c HTTPClient) CreateRefund(ctx context.Context, key string, r Refund) (Receipt, error) {
@@ -96,7 +100,7 @@ func (c HTTPClient) do(ctx context.Context, method, key string, body []byte) (r 
 	return r, errors.New(response.Status)
 }
 
-// Fake is a provider that keeps keys for a day, and declines refunds of nothing.
+// Fake is a provider that retains idempotency keys for a day, and declines refunds of zero.
 type Fake struct {
 	IgnoresKeys bool
 
@@ -159,6 +163,8 @@ func (f *Fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost && json.NewDecoder(r.Body).Decode(&refund) == nil {
 		receipt, err = f.CreateRefund(r.Context(), key, refund)
 	}
-	w.WriteHeader(map[error]int{nil: http.StatusOK, ErrDeclined: http.StatusPaymentRequired, ErrNotFound: http.StatusNotFound}[err])
+	w.WriteHeader(map[error]int{
+		nil: http.StatusOK, ErrDeclined: http.StatusPaymentRequired, ErrNotFound: http.StatusNotFound,
+	}[err])
 	_ = json.NewEncoder(w).Encode(receipt)
 }

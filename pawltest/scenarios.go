@@ -9,111 +9,130 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// withoutFaults checks the subject itself. If Count or the network saw nothing, each handler would pass.
-func (x *trial) withoutFaults() (requests int, overHTTP bool) {
-	p := x.start(process{})
-	x.execute(p, x.Intent)
-	p.network.with(func() { requests, overHTTP = p.network.requests, len(p.network.proxies) > 0 })
-	if x.operation().Status != driver.Succeeded || x.performed() == 0 {
-		x.replace(mistake{what: "without any fault, the action must succeed, and Count must rise; check Subject.Intent and Subject.Count"})
+// runWithoutFaults validates the test setup, and measures how many requests one action takes. Without it, any handler
+// would pass if Count never rose or the handler bypassed the network.
+func (sim *simulation) runWithoutFaults() (requests int, overHTTP bool) {
+	p := sim.startProcess(process{})
+	sim.execute(p, sim.Intent)
+	p.network.withLock(func() { requests, overHTTP = p.network.requests, len(p.network.proxies) > 0 })
+	if sim.operation().Status != driver.Succeeded || sim.countActions() == 0 {
+		sim.recordSetupError(violation{
+			message: "without any fault, the action must succeed, and Count must rise; " +
+				"check Subject.Intent and Subject.Count",
+		})
 	} else if requests == 0 {
-		x.found(mistake{what: "the handler doesn't use the network, so no fault can reach it; use Network.URL or pawltest.Call"})
+		sim.recordViolation(violation{
+			message: "the handler doesn't use the network, so no fault can reach it; use Network.URL or pawltest.Call",
+		})
 	}
 	return requests, overHTTP
 }
 
-func (x *trial) brokenCall(f fault, at int, used bool) {
-	p := x.start(process{})
+// runCallFault injects f into Perform's request number at, runs recovery, and then delivers any delayed request. If
+// reuseConn is true, a fault-free action runs first, so that the client has an idle connection.
+func (sim *simulation) runCallFault(f fault, at int, reuseConn bool) {
+	p := sim.startProcess(process{})
 	n := p.network
-	if f.again != 0 {
-		x.skipIfRefusal(p, f.again)
+	if f.retryStatus != 0 {
+		sim.skipIfDeclineStatus(p, f.retryStatus)
 	}
-	if used {
-		x.execute(p, x.Intent)
-		x.tell("a second action with the same intent begins")
+	if reuseConn {
+		sim.execute(p, sim.Intent)
+		sim.logStep("a second action with the same intent begins")
 	}
-	n.with(func() { n.fault, n.at = f, n.requests+at })
-	x.execute(p, x.Intent)
-	x.recover(process{})
+	n.withLock(func() { n.fault, n.faultAt = f, n.requests+at })
+	sim.execute(p, sim.Intent)
+	sim.runRecovery(process{})
 	var late func()
-	if n.with(func() { late = n.late }); late != nil {
+	if n.withLock(func() { late = n.deliverLate }); late != nil {
 		late()
-		x.tell("the delayed request reaches the provider")
+		sim.logStep("the delayed request reaches the provider")
 	}
 }
 
-// skipIfRefusal skips the scenario if the provider refuses with a status, because the handler is then right to trust that status.
-func (x *trial) skipIfRefusal(p *process, status int) {
-	if x.Refused == nil {
+// skipIfDeclineStatus skips the scenario if the provider uses status to decline actions, because the handler is then
+// correct to treat it as final.
+func (sim *simulation) skipIfDeclineStatus(p *process, status int) {
+	if sim.Refused == nil {
 		return
 	}
-	x.execute(p, x.Refused)
-	refuses := false
-	p.network.with(func() { refuses = slices.Contains(p.network.statuses, status) })
-	if refuses {
-		x.t.Skipf("the provider refuses Subject.Refused with the status %d", status)
+	sim.execute(p, sim.Refused)
+	declined := false
+	p.network.withLock(func() { declined = slices.Contains(p.network.statuses, status) })
+	if declined {
+		sim.t.Skipf("the provider refuses Subject.Refused with the status %d", status)
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.story = nil
-	x.refused = mistake{}
+	sim.mu.Lock()
+	defer sim.mu.Unlock()
+	sim.timeline = nil
+	sim.ifPerformed = violation{}
 }
 
-func (x *trial) crash(when death) {
-	x.execute(x.start(process{dies: when}), x.Intent)
-	x.tell("the process dies")
+// crash starts an operation in a process that never saves its outcome.
+func (sim *simulation) crash(when crashPoint) {
+	sim.execute(sim.startProcess(process{crashAt: when}), sim.Intent)
+	sim.logStep("the process dies")
 }
 
-func (x *trial) brokenLookup(f fault) {
-	x.crash(afterCall)
-	p := x.start(process{})
+// runLookupFault injects f into the first lookup after a crash, and then runs recovery without faults.
+func (sim *simulation) runLookupFault(f fault) {
+	sim.crash(afterCall)
+	p := sim.startProcess(process{})
 	if p.handler.Find == nil {
-		x.t.Skip("the handler has no Find")
+		sim.t.Skip("the handler has no Find")
 	}
-	p.network.with(func() { p.network.fault = f })
-	x.recoverOnce(p)
-	x.recover(process{})
+	p.network.withLock(func() { p.network.fault = f })
+	sim.recoverOnce(p)
+	sim.runRecovery(process{})
 }
 
-// lookupOfAnother asks for an operation under whose ID the provider performed something else.
-func (x *trial) lookupOfAnother() {
-	p := x.start(process{})
-	if p.handler.Find == nil || x.Refused == nil {
-		x.t.Skip("this scenario needs Find and Subject.Refused")
+// runMismatchedLookup calls Find with an intent that differs from the one that the provider performed. It catches a
+// Find that echoes its input instead of returning the provider's record.
+func (sim *simulation) runMismatchedLookup() {
+	p := sim.startProcess(process{})
+	if p.handler.Find == nil || sim.Refused == nil {
+		sim.t.Skip("this scenario needs Find and Subject.Refused")
 	}
-	x.execute(p, x.Intent)
-	op := x.operation()
-	op.Intent = x.encode(x.Refused)
-	theirs, out, err := p.handler.LookUp(x.t.Context(), core.Call{Operation: op, Attempt: 2}, x.store.Identity().Timings.For(p.handler.Timings).FindTimeout)
+	sim.execute(p, sim.Intent)
+	op := sim.operation()
+	op.Intent = sim.encode(sim.Refused)
+	theirs, out, err := p.handler.LookUp(sim.t.Context(), core.Call{Operation: op, Attempt: 2},
+		sim.store.Identity().Timings.For(p.handler.Timings).FindTimeout)
 	if err == nil && out.Type == rules.OutcomeSucceeded && theirs == op.Intent {
-		x.found(mistake{"Find returned the intent that it was asked for, but the provider performed another one", adviceTheirs})
+		sim.recordViolation(violation{
+			"Find returned the intent that it was asked for, but the provider performed another one",
+			adviceIntent,
+		})
 	}
 }
 
-func (x *trial) refusal() {
-	if x.Refused == nil {
-		x.t.Skip("this scenario needs Subject.Refused")
+func (sim *simulation) runDeclinedAction() {
+	if sim.Refused == nil {
+		sim.t.Skip("this scenario needs Subject.Refused")
 	}
-	x.execute(x.start(process{}), x.Refused)
-	x.recover(process{})
-	if x.performed() > 0 {
-		x.replace(mistake{what: "the provider performed Subject.Refused; choose an action that it refuses"})
+	sim.execute(sim.startProcess(process{}), sim.Refused)
+	sim.runRecovery(process{})
+	if sim.countActions() > 0 {
+		sim.recordSetupError(violation{
+			message: "the provider performed Subject.Refused; choose an action that it refuses",
+		})
 	}
 }
 
-// oldKey lets recovery begin in the last second in which it may repeat the call, or after the provider forgot the key.
-func (x *trial) oldKey(expired bool) {
-	promise := x.start(process{}).handler.Timings.Provider
-	if x.Advance == nil && promise.Complete() && !expired {
-		x.t.Skip("KeepsKeysFor can't be checked without Subject.Advance")
+// runKeyExpiry starts recovery in the last second in which a retry is allowed or, if expired is true, after the
+// provider has discarded the idempotency key.
+func (sim *simulation) runKeyExpiry(expired bool) {
+	support := sim.startProcess(process{}).handler.Timings.Provider
+	if sim.Advance == nil && support.Complete() && !expired {
+		sim.t.Skip("KeepsKeysFor can't be checked without Subject.Advance")
 	}
-	x.crash(afterCall)
-	outage := x.operation().CallBy.Sub(x.clock.now()) - time.Second
+	sim.crash(afterCall)
+	outage := sim.operation().CallBy.Sub(sim.clock.now()) - time.Second
 	if expired {
-		outage = 2 * max(promise.KeepsKeysFor, 24*time.Hour)
+		outage = 2 * max(support.KeepsKeysFor, 24*time.Hour)
 	}
-	x.advance(outage)
-	x.keyIsOld = true
-	x.tell("%v pass", outage)
-	x.recover(process{noFind: !expired})
+	sim.advance(outage)
+	sim.keyIsOld = true
+	sim.logStep("%v pass", outage)
+	sim.runRecovery(process{noFind: !expired})
 }

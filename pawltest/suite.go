@@ -8,32 +8,37 @@ import (
 	"github.com/pawl-go/pawl"
 )
 
-// Subject is a handler along with the fake or sandbox that it calls. Handler, Intent, and Count are required.
+// Subject describes the handler under test, and the fake provider or sandbox that it calls. Handler, Intent, and Count
+// are required.
 type Subject struct {
-	// Handler creates the handler, which must reach the provider through the network. Run calls it again after each restart.
+	// Handler creates the handler, which must reach the provider through the given [Network]. Run calls it again after
+	// each simulated restart.
 	Handler func(*Network) pawl.Handler
-	// Intent is an action that the provider performs, also several times under different keys.
+	// Intent is an action that the provider accepts, even several times with different idempotency keys.
 	Intent pawl.Intent
-	// Count returns how many actions the provider has accepted so far. It needn't start at zero, but only this test may change it.
-	// Ask the provider directly, not through the network.
+	// Count returns how many actions the provider has accepted so far. It can start at any value, but only this test
+	// may change it. Query the provider directly, not through the Network.
 	Count func() (int, error)
 
-	// Refused is an action that the provider refuses. If it is nil, Run skips the scenarios that need it.
+	// Refused is an action that the provider declines. If it is nil, Run skips the scenarios that need it.
 	Refused pawl.Intent
-	// Advance moves the provider's clock forward, so that it forgets old keys. If it is nil, Run can't check KeepsKeysFor.
+	// Advance moves the provider's clock forward, so that old idempotency keys expire. If it is nil, Run can't check
+	// timings.Provider.KeepsKeysFor.
 	Advance func(time.Duration)
-	// Caller is who the operations are for. The default principal is "pawltest".
+	// Caller is the caller that the operations run for. The default principal is "pawltest".
 	Caller pawl.Caller
 }
 
-// Run tests a handler with lost responses, server errors, statuses that mean "not now", timeouts, crashes, a refusal, and
-// expired keys. Each scenario is a subtest, which calls setup for a new subject. The scenarios run one after the other, and don't
-// wait for real timeouts.
+// Run tests a handler against lost responses, server errors, retryable statuses such as 429, timeouts, crashes, a
+// declined action, and expired idempotency keys. Each scenario is a subtest that calls setup for a new [Subject].
+// Scenarios run sequentially, and don't wait for real timeouts.
 //
-// A scenario fails if the provider performed the action twice, or if the handler reported something that the provider's count contradicts.
-// The message quotes the line of the guide that helps. An operation that needs a person is safe, so it is only logged.
+// A scenario fails if the provider performed the action twice, or if the handler reported an outcome that
+// [Subject.Count] contradicts. The failure message quotes the relevant advice from the handler guide. An operation that
+// requires manual reconciliation is safe, so Run only logs it.
 //
-// Run makes the provider perform about 35 actions, and more if Perform sends several requests. Never use a production account.
+// Run makes the provider perform about 35 actions, and more if Perform sends several requests. Never use a production
+// account.
 func Run(t *testing.T, setup func(t *testing.T) Subject) {
 	t.Helper()
 	run(t, setup, (*testing.T).Error)
@@ -41,23 +46,23 @@ func Run(t *testing.T, setup func(t *testing.T) Subject) {
 
 func run(t *testing.T, setup func(*testing.T) Subject, fail func(*testing.T, ...any)) {
 	t.Helper()
-	play := func(t *testing.T, scenario func(*trial)) (passed bool) {
+	play := func(t *testing.T, scenario func(*simulation)) (passed bool) {
 		t.Helper()
-		x := newTrial(t, setup(t))
-		scenario(x)
-		message := x.verdict()
+		sim := newSimulation(t, setup(t))
+		scenario(sim)
+		message := sim.failureMessage()
 		if message != "" {
 			fail(t, message)
 		}
 		return message == ""
 	}
-	// This scenario isn't a subtest, because the others need its figures also if -run selects only one of them.
+	// This scenario isn't a subtest, because the others need its measurements even if -run selects only one of them.
 	var requests int
 	var overHTTP bool
-	if !play(t, func(x *trial) { requests, overHTTP = x.withoutFaults() }) {
+	if !play(t, func(sim *simulation) { requests, overHTTP = sim.runWithoutFaults() }) {
 		return
 	}
-	for _, s := range append(brokenCalls(requests, overHTTP), otherScenarios()...) {
+	for _, s := range append(callFaultScenarios(requests, overHTTP), otherScenarios()...) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Helper()
 			play(t, s.play)
@@ -67,24 +72,25 @@ func run(t *testing.T, setup func(*testing.T) Subject, fail func(*testing.T, ...
 
 type scenario struct {
 	name string
-	play func(*trial)
+	play func(*simulation)
 }
 
-// brokenCalls breaks each request of Perform in each way, because any of them can be the one that pays.
-func brokenCalls(requests int, overHTTP bool) (all []scenario) {
+// callFaultScenarios combines every fault with every request that Perform sends, because any of those requests can be
+// the one with the side effect.
+func callFaultScenarios(requests int, overHTTP bool) (all []scenario) {
 	for _, c := range []struct {
 		name  string
 		fault fault
-		used  bool // net/http repeats a request by itself only on a connection that it used before
+		used  bool // reuse a connection, because net/http retries automatically only on a reused connection
 	}{
 		{"request lost", fault{dropped: true, lost: true}, false},
 		{"response lost", fault{lost: true}, false},
 		{"response lost on a used connection", fault{lost: true}, true},
 		{"response lost and provider down", fault{lost: true, down: true}, true},
-		{"response lost, then status 408", fault{lost: true, again: 408}, true},
-		{"response lost, then status 409", fault{lost: true, again: 409}, true}, // the first request with the key still runs
-		{"response lost, then status 425", fault{lost: true, again: 425}, true},
-		{"response lost, then status 429", fault{lost: true, again: 429}, true},
+		{"response lost, then status 408", fault{lost: true, retryStatus: 408}, true},
+		{"response lost, then status 409", fault{lost: true, retryStatus: 409}, true}, // 409: the first is in flight
+		{"response lost, then status 425", fault{lost: true, retryStatus: 425}, true},
+		{"response lost, then status 429", fault{lost: true, retryStatus: 429}, true},
 		{"response cut off", fault{cut: true}, false},
 		{"status 500", fault{status: 500}, false},
 		{"status 502", fault{status: 502}, false},
@@ -99,7 +105,7 @@ func brokenCalls(requests int, overHTTP bool) (all []scenario) {
 			if at > 1 {
 				name += fmt.Sprintf(" at request %d", at)
 			}
-			all = append(all, scenario{name, func(x *trial) { x.brokenCall(c.fault, at, c.used) }})
+			all = append(all, scenario{name, func(sim *simulation) { sim.runCallFault(c.fault, at, c.used) }})
 		}
 	}
 	return all
@@ -107,18 +113,18 @@ func brokenCalls(requests int, overHTTP bool) (all []scenario) {
 
 func otherScenarios() []scenario {
 	return []scenario{
-		{"process dies before the call", func(x *trial) { x.crash(beforeCall); x.recover(process{}) }},
-		{"process dies after the call", func(x *trial) { x.crash(afterCall); x.recover(process{}) }},
-		{"lookup lost", func(x *trial) { x.brokenLookup(fault{lost: true}) }},
-		{"lookup unavailable", func(x *trial) { x.brokenLookup(fault{dropped: true, status: 503}) }},
-		{"lookup unauthorized", func(x *trial) { x.brokenLookup(fault{dropped: true, status: 401}) }},
-		{"lookup rate limited", func(x *trial) { x.brokenLookup(fault{dropped: true, status: 429}) }},
-		{"lookup slow", func(x *trial) { x.brokenLookup(fault{slow: true}) }},
-		{"lookup of another action", (*trial).lookupOfAnother},
-		{"refusal", (*trial).refusal},
-		{"two equal actions", func(x *trial) { x.brokenCall(fault{}, 0, true) }},
-		{"call repeated", func(x *trial) { x.crash(afterCall); x.recover(process{noFind: true}) }},
-		{"key about to expire", func(x *trial) { x.oldKey(false) }},
-		{"key expired", func(x *trial) { x.oldKey(true) }},
+		{"process dies before the call", func(sim *simulation) { sim.crash(beforeCall); sim.runRecovery(process{}) }},
+		{"process dies after the call", func(sim *simulation) { sim.crash(afterCall); sim.runRecovery(process{}) }},
+		{"lookup lost", func(sim *simulation) { sim.runLookupFault(fault{lost: true}) }},
+		{"lookup unavailable", func(sim *simulation) { sim.runLookupFault(fault{dropped: true, status: 503}) }},
+		{"lookup unauthorized", func(sim *simulation) { sim.runLookupFault(fault{dropped: true, status: 401}) }},
+		{"lookup rate limited", func(sim *simulation) { sim.runLookupFault(fault{dropped: true, status: 429}) }},
+		{"lookup slow", func(sim *simulation) { sim.runLookupFault(fault{slow: true}) }},
+		{"lookup of another action", (*simulation).runMismatchedLookup},
+		{"refusal", (*simulation).runDeclinedAction},
+		{"two equal actions", func(sim *simulation) { sim.runCallFault(fault{}, 0, true) }},
+		{"call repeated", func(sim *simulation) { sim.crash(afterCall); sim.runRecovery(process{noFind: true}) }},
+		{"key about to expire", func(sim *simulation) { sim.runKeyExpiry(false) }},
+		{"key expired", func(sim *simulation) { sim.runKeyExpiry(true) }},
 	}
 }
