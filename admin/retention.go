@@ -36,7 +36,7 @@ func RetainKeys(ctx context.Context, s driver.Store, kind string, retention time
 	}
 	if retention != 0 && kinds[kind] == 0 && len(kinds) >= rules.MostRetentions {
 		return driver.Errorf(driver.ErrInvalid,
-			"%d kinds have a retention of their own, and no more can; remove one first", len(kinds))
+			"%d kinds already have their own retention period, which is the limit; remove one first", len(kinds))
 	}
 	return retainer.RetainKeys(ctx, kind, retention.Truncate(time.Microsecond))
 }

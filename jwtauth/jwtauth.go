@@ -117,7 +117,7 @@ func New(providers ...IdentityProvider) (service.Authenticator, error) {
 	for _, p := range providers {
 		if _, duplicate := byIssuer[p.Issuer]; duplicate || p.Issuer == "" || p.Audience == "" {
 			return nil, driver.Errorf(driver.ErrMisconfigured,
-				"each identity provider needs an issuer of its own and an audience; one has %q and %q",
+				"each identity provider needs a unique issuer and an audience; one has %q and %q",
 				p.Issuer, p.Audience)
 		}
 		keys, err := keyset.Open(p.Keys)
@@ -131,7 +131,7 @@ func New(providers ...IdentityProvider) (service.Authenticator, error) {
 			for _, r := range rights {
 				if known := append(service.AllRights(), service.Approve); !slices.Contains(known, r) {
 					return nil, driver.Errorf(driver.ErrMisconfigured,
-						"the scope %q gives the right %q; the rights are %q", scope, r, known)
+						"the scope %q grants the unknown permission %q; the permissions are %q", scope, r, known)
 				}
 			}
 		}
@@ -263,7 +263,7 @@ func (p IdentityProvider) Credential(verified map[string]any) (service.Credentia
 		}
 		if len(values) != 1 || values[0] == "" {
 			return service.Credential{}, driver.Errorf(driver.ErrRefused,
-				"the token needs one text in the claim %q", field.claim)
+				"the token needs exactly one non-empty string in the claim %q", field.claim)
 		}
 		*field.into = values[0]
 	}

@@ -42,7 +42,7 @@ func NewVerifier(realm string, own *Keys, others ...Issuer) (*Verifier, error) {
 	for _, i := range others { // names must be unique, so that no issuer can impersonate the store [A5]
 		if _, duplicate := v.sources[i.Name]; duplicate || i.Name == "" {
 			return nil, driver.Errorf(driver.ErrMisconfigured,
-				"each issuer must have a name of its own, other than the realm; one is named %q", i.Name)
+				"each issuer must have a unique name that differs from the realm; one is named %q", i.Name)
 		}
 		source, err := keyset.Open(i.Keys)
 		if err != nil {

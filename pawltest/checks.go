@@ -73,7 +73,7 @@ func (sim *simulation) instrumentHandler(h core.Handler, n *Network) core.Handle
 		if outcomeType == rules.OutcomeAbsent && !sim.keyIsOld && sim.countActions() > 0 {
 			sim.recordViolation(violation{
 				"Find returned Absent, but the provider performed the action; " +
-					"an operator who believes that would pay twice",
+					"an operator who relies on that would pay twice",
 				adviceAbsent + "\n" + adviceKey,
 			})
 		}
@@ -96,7 +96,8 @@ func (sim *simulation) callAndCheck(
 		expire()
 		if wait.Sleep(request, cancelGracePeriod) {
 			sim.recordViolation(violation{
-				method + " kept its request after its context ended, so a call can outlast its lease and its key",
+				method + " didn't cancel its request when its context ended, " +
+					"so a call can outlast its lease and its key",
 				adviceKey,
 			})
 		}
@@ -150,12 +151,12 @@ func (sim *simulation) failureMessage() string {
 	switch {
 	case performed > 1 && sim.keyIsOld:
 		sim.recordViolation(violation{
-			"the provider performed the action twice: it didn't recognize the key for as long as KeepsKeysFor says",
+			"the provider performed the action twice: it didn't retain the key for as long as KeepsKeysFor declares",
 			adviceTimings,
 		})
 	case performed > 1:
 		sim.recordViolation(violation{
-			"the provider performed the action twice: Timings says that it recognizes a repeated call, but it didn't",
+			"the provider performed the action twice: it didn't deduplicate a retry as Timings declares",
 			adviceKey + "\n" + adviceTimings,
 		})
 	case status == driver.Conflict:
@@ -167,7 +168,7 @@ func (sim *simulation) failureMessage() string {
 	defer sim.mu.Unlock()
 	if sim.violation.message == "" {
 		if !status.Settled() {
-			sim.t.Logf("nothing happened twice, but a person may have to find out the outcome: the status is %s",
+			sim.t.Logf("nothing happened twice, but an operator may have to determine the outcome: the status is %s",
 				status)
 		}
 		return ""

@@ -60,7 +60,7 @@ func (sim *simulation) skipIfDeclineStatus(p *process, status int) {
 	declined := false
 	p.network.withLock(func() { declined = slices.Contains(p.network.statuses, status) })
 	if declined {
-		sim.t.Skipf("the provider refuses Subject.Refused with the status %d", status)
+		sim.t.Skipf("the provider declines Subject.Refused with the status %d", status)
 	}
 	sim.mu.Lock()
 	defer sim.mu.Unlock()
@@ -114,7 +114,7 @@ func (sim *simulation) runDeclinedAction() {
 	sim.runRecovery(process{})
 	if sim.countActions() > 0 {
 		sim.recordSetupError(violation{
-			message: "the provider performed Subject.Refused; choose an action that it refuses",
+			message: "the provider performed Subject.Refused; choose an action that it declines",
 		})
 	}
 }

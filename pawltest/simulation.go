@@ -96,7 +96,7 @@ func (sim *simulation) execute(p *process, intent pawl.Intent) {
 		Intent: sim.encode(intent),
 	})
 	if sim.id = op.ID; sim.id == (driver.OperationID{}) {
-		sim.t.Fatalf("pawltest: the intent %+v must reach the provider, but the gate refused it: %v", intent, err)
+		sim.t.Fatalf("pawltest: the intent %+v must reach the provider, but the gate rejected it: %v", intent, err)
 	}
 }
 

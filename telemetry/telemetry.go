@@ -64,7 +64,7 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		tracer:   otel.Tracer("github.com/pawl-go/pawl/telemetry"),
 		requests: counter("pawl_requests_total", "Requests to run an operation, by their result.", "kind", "result"),
 		refusals: counter("pawl_refusals_total",
-			"Requests to run an operation that were refused, by the exact reason.", "reason"),
+			"Requests to run an operation that were rejected, by the exact reason.", "reason"),
 		steps: durations("pawl_step_duration_seconds",
 			"How long the steps of an operation took.", "kind", "step", "result"),
 		outcomes: counter("pawl_outcomes_total",
@@ -76,7 +76,7 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		authErrors: counter("pawl_provider_credentials_rejected_total",
 			"Calls and lookups of a provider file whose credentials didn't work.", "kind"),
 		approvals: counter("pawl_approval_events_total",
-			"Requests for approval, and the answers to them.", "kind", "event"),
+			"Approval requests, decisions, and withdrawals.", "kind", "event"),
 		http: durations("pawl_http_request_duration_seconds", "How long HTTP requests took.", "route", "status"),
 	}
 	for _, kind := range append([]string{otherKind}, kinds...) {

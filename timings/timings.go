@@ -313,7 +313,7 @@ func (a Agreed) Timings() (t Timings, err error) {
 	}
 	if len(unknown) > 0 {
 		name := slices.Sorted(maps.Keys(unknown))[0]
-		return t, fmt.Errorf("instances don't agree on a duration %q, but on %s", name, strings.Join(names, ", "))
+		return t, fmt.Errorf("%q is not a stored duration; use one of %s", name, strings.Join(names, ", "))
 	}
 	return t, nil
 }
