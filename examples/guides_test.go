@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// A page's Go code is from the Go files that the page links to. Outside the guides, it can also be from snippets_test.go.
-// Lines between can be left out.
-func TestGuides(t *testing.T) {
+// A page's Go code must come from the Go files that the page links to or, outside the guides, from snippets_test.go.
+// The page can omit lines.
+func TestGoBlocksMatchSourceFiles(t *testing.T) {
 	var guides []string
 	for _, pattern := range []string{"../docs/*.md", "../docs/*/*.md"} {
 		found, err := filepath.Glob(pattern)
@@ -33,7 +33,7 @@ func TestGuides(t *testing.T) {
 		}
 		for _, s := range snippet.FindAllStringSubmatch(text, -1) {
 			checked++
-			if line := missing(s[1], program); line != "" {
+			if line := firstMissingLine(s[1], program); line != "" {
 				t.Errorf("%s: this line isn't in the linked files, or not in this order: %s", guide, line)
 			}
 		}
@@ -43,8 +43,8 @@ func TestGuides(t *testing.T) {
 	}
 }
 
-// missing returns the first line of a snippet that a program doesn't have after the lines before it.
-func missing(snippet, program string) string {
+// firstMissingLine returns the first line of snippet that program lacks or has out of order, or "" if there is none.
+func firstMissingLine(snippet, program string) string {
 	rest := strings.Split(program, "\n")
 	for line := range strings.Lines(snippet) {
 		line = strings.TrimSpace(line)

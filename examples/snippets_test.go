@@ -17,9 +17,10 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// This file has the short pieces of Go on the pages that link to no program. TestGuides compares them with the pages.
+// This file holds the Go snippets of the pages that don't link to a complete example. TestGoBlocksMatchSourceFiles
+// compares them with the pages.
 
-func TestSnippets(t *testing.T) {
+func TestSnippetsRun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	if err := sqlitestore.Migrate(t.Context(), path, nil); err != nil {
 		t.Fatal(err)
@@ -111,7 +112,9 @@ func openClient(callProvider func() error) error {
 
 func serve(ctx context.Context, gate *pawl.Gate) error {
 	tokens := service.Tokens{
-		service.HashToken(os.Getenv("SUPPORT_TOKEN")): {Rights: []service.Right{service.Issue, service.Execute, service.OnBehalf}},
+		service.HashToken(os.Getenv("SUPPORT_TOKEN")): {
+			Rights: []service.Right{service.Issue, service.Execute, service.OnBehalf},
+		},
 	}
 	api, err := service.New(ctx, gate, tokens.Authenticate, nil)
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 	doubt  = "outcome isn't known"
 )
 
-// agent runs the conversation in a folder, in a new process, and returns what the process printed. With a user, it starts
-// a turn. Without one, it resumes.
+// An agent runs the conversation in a directory, in a new process, and returns the process's output. With a user, it
+// starts a turn. Without one, it resumes.
 type agent func(t *testing.T, folder string, env []string, user ...string) string
 
 func program(args ...string) agent {
@@ -37,7 +37,7 @@ func program(args ...string) agent {
 	}
 }
 
-func TestAgents(t *testing.T) {
+func TestAgentsRunApprovedCallsOnce(t *testing.T) {
 	t.Parallel()
 	python := func(name string) agent {
 		return program(installed(t, name)+"/bin/python", absolute(t, "python", name+"_main.py"), "ticket-42")
@@ -45,10 +45,12 @@ func TestAgents(t *testing.T) {
 	folder := typescript(t)
 	compiled := "NODE_COMPILE_CACHE=" + t.TempDir() // so that only the first process compiles a framework
 	node := func(name string) agent {
-		return program("/usr/bin/env", compiled, installed(t, "node")+"/bin/node", filepath.Join(folder, name+"_main.ts"), "ticket-42")
+		return program("/usr/bin/env", compiled, installed(t, "node")+"/bin/node",
+			filepath.Join(folder, name+"_main.ts"), "ticket-42")
 	}
 	type stories map[string]func(*conversation)
-	// Starting a framework takes seconds, so each story checks much. The tests of the packages have the faults of the network.
+	// Starting a framework takes seconds, so each scenario checks several things. The client packages' own tests cover
+	// network faults.
 	common := stories{"two turns": twoTurns, "one turn": oneTurn}
 	// The examples of one language share credit.py or credit.ts.
 	shared := stories{"billing fails": billingFails}
@@ -62,11 +64,13 @@ func TestAgents(t *testing.T) {
 		{"OpenAI TypeScript", node("openai"), []stories{common}},
 		{"Vercel", node("vercel"), []stories{common, shared, {"only a flag": onlyAFlag}}},
 		{"Claude hook", claude(t), []stories{{
-			"runs once": runsOnce, "only a flag": onlyAFlag, "denied": denied, "lost responses": lostResponses, "tool fails": toolFails,
+			"runs once": runsOnce, "only a flag": onlyAFlag, "denied": denied,
+			"lost responses": lostResponses, "tool fails": toolFails,
 		}}},
 	}
 	pawl := filepath.Join(t.TempDir(), "pawl")
-	succeed(t, exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", pawl, "../../cmd/pawl"))
+	succeed(t, exec.CommandContext(t.Context(),
+		"go", "build", "-buildvcs=false", "-ldflags=-s", "-o", pawl, "../../cmd/pawl"))
 	for _, e := range examples {
 		for _, group := range e.stories {
 			for name, story := range group {
@@ -83,8 +87,11 @@ func TestAgents(t *testing.T) {
 
 // twoTurns has the same call in two turns: with the same ID and arguments, at the same position of a trimmed history.
 func twoTurns(c *conversation) {
-	// The model names Bob, and still Alice is the asker.
-	c.script([]toolCall{{ID: "create_credit:0", Args: map[string]string{"account": "A-1187", "amount": "250.00", "user": "bob"}}})
+	// The model names Bob, but Alice must remain the requester.
+	c.script([]toolCall{{
+		ID:   "create_credit:0",
+		Args: map[string]string{"account": "A-1187", "amount": "250.00", "user": "bob"},
+	}})
 	runsOnce(c)
 
 	c.expect(c.pawl, waits, 1, "alice")
@@ -118,7 +125,8 @@ func oneIDForTwoCalls(c *conversation) {
 	c.recorded("waiting", 0)
 }
 
-// runsOnce lets Alice order a credit, which she can't approve. After Bob's yes, no resume or replay doubles it.
+// runsOnce has Alice request a credit, which she can't approve. After Bob approves it, no resume or replay duplicates
+// it.
 func runsOnce(c *conversation) {
 	c.expect(c.pawl, waits, 0, "alice")
 	state := read(c.t, c.folder, paused)
@@ -128,18 +136,20 @@ func runsOnce(c *conversation) {
 	}
 	c.answer("approve", 1)
 
-	// Neither Bob's yes nor a resume counts for another amount.
+	// Neither Bob's approval nor a resume authorizes a different amount.
 	write(c.t, strings.ReplaceAll(state, "250.00", "950.00"), c.folder, paused)
 	c.expect(c.pawl, waits, 0)
 	succeed(c.t, c.server.as(c.t, "bob", "deny", c.recorded("waiting", 1)[0].ID, "--why", "another amount"))
 	write(c.t, state, c.folder, paused)
 
 	both := c.twice(c.pawl)
-	if len(c.credits()) != 1 || !strings.Contains(both, done) || strings.Count(both, done)+strings.Count(both, "is running") != 2 {
+	if len(c.credits()) != 1 || !strings.Contains(both, done) ||
+		strings.Count(both, done)+strings.Count(both, "is running") != 2 {
 		c.t.Fatalf("billing has the credits %q, and the two resumes printed:\n%s", c.credits(), both)
 	}
 	r := c.recorded("succeeded", 1)[0]
-	if got := c.credits()[0]; !strings.HasPrefix("250.00 to A-1187, key "+r.OperationID, got) || !strings.Contains(r.Result, "cr_") {
+	if got := c.credits()[0]; !strings.HasPrefix("250.00 to A-1187, key "+r.OperationID, got) ||
+		!strings.Contains(r.Result, "cr_") {
 		c.t.Errorf("billing has the credit %q, and the operation %s has the result %q", got, r.OperationID, r.Result)
 	}
 	write(c.t, state, c.folder, paused)
@@ -163,7 +173,7 @@ func denied(c *conversation) {
 func lostResponses(c *conversation) {
 	c.expect(c.pawl, waits, 0, "alice")
 	c.answer("approve", 1)
-	c.expect(losing("/tasks", losing("/report", c.pawl)), done, 1)
+	c.expect(dropFirstResponse("/tasks", dropFirstResponse("/report", c.pawl)), done, 1)
 	c.recorded("succeeded", 1)
 }
 
@@ -203,7 +213,8 @@ func (c *conversation) script(responses ...[]toolCall) {
 func (c *conversation) run(pawl http.Handler, user ...string) string {
 	s := httptest.NewServer(pawl)
 	defer s.Close()
-	return c.agent(c.t, c.folder, append([]string{"PAWL_SERVER=" + s.URL, "PAWL_TOKEN=" + token("agent")}, c.env...), user...)
+	return c.agent(c.t, c.folder,
+		append([]string{"PAWL_SERVER=" + s.URL, "PAWL_TOKEN=" + token("agent")}, c.env...), user...)
 }
 
 func (c *conversation) expect(pawl http.Handler, text string, credits int, user ...string) string {
@@ -216,7 +227,7 @@ func (c *conversation) expect(pawl http.Handler, text string, credits int, user 
 }
 
 func (c *conversation) twice(pawl http.Handler) string {
-	pawl = together(pawl)
+	pawl = synchronizeResumes(pawl)
 	var out [2]string
 	var both sync.WaitGroup
 	for i := range out {
@@ -238,7 +249,7 @@ func (c *conversation) failOnce(text string) string {
 	return c.expect(c.pawl, doubt, 0)
 }
 
-// answer lets Bob answer the requests that wait.
+// answer makes Bob approve or deny the pending requests.
 func (c *conversation) answer(verb string, count int) {
 	c.t.Helper()
 	for _, r := range c.recorded("waiting", count) {

@@ -36,7 +36,8 @@ func claude(t *testing.T) agent {
 		hook := func(event, more string) (code int, stdout, stderr string) {
 			entry := settings.Hooks[event][0]
 			c := command(t, folder, env, "/bin/sh", "-c", entry.Hooks[0].Command)
-			c.Stdin = bytes.NewReader(fmt.Appendf(nil, `{"session_id": "s1", "hook_event_name": %q, "tool_name": %q, "tool_use_id": %q, "tool_input": %s%s}`,
+			c.Stdin = bytes.NewReader(fmt.Appendf(nil,
+				`{"session_id": "s1", "hook_event_name": %q, "tool_name": %q, "tool_use_id": %q, "tool_input": %s%s}`,
 				event, entry.Matcher, use, input, more))
 			var messages strings.Builder
 			c.Stderr = &messages

@@ -18,11 +18,12 @@ func TestLintersAndTypes(t *testing.T) {
 	} {
 		succeed(t, command(t, "python", nil, args...))
 	}
-	succeed(t, command(t, typescript(t), []string{"PATH=" + node + "/bin:/usr/bin:/bin"}, node+"/bin/node", "--run", "check"))
+	succeed(t, command(t, typescript(t), []string{"PATH=" + node + "/bin:/usr/bin:/bin"},
+		node+"/bin/node", "--run", "check"))
 }
 
 // Each piece of code in the guide is from the example that the guide links to last.
-func TestGuide(t *testing.T) {
+func TestGuideQuotesTheExamples(t *testing.T) {
 	parts := regexp.MustCompile("(?s)\\]\\(../../examples/agents/(\\S+?)\\)|```(?:python|ts)\n(.*?)```")
 	file, checked := "", 0
 	for _, part := range parts.FindAllStringSubmatch(read(t, "../../docs/guides/agent-frameworks.md"), -1) {

@@ -1,4 +1,5 @@
-// Command backoffice is a web page on which support agents ask for credits, and leads approve them.
+// Command backoffice is a web application in which support agents request credits and leads approve them. It has its
+// own forms instead of Pawl's console.
 package main
 
 import (
@@ -16,17 +17,17 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// Credit is what an agent asks for. The rules read its amount and currency.
+// Credit is the intent: the action that an agent requests. The approval rules read its amount and currency.
 type Credit struct {
 	Account  string `json:"account"`
 	Amount   string `json:"amount"`
 	Currency string `json:"currency"`
 }
 
-// Kind names the action.
+// Kind names the type of action. It selects the approval rules and the handler.
 func (Credit) Kind() string { return "credit.create" }
 
-// Billing performs credits.
+// Billing is the handler: the code that performs an approved credit.
 type Billing struct{}
 
 // Perform is where you call your provider, with c.OperationID as the idempotency key.
@@ -38,7 +39,9 @@ func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, er
 func main() {
 	password := rand.Text()
 	log.Println("open http://127.0.0.1:8080 as alice, bob, or carol, with the password", password)
-	log.Fatal(run(context.Background(), password, func(h http.Handler) error { return http.ListenAndServe("127.0.0.1:8080", h) }))
+	log.Fatal(run(context.Background(), password, func(h http.Handler) error {
+		return http.ListenAndServe("127.0.0.1:8080", h)
+	}))
 }
 
 func run(ctx context.Context, password string, serve func(http.Handler) error) error {
@@ -59,23 +62,27 @@ func run(ctx context.Context, password string, serve func(http.Handler) error) e
 	if err != nil {
 		return err
 	}
-	return serve(http.NewCrossOriginProtection().Handler(office{gate, desk, password}))
+	return serve(http.NewCrossOriginProtection().Handler(backOffice{gate, desk, password}))
 }
 
-type office struct {
+// backOffice is the application's HTTP handler. Its gate runs the credits, and its approvals.Desk manages the approval
+// requests.
+type backOffice struct {
 	gate     *pawl.Gate
 	desk     *approvals.Desk
 	password string
 }
 
-// signIn stands for your own sign-in. With one password for all, each person could act as another.
-func (o office) signIn(r *http.Request) (pawl.Caller, bool) {
+// signIn is a placeholder for your own authentication. All users share one password here, so any of them could
+// impersonate another.
+func (o backOffice) signIn(r *http.Request) (pawl.Caller, bool) {
 	name, password, _ := r.BasicAuth()
 	roles := map[string][]string{"bob": {"lead"}, "carol": {"lead"}}
-	return pawl.Caller{Principal: name, Scopes: roles[name]}, subtle.ConstantTimeCompare([]byte(password), []byte(o.password)) == 1
+	return pawl.Caller{Principal: name, Scopes: roles[name]},
+		subtle.ConstantTimeCompare([]byte(password), []byte(o.password)) == 1
 }
 
-func (o office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (o backOffice) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	user, ok := o.signIn(r)
 	if !ok {
 		w.Header().Set("WWW-Authenticate", `Basic realm="back office"`)
@@ -83,11 +90,12 @@ func (o office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx, form := r.Context(), r.PostFormValue
+	// The field "seen" identifies what the approver read, so that a decision applies only to that request.
 	var err error
 	switch form("do") {
 	case "ask":
 		credit := Credit{Account: form("account"), Amount: form("amount"), Currency: "USD"}
-		err = o.ask(ctx, approvals.Request{ID: form("ticket"), For: user, Intent: credit, Why: form("why")})
+		err = o.requestCredit(ctx, approvals.Request{ID: form("ticket"), For: user, Intent: credit, Why: form("why")})
 	case "approve":
 		_, err = o.desk.Approve(ctx, user, form("seen"), form("why"))
 	case "deny":
@@ -96,29 +104,32 @@ func (o office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, err = o.desk.Withdraw(ctx, user, form("ticket"), form("why"))
 	}
 	if err == nil || errors.Is(err, pawl.ErrPending) {
-		err = o.show(w, r, user)
+		err = o.renderPage(w, r, user)
 	}
 	if err != nil {
 		service.Answer(w, pawl.Operation{}, err)
 	}
 }
 
-func (o office) ask(ctx context.Context, request approvals.Request) error {
+// requestCredit requests approval for a credit, and runs it now if it is already approved.
+func (o backOffice) requestCredit(ctx context.Context, request approvals.Request) error {
 	grant, err := o.desk.Ask(ctx, request)
 	if err != nil {
-		return err // after ErrPending, the gate starts the credit when people have approved it
+		return err // after ErrPending, the gate starts the credit once it is approved
 	}
 	_, err = o.gate.Execute(ctx, pawl.Request{Under: grant, Caller: request.For})
 	return err
 }
 
-func (o office) show(w http.ResponseWriter, r *http.Request, user pawl.Caller) error {
-	reviews, next, err := o.desk.List(r.Context(), user, approvals.Filter{Order: approvals.ByExpiry, Cursor: r.FormValue("cursor")})
+func (o backOffice) renderPage(w http.ResponseWriter, r *http.Request, user pawl.Caller) error {
+	reviews, next, err := o.desk.List(r.Context(), user,
+		approvals.Filter{Order: approvals.ByExpiry, Cursor: r.FormValue("cursor")})
 	if err != nil {
 		return err
 	}
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
-	return template.Must(template.New("").Parse(page)).Execute(w, map[string]any{"Reviews": reviews, "Next": next, "User": user.Principal})
+	return template.Must(template.New("").Parse(page)).Execute(w,
+		map[string]any{"Reviews": reviews, "Next": next, "User": user.Principal})
 }
 
 const page = `<!doctype html><title>Credits</title>

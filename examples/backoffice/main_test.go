@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestBackOffice(t *testing.T) {
+func TestFormsRequestAndApproveCredits(t *testing.T) {
 	t.Chdir(t.TempDir())
 	err := run(t.Context(), "password", func(h http.Handler) error {
 		send := func(user, form, want string) string {

@@ -7,7 +7,7 @@ import (
 )
 
 // The README has this program and its output.
-func TestREADME(t *testing.T) {
+func TestREADMEShowsProgramAndOutput(t *testing.T) {
 	readme, program := read(t, "../../README.md"), read(t, "main.go")
 	program = program[strings.Index(program, "package main"):]
 	if !strings.Contains(readme, "```go\n"+program+"```") {
@@ -17,7 +17,8 @@ func TestREADME(t *testing.T) {
 	if first := output(t); !strings.Contains(readme, "```text\n"+first+"```") {
 		t.Errorf("README.md shows another output than this:\n%s", first)
 	}
-	if again := output(t); strings.Contains(again, "billing") || !strings.Contains(again, "click 2: succeeded, cr_8812") {
+	if again := output(t); strings.Contains(again, "billing") ||
+		!strings.Contains(again, "click 2: succeeded, cr_8812") {
 		t.Errorf("the second run printed this:\n%s", again)
 	}
 }

@@ -1,4 +1,5 @@
-// Command handler refunds one order with the handler of docs/guides/write-a-handler.md. Its argument is the provider's URL.
+// Command handler refunds one order with the handler from docs/guides/write-a-handler.md. Its argument is the
+// provider's URL.
 package main
 
 import (
@@ -16,16 +17,16 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Refund is the action.
+// Refund is the intent: the description of the action.
 type Refund struct {
 	Order  string `json:"order"`
 	Amount string `json:"amount"`
 }
 
-// Kind names the action.
+// Kind names the type of action. It selects the handler.
 func (Refund) Kind() string { return "refund.create" }
 
-// Payments performs refunds.
+// Payments is the handler: the code that performs a refund.
 type Payments struct{ client payments.Client }
 
 // Perform makes one call to the provider.
@@ -34,7 +35,7 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	if errors.Is(err, payments.ErrDeclined) {
 		return pawl.Failed("declined"), nil
 	}
-	// This is certain only because the client never sends a request twice.
+	// A dial error proves that nothing was sent, but only because this client never retries.
 	var failure *net.OpError
 	if errors.As(err, &failure) && failure.Op == "dial" {
 		return pawl.NotSent("no connection"), nil
@@ -42,26 +43,26 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	return pawl.Succeeded(r.ID), err
 }
 
-// Find asks the provider for the call with this operation ID.
+// Find looks up the outcome of an earlier call by its idempotency key, which is the operation ID.
 func (p Payments) Find(ctx context.Context, c pawl.Call[Refund]) (Refund, pawl.Outcome, error) {
 	r, err := p.client.RefundByKey(ctx, c.OperationID)
 	if errors.Is(err, payments.ErrNotFound) {
 		return Refund{}, pawl.Absent(), nil
 	}
 	if err != nil {
-		return Refund{}, pawl.Outcome{}, err // Pawl asks again later
+		return Refund{}, pawl.Outcome{}, err // Pawl retries the lookup later
 	}
 	return Refund{Order: r.Order, Amount: r.Amount}, pawl.Succeeded(r.ID), nil
 }
 
-// Timings returns what the provider promises.
+// Timings sets the call timeout, and declares how the provider deduplicates calls by idempotency key.
 func (p Payments) Timings() timings.Kind {
 	return timings.Kind{CallTimeout: 20 * time.Second, Provider: timings.Provider{
 		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
 	}}
 }
 
-// Precheck refuses a request before its approval is used.
+// Precheck rejects an invalid request before its grant or key is used.
 func (p Payments) Precheck(ctx context.Context, c pawl.Call[Refund]) error {
 	if c.Intent.Order == "" {
 		return errors.New("the order is missing")

@@ -54,7 +54,7 @@ func (p *provider) count() (int, error) {
 	return len(p.refunds), nil
 }
 
-func TestHandler(t *testing.T) {
+func TestHandlerConformance(t *testing.T) {
 	pawltest.Run(t, func(t *testing.T) pawltest.Subject {
 		p, url := newProvider(t)
 		return pawltest.Subject{
@@ -68,7 +68,7 @@ func TestHandler(t *testing.T) {
 	})
 }
 
-func TestRun(t *testing.T) {
+func TestRunRefundsOnlyValidOrders(t *testing.T) {
 	_, url := newProvider(t)
 	_, err := run(t.Context(), url, Refund{Amount: "25.00"})
 	if !errors.Is(err, pawl.ErrRefused) {

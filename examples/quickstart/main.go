@@ -1,4 +1,4 @@
-// Command quickstart is the service of docs/quickstarts/go.md. It requests approval for credits, and embeds the console.
+// Command quickstart is the service in docs/quickstarts/go.md. It requests approvals and embeds the console.
 package main
 
 import (
@@ -33,7 +33,7 @@ func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, er
 }
 
 func main() {
-	// Open Pawl's database (the store), start its execution engine (the gate), and require a lead's approval for credits.
+	// Open Pawl's database (the store), start its engine (the gate), and require a lead's approval for credits.
 	ctx := context.Background()
 	store := must(sqlitestore.Open(ctx, "pawl.db", nil))
 	defer store.Close()

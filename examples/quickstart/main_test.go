@@ -18,16 +18,18 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// TestQuickstart follows the page on a free port: request, approve in the console, retry, restart, and retry again.
-func TestQuickstart(t *testing.T) {
+// This test follows the page on a free port: request, approve in the console, retry, restart, and retry again.
+func TestQuickstartStepsWork(t *testing.T) {
 	needtest.Programs(t, "sh", "curl")
 	page := string(must(os.ReadFile("../../docs/quickstarts/go.md")))
-	if _, program, _ := strings.Cut(string(must(os.ReadFile("main.go"))), "\n"); !strings.Contains(page, "```go\n"+program+"```") {
+	if _, program, _ := strings.Cut(string(must(os.ReadFile("main.go"))), "\n"); !strings.Contains(
+		page, "```go\n"+program+"```") {
 		t.Fatal("the page's program differs from main.go")
 	}
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	address, dir := listener.Addr().String(), t.TempDir()
-	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)\n```").FindAllStringSubmatch(strings.ReplaceAll(page, "127.0.0.1:8080", address), -1)
+	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)\n```").
+		FindAllStringSubmatch(strings.ReplaceAll(page, "127.0.0.1:8080", address), -1)
 	if len(blocks) != 5 {
 		t.Fatalf("the page has %d blocks, want 5", len(blocks))
 	}

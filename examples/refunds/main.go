@@ -35,7 +35,7 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	return pawl.Succeeded(id), err // after an error, the outcome is unknown
 }
 
-// routes returns the two handlers. user is the signed-in user of a request.
+// routes returns the HTTP handler that approves and applies refunds. user returns a request's signed-in user.
 func routes(gate *pawl.Gate, user func(*http.Request) string) http.Handler {
 	mux := http.NewServeMux()
 
@@ -96,7 +96,8 @@ func run(ctx context.Context, address, path string) error {
 	return <-stopped // Shutdown waits for the requests that are still running
 }
 
-// callProvider stands for the payment provider's client. A real one sends the key with the request.
+// callProvider is a stand-in for the payment provider's client. A real client sends the idempotency key with the
+// request.
 func callProvider(_ context.Context, key, order, amount string) (string, error) {
 	log.Printf("payments: refund %s for order %s, key %s", amount, order, key)
 	return "re_" + key[:8], nil

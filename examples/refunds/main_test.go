@@ -59,7 +59,7 @@ func instance(t *testing.T, path string, p *provider) (url string) {
 	return server.URL
 }
 
-// click sends a request, and repeats it as long as the response says so.
+// click sends a request, and retries it for as long as the response is retryable.
 func click(t *testing.T, user, url, body string) (status int, response string) {
 	for {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
@@ -84,7 +84,7 @@ func click(t *testing.T, user, url, body string) (status int, response string) {
 	}
 }
 
-func TestEveryClickIsDoubled(t *testing.T) {
+func TestDuplicateClicksRefundOnce(t *testing.T) {
 	p := &provider{refunds: map[string]int{}}
 	path := filepath.Join(t.TempDir(), "refunds.db")
 	instances := []string{instance(t, path, p), instance(t, path, p)}
@@ -95,8 +95,10 @@ func TestEveryClickIsDoubled(t *testing.T) {
 			clicks.Go(func() {
 				got, response := click(t, user, url+path, body)
 				var op struct{ Result string }
-				if response != "" && json.Unmarshal([]byte(response), &op) != nil || got != status || op.Result != result {
-					t.Errorf("%s of %s: got %d %s, want %d with the result %q", path, user, got, response, status, result)
+				if response != "" && json.Unmarshal([]byte(response), &op) != nil ||
+					got != status || op.Result != result {
+					t.Errorf("%s of %s: got %d %s, want %d with the result %q",
+						path, user, got, response, status, result)
 				}
 			})
 		}
@@ -119,7 +121,7 @@ func TestEveryClickIsDoubled(t *testing.T) {
 }
 
 // The program runs as the guide says, and ends when it is interrupted.
-func TestRun(t *testing.T) {
+func TestProgramRunsAsDocumented(t *testing.T) {
 	needtest.Programs(t, "sh", "curl")
 	free, err := net.Listen("tcp", "localhost:0")
 	if err != nil || free.Close() != nil {

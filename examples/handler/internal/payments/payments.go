@@ -1,4 +1,4 @@
-// Package payments stands for the client library of a payment provider.
+// Package payments is a stand-in for a payment provider's client library.
 package payments
 
 import (
@@ -10,7 +10,7 @@ import (
 	"net/http"
 )
 
-// The provider's definite refusals.
+// Errors for definite responses from the provider. Any other error can leave the outcome unknown.
 var (
 	ErrDeclined = errors.New("the refund was declined")
 	ErrNotFound = errors.New("no refund has this key")
