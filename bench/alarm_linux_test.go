@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newAlarm returns a function that sleeps until a time, for one goroutine. In an idle process, time.Sleep is up to a millisecond late.
+// newAlarm returns a function that sleeps until a given time, for use by one goroutine. It avoids time.Sleep, which is
+// up to a millisecond late in an idle process.
 func newAlarm(tb testing.TB) func(until time.Time) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	check(tb, err)

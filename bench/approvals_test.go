@@ -17,18 +17,21 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// BenchmarkApprovals measures what rules cost the other kinds, and what many requests cost a list.
+// BenchmarkApprovals measures the overhead of approval rules for kinds that have none, and how listing requests scales
+// with their number.
 func BenchmarkApprovals(b *testing.B) {
 	server := start(b)
 	b.Run("rules", func(b *testing.B) {
 		lines := []string{"| speed with rules for other kinds | 1 caller | 64 callers |", "|---|---|---|"}
 		for _, engine := range []string{"PostgreSQL", "PgBouncer", "SQLite"} {
 			without, with := onEngine(b, server, engine, false), onEngine(b, server, engine, true)
-			_, err := approvals.New(b.Context(), with.Gate, approvals.Rule{Kind: "a"}, approvals.Rule{Kind: "b"}, approvals.Rule{Kind: "c"})
+			_, err := approvals.New(b.Context(), with.Gate,
+				approvals.Rule{Kind: "a"}, approvals.Rule{Kind: "b"}, approvals.Rule{Kind: "c"})
 			check(b, err)
 			lines = append(lines, ratios(b, engine+", with a key", 80, without.Keyed(), with.Keyed(), 1, 64))
 			if engine == "PostgreSQL" {
-				lines = append(lines, ratios(b, engine+", with a stored grant", 80, without.Granted(), with.Granted(), 1, 64))
+				lines = append(lines,
+					ratios(b, engine+", with a stored grant", 80, without.Granted(), with.Granted(), 1, 64))
 			}
 		}
 		write(b, "rules", lines...)
@@ -37,7 +40,8 @@ func BenchmarkApprovals(b *testing.B) {
 		lines := []string{"| speed of the first page with 100,000 requests, against 1,000 | 1 caller |", "|---|---|"}
 		for _, engine := range []string{"PostgreSQL", "SQLite"} {
 			for stage, name := range []string{"none pending", "all pending"} {
-				lines = append(lines, ratios(b, engine+", "+name, 10, firstPage(b, server, engine, 1000, stage), firstPage(b, server, engine, 100_000, stage), 1))
+				lines = append(lines, ratios(b, engine+", "+name, 10,
+					firstPage(b, server, engine, 1000, stage), firstPage(b, server, engine, 100_000, stage), 1))
 			}
 		}
 		write(b, "requests", lines...)
@@ -83,9 +87,14 @@ func firstPage(b *testing.B, server *pgtest.Server, engine string, n, stage int)
 	if engine != "SQLite" {
 		p = onPostgres(b, dsn, pgstore.Options{})
 	}
-	desk, err := approvals.New(ctx, p.Gate, approvals.Rule{Kind: bench.NewCredit().Kind(), AnswerWithin: time.Microsecond + time.Duration(stage)*time.Hour})
+	desk, err := approvals.New(ctx, p.Gate, approvals.Rule{
+		Kind:         bench.NewCredit().Kind(),
+		AnswerWithin: time.Microsecond + time.Duration(stage)*time.Hour,
+	})
 	check(b, err)
-	if _, err := desk.Ask(ctx, approvals.Request{ID: "t", For: bench.Alice(), Intent: bench.NewCredit()}); !errors.Is(err, pawl.ErrPending) && !errors.Is(err, pawl.ErrExpired) {
+	if _, err := desk.Ask(ctx, approvals.Request{
+		ID: "t", For: bench.Alice(), Intent: bench.NewCredit(),
+	}); !errors.Is(err, pawl.ErrPending) && !errors.Is(err, pawl.ErrExpired) {
 		b.Fatal(err)
 	}
 	const copies = `WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < %d) INSERT INTO %s
@@ -93,12 +102,15 @@ func firstPage(b *testing.B, server *pgtest.Server, engine string, n, stage int)
 	if file, ok := p.Gate.Store().(*sqlitestore.Store); ok {
 		for range n / 1000 { // a transaction has a time limit
 			check(b, file.InTx(ctx, func(ctx context.Context, tx *sqlitestore.Tx, _ driver.Writer) error {
-				_, err := tx.ExecContext(ctx, fmt.Sprintf(copies, 1000, "pawl_requests", "randomblob(16)", "1000, answer_by", stage)+" WHERE pawl_requests.rowid = 1")
+				_, err := tx.ExecContext(ctx,
+					fmt.Sprintf(copies, 1000,
+						"pawl_requests", "randomblob(16)", "1000, answer_by", stage)+" WHERE pawl_requests.rowid = 1")
 				return err
 			}))
 		}
 	} else {
-		connect(b, dsn, fmt.Sprintf(copies, n, "pawl.requests", "gen_random_uuid()", "interval '1 ms', answer_by, approved_at", stage))
+		connect(b, dsn, fmt.Sprintf(copies, n,
+			"pawl.requests", "gen_random_uuid()", "interval '1 ms', answer_by, approved_at", stage))
 	}
 	return &bench.Subject{Do: func(ctx context.Context, _ int) error {
 		page, _, err := desk.List(ctx, bob, approvals.Filter{})

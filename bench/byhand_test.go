@@ -25,12 +25,14 @@ import (
 const (
 	createOperations = `CREATE TABLE operations (key text PRIMARY KEY, caller text NOT NULL, kind text NOT NULL, details text NOT NULL,
 		status text NOT NULL, result text, created_at timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP, settled_at timestamp)`
-	insertOperation = `INSERT INTO operations (key, caller, kind, details, status) VALUES ($1, $2, $3, $4, 'started') ON CONFLICT DO NOTHING`
-	settleOperation = `UPDATE operations SET status = 'succeeded', result = $2, settled_at = CURRENT_TIMESTAMP WHERE key = $1 AND status = 'started'`
-	readOperation   = `SELECT status, result FROM operations WHERE key = $1`
+	insertOperation = `INSERT INTO operations (key, caller, kind, details, status) ` +
+		`VALUES ($1, $2, $3, $4, 'started') ON CONFLICT DO NOTHING`
+	settleOperation = `UPDATE operations SET status = 'succeeded', result = $2, settled_at = CURRENT_TIMESTAMP ` +
+		`WHERE key = $1 AND status = 'started'`
+	readOperation = `SELECT status, result FROM operations WHERE key = $1`
 )
 
-// callProvider stands for the provider call of everything that isn't Pawl. It responds immediately.
+// callProvider simulates the provider call for every subject other than Pawl. It responds immediately.
 func callProvider() string { return "cr_1" }
 
 func keyOf(n int) string { return "order-" + strconv.Itoa(n) }
@@ -100,7 +102,8 @@ func threeTransactions(tb testing.TB, dsn string) *bench.Subject {
 			return err
 		}
 		err := pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
-			_, err := tx.Exec(ctx, `UPDATE operations SET status = 'calling' WHERE key = $1 AND status = 'started'`, key)
+			_, err := tx.Exec(ctx,
+				`UPDATE operations SET status = 'calling' WHERE key = $1 AND status = 'started'`, key)
 			return err
 		})
 		if err != nil {
@@ -108,30 +111,32 @@ func threeTransactions(tb testing.TB, dsn string) *bench.Subject {
 		}
 		result := callProvider()
 		return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
-			_, err := tx.Exec(ctx, `UPDATE operations SET status = 'succeeded', result = $2, settled_at = CURRENT_TIMESTAMP WHERE key = $1 AND status = 'calling'`, key, result)
+			_, err := tx.Exec(ctx,
+				`UPDATE operations SET status = 'succeeded', result = $2, settled_at = CURRENT_TIMESTAMP `+
+					`WHERE key = $1 AND status = 'calling'`, key, result)
 			return err
 		})
 	}}
 }
 
-// queue makes one statement of all that waits while the previous one runs.
+// queue batches the writes that arrive while a statement runs into the next statement.
 type queue struct {
 	db      *pgxpool.Pool
 	sql     string // with arrays of keys and of values; it returns the keys that it wrote
-	waiting chan member
+	waiting chan batchItem
 }
 
-type member struct {
+type batchItem struct {
 	key, value string
 	written    chan error // pgx.ErrNoRows if another request wrote it before
 }
 
 func newQueue(tb testing.TB, db *pgxpool.Pool, sql string) *queue {
-	q := &queue{db, sql, make(chan member, 256)}
+	q := &queue{db, sql, make(chan batchItem, 256)}
 	var running sync.WaitGroup
 	running.Go(func() {
 		for m := range q.waiting {
-			all := []member{m}
+			all := []batchItem{m}
 			for len(all) < cap(q.waiting) && len(q.waiting) > 0 {
 				all = append(all, <-q.waiting)
 			}
@@ -142,8 +147,9 @@ func newQueue(tb testing.TB, db *pgxpool.Pool, sql string) *queue {
 	return q
 }
 
-func (q *queue) send(ctx context.Context, all []member) {
-	slices.SortFunc(all, func(a, b member) int { return cmp.Compare(a.key, b.key) }) // other processes lock rows in the same order
+func (q *queue) send(ctx context.Context, all []batchItem) {
+	// Sort, so that all processes lock rows in the same order.
+	slices.SortFunc(all, func(a, b batchItem) int { return cmp.Compare(a.key, b.key) })
 	keys, values := make([]string, len(all)), make([]string, len(all))
 	for i, m := range all {
 		keys[i], values[i] = m.key, m.value
@@ -162,13 +168,13 @@ func (q *queue) send(ctx context.Context, all []member) {
 }
 
 func (q *queue) do(key, value string) error {
-	m := member{key, value, make(chan error, 1)}
+	m := batchItem{key, value, make(chan error, 1)}
 	q.waiting <- m
 	return <-m.written
 }
 
 func twoGroupedStatements(tb testing.TB, dsn string) *bench.Subject {
-	// PostgreSQL would keep the plan that it made for the empty table, and read all rows for each group.
+	// PostgreSQL would keep the plan that it made for the empty table, and read all rows for each batch.
 	dsn = pgtest.With(dsn, "", "options=-c enable_seqscan=off -c enable_hashjoin=off -c enable_mergejoin=off")
 	db := connect(tb, dsn, createOperations)
 	insert := newQueue(tb, db, `INSERT INTO operations (key, caller, kind, details, status)
@@ -184,7 +190,8 @@ func twoGroupedStatements(tb testing.TB, dsn string) *bench.Subject {
 }
 
 func twoStatementsOnSQLite(tb testing.TB) *bench.Subject {
-	db, err := sql.Open("sqlite", filepath.Join(onDisk(tb), "byhand.db")+"?_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)")
+	db, err := sql.Open("sqlite",
+		filepath.Join(onDisk(tb), "byhand.db")+"?_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)")
 	check(tb, err)
 	tb.Cleanup(func() { _ = db.Close() })
 	db.SetMaxOpenConns(1) // SQLite has one writer, and the others would get errors

@@ -1,5 +1,5 @@
-// Package bench compares Pawl with what else runs an operation only once, and measures how Pawl behaves as a
-// store grows. "make bench" writes the results to docs/internals/measurements.md.
+// Package bench compares Pawl with other ways to run an operation only once, and measures how Pawl behaves as a store
+// grows. "make bench" writes the results to docs/internals/measurements.md.
 package bench
 
 import (
@@ -26,7 +26,7 @@ import (
 type system struct {
 	name      string
 	open      func(tb testing.TB, dsn string) *bench.Subject // in an empty database
-	repeats   bool                                           // a repeated request gets the result, and is measured too
+	repeats   bool                                           // whether it replays results, which is also measured
 	guarantee string
 }
 
@@ -36,7 +36,8 @@ func systems() []system {
 		{"The same, batched by hand", twoGroupedStatements, false, "The same."},
 		{"Pawl, with a key", func(tb testing.TB, dsn string) *bench.Subject {
 			return onPostgres(tb, dsn, pgstore.Options{}).Keyed()
-		}, true, "One owner at a time may call the provider. After a crash, recovery or an operator determines the outcome."},
+		}, true, "One owner at a time may call the provider. " +
+			"After a crash, recovery or an operator determines the outcome."},
 		{"Pawl, with a stored grant", func(tb testing.TB, dsn string) *bench.Subject {
 			return onPostgres(tb, dsn, pgstore.Options{}).Granted()
 		}, false, "The same, and only what was approved runs, before the grant expires."},
@@ -45,7 +46,8 @@ func systems() []system {
 		{"DBOS Transact", dbosWorkflow, true, "There is one workflow for each ID. After a crash, its step runs again."},
 		{"Fiber's middleware, its own lock", func(tb testing.TB, dsn string) *bench.Subject {
 			return fiberMiddleware(tb, dsn, nil)
-		}, true, "One process runs one request for each key at a time. After a crash during the action, it runs again."},
+		}, true, "One process runs one request for each key at a time. " +
+			"After a crash during the action, it runs again."},
 		{"Fiber's middleware, a lock in PostgreSQL", func(tb testing.TB, dsn string) *bench.Subject {
 			return fiberMiddleware(tb, dsn, &advisoryLocks{db: connect(tb, dsn)})
 		}, false, "The same for all processes together."},
@@ -108,7 +110,9 @@ func inTransaction(tb testing.TB, dsn string) *bench.Subject {
 func crediting(p *bench.Pawl) *bench.Subject {
 	return &bench.Subject{Do: func(ctx context.Context, n int) error {
 		r := pawl.Request{Under: pawl.Key(keyOf(n)), Caller: bench.Alice(), Intent: bench.NewCredit()}
-		_, err := pawl.ExecuteTx(ctx, p.Gate, r, func(ctx context.Context, tx pgx.Tx, c pawl.Call[bench.Credit]) (any, error) {
+		_, err := pawl.ExecuteTx(ctx, p.Gate, r, func(
+			ctx context.Context, tx pgx.Tx, c pawl.Call[bench.Credit],
+		) (any, error) {
 			_, err := tx.Exec(ctx, insertCredit, c.OperationID, c.Intent.Account, c.Intent.Amount)
 			return "done", err
 		})
@@ -132,7 +136,7 @@ type group struct {
 	title    string
 	subjects []*bench.Subject
 	results  [][]bench.Result // for each number of callers
-	note     func() string    // stands below the table; optional
+	note     func() string    // printed below the table; optional
 
 	perCaller time.Duration // makes the slices longer, if an operation of many callers could outlast one
 }
@@ -188,8 +192,8 @@ func progress(format string, args ...any) {
 	fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// TestEachSubject runs each subject for a moment. It checks no times.
-func TestEachSubject(t *testing.T) {
+// TestEachSubjectRuns runs each subject for a moment. It checks no times.
+func TestEachSubjectRuns(t *testing.T) {
 	server := start(t)
 	for _, g := range groups(t, server) {
 		g.measure(t, 1, 50*time.Millisecond)
@@ -208,7 +212,7 @@ func BenchmarkTable(b *testing.B) {
 	}
 }
 
-// BenchmarkComparison measures everything in three rounds, so that a bad minute of the machine affects all.
+// BenchmarkComparison measures everything in three rounds, so that a temporary slowdown affects all subjects.
 func BenchmarkComparison(b *testing.B) {
 	const rounds, passes, slice = 3, 3, 200 * time.Millisecond
 	server := start(b)
@@ -221,6 +225,7 @@ func BenchmarkComparison(b *testing.B) {
 	}
 	report(b, server, all[:len(all)-1]) // so that a later failure doesn't lose these results
 	write(b, "stalled", stalled(b, server, 100_000)...)
-	all[len(all)-1].measure(b, rounds*passes, slice/2) // the memory store comes last, because collecting its heap disturbs the others
+	// The memory store comes last, because garbage collection of its heap disturbs the others.
+	all[len(all)-1].measure(b, rounds*passes, slice/2)
 	writeTables(b, all)
 }

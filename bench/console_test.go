@@ -27,8 +27,8 @@ import (
 // BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations.
 func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
 
-// BenchmarkWarning measures what the search for the same action costs a request's page. With -short, it only tries
-// that on a small store, and reports nothing.
+// BenchmarkWarning measures how much the search for duplicates adds to a request's page. With -short, it runs on a
+// small store and reports nothing.
 func BenchmarkWarning(b *testing.B) { onEngines(b, measureWarning) }
 
 func onEngines(b *testing.B, measure func(b *testing.B, engine string, filled func(n int) *site)) {
@@ -72,7 +72,7 @@ type site struct {
 	time    func(address string) time.Duration // of one page; the parameter "as" names the reader's tenant
 }
 
-// fillForPages adds operations with their grants. The oldest 20 wait for a person, and the next 20 are marked.
+// fillForPages adds operations with their grants. The oldest 20 need reconciliation, and the next 20 are marked.
 func (s *site) fillForPages(n int) {
 	progress("filling a store with %d operations", n)
 	s.fill(n, `@before;
@@ -107,7 +107,9 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 	check(b, err)
 	desk, err := approvals.New(b.Context(), gate, approvals.Rule{Kind: payout{}.Kind()})
 	check(b, err)
-	_, _ = desk.Ask(b.Context(), approvals.Request{ID: "asked", For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{"1.00"}})
+	_, _ = desk.Ask(b.Context(), approvals.Request{
+		ID: "asked", For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{"1.00"},
+	})
 	api, err := service.New(b.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Approvals: desk})
 	check(b, err)
 	api.Stop() // it would check the store during the measurement
@@ -129,14 +131,17 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 	pages.fillForPages(n) // a new gate would notice that the IDs are random
 	c, err := console.New(api, console.Options{URL: "/", User: func(r *http.Request) (service.Credential, error) {
 		return service.Credential{
-			Caller: pawl.Caller{Principal: "bob", Tenant: "acme"}, Rights: []service.Right{service.Approve, service.Operate},
+			Caller: pawl.Caller{Principal: "bob", Tenant: "acme"},
+			Rights: []service.Right{service.Approve, service.Operate},
 			Limits: pawl.Limits{Tenants: r.URL.Query()["as"]},
 		}, nil
 	}})
 	check(b, err)
 	waiting, err := s.Operations(b.Context(), driver.Filter{Statuses: []driver.Status{driver.NeedsReconciliation}})
 	check(b, err)
-	ids := strings.NewReplacer("REQUEST", rules.GrantOperationID(s.Identity(), "acme", "asked").String(), "OPERATION", waiting.Items[0].ID.String())
+	ids := strings.NewReplacer(
+		"REQUEST", rules.GrantOperationID(s.Identity(), "acme", "asked").String(),
+		"OPERATION", waiting.Items[0].ID.String())
 	pages.time = func(address string) time.Duration {
 		w, begun := httptest.NewRecorder(), time.Now()
 		if c.ServeHTTP(w, httptest.NewRequest("GET", ids.Replace(address), nil)); w.Code != http.StatusOK {
@@ -153,8 +158,8 @@ func medianMilliseconds(all []time.Duration) float64 {
 	return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
 }
 
-// scanInProcess reads the rows that the console of 79cae87 read for a request's page, in the same steps. That page did
-// more, so it took longer.
+// scanInProcess reads the rows that the console of version 0.2 read for a request's page, in the same steps. The result
+// is a lower bound, because that page also did other work.
 func (s *site) scanInProcess(b *testing.B) time.Duration {
 	begun := time.Now()
 	for _, of := range []driver.Rows{driver.AllOperations, driver.AllGrants} {
@@ -185,7 +190,9 @@ func measureWarning(b *testing.B, engine string, filled func(n int) *site) {
 	s.migrate()
 	for i := range pagePasses {
 		id := fmt.Sprint("new-", i)
-		_, _ = s.desk.Ask(b.Context(), approvals.Request{ID: id, For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{id}})
+		_, _ = s.desk.Ask(b.Context(), approvals.Request{
+			ID: id, For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{id},
+		})
 		address := "/requests/" + rules.GrantOperationID(s.store.Identity(), "acme", id).String()
 		first = append(first, s.time(address))
 		again = append(again, s.time(address))
@@ -201,7 +208,8 @@ func measureWarning(b *testing.B, engine string, filled func(n int) *site) {
 		{"The same request again", again},
 	} {
 		ms := medianMilliseconds(row.times)
-		lines = append(lines, fmt.Sprintf("| %s | %.1f ms | %.1f times as long |", row.name, ms, medianMilliseconds(scan)/ms))
+		lines = append(lines,
+			fmt.Sprintf("| %s | %.1f ms | %.1f times as long |", row.name, ms, medianMilliseconds(scan)/ms))
 	}
 	b.Log("\n" + strings.Join(lines, "\n"))
 	if ratio := medianMilliseconds(scan) / medianMilliseconds(page); ratio < 3 {
@@ -214,7 +222,10 @@ func measureWarning(b *testing.B, engine string, filled func(n int) *site) {
 
 func comparePages(b *testing.B, engine string, filled func(n int) *site) {
 	small, large := filled(10_000), filled(1_000_000)
-	lines := []string{"| page, on " + engine + " | 10,000 operations | 1,000,000 operations | ratio |", "|---|---|---|---|"}
+	lines := []string{
+		"| page, on " + engine + " | 10,000 operations | 1,000,000 operations | ratio |",
+		"|---|---|---|---|",
+	}
 	for _, p := range [][2]string{
 		{"Inbox", "/"},
 		{"Requests", "/requests"},

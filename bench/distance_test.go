@@ -16,19 +16,19 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// This file measures a database that is some way off, as most are.
+// This file measures a database with network latency.
 
 const distance = 2 * time.Millisecond
 
-// delayed is a part of a response, on its way to a client.
+// delayed is a chunk of a response that hasn't been delivered to the client yet.
 type delayed struct {
 	to   net.Conn
 	data []byte // nil closes the connection
 	due  time.Time
 }
 
-// distantLink returns the folder of a socket that leads to a server. Each round trip takes distance longer there. Only responses
-// wait, and all in one queue, so that the link needs little CPU.
+// distantLink starts a proxy that adds distance to each round trip, and returns its socket directory. It delays only
+// responses, all in one queue, so that it needs little CPU.
 func distantLink(tb testing.TB, server *pgtest.Server) string {
 	const socket = ".s.PGSQL.5432"
 	folder, target := onDisk(tb), filepath.Join(socketDir(tb, server), socket)
@@ -43,7 +43,7 @@ func distantLink(tb testing.TB, server *pgtest.Server) string {
 			if r.data == nil {
 				_ = r.to.Close()
 			} else {
-				_, _ = r.to.Write(r.data) // if the client has left, pass closes both connections
+				_, _ = r.to.Write(r.data) // if the client disconnected, forward closes both connections
 			}
 		}
 	})
@@ -58,7 +58,7 @@ func distantLink(tb testing.TB, server *pgtest.Server) string {
 				_ = client.Close()
 				continue
 			}
-			running.Go(func() { pass(database, client, func(int) {}) })
+			running.Go(func() { forward(database, client, func(int) {}) })
 			running.Go(func() { delay(responses, client, database) })
 		}
 	})
@@ -97,7 +97,8 @@ func distant(tb testing.TB, server *pgtest.Server) *group {
 	g := &group{title: "PostgreSQL, 2 ms away"}
 	for _, system := range systems() {
 		if slices.Contains(peers, system.name) {
-			g.subjects = append(g.subjects, named(system.name, system.open(tb, pgtest.With(database(tb, server), "", link))))
+			g.subjects = append(g.subjects,
+				named(system.name, system.open(tb, pgtest.With(database(tb, server), "", link))))
 		}
 	}
 	near := server.Database(tb)
@@ -123,10 +124,10 @@ func quantile(took []time.Duration, share float64) float64 {
 	return bench.Quantile(took, share).Seconds() * 1000
 }
 
-// arrivals lets requests arrive at random times, whether or not earlier ones have their answers.
+// arrivals is an open-loop load generator: requests start at random times, whether or not earlier ones have finished.
 type arrivals struct {
 	sleep func(until time.Time)
-	rate  float64 // a second
+	rate  float64 // per second
 	last  int     // the numbers of the operations are negative, so that they are new to each subject
 }
 
@@ -156,7 +157,8 @@ func (a *arrivals) offer(tb testing.TB, s *bench.Subject, length time.Duration) 
 			mu.Unlock()
 		}
 	}
-	for due := start; due.Sub(start) < length; due = due.Add(time.Duration(rand.ExpFloat64() / a.rate * float64(time.Second))) {
+	for due := start; due.Sub(start) < length; due = due.Add(
+		time.Duration(rand.ExpFloat64() / a.rate * float64(time.Second))) {
 		a.sleep(due)
 		a.last--
 		r := request{n: a.last, due: due}
@@ -172,8 +174,8 @@ func (a *arrivals) offer(tb testing.TB, s *bench.Subject, length time.Duration) 
 	return took
 }
 
-// independent returns the table for requests that arrive at half of the highest rate that the reference has reached. A subject that
-// hasn't reached that rate itself would only measure the length of the slices.
+// independent returns the table for open-loop load at half of the reference's peak rate. For a subject that can't reach
+// that rate, the latency would only reflect the length of the slices.
 func independent(tb testing.TB, g *group, passes int, slice time.Duration) []string {
 	progress("%s, independent arrivals", g.title)
 	capacities := make([]float64, len(g.subjects))
@@ -217,8 +219,8 @@ func BenchmarkDistance(b *testing.B) {
 	write(b, "arrivals", independent(b, g, 15, 600*time.Millisecond)...)
 }
 
-// TestDistance runs each subject for a moment. It checks no times.
-func TestDistance(t *testing.T) {
+// TestDistantSubjectsRun runs each subject for a moment. It checks no times.
+func TestDistantSubjectsRun(t *testing.T) {
 	g := distant(t, start(t))
 	g.measure(t, 1, 50*time.Millisecond)
 	t.Log(independent(t, g, 1, 50*time.Millisecond))

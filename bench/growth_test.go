@@ -58,12 +58,14 @@ func fill(b *testing.B, dsn string, n int) {
 		FROM (SELECT * FROM pawl.operations), generate_series(1, %d) AS n`, others, others, n), "VACUUM ANALYZE pawl.operations", "CHECKPOINT")
 }
 
-// oneGrant lets all callers ask for the same operation.
+// oneGrant makes all callers execute the same operation.
 func oneGrant(b *testing.B, server *pgtest.Server) []string {
 	p := onPostgres(b, server.Database(b), pgstore.Options{})
 	granted := p.Granted()
 	check(b, granted.Prepare(b.Context(), 0, 1))
-	lines := compare(b, 10, &bench.Subject{Name: "One grant", Do: func(ctx context.Context, _ int) error { return granted.Do(ctx, 0) }})
+	lines := compare(b, 10, &bench.Subject{Name: "One grant", Do: func(ctx context.Context, _ int) error {
+		return granted.Do(ctx, 0)
+	}})
 	return append(lines, "", fmt.Sprintf("Calls of the provider: %d.", p.Calls()))
 }
 
@@ -71,7 +73,8 @@ func oneGrant(b *testing.B, server *pgtest.Server) []string {
 // server can't clean up what the open transaction could still read.
 func snapshot(b *testing.B, server *pgtest.Server) []string {
 	dsn := server.Database(b)
-	without, with := keyed(b, server.Database(b), "No open transaction", pgstore.Options{}), keyed(b, dsn, "An open transaction", pgstore.Options{})
+	without, with := keyed(b, server.Database(b), "No open transaction", pgstore.Options{}),
+		keyed(b, dsn, "An open transaction", pgstore.Options{})
 	tx, err := connect(b, dsn).BeginTx(b.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
 	check(b, err)
 	defer func() { _ = tx.Rollback(context.WithoutCancel(b.Context())) }()
@@ -97,7 +100,8 @@ func purge(b *testing.B, server *pgtest.Server) []string {
 			r, rows := make([]bench.Result, 1), 0
 			check(b, bench.Pass(b.Context(), subjects, r, 64, 30*time.Second))
 			check(b, db.QueryRow(b.Context(), "SELECT count(*) FROM pawl.operations").Scan(&rows))
-			lines = append(lines, fmt.Sprintf("| %s | %d | %.0f | %.1f ms | %d |", name, minute+1, r[0].Rates[0], milliseconds(r[0], 0.99), rows))
+			lines = append(lines, fmt.Sprintf("| %s | %d | %.0f | %.1f ms | %d |",
+				name, minute+1, r[0].Rates[0], milliseconds(r[0], 0.99), rows))
 		}
 	}
 	return lines

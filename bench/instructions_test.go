@@ -19,21 +19,22 @@ import (
 	"github.com/pawl-go/pawl/pgstore"
 )
 
-// startCounted runs a server under valgrind, which counts the instructions of each session. Unlike times, they don't depend on what
-// else the machine does.
+// startCounted runs a server under valgrind, which counts each session's instructions. Unlike times, these counts don't
+// depend on the machine's load.
 func startCounted(tb testing.TB) *pgtest.Server {
 	if _, err := exec.LookPath("valgrind"); err != nil {
 		tb.Skip("valgrind isn't in PATH")
 	}
 	server := pgtest.Start(tb, pgtest.Newest(tb), map[string]string{"autovacuum": "off"})
-	server.RestartUnder(tb, "valgrind", "--tool=callgrind", "--vgdb=no", "--callgrind-out-file=count.%p", "--zero-before=pg_sleep")
+	server.RestartUnder(tb,
+		"valgrind", "--tool=callgrind", "--vgdb=no", "--callgrind-out-file=count.%p", "--zero-before=pg_sleep")
 	return server
 }
 
 var totals = regexp.MustCompile(`(?m)^totals: (\d+)`)
 
-// instructions returns what one operation of one caller costs the server, directly or behind PgBouncer. The store has one session,
-// which sets its count to zero after a warm-up, and writes it when it ends.
+// instructions returns the server's instruction count per operation for one caller, directly or behind PgBouncer. The
+// store has one session, which resets its count after a warm-up and writes it on exit.
 func instructions(tb testing.TB, server *pgtest.Server, pooled bool, subject func(*bench.Pawl) *bench.Subject) float64 {
 	const warmUp, count = 20, 200
 	ctx, dsn := tb.Context(), server.Database(tb)

@@ -47,7 +47,8 @@ func riverInsert(tb testing.TB, dsn string) *bench.Subject {
 
 // dbosWorkflow runs a workflow with one step, the provider call.
 func dbosWorkflow(tb testing.TB, dsn string) *bench.Subject {
-	root, err := dbos.NewContext(context.WithoutCancel(tb.Context()), dbos.Config{AppName: "bench", SystemDBPool: connect(tb, dsn), Logger: bench.Warnings()})
+	root, err := dbos.NewContext(context.WithoutCancel(tb.Context()),
+		dbos.Config{AppName: "bench", SystemDBPool: connect(tb, dsn), Logger: bench.Warnings()})
 	check(tb, err)
 	workflow := func(ctx dbos.Context, _ bench.Credit) (string, error) {
 		return dbos.RunAsStep(ctx, func(context.Context) (string, error) { return callProvider(), nil })
@@ -67,7 +68,8 @@ func dbosWorkflow(tb testing.TB, dsn string) *bench.Subject {
 // fiberMiddleware sends requests to a handler behind Fiber's idempotency middleware, without a network. The
 // responses are in PostgreSQL. lock is nil for the middleware's own, which is in the memory of one process.
 func fiberMiddleware(tb testing.TB, dsn string, lock idempotency.Locker) *bench.Subject {
-	db := connect(tb, dsn, `CREATE TABLE responses (key text PRIMARY KEY, response bytea NOT NULL, expires_at timestamptz NOT NULL)`)
+	db := connect(tb, dsn,
+		`CREATE TABLE responses (key text PRIMARY KEY, response bytea NOT NULL, expires_at timestamptz NOT NULL)`)
 	app := fiber.New()
 	app.Use(idempotency.New(idempotency.Config{Storage: responses{db: db}, Lock: lock}))
 	app.Post("/credits", func(c fiber.Ctx) error { return c.SendString(callProvider()) })
@@ -94,7 +96,8 @@ type responses struct {
 }
 
 func (r responses) GetWithContext(ctx context.Context, key string) (response []byte, err error) {
-	err = r.db.QueryRow(ctx, `SELECT response FROM responses WHERE key = $1 AND expires_at > now()`, key).Scan(&response)
+	err = r.db.QueryRow(ctx, `SELECT response FROM responses WHERE key = $1 AND expires_at > now()`, key).
+		Scan(&response)
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = nil
 	}

@@ -23,15 +23,15 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// This file has the callers of the overload, and the limits that make a store the bottleneck.
+// This file has the load generator for the overload benchmark, and the throttles that make a store the bottleneck.
 
 const (
 	saturatingCallers = 256
 
-	// mostCallers is more than the 2,048 requests that a gate lets in or wait, so a request never waits for another one's
-	// answer. More callers would only wait for a CPU, and the garbage collector would spend its time on their stacks.
-	mostCallers = 2560
-	mostIdle    = 256 // Their stacks would count as Pawl's memory.
+	// maxCallers exceeds the 2,048 requests that a gate runs or queues, so a request never waits for another one's
+	// response. More callers would only wait for a CPU, and the garbage collector would spend its time on their stacks.
+	maxCallers = 2560
+	maxIdle    = 256 // Their stacks would count as Pawl's memory.
 )
 
 // load is a gate and its callers. Each request has a new key, and is never repeated.
@@ -54,19 +54,22 @@ func (immediate) Perform(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome
 
 func newLoad(tb testing.TB, store driver.Store) *load {
 	l := &load{store: store, intent: bench.NewCredit()}
-	onEvent := func(_ context.Context, e pawl.Event) { // An operation can finish after its caller has left.
+	onEvent := func(_ context.Context, e pawl.Event) { // An operation can finish after its caller has returned.
 		if e.Type == pawl.EventReport && e.Err == nil && e.Status == pawl.StatusSucceeded {
 			l.finished.Add(1)
 		}
 	}
 	var err error
-	l.gate, err = pawl.New(tb.Context(), store, &pawl.Config{Logger: silent(), OnEvent: onEvent}, pawl.Handle(immediate{}))
+	l.gate, err = pawl.New(tb.Context(), store,
+		&pawl.Config{Logger: silent(), OnEvent: onEvent}, pawl.Handle(immediate{}))
 	check(tb, err)
 	return l
 }
 
 func (l *load) counts() counts {
-	return counts{offered: l.offered.Load(), finished: l.finished.Load(), refused: l.refused.Load(), failed: l.failed.Load()}
+	return counts{
+		offered: l.offered.Load(), finished: l.finished.Load(), refused: l.refused.Load(), failed: l.failed.Load(),
+	}
 }
 
 // request reports whether the caller got a success.
@@ -100,8 +103,8 @@ func (l *load) saturate(length time.Duration) float64 {
 	return float64(l.finished.Load()) / time.Since(begun).Seconds()
 }
 
-// offer starts requests at a rate, and doesn't wait for their answers. If the generator gets no CPU, it leaves requests
-// out instead of sending them all at once. took can be nil.
+// offer starts requests at a fixed rate without waiting for responses. If the generator is starved of CPU, it skips
+// requests instead of sending a burst. took can be nil.
 //
 // Like those of saturate, and like a server's connections, each caller makes many requests. Growing the stack of a new
 // goroutine would cost more than a refusal.
@@ -109,14 +112,14 @@ func (l *load) offer(rate float64, length time.Duration, took *latencies) {
 	const longestCatchUp = 50 * time.Millisecond
 	requests := make(chan time.Time, 1+int(rate*longestCatchUp.Seconds())) // with the times when they were due
 	defer close(requests)
-	var callers, underWay atomic.Int64
+	var callers, inFlight atomic.Int64
 	call := func() {
 		defer callers.Add(-1)
 		for due := range requests {
 			if l.request() {
 				took.add(time.Since(due))
 			}
-			if callers.Load()-underWay.Add(-1) > mostIdle {
+			if callers.Load()-inFlight.Add(-1) > maxIdle {
 				return
 			}
 		}
@@ -132,7 +135,7 @@ func (l *load) offer(rate float64, length time.Duration, took *latencies) {
 			if len(requests) == cap(requests) {
 				continue
 			}
-			if underWay.Add(1) > callers.Load() && callers.Load() < mostCallers {
+			if inFlight.Add(1) > callers.Load() && callers.Load() < maxCallers {
 				callers.Add(1)
 				l.running.Go(call)
 			}
@@ -164,7 +167,7 @@ func (l *latencies) add(d time.Duration) {
 	l.succeeded = append(l.succeeded, d)
 }
 
-// ninetieth returns the time within which nine of ten requests succeeded. The others count as endless.
+// ninetieth returns the 90th percentile. A request that didn't succeed counts as infinitely slow.
 func (l *latencies) ninetieth() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -191,7 +194,7 @@ func (l *load) untilNormal(rate float64, usual, limit time.Duration) time.Durati
 		took := &latencies{}
 		l.offer(rate, time.Second, took)
 		seconds = append(seconds, took)
-		first := len(seconds) - 3 // The requests of the last second are still under way.
+		first := len(seconds) - 3 // The requests of the last second are still in flight.
 		switch start := time.Duration(first) * time.Second; {
 		case first < 0:
 		case start >= limit:
@@ -285,8 +288,8 @@ func narrowLink(tb testing.TB, network, address, server string) string {
 				_ = client.Close()
 				continue
 			}
-			running.Go(func() { pass(database, client, occupy) })
-			running.Go(func() { pass(client, database, func(int) {}) })
+			running.Go(func() { forward(database, client, occupy) })
+			running.Go(func() { forward(client, database, func(int) {}) })
 		}
 	})
 	tb.Cleanup(func() {

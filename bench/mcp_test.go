@@ -36,7 +36,8 @@ func BenchmarkFreeToolCall(b *testing.B) {
 	lines := []string{"| way | median | 99th percentile |", "|---|--:|--:|"}
 	for way, name := range []string{"direct", "through `pawl mcp`"} {
 		t := slices.Sorted(slices.Values(times[way]))
-		lines = append(lines, fmt.Sprintf("| %s | %.2f ms | %.2f ms |", name, t[len(t)/2].Seconds()*1000, t[len(t)*99/100].Seconds()*1000))
+		lines = append(lines, fmt.Sprintf("| %s | %.2f ms | %.2f ms |",
+			name, t[len(t)/2].Seconds()*1000, t[len(t)*99/100].Seconds()*1000))
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	check(b, err)
@@ -47,7 +48,9 @@ func BenchmarkFreeToolCall(b *testing.B) {
 
 func serveTool() {
 	s := mcp.NewServer(&mcp.Implementation{Name: "billing"}, nil)
-	mcp.AddTool(s, &mcp.Tool{Name: "list_credits"}, func(_ context.Context, _ *mcp.CallToolRequest, in map[string]any) (*mcp.CallToolResult, any, error) {
+	mcp.AddTool(s, &mcp.Tool{Name: "list_credits"}, func(
+		_ context.Context, _ *mcp.CallToolRequest, in map[string]any,
+	) (*mcp.CallToolResult, any, error) {
 		return nil, in, nil
 	})
 	_ = s.Run(context.Background(), &mcp.StdioTransport{})
@@ -57,13 +60,15 @@ func serveTool() {
 func toolCaller(b *testing.B, command []string) (call func(), pid int) {
 	c := exec.Command(command[0], command[1:]...)
 	c.Env = []string{"BENCH_MCP_SERVER=1", "XDG_DATA_HOME=" + b.TempDir()}
-	session, err := mcp.NewClient(&mcp.Implementation{Name: "agent"}, nil).Connect(b.Context(), &mcp.CommandTransport{Command: c}, nil)
+	session, err := mcp.NewClient(&mcp.Implementation{Name: "agent"}, nil).
+		Connect(b.Context(), &mcp.CommandTransport{Command: c}, nil)
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = session.Close() })
 	return func() {
-		r, err := session.CallTool(b.Context(), &mcp.CallToolParams{Name: "list_credits", Arguments: map[string]string{"account": "A-1187"}})
+		r, err := session.CallTool(b.Context(),
+			&mcp.CallToolParams{Name: "list_credits", Arguments: map[string]string{"account": "A-1187"}})
 		if err != nil || r.IsError {
 			b.Fatal(r, err)
 		}

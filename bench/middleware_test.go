@@ -18,7 +18,8 @@ import (
 
 // pawlMiddleware sends the same requests as fiberMiddleware, also without a network.
 func pawlMiddleware(tb testing.TB, dsn string) *bench.Subject {
-	once := idempotency.New(onPostgres(tb, dsn, pgstore.Options{}).Gate, func(*http.Request) pawl.Caller { return bench.Alice() }, nil)
+	once := idempotency.New(onPostgres(tb, dsn, pgstore.Options{}).Gate,
+		func(*http.Request) pawl.Caller { return bench.Alice() }, nil)
 	mux, body := http.NewServeMux(), details()
 	mux.Handle("POST /credits", once(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -27,7 +27,10 @@ func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
 	uri := "mongodb://" + mongotest.Hosts(set.Members...) + "/bench"
 	db := lab.Connect(uri + "?w=majority&journal=true&retryWrites=false").Database("bench")
 	store, err := mongostore.Open(b.Context(), uri, &mongostore.Options{Logger: bench.Warnings()})
-	g := &group{title: fmt.Sprint("mongodb ", members), subjects: []*bench.Subject{insertAndUpdate(db.Collection("byhand")), on(b, store, err).Keyed()}}
+	g := &group{
+		title:    fmt.Sprint("mongodb ", members),
+		subjects: []*bench.Subject{insertAndUpdate(db.Collection("byhand")), on(b, store, err).Keyed()},
+	}
 	g.measure(b, passes, slice)
 	if write(b, g.title, g.table()...); members > 1 {
 		return
@@ -35,16 +38,21 @@ func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
 	set.Whole().Insist(`{"fsync": 1}`)
 	var size struct{ Count, Size, StorageSize, TotalIndexSize int }
 	check(b, db.RunCommand(b.Context(), bson.M{"collStats": "pawl"}).Decode(&size))
-	write(b, "mongodb size", fmt.Sprintf("Each of %d operations takes %d bytes as a document. On disk, it takes %d, and %d in indexes.",
+	write(b, "mongodb size", fmt.Sprintf(
+		"Each of %d operations takes %d bytes as a document. On disk, it takes %d, and %d in indexes.",
 		size.Count, size.Size/size.Count, size.StorageSize/size.Count, size.TotalIndexSize/size.Count))
 }
 
 func insertAndUpdate(c *mongo.Collection) *bench.Subject {
 	return &bench.Subject{Name: "An insert and an update by hand", Do: func(ctx context.Context, n int) error {
 		id := uuid.NewSHA1(uuid.Nil, []byte(keyOf(n)))
-		_, err := c.InsertOne(ctx, bson.M{"_id": id, "key": keyOf(n), "caller": bench.Alice(), "intent": bench.NewCredit(), "status": "admitted", "created": time.Now()})
+		_, err := c.InsertOne(ctx, bson.M{
+			"_id": id, "key": keyOf(n), "caller": bench.Alice(), "intent": bench.NewCredit(),
+			"status": "admitted", "created": time.Now(),
+		})
 		if err == nil {
-			_, err = c.UpdateOne(ctx, bson.M{"_id": id, "status": "admitted"}, bson.M{"$set": bson.M{"status": "succeeded", "result": "done", "settled": time.Now()}})
+			_, err = c.UpdateOne(ctx, bson.M{"_id": id, "status": "admitted"},
+				bson.M{"$set": bson.M{"status": "succeeded", "result": "done", "settled": time.Now()}})
 		}
 		return err
 	}}

@@ -103,16 +103,16 @@ func (t target) load(tb testing.TB) (*load, func()) {
 
 // overloaded is what one target did.
 type overloaded struct {
-	capacity                 float64 // operations a second
-	offered, finished        float64 // a second, during the overload
+	capacity                 float64 // operations per second
+	offered, finished        float64 // per second, during the overload
 	refused, failed          float64 // shares of the offered requests
 	normalMemory, peakMemory float64 // bytes
 	recovered                time.Duration
 	uncalled                 int
 }
 
-// overload compares two runs of the same length. Each has a new store, because a store that has grown is slower, and the
-// memory store's rows count as the process's memory.
+// overload compares two runs of the same length. Each has a new store, because a larger store is slower, and the memory
+// store's rows count toward the process's memory.
 func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
 	l, done := t.load(tb)
 	o.normalMemory = peakMemory(func() {
@@ -213,7 +213,8 @@ func BenchmarkOverload(b *testing.B) {
 
 // inOwnProcess returns the target's row of the table.
 func (t target) inOwnProcess(b *testing.B) string {
-	cmd := exec.CommandContext(b.Context(), os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkOverload$", "-test.benchtime=1x")
+	cmd := exec.CommandContext(b.Context(), os.Args[0],
+		"-test.run=^$", "-test.bench=^BenchmarkOverload$", "-test.benchtime=1x")
 	cmd.Env = append(os.Environ(), targetVariable+"="+t.name)
 	out, err := cmd.CombinedOutput()
 	row := regexp.MustCompile(`(?m)^\| .* \|$`).Find(out)
@@ -223,8 +224,8 @@ func (t target) inOwnProcess(b *testing.B) string {
 	return string(row)
 }
 
-// TestEachOverload runs each target for a moment. It checks no times.
-func TestEachOverload(t *testing.T) {
+// TestEachOverloadTargetRuns runs each target for a moment. It checks no times.
+func TestEachOverloadTargetRuns(t *testing.T) {
 	s := schedule{run: time.Second, latency: time.Second / 10, recovery: 0}
 	for _, target := range targets() {
 		t.Run(target.name, func(t *testing.T) { t.Log(target.overload(t, s).row(target.name, s)) })

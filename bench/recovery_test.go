@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/pgstore"
 )
 
-// stalled measures how fast recovery finishes operations whose process died before the provider call. The reference is whole
-// operations of 64 callers, before and after it.
+// stalled measures how fast recovery finishes operations whose process died before the provider call. The baseline is
+// the rate of complete operations with 64 callers, measured before and after.
 func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 	s, err := pgstore.Open(tb.Context(), database(tb, server), &pgstore.Options{Logger: bench.Warnings()})
 	check(tb, err)
@@ -23,13 +23,15 @@ func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 	check(tb, bench.Each(tb.Context(), 0, count, func(ctx context.Context, n int) error {
 		use, alice := driver.Use{Name: keyOf(n)}, driver.Caller{Principal: "alice"}
 		_, _, err := s.Admit(ctx, driver.NewOperation{
-			StoreID: s.Identity().StoreID, ID: rules.OperationID(s.Identity().Secret, use, alice), Use: use, Terms: driver.TermsNone,
+			StoreID: s.Identity().StoreID, ID: rules.OperationID(s.Identity().Secret, use, alice),
+			Use: use, Terms: driver.TermsNone,
 			Intent: driver.Intent{Kind: bench.Credit{}.Kind(), Details: details()}, Caller: alice,
 			Lease: time.Millisecond, CallWindow: time.Hour,
 		})
 		return err
 	}))
-	whole, results := []*bench.Subject{onPostgres(tb, database(tb, server), pgstore.Options{}).Keyed()}, make([]bench.Result, 1)
+	whole, results := []*bench.Subject{onPostgres(tb, database(tb, server), pgstore.Options{}).Keyed()},
+		make([]bench.Result, 1)
 	reference := func() {
 		for range 5 {
 			check(tb, bench.Pass(tb.Context(), whole, results, 64, 200*time.Millisecond))

@@ -11,7 +11,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// BenchmarkReleased compares this version's throughput with that of version 0.3. Each runs in its own process, on its own database.
+// BenchmarkReleased compares this version's throughput with that of version 0.3. Each runs in its own process, on its
+// own database.
 func BenchmarkReleased(b *testing.B) {
 	const pairs = 11
 	server := start(b)

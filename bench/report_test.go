@@ -25,7 +25,8 @@ func write(tb testing.TB, name string, lines ...string) {
 	if !found || !ended {
 		tb.Fatalf("%s has no part named %s", page, name)
 	}
-	check(tb, os.WriteFile(page, fmt.Appendf(nil, "%s<!-- %s -->\n%s\n<!-- end -->\n%s", before, name, strings.Join(lines, "\n"), after), 0o644))
+	check(tb, os.WriteFile(page, fmt.Appendf(nil, "%s<!-- %s -->\n%s\n<!-- end -->\n%s",
+		before, name, strings.Join(lines, "\n"), after), 0o644))
 }
 
 func report(tb testing.TB, server *pgtest.Server, all []*group) {
@@ -57,11 +58,13 @@ func machine(tb testing.TB, s *pgtest.Server) string {
 	info, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
 	_, cpu, _ := strings.Cut(string(info), "model name\t: ")
 	cpu, _, _ = strings.Cut(cpu, "\n")
-	text := fmt.Sprintf("Measured on %s/%s, %d CPUs (%s), with %s, PostgreSQL %s", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), cpu, runtime.Version(), postgres)
+	text := fmt.Sprintf("Measured on %s/%s, %d CPUs (%s), with %s, PostgreSQL %s",
+		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), cpu, runtime.Version(), postgres)
 	modules, err := os.ReadFile("go.mod")
 	check(tb, err)
 	for line := range strings.Lines(string(modules)) {
-		if f := strings.Fields(line); len(f) == 2 && f[1][0] == 'v' && f[1] != "v0.0.0" { // what this module imports, without Pawl
+		// List this module's dependencies, except Pawl.
+		if f := strings.Fields(line); len(f) == 2 && f[1][0] == 'v' && f[1] != "v0.0.0" {
 			text += ", " + f[0] + " " + f[1]
 		}
 	}
@@ -70,12 +73,16 @@ func machine(tb testing.TB, s *pgtest.Server) string {
 
 // table has a row for each subject, and a column for each number of callers.
 func (g *group) table() []string {
-	lines := []string{"| | 1 caller | 16 callers | 64 callers | 256 callers | allocations |", "|---|---|---|---|---|---|"}
+	lines := []string{
+		"| | 1 caller | 16 callers | 64 callers | 256 callers | allocations |",
+		"|---|---|---|---|---|---|",
+	}
 	for i, s := range g.subjects {
 		line := "| " + s.Name + " |"
 		for _, results := range g.results {
 			r := results[i]
-			line += fmt.Sprintf(" %s<br>%.0f/s<br>%.2f · %.2f ms |", compared(results, i), bench.Quantile(r.Rates, 0.5), milliseconds(r, 0.5), milliseconds(r, 0.99))
+			line += fmt.Sprintf(" %s<br>%.0f/s<br>%.2f · %.2f ms |",
+				compared(results, i), bench.Quantile(r.Rates, 0.5), milliseconds(r, 0.5), milliseconds(r, 0.99))
 		}
 		lines = append(lines, fmt.Sprintf("%s %.0f |", line, bench.Quantile(g.results[0][i].Allocs, 0.5)))
 	}
@@ -95,15 +102,15 @@ func milliseconds(r bench.Result, share float64) float64 {
 	return bench.Quantile(r.Took, share).Seconds() * 1000
 }
 
-// against compares the rates of slices that were neighbors. It returns the median ratio, and the interval that has
-// the true one with a probability of 95 %.
+// against compares the rates of adjacent slices. It returns the median ratio and its 95% confidence interval.
 func against(a, b bench.Result) (median, low, high float64) {
 	ratios := make([]float64, len(a.Rates))
 	for i := range ratios {
 		ratios[i] = a.Rates[i] / b.Rates[i]
 	}
 	beside := 0.98 / math.Sqrt(float64(len(ratios)))
-	return bench.Quantile(ratios, 0.5), bench.Quantile(ratios, max(0.5-beside, 0)), bench.Quantile(ratios, min(0.5+beside, 1))
+	return bench.Quantile(ratios, 0.5),
+		bench.Quantile(ratios, max(0.5-beside, 0)), bench.Quantile(ratios, min(0.5+beside, 1))
 }
 
 // costs counts what one caller's operation costs the network and the server.
@@ -121,7 +128,8 @@ func costs(tb testing.TB, server *pgtest.Server) []string {
 		var trips, commits, log [2]int64
 		for half := range 2 { // the first one is only a warm-up
 			trips[0] = w.trips.Load()
-			const sql = `SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint, (pg_current_wal_insert_lsn() - '0/0')::bigint`
+			const sql = `SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint, ` +
+				`(pg_current_wal_insert_lsn() - '0/0')::bigint`
 			check(tb, db.QueryRow(tb.Context(), sql).Scan(&commits[0], &log[0]))
 			for n := range count {
 				check(tb, s.Do(tb.Context(), half*count+n))
@@ -130,7 +138,8 @@ func costs(tb testing.TB, server *pgtest.Server) []string {
 			check(tb, db.QueryRow(tb.Context(), sql).Scan(&commits[1], &log[1]))
 		}
 		each := func(v [2]int64) float64 { return float64(v[1]-v[0]) / count }
-		lines = append(lines, fmt.Sprintf("| %s | %.0f | %.0f | %.1f kB | %s |", system.name, each(trips), each(commits), each(log)/1000, system.guarantee))
+		lines = append(lines, fmt.Sprintf("| %s | %.0f | %.0f | %.1f kB | %s |",
+			system.name, each(trips), each(commits), each(log)/1000, system.guarantee))
 	}
 	return lines
 }

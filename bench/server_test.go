@@ -24,7 +24,8 @@ func start(tb testing.TB) *pgtest.Server {
 		"shared_buffers": "2GB", "max_wal_size": "8GB", "min_wal_size": "2GB", "max_connections": "1200",
 	})
 	s.Stop(tb)
-	move := exec.CommandContext(tb.Context(), "sh", "-ec", `cp -a "$1/data" "$2/data"; rm -rf "$1/data"; ln -s "$2/data" "$1/data"`, "move", socketDir(tb, s), disk)
+	move := exec.CommandContext(tb.Context(), "sh", "-ec",
+		`cp -a "$1/data" "$2/data"; rm -rf "$1/data"; ln -s "$2/data" "$1/data"`, "move", socketDir(tb, s), disk)
 	if out, err := move.CombinedOutput(); err != nil {
 		tb.Fatalf("%v: %s", err, out)
 	}
@@ -52,7 +53,7 @@ func onDisk(tb testing.TB) string {
 	return dir
 }
 
-// wire is a way to the server that counts round trips: how often a client waits for a response.
+// wire is a proxy to the server that counts round trips: how often a client waits for a response.
 type wire struct {
 	dir   string // with its socket
 	trips atomic.Int64
@@ -77,9 +78,9 @@ func newWire(tb testing.TB, server string) *wire {
 				continue
 			}
 			waiting := new(atomic.Bool)
-			running.Go(func() { pass(server, client, func(int) { waiting.Store(true) }) })
+			running.Go(func() { forward(server, client, func(int) { waiting.Store(true) }) })
 			running.Go(func() {
-				pass(client, server, func(int) {
+				forward(client, server, func(int) {
 					if waiting.Swap(false) {
 						w.trips.Add(1)
 					}
@@ -91,13 +92,13 @@ func newWire(tb testing.TB, server string) *wire {
 	return w
 }
 
-// pass copies until one side closes, and tells before it sends something on.
-func pass(to, from net.Conn, tell func(bytes int)) {
+// forward copies data until one side closes, and calls onData before each write.
+func forward(to, from net.Conn, onData func(bytes int)) {
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			tell(n)
+			onData(n)
 			_, writeErr := to.Write(buffer[:n])
 			err = errors.Join(err, writeErr)
 		}

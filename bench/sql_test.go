@@ -18,7 +18,9 @@ func inSQLTransaction(tb testing.TB, dsn string) *bench.Subject {
 	connect(tb, dsn, createCredits)
 	return &bench.Subject{Do: func(ctx context.Context, n int) error {
 		r := pawl.Request{Under: pawl.Key(keyOf(n)), Caller: bench.Alice(), Intent: bench.NewCredit()}
-		_, err := pawl.ExecuteTx(ctx, p.Gate, r, func(ctx context.Context, tx *sql.Tx, c pawl.Call[bench.Credit]) (any, error) {
+		_, err := pawl.ExecuteTx(ctx, p.Gate, r, func(
+			ctx context.Context, tx *sql.Tx, c pawl.Call[bench.Credit],
+		) (any, error) {
 			_, err := tx.ExecContext(ctx, insertCredit, c.OperationID, c.Intent.Account, c.Intent.Amount)
 			return "done", err
 		})
@@ -40,7 +42,7 @@ func BenchmarkSQL(b *testing.B) {
 	write(b, "sql", g.table()...)
 }
 
-// TestEachTransactionType runs both for a moment. It checks no times.
-func TestEachTransactionType(t *testing.T) {
+// TestEachTransactionTypeRuns runs both for a moment. It checks no times.
+func TestEachTransactionTypeRuns(t *testing.T) {
 	transactionTypes(t, start(t)).measure(t, 1, 50*time.Millisecond)
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// office is one instance that takes requests and answers, and runs what was approved.
-type office struct {
+// approvalInstance accepts approval requests and decisions, and runs the approved actions.
+type approvalInstance struct {
 	gate *pawl.Gate
 	desk *approvals.Desk
 }
@@ -46,18 +46,19 @@ func openStore(tb testing.TB, dsn string) *pgstore.Store {
 	return s
 }
 
-func newOffice(tb testing.TB, s driver.Store) office {
+func newApprovalInstance(tb testing.TB, s driver.Store) approvalInstance {
 	onEvent := func(ctx context.Context, e pawl.Event) {
 		if asked, ok := ctx.Value(askedKey{}).(func()); ok && e.Type == "asked" {
 			asked()
 		}
 	}
-	gate, err := pawl.New(tb.Context(), s, &pawl.Config{Logger: bench.Warnings(), OnEvent: onEvent}, pawl.Handle(billing{}))
+	gate, err := pawl.New(tb.Context(), s,
+		&pawl.Config{Logger: bench.Warnings(), OnEvent: onEvent}, pawl.Handle(billing{}))
 	check(tb, err)
 	tb.Cleanup(func() { _ = gate.Close() })
 	desk, err := approvals.New(tb.Context(), gate, approvals.Rule{Kind: bench.NewCredit().Kind()})
 	check(tb, err)
-	return office{gate: gate, desk: desk}
+	return approvalInstance{gate: gate, desk: desk}
 }
 
 // creditOf returns the credit number n. Each is another action.
@@ -65,14 +66,14 @@ func creditOf(n int) bench.Credit {
 	return bench.Credit{Account: fmt.Sprint("A-", n), Amount: "250.00"}
 }
 
-// requestOf returns the request number n, from one of a thousand askers.
+// requestOf returns the request number n, from one of a thousand requesters.
 func requestOf(n int) approvals.Request {
 	asker := pawl.Caller{Principal: fmt.Sprint("asker-", n%1000)}
 	return approvals.Request{ID: keyOf(n), For: asker, Intent: creditOf(n), Wait: 5 * time.Minute}
 }
 
-// approve reads a request, and says yes.
-func (o office) approve(ctx context.Context, n int) error {
+// approve reads a request and approves it.
+func (o approvalInstance) approve(ctx context.Context, n int) error {
 	bob := pawl.Caller{Principal: "bob"}
 	r, err := o.desk.Get(ctx, bob, keyOf(n))
 	if err == nil {
@@ -81,9 +82,9 @@ func (o office) approve(ctx context.Context, n int) error {
 	return err
 }
 
-// askAnswerRun has an asker that waits, and an approver who starts to read when the request is stored.
+// askAnswerRun has a waiting requester, and an approver who reads the request as soon as it is stored.
 func askAnswerRun(tb testing.TB, dsn string) *bench.Subject {
-	o := newOffice(tb, openStore(tb, dsn))
+	o := newApprovalInstance(tb, openStore(tb, dsn))
 	return &bench.Subject{Do: func(ctx context.Context, n int) error {
 		var approving sync.WaitGroup
 		var notApproved error
@@ -98,8 +99,8 @@ func askAnswerRun(tb testing.TB, dsn string) *bench.Subject {
 	}}
 }
 
-// dbosMessages has a workflow that waits for a message, and then runs one step. The approver reads nothing, and sends the
-// message when the workflow is stored.
+// dbosMessages has a workflow that waits for a message and then runs one step. The approver reads nothing, and sends
+// the message as soon as the workflow is stored.
 func dbosMessages(tb testing.TB, dsn string) *bench.Subject {
 	config := dbos.Config{AppName: "bench", SystemDBPool: connect(tb, dsn), Logger: bench.Warnings()}
 	root, err := dbos.NewContext(context.WithoutCancel(tb.Context()), config)
@@ -162,15 +163,15 @@ func publish(b *testing.B, name string, lines []string) {
 	}
 }
 
-// asker is how a program asks an instance.
-type asker func(context.Context, approvals.Request) (pawl.Grant, error)
+// askFunc requests approval from an instance.
+type askFunc func(context.Context, approvals.Request) (pawl.Grant, error)
 
 // wayToAsk is a row of BenchmarkWaiters.
 type wayToAsk struct {
 	name   string
 	pooled bool
-	period time.Duration // in which the askers arrive, and after that, in which round trips are counted
-	open   func(tb testing.TB, s *pgstore.Store) asker
+	period time.Duration // how long requesters keep arriving, and then how long round trips are counted
+	open   func(tb testing.TB, s *pgstore.Store) askFunc
 }
 
 // onlyApprover hides that a store is a driver.Watcher.
@@ -180,9 +181,9 @@ type onlyApprover struct {
 }
 
 func waysToAsk() []wayToAsk {
-	library := func(tb testing.TB, s *pgstore.Store) asker { return newOffice(tb, s).desk.Ask }
-	unshared := func(tb testing.TB, s *pgstore.Store) asker {
-		return newOffice(tb, onlyApprover{Store: s, Approver: s}).desk.Ask
+	library := func(tb testing.TB, s *pgstore.Store) askFunc { return newApprovalInstance(tb, s).desk.Ask }
+	unshared := func(tb testing.TB, s *pgstore.Store) askFunc {
+		return newApprovalInstance(tb, onlyApprover{Store: s, Approver: s}).desk.Ask
 	}
 	return []wayToAsk{
 		{name: "The library", period: 3 * time.Second, open: library},
@@ -192,11 +193,12 @@ func waysToAsk() []wayToAsk {
 	}
 }
 
-func overHTTP(tb testing.TB, s *pgstore.Store) asker {
+func overHTTP(tb testing.TB, s *pgstore.Store) askFunc {
 	const token = "token-0123456789abcdef"
-	o := newOffice(tb, s)
+	o := newApprovalInstance(tb, s)
 	tokens := service.Tokens{service.HashToken(token): {Rights: []service.Right{service.Execute, service.OnBehalf}}}
-	api, err := service.New(tb.Context(), o.gate, tokens.Authenticate, &service.Options{Approvals: o.desk, Logger: bench.Warnings()})
+	api, err := service.New(tb.Context(), o.gate, tokens.Authenticate,
+		&service.Options{Approvals: o.desk, Logger: bench.Warnings()})
 	check(tb, err)
 	server := httptest.NewServer(api)
 	tb.Cleanup(server.Close)
@@ -207,11 +209,11 @@ func overHTTP(tb testing.TB, s *pgstore.Store) asker {
 	return c.Ask
 }
 
-// measure lets askers arrive at two instances, counts the round trips of both while all askers wait, and
-// then has a third instance approve some requests.
-func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answers int) string {
+// measure sends requesters to two instances, counts the round trips of both while all requesters wait, and then
+// approves some requests on a third instance.
+func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, answers int) string {
 	dsn := server.Database(tb)
-	third := newOffice(tb, openStore(tb, dsn))
+	third := newApprovalInstance(tb, openStore(tb, dsn))
 	if way.pooled {
 		dsn = server.Pooler(tb, dsn)
 	}
@@ -219,7 +221,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 	check(tb, err)
 	w := newWire(tb, config.Host)
 	dsn = pgtest.With(dsn, "", "host="+w.dir)
-	instances := []asker{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
+	instances := []askFunc{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
 
 	perSecond := func(period time.Duration) float64 {
 		time.Sleep(2 * time.Second) // the first pauses are shorter
@@ -233,16 +235,16 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer cancel()
-	results := make([]chan error, askers)
-	for n := range askers {
+	results := make([]chan error, requesters)
+	for n := range requesters {
 		results[n] = make(chan error, 1)
 		asking.Go(func() {
 			_, err := instances[n%2](ctx, requestOf(n))
 			results[n] <- err
 		})
-		time.Sleep(way.period / time.Duration(askers))
+		time.Sleep(way.period / time.Duration(requesters))
 	}
-	for stored := 0; stored < askers; time.Sleep(10 * time.Millisecond) {
+	for stored := 0; stored < requesters; time.Sleep(10 * time.Millisecond) {
 		for _, result := range results {
 			if len(result) > 0 {
 				tb.Fatalf("an asker has stopped waiting: %v", <-result)
@@ -264,7 +266,8 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 			failures[n] = <-results[n]
 			heard[n] = time.Since(approved)
 			if failures[n] == nil { // otherwise, the instances would start it while they close
-				_, failures[n] = third.gate.Execute(ctx, pawl.Request{Under: pawl.Grant{ID: keyOf(n)}, Caller: requestOf(n).For})
+				_, failures[n] = third.gate.Execute(ctx,
+					pawl.Request{Under: pawl.Grant{ID: keyOf(n)}, Caller: requestOf(n).For})
 			}
 		})
 	}
@@ -274,15 +277,15 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, askers, answer
 		way.name, idle, waiting, bench.Quantile(heard, 0.5).Seconds(), bench.Quantile(heard, 1).Seconds())
 }
 
-// TestAskers runs each way from a request to its outcome a few times. It checks no times.
-func TestAskers(t *testing.T) {
+// TestApprovalSubjectsRun runs each way from a request to its outcome a few times. It checks no times.
+func TestApprovalSubjectsRun(t *testing.T) {
 	server := start(t)
 	for _, s := range askingGroup(t, server).subjects {
 		check(t, bench.Each(t.Context(), 0, 4, s.Do))
 	}
 }
 
-// BenchmarkWaiters measures what 500 askers cost while they wait, and how soon they hear of a yes. With -short, it only
+// BenchmarkWaiters measures the load of 500 waiting requesters, and how soon they see an approval. With -short, it only
 // prints the table.
 func BenchmarkWaiters(b *testing.B) {
 	server := start(b)

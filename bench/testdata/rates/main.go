@@ -1,7 +1,9 @@
-// Command rates measures one version of Pawl on the PostgreSQL store that its first argument names. The second one is the workload:
-// key, auto, or approver. It uses only the API of version 0.3.
+// Command rates measures the throughput of one version of Pawl on PostgreSQL. It uses only the API of version 0.3.
 //
-// For each line of input, which has a number of callers, it prints the operations per second of one slice.
+//	rates DSN key|auto|approver
+//
+// The second argument selects the workload. Each input line is a number of concurrent callers. The command runs them
+// for half a second, and prints the operations per second.
 package main
 
 import (
@@ -19,7 +21,7 @@ import (
 	"github.com/pawl-go/pawl/pgstore"
 )
 
-const slice = 500 * time.Millisecond
+const sliceDuration = 500 * time.Millisecond
 
 type credit struct {
 	Account string `json:"account"`
@@ -63,7 +65,7 @@ func main() {
 		var all sync.WaitGroup
 		for range callers {
 			all.Go(func() {
-				for time.Since(begun) < slice {
+				for time.Since(begun) < sliceDuration {
 					check(runAction(ctx, gate, desk, started.Add(1)))
 				}
 			})
@@ -73,7 +75,8 @@ func main() {
 	}
 }
 
-// runAction runs the action number n, from one of a thousand requesters. Without a desk, it uses an idempotency key.
+// runAction runs action number n for one of a thousand requesters. If desk is nil, it uses an idempotency key instead
+// of requesting approval.
 func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64) error {
 	id := fmt.Sprint("ticket-", n)
 	r := pawl.Request{

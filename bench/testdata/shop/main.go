@@ -1,7 +1,8 @@
-// Command shop runs the middleware on a store in memory. The benchmarks compile it with two versions of Pawl.
+// Command shop runs the idempotency middleware on an in-memory store. The benchmarks build it with two versions of
+// Pawl.
 //
-//	shop serve      prints its address, and takes uploads until its input ends
-//	shop REQUESTS   sends so many small requests with new keys, without a network
+//	shop serve   prints its URL, and accepts uploads until stdin is closed
+//	shop N       sends N small requests with unique keys, without a network
 package main
 
 import (
@@ -27,7 +28,7 @@ func main() {
 	check(err)
 	defer gate.Close()
 	caller := func(*http.Request) pawl.Caller { return pawl.Caller{Principal: "alice"} }
-	handler := idempotency.New(gate, caller, &idempotency.Options{MaxBody: 64 << 20})(http.HandlerFunc(count))
+	handler := idempotency.New(gate, caller, &idempotency.Options{MaxBody: 64 << 20})(http.HandlerFunc(serveBodySize))
 	if os.Args[1] == "serve" {
 		server := httptest.NewServer(handler)
 		defer server.Close()
@@ -51,8 +52,8 @@ func main() {
 	}
 }
 
-// count responds with the size of the body.
-func count(w http.ResponseWriter, r *http.Request) {
+// serveBodySize responds with the size of the body.
+func serveBodySize(w http.ResponseWriter, r *http.Request) {
 	size, err := io.Copy(io.Discard, r.Body)
 	check(err)
 	w.Header().Set("Content-Type", "text/plain")
