@@ -30,7 +30,8 @@ type claim struct{ page, language, text, folder, test string }
 
 func (c claim) covers(b block) bool {
 	onPage, _ := path.Match(c.page, b.page) // an invalid pattern covers nothing, which is reported
-	return onPage && (c.language == "*" || c.language == b.language) && (c.text == "*" || strings.Contains(b.code, c.text))
+	return onPage && (c.language == "*" || c.language == b.language) &&
+		(c.text == "*" || strings.Contains(b.code, c.text))
 }
 
 // forUsers returns whether the file is the README or a page of the manual. The decisions are for those who change Pawl.

@@ -104,7 +104,8 @@ func httpClients(f *file, report report) {
 			return types.ExprString(n) != "*http.Client" // a pointer creates no client
 		case *ast.SelectorExpr:
 			switch name := types.ExprString(n); name {
-			case "http.Client", "http.DefaultClient", "http.DefaultTransport", "http.Get", "http.Head", "http.Post", "http.PostForm":
+			case "http.Client", "http.DefaultClient", "http.DefaultTransport",
+				"http.Get", "http.Head", "http.Post", "http.PostForm":
 				report(f.at(n), "%s keeps dead connections", name)
 			case "otlptracehttp.New", "otlptracehttp.NewClient", "otlptracehttp.NewUnstarted":
 				if !strings.Contains(f.text, "otlptracehttp.WithHTTPClient(") {

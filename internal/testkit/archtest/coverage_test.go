@@ -23,7 +23,8 @@ func guarantees(files []*file, report report) {
 		if f.path == "docs/internals/contract.md" {
 			contract = stated.FindAllStringSubmatch(f.text, -1)
 		}
-		if !slices.Contains([]string{".go", ".sql", ".txtar"}, path.Ext(f.path)) || f.dir() == "internal/testkit/archtest" {
+		if !slices.Contains([]string{".go", ".sql", ".txtar"}, path.Ext(f.path)) ||
+			f.dir() == "internal/testkit/archtest" {
 			continue
 		}
 		side := code
@@ -98,7 +99,7 @@ func cases(files []*file, report report) {
 // testTable is the heading of the last section of docs/internals/testing.md.
 const testTable = "## Tests for the design's requirements"
 
-// namedTests wants each row of that section's table to name tests that exist, as `FOLDER TestName` or `FOLDER "a subtest"`.
+// namedTests checks that each row of that section's table names existing tests, as `DIR TestName` or `DIR "a subtest"`.
 func namedTests(files []*file, report report) {
 	const page = "docs/internals/testing.md"
 	var rows []string
@@ -127,7 +128,9 @@ func namedTests(files []*file, report report) {
 			if strings.HasPrefix(declaration, "Test") {
 				declaration = "\nfunc " + declaration + "("
 			}
-			if !slices.ContainsFunc(tests[folder], func(text string) bool { return strings.Contains(text, declaration) }) {
+			if !slices.ContainsFunc(tests[folder], func(text string) bool {
+				return strings.Contains(text, declaration)
+			}) {
 				report(page, "%s has no %s", folder, m[2])
 			}
 		}

@@ -28,7 +28,8 @@ func load(t *testing.T, root fs.FS) (files []*file) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (d.Name() == "node_modules" || strings.HasPrefix(d.Name(), ".") && name != "." && name != ".ci"):
+		case d.IsDir() && (d.Name() == "node_modules" ||
+			strings.HasPrefix(d.Name(), ".") && name != "." && name != ".ci"):
 			return fs.SkipDir
 		case d.IsDir() && name == "dist":
 			return fs.SkipDir

@@ -24,7 +24,8 @@ func manual(files []*file, report report) {
 	for _, f := range files {
 		exists[f.path], exists[f.dir()] = true, true
 		for _, h := range heading.FindAllStringSubmatch(f.text, -1) {
-			exists[f.path+"#"+strings.ReplaceAll(strings.ToLower(punctuation.ReplaceAllString(h[1], "")), " ", "-")] = true
+			exists[f.path+"#"+strings.ReplaceAll(
+				strings.ToLower(punctuation.ReplaceAllString(h[1], "")), " ", "-")] = true
 		}
 		for _, a := range anchor.FindAllStringSubmatch(f.text, -1) {
 			exists[f.path+"#"+a[1]] = true

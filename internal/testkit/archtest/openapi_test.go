@@ -11,8 +11,8 @@ import (
 	yaml "go.yaml.in/yaml/v4"
 )
 
-// TestOpenAPI checks what readers and generators of clients need, beyond the validity that oasdiff checks in make check.
-func TestOpenAPI(t *testing.T) {
+// This test checks what readers and client generators need, beyond the validity that oasdiff checks in make check.
+func TestOpenAPISuitsClientGenerators(t *testing.T) {
 	text, err := os.ReadFile("../../../service/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,8 @@ func TestOpenAPI(t *testing.T) {
 		case at(`^#/paths/[^/]+/(get|put|post|delete|patch)$`):
 			needs("summary", `\w`)
 			needs("operationId", `^\w+$`)
-		case at(`^#/components/(schemas|responses|parameters|headers)/[^/]+$`) && !regexp.MustCompile(place+`\b`).Match(text):
+		case at(`^#/components/(schemas|responses|parameters|headers)/[^/]+$`) &&
+			!regexp.MustCompile(place+`\b`).Match(text):
 			t.Errorf("%s is unused", place)
 		}
 		// openapi-python-client drops each response that has one of these forms, and then returns None for it.

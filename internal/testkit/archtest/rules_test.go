@@ -18,8 +18,10 @@ type rule struct {
 const machine = `(^|[^\w./-])/(root|work|Users|home/\w+)/` +
 	`|(proxy|sum)\.golang|registry\.(npmjs|yarnpkg)|deb\.debian|files\.pythonhosted`
 
-// registryName matches a command that asks a registry for one of Pawl's names. The project owns none, so anybody could answer.
-const registryName = `\b(npx|pnpx|bunx|uvx|(pip[3x]?|uv|poetry|pdm|npm|pnpm|yarn|bun)( tool)? (install|i|add|exec|dlx|x|run))` +
+// registryName matches a command that fetches one of Pawl's package names from a registry. The project owns none of
+// these names, so anybody could publish under them.
+const registryName = `\b(npx|pnpx|bunx|uvx|` +
+	`(pip[3x]?|uv|poetry|pdm|npm|pnpm|yarn|bun)( tool)? (install|i|add|exec|dlx|x|run))` +
 	"( +[^ `|;&#]+)*?[ =]['\"]?pawl([_-][\\w-]+)?($|[^\\w*./-]|\\.( |$))"
 
 func rules() []rule {
@@ -52,7 +54,7 @@ func (r rule) findings(files []*file) (found []string) {
 	return slices.Compact(found)
 }
 
-func TestRules(t *testing.T) {
+func TestRepositoryFollowsRules(t *testing.T) {
 	files := load(t, os.DirFS("../../.."))
 	for _, r := range rules() {
 		t.Run(r.name, func(t *testing.T) {
@@ -63,9 +65,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestRulesFindMistakes shows each rule one file. The rule must find what want says, or nothing if want
-// is empty.
-func TestRulesFindMistakes(t *testing.T) {
+// TestRulesFindViolations runs each rule on one file. The rule must report want, or nothing if want is empty.
+func TestRulesFindViolations(t *testing.T) {
 	lines := func(n int) string { return strings.Repeat("\n", n) }
 	for _, c := range []struct{ rule, path, text, want string }{
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/timings"`, ""},
@@ -141,7 +142,10 @@ func TestRulesFindMistakes(t *testing.T) {
 			text = "package a\n" + text
 		}
 		contract := "- **A2** One row.\n- **A7** No change.\n"
-		files := load(t, fstest.MapFS{c.path: {Data: []byte(text)}, "docs/internals/contract.md": {Data: []byte(contract)}})
+		files := load(t, fstest.MapFS{
+			c.path:                       {Data: []byte(text)},
+			"docs/internals/contract.md": {Data: []byte(contract)},
+		})
 		r := rules()[slices.IndexFunc(rules(), func(r rule) bool { return r.name == c.rule })]
 		found := strings.Join(r.findings(files), "\n")
 		if c.want == "" && found != "" || !strings.Contains(found, c.want) {

@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// All returns whether every test must run.
+// All reports whether a missing prerequisite fails a test instead of skipping it (PAWL_REQUIRE_ALL=1).
 func All() bool { return os.Getenv("PAWL_REQUIRE_ALL") == "1" }
 
-// Long returns whether tests must run in their long form, as in make long. Otherwise, some tests run only a sample.
+// Long reports whether tests must run in full (PAWL_LONG=1), as in make long. Otherwise, some run only a sample.
 func Long() bool { return os.Getenv("PAWL_LONG") == "1" }
 
-// Missing ends the test. The message says what is missing, and how to get it.
+// Missing skips the test, or fails it if [All] is true. The message should name what is missing and how to get it.
 func Missing(tb testing.TB, format string, args ...any) {
 	tb.Helper()
 	if All() {
@@ -24,7 +24,7 @@ func Missing(tb testing.TB, format string, args ...any) {
 	tb.Skipf(format, args...)
 }
 
-// Programs ends the test unless all programs are in PATH.
+// Programs calls [Missing] unless all the named executables are in PATH.
 func Programs(tb testing.TB, names ...string) {
 	tb.Helper()
 	for _, name := range names {
@@ -34,8 +34,8 @@ func Programs(tb testing.TB, names ...string) {
 	}
 }
 
-// SampleHistories lets the suite for stores check 25 random histories in place of 100, unless [Long] is true. Call it in
-// TestMain, before the tests run. The flag -rapid.checks still chooses another number.
+// SampleHistories makes the store conformance suite check 25 random histories instead of 100, unless [Long] is true.
+// Call it in TestMain, before the tests run. The -rapid.checks flag overrides it.
 func SampleHistories() {
 	if Long() {
 		return

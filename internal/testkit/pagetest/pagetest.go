@@ -1,4 +1,5 @@
-// Package pagetest keeps the generated parts of the manual's pages up to date.
+// Package pagetest checks and regenerates the generated parts of documentation pages. A part is the text between <!--
+// name --> and <!-- end -->. A test computes the expected lines and passes them to [Check].
 package pagetest
 
 import (
@@ -8,7 +9,7 @@ import (
 	"testing"
 )
 
-// Read returns a file with the line ends of Unix.
+// Read returns a file's text, with CRLF line endings converted to LF.
 func Read(tb testing.TB, path string) string {
 	tb.Helper()
 	data, err := os.ReadFile(path)
@@ -21,21 +22,23 @@ func Read(tb testing.TB, path string) string {
 // Part returns the lines of a page between <!-- name --> and <!-- end -->.
 func Part(tb testing.TB, path, name string) []string {
 	tb.Helper()
-	_, part, _ := split(tb, path, name)
+	_, part, _ := splitPage(tb, path, name)
 	return strings.Split(strings.TrimSuffix(part, "\n"), "\n")
 }
 
 // Check fails the test unless the part of a page has these lines. With PAWL_RENEW=1, it writes them instead.
 func Check(tb testing.TB, path, name string, lines []string) {
 	tb.Helper()
-	before, got, after := split(tb, path, name)
+	before, got, after := splitPage(tb, path, name)
 	want := strings.Join(lines, "\n") + "\n"
 	if got == want {
 		return
 	}
 	if os.Getenv("PAWL_RENEW") != "1" {
-		present := strings.Split(got, "\n")
-		missing := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(present, line) })
+		current := strings.Split(got, "\n")
+		missing := slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+			return slices.Contains(current, line)
+		})
 		tb.Errorf("the part %q of %s is stale; run make pages. It lacks %d lines:\n%s",
 			name, path, len(missing), strings.Join(missing, "\n"))
 		return
@@ -45,8 +48,8 @@ func Check(tb testing.TB, path, name string, lines []string) {
 	}
 }
 
-// split returns a part, and the rest of its page on both sides. The rest has the two comments.
-func split(tb testing.TB, path, name string) (before, part, after string) {
+// splitPage returns the named part and the text before and after it. The marker comments stay in before and after.
+func splitPage(tb testing.TB, path, name string) (before, part, after string) {
 	tb.Helper()
 	const end = "<!-- end -->\n"
 	begin := "<!-- " + name + " -->\n"
@@ -58,12 +61,12 @@ func split(tb testing.TB, path, name string) (before, part, after string) {
 	return before + begin, part, end + after
 }
 
-// Header returns the first two lines of a table.
+// Header returns the header row and the delimiter row of a Markdown table.
 func Header(columns ...string) []string {
 	return []string{Row(columns...), strings.Repeat("|---", len(columns)) + "|"}
 }
 
-// Row returns one line of a table.
+// Row returns one row of a Markdown table, escaping any pipes in the cells.
 func Row(cells ...string) string {
 	line := "|"
 	for _, cell := range cells {

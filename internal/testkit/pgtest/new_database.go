@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// NewDatabase returns the URL of an empty database on the newest version. It uses the package's shared server if TestMain
-// has called Main, and otherwise starts a server for this test.
+// NewDatabase returns the URL of an empty database on the newest version. It uses the package's shared server if
+// TestMain has called Main, and otherwise starts a server for this test.
 func NewDatabase(tb testing.TB) string {
 	tb.Helper()
 	major := Newest(tb)

@@ -1,4 +1,5 @@
-// Package releasedtest gives tests the released versions of Pawl, from the history of this repository.
+// Package releasedtest builds older versions of Pawl from this repository's Git history, for compatibility tests. Use
+// [Source] to extract a version, and [Build] to compile it.
 //
 // If the history is missing, as in a shallow clone, the test is skipped. With PAWL_REQUIRE_ALL=1 it fails.
 package releasedtest
@@ -19,17 +20,17 @@ import (
 // Release is the commit of a version that all later versions must be compatible with.
 type Release string
 
-// The released versions.
+// The commits of the releases.
 const (
-	// First has grants, keys, and tasks, on SQLite and PostgreSQL.
+	// First, version 0.1, has grants, keys, and tasks, on SQLite and PostgreSQL.
 	First Release = "42f846fa0a7c75aca93502960c4bd1b144173307"
-	// Second adds approvals, pawl mcp, the middleware, provider files, and MongoDB.
+	// Second, version 0.2, adds approvals, pawl mcp, the middleware, provider files, and MongoDB.
 	Second Release = "79cae871ea76225ab1f4266794ceebb5afe67fbf"
 	// Third, version 0.3, adds the packages for Python and TypeScript, daily quotas, and the audit log.
 	Third Release = "b186fa060c4de3c0bb69fa8c49e3b535abfb8686"
 )
 
-// Releases returns all released versions, the oldest first.
+// Releases returns all releases, oldest first.
 func Releases() []Release {
 	return []Release{First, Second, Third}
 }
@@ -43,25 +44,25 @@ func SkipOlderUnlessLong(tb testing.TB, release Release) {
 	}
 }
 
-// String returns the short form of the commit.
+// String returns the abbreviated commit hash.
 func (r Release) String() string {
 	return string(r[:7])
 }
 
-// Source returns a temporary folder with the files of a released version.
+// Source extracts a release's files into a temporary directory, and returns its path.
 func Source(tb testing.TB, release Release) string {
 	tb.Helper()
 	data := Git(tb, "archive", "--format=zip", "-0", string(release), "--", ".",
-		":!internal/canonical/testdata") // Windows reserves the name of a file in this folder
+		":!internal/canonical/testdata") // Windows reserves the name of a file in this directory
 	files, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	folder := tb.TempDir()
-	if err := os.CopyFS(folder, files); err != nil {
+	dir := tb.TempDir()
+	if err := os.CopyFS(dir, files); err != nil {
 		tb.Fatal(err)
 	}
-	return folder
+	return dir
 }
 
 // Build builds the command pawl from the files in source, and returns its path. The file is deleted after the test.
@@ -77,7 +78,7 @@ func BuildProgram(tb testing.TB, source, program, name string) string {
 	if runtime.GOOS == "windows" {
 		binary += ".exe"
 	}
-	// With -trimpath, the build cache also serves files that are in a new folder each time.
+	// -trimpath keeps the build cache effective, although the source is in a new directory each time.
 	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source,
 		"-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", binary, program)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
@@ -87,11 +88,12 @@ func BuildProgram(tb testing.TB, source, program, name string) string {
 	return binary
 }
 
-// Root returns the top folder of the working tree.
+// Root returns the root directory of the working tree.
 func Root(tb testing.TB) string {
 	tb.Helper()
 	needtest.Programs(tb, "go")
-	out, err := exec.CommandContext(tb.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/pawl-go/pawl").Output()
+	out, err := exec.CommandContext(tb.Context(),
+		"go", "list", "-m", "-f", "{{.Dir}}", "github.com/pawl-go/pawl").Output()
 	if err != nil {
 		tb.Fatalf("cannot find the module: %v", err)
 	}
@@ -107,12 +109,13 @@ func Root(tb testing.TB) string {
 func Git(tb testing.TB, args ...string) []byte {
 	tb.Helper()
 	needtest.Programs(tb, "git")
-	var problem bytes.Buffer
+	var stderr bytes.Buffer
 	git := exec.CommandContext(tb.Context(), "git", append([]string{"-C", Root(tb), "--git-dir=.git"}, args...)...)
-	git.Stderr = &problem
+	git.Stderr = &stderr
 	out, err := git.Output()
 	if err != nil {
-		needtest.Missing(tb, "this test needs a git clone with its whole history: git %s: %v: %s", args[0], err, &problem)
+		needtest.Missing(tb, "this test needs a git clone with its whole history: git %s: %v: %s",
+			args[0], err, &stderr)
 	}
 	return out
 }

@@ -1,4 +1,4 @@
-// Package secrettest writes text as editors and shells save it, for tests.
+// Package secrettest encodes text in the ways that editors and shells save it, to test code that reads secret files.
 package secrettest
 
 import (
@@ -9,7 +9,8 @@ import (
 	"unicode/utf16"
 )
 
-// Save returns the same text with random line ends and in a random encoding.
+// Save encodes text randomly: as UTF-8 or UTF-16, with LF or CRLF line endings, with up to two trailing newlines, and
+// with or without a byte order mark. UTF-16 always gets the mark if the text has characters outside Latin-1.
 func Save(r *rand.Rand, text string) []byte {
 	text = strings.TrimRight(text, "\n") + strings.Repeat("\n", r.IntN(3))
 	if r.IntN(2) == 0 {

@@ -1,4 +1,5 @@
-// Package door has the mistakes that TestDoorsCallNoStore must find.
+// This package is a faulty entry point that bypasses access control. TestEntryPointsDontCallStores must report each of
+// the references below.
 package door
 
 import (

@@ -10,27 +10,29 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// doors are the packages that only translate, and leave it to internal/access what a credential may see and do.
-func doors() []string {
+// entryPoints returns the packages that only translate external calls, and leave authorization to internal/access.
+func entryPoints() []string {
 	return []string{
 		module + "/cmd/pawl", module + "/console", module + "/service", module + "/telemetry",
 		module + "/mcpgate", module + "/cmd/pawl/internal/mcpproxy", module + "/internal/toolcall",
 	}
 }
 
-// TestDoorsCallNoStore also reads a door with mistakes. It must find these, and no others.
-func TestDoorsCallNoStore(t *testing.T) {
-	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax}, append(doors(), "./testdata/door")...)
+// TestEntryPointsDontCallStores also scans a faulty package in testdata. It must find that package's violations, and no
+// others.
+func TestEntryPointsDontCallStores(t *testing.T) {
+	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax},
+		append(entryPoints(), "./testdata/door")...)
 	if err != nil || packages.PrintErrors(loaded) > 0 {
 		t.Fatalf("the packages can't be read: %v", err)
 	}
 	var found []string
-	for _, door := range loaded {
-		for name, used := range door.TypesInfo.Uses {
+	for _, entryPoint := range loaded {
+		for name, used := range entryPoint.TypesInfo.Uses {
 			f, ok := used.(*types.Func)
-			switch at := door.Fset.Position(name.Pos()); {
-			case !ok || !reachesStore(door.Name, f):
-			case door.Name == "door":
+			switch at := entryPoint.Fset.Position(name.Pos()); {
+			case !ok || !reachesStore(entryPoint.Name, f):
+			case entryPoint.Name == "door":
 				found = append(found, f.Name())
 			default:
 				t.Errorf("%s: calls %s; call internal/access instead", at, f.FullName())
@@ -44,13 +46,15 @@ func TestDoorsCallNoStore(t *testing.T) {
 }
 
 // reachesStore reports whether a function reads or writes a store without asking for a credential.
-func reachesStore(door string, f *types.Func) bool {
+func reachesStore(entryPoint string, f *types.Func) bool {
 	if f.Name() == "Close" || f.Pkg() == nil || !strings.HasPrefix(f.Pkg().Path(), module) {
 		return false
 	}
 	from, receiver := path.Base(f.Pkg().Path()), f.Signature().Recv()
 	if receiver == nil { // the user of a command can open the store anyway
-		return door != "main" && (from == "admin" || from == "access" && !slices.Contains([]string{"New", "Check", "CountBacklog", "Realm"}, f.Name()))
+		return entryPoint != "main" && (from == "admin" ||
+			from == "access" && !slices.Contains([]string{"New", "Check", "CountBacklog", "Realm"}, f.Name()))
 	}
-	return from == "driver" && types.IsInterface(receiver.Type()) || strings.HasSuffix(from, "store") || strings.HasSuffix(receiver.Type().String(), ".Gate")
+	return from == "driver" && types.IsInterface(receiver.Type()) ||
+		strings.HasSuffix(from, "store") || strings.HasSuffix(receiver.Type().String(), ".Gate")
 }
