@@ -29,8 +29,8 @@ func output(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// TestContainers builds the image, and runs the servers and the proxy of the compose file. One server stops in between.
-func TestContainers(t *testing.T) {
+// This test builds the image, and runs the Compose file's servers and proxy. It stops one server partway through.
+func TestContainersRunAnActionOnce(t *testing.T) {
 	needtest.Programs(t, "buildah", "caddy", "unshare", "ip", "openssl")
 	if os.Geteuid() != 0 {
 		needtest.Missing(t, "only root can run containers without Docker")
@@ -45,24 +45,29 @@ func TestContainers(t *testing.T) {
 	}
 	folder := t.TempDir()
 	output(t, "testdata/image", repository, folder)
-	got := output(t, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "testdata/two-servers",
+	got := output(t, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
+		"testdata/two-servers",
 		repository, folder, strings.Trim(database.Path, "/"), database.Query().Get("host")+"/.s.PGSQL.5432")
 	if n := strings.Count(got, "performed"); n != 1 {
 		t.Errorf("the action was performed %d times:\n%s", n, got)
 	}
 }
 
-func TestSystemd(t *testing.T) {
+func TestSystemdUnitIsValid(t *testing.T) {
 	needtest.Programs(t, "systemd-analyze")
 	unit, err := os.ReadFile("../../deploy/pawl.service")
 	if err != nil {
 		t.Fatal(err)
 	}
 	copied := filepath.Join(t.TempDir(), "pawl.service")
-	if err := os.WriteFile(copied, bytes.ReplaceAll(unit, []byte("/usr/local/bin/pawl"), []byte(os.Args[0])), 0o600); err != nil {
+	if err := os.WriteFile(copied,
+		bytes.ReplaceAll(unit, []byte("/usr/local/bin/pawl"), []byte(os.Args[0])), 0o600,
+	); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "systemd-analyze", "verify", copied).CombinedOutput(); err != nil || len(out) > 0 {
+	if out, err := exec.CommandContext(t.Context(),
+		"systemd-analyze", "verify", copied,
+	).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
 }

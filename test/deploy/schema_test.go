@@ -18,14 +18,14 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-func TestCompose(t *testing.T) {
+func TestComposeFileMatchesSchema(t *testing.T) {
 	schema := schemaIn(t, "github.com/compose-spec/compose-go/v2@v2.16.2", "schema/compose-spec.json")
 	for _, document := range documents(t, "../../deploy/compose/compose.yaml") {
 		validate(t, schema, "", document)
 	}
 }
 
-func TestKubernetes(t *testing.T) {
+func TestKubernetesManifestsMatchSchema(t *testing.T) {
 	schema := schemaIn(t, "k8s.io/kubectl@v0.37.2", "testdata/openapi/swagger.json")
 	definitions := schema["definitions"].(map[string]any)
 	for _, definition := range definitions {
@@ -118,7 +118,8 @@ func TestReleasedPlatforms(t *testing.T) {
 	}
 	build := documents(t, "../../.goreleaser.yaml")[0]["builds"].([]any)[0].(map[string]any)
 	targets := strings.Trim(fmt.Sprint(build["targets"]), "[]")
-	if line := "\nPLATFORMS := " + strings.ReplaceAll(targets, "_", "/") + "\n"; !strings.Contains(string(makefile), line) {
+	if line := "\nPLATFORMS := " + strings.ReplaceAll(targets, "_", "/") + "\n"; !strings.Contains(
+		string(makefile), line) {
 		t.Errorf(".goreleaser.yaml has the targets %s; the Makefile has others", targets)
 	}
 }
