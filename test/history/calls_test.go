@@ -10,8 +10,8 @@ import (
 	"github.com/pawl-go/pawl/telemetry"
 )
 
-// The history belongs to the requester alice, the default tenant, and the kind credit.create. All of it has succeeded. Most filters
-// therefore select nothing, which is their most expensive case.
+// The history belongs to the requester alice, the default tenant, and the kind credit.create. All of it has succeeded.
+// Most filters therefore select nothing, which is their most expensive case.
 //
 // A name in braces stands for a row that is created before the call is measured; see world.fixture.
 
@@ -161,7 +161,8 @@ func jobs() []job {
 			return err
 		}},
 		{"a metrics scrape", func(_ context.Context, w *world) error {
-			telemetry.New(w.store).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil))
+			telemetry.New(w.store).ServeHTTP(
+				httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil))
 			return nil
 		}},
 		{"a batch of request notifications", func(ctx context.Context, w *world) error {

@@ -68,7 +68,9 @@ func (a age) apply(value any) any {
 		if !strings.HasPrefix(v, `{"ID"`) { // only a request's record contains its ID and its times
 			return v
 		}
-		return timestamp.ReplaceAllStringFunc(strings.Replace(v, a.original.String(), a.id.String(), 1), func(text string) string {
+		return timestamp.ReplaceAllStringFunc(strings.Replace(v, a.original.String(), a.id.String(), 1), func(
+			text string,
+		) string {
 			at, _ := time.Parse(time.RFC3339, text)
 			if at.IsZero() {
 				return text
@@ -146,8 +148,10 @@ func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []age) {
 	for i := range row {
 		targets[i] = &row[i]
 	}
-	must(t, tx.QueryRowContext(t.Context(), "SELECT * FROM "+table+" WHERE id = ?", copies[0].original[:]).Scan(targets...))
-	insert, err := tx.PrepareContext(t.Context(), "INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", columns-1)+")")
+	must(t, tx.QueryRowContext(t.Context(), "SELECT * FROM "+table+" WHERE id = ?", copies[0].original[:]).
+		Scan(targets...))
+	insert, err := tx.PrepareContext(t.Context(),
+		"INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", columns-1)+")")
 	must(t, err)
 	for _, a := range copies {
 		_, err := insert.ExecContext(t.Context(), a.applyAll(row)...)
@@ -158,7 +162,8 @@ func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []age) {
 
 // onPostgreSQL counts the buffers that statements have read.
 func onPostgreSQL(t *testing.T) database {
-	server := pgtest.Start(t, pgtest.Newest(t), map[string]string{"shared_preload_libraries": "pg_stat_statements", "autovacuum": "off"})
+	server := pgtest.Start(t, pgtest.Newest(t),
+		map[string]string{"shared_preload_libraries": "pg_stat_statements", "autovacuum": "off"})
 	dsn := server.Database(t)
 	store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Timings: shortRetention(), Logger: quiet()})
 	must(t, err)

@@ -35,7 +35,9 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 		largeHistory = 10 * smallHistory
 	}
 	program := releasedtest.Build(t, releasedtest.Root(t))
-	for name, open := range map[string]func(*testing.T) database{"SQLite": onSQLite, "PostgreSQL": onPostgreSQL, "MongoDB": onMongoDB} {
+	for name, open := range map[string]func(*testing.T) database{
+		"SQLite": onSQLite, "PostgreSQL": onPostgreSQL, "MongoDB": onMongoDB,
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, open(t), program)
 			w.approveAndRun(originalName)
@@ -58,7 +60,8 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 // addHistory adds approved actions that are older than all others, the newest of them three days old.
 func (w *world) addHistory(from, to int) {
 	original := rules.GrantOperationID(w.store.Identity(), "", originalName)
-	for start := from; start < to; start += smallHistory { // each transaction on SQLite delays the server's health probe
+	// Insert in chunks, because each transaction on SQLite delays the server's health probe.
+	for start := from; start < to; start += smallHistory {
 		var copies []age
 		for n := start + smallHistory; n > start; n-- {
 			by := 72*time.Hour + time.Duration(n)*time.Minute
@@ -122,7 +125,10 @@ func TestTablesHaveEveryRouteAndCommand(t *testing.T) {
 			}
 		}
 	}
-	for file, calls := range map[string][]string{"service/service.go": apiCalls(), "console/console.go": consolePages()} {
+	for file, calls := range map[string][]string{
+		"service/service.go": apiCalls(),
+		"console/console.go": consolePages(),
+	} {
 		patterns := find(file, `(?m)^\t\t"((?:GET|POST) /[^"]*)": `)
 		mux, measured := http.NewServeMux(), map[string]bool{}
 		for _, pattern := range patterns {

@@ -33,8 +33,8 @@ type world struct {
 	api, console http.Handler
 	program, dir string
 
-	names  int               // how many were made up
-	values map[string]string // of the placeholders of the present call
+	names  int               // how many names were generated
+	values map[string]string // placeholder values for the current call
 }
 
 type creditIntent struct {
@@ -88,9 +88,12 @@ func newWorld(t *testing.T, db database, program string) *world {
 	server, err := service.New(t.Context(), gate, authenticate, &service.Options{Approvals: desk, Logger: quiet()})
 	must(t, err)
 	t.Cleanup(server.Stop)
-	pages, err := console.New(server, console.Options{URL: "/", User: func(r *http.Request) (service.Credential, error) {
-		return authenticate(r.Context(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
-	}})
+	pages, err := console.New(server, console.Options{
+		URL: "/",
+		User: func(r *http.Request) (service.Credential, error) {
+			return authenticate(r.Context(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
+		},
+	})
 	must(t, err)
 	w := &world{database: db, t: t, gate: gate, api: server, console: pages, program: program, dir: t.TempDir()}
 	config := fmt.Sprintf(configuration, db.url, strings.Repeat("a", 64))
@@ -170,16 +173,19 @@ func (w *world) fixture(state string) {
 	case "approved":
 		w.approve(name)
 	case "tool":
-		w.send(w.api, fmt.Sprintf(`alice POST /v1/approvals {"id": %q, "intent": {"kind": "mcp.read", "details": {}}}`, name))
+		w.send(w.api,
+			fmt.Sprintf(`alice POST /v1/approvals {"id": %q, "intent": {"kind": "mcp.read", "details": {}}}`, name))
 		w.send(w.api, fmt.Sprintf(`alice POST /v1/tasks {"under": {"grant": %q}}`, name))
 	case "erasable":
 		w.approveAndRun(name)
 	case "admitted", "started", "unknown":
 		var t api.Task
-		w.decode(&t, fmt.Sprintf(`alice POST /v1/tasks {"under": {"key": %q}, %s, "start": %v}`, name, mail, state != "admitted"))
+		w.decode(&t, fmt.Sprintf(`alice POST /v1/tasks {"under": {"key": %q}, %s, "start": %v}`,
+			name, mail, state != "admitted"))
 		w.values[state+"_id"], w.values[state+"_token"] = t.Operation.ID, t.Task.Token
 		if state == "unknown" {
-			const report = `alice POST /v1/tasks/%s/report {"token": %q, "outcome": {"status": "unknown", "reason": "timeout"}}`
+			const report = `alice POST /v1/tasks/%s/report ` +
+				`{"token": %q, "outcome": {"status": "unknown", "reason": "timeout"}}`
 			w.send(w.api, fmt.Sprintf(report, t.Operation.ID, t.Task.Token))
 		}
 	}
@@ -192,7 +198,8 @@ func (w *world) decode(to any, call string) {
 
 // ask creates a pending request, and returns what bob's decision must quote.
 func (w *world) ask(name string) (seen string) {
-	w.send(w.api, fmt.Sprintf(`alice POST /v1/approvals {"id": %q, %s}`, name, strings.Replace(credit, "{new}", name, 1)))
+	w.send(w.api, fmt.Sprintf(`alice POST /v1/approvals {"id": %q, %s}`,
+		name, strings.Replace(credit, "{new}", name, 1)))
 	var r approvals.Review
 	w.decode(&r, "bob GET /v1/approvals/"+name)
 	return r.Seen
