@@ -25,10 +25,12 @@ import (
 
 const modulePath = "github.com/pawl-go/pawl"
 
-// TestModule: a module proxy can serve the module, and go install accepts its go.mod.
-func TestModule(t *testing.T) {
+// TestModuleIsInstallable: a module proxy can serve the module, and go install accepts its go.mod.
+func TestModuleIsInstallable(t *testing.T) {
 	repository := publish(t)
-	if err := zip.CreateFromVCS(io.Discard, module.Version{Path: modulePath, Version: "v0.0.1"}, repository.folder, "HEAD", ""); err != nil {
+	if err := zip.CreateFromVCS(
+		io.Discard, module.Version{Path: modulePath, Version: "v0.0.1"}, repository.folder, "HEAD", "",
+	); err != nil {
 		t.Errorf("the go command refuses the module: %v", err)
 	}
 	// The zip leaves out nested modules, but a clone on Windows has their files too.
@@ -46,8 +48,8 @@ func TestModule(t *testing.T) {
 	}
 }
 
-// TestREADME does what the README says, in its order.
-func TestREADME(t *testing.T) {
+// This test runs the README's commands in order.
+func TestREADMEStepsWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("unpacks all dependencies, and builds three programs")
 	}
@@ -102,7 +104,7 @@ func (t terminal) write(name string, text []byte) {
 	}
 }
 
-// follow takes the steps of one section. It returns what the last command printed, and the output that the section shows.
+// follow runs the steps of one section. It returns the last command's output, and the output that the section shows.
 func (t terminal) follow(readme, heading string) (printed, shown string) {
 	t.Helper()
 	_, section, found := strings.Cut(readme, "\n## "+heading+"\n")
@@ -132,7 +134,9 @@ func (t terminal) follow(readme, heading string) (printed, shown string) {
 // files returns the names of the files that a commit of the whole working tree would have.
 func files(t *testing.T) (names []string) {
 	t.Helper()
-	for name := range strings.SplitSeq(string(releasedtest.Git(t, "ls-files", "-z", "--cached", "--others", "--exclude-standard")), "\x00") {
+	for name := range strings.SplitSeq(string(releasedtest.Git(t,
+		"ls-files", "-z", "--cached", "--others", "--exclude-standard",
+	)), "\x00") {
 		if _, err := os.Lstat(filepath.Join("../..", name)); name != "" && !errors.Is(err, fs.ErrNotExist) {
 			names = append(names, name)
 		}
@@ -140,7 +144,7 @@ func files(t *testing.T) (names []string) {
 	return names
 }
 
-// publish commits the files to a new repository. The same files give the same commit, so the build cache serves the next run.
+// publish commits the files to a new repository. The commit is deterministic, so the next run can use the build cache.
 func publish(t *testing.T) terminal {
 	t.Helper()
 	for _, variable := range os.Environ() {
@@ -168,7 +172,9 @@ func publish(t *testing.T) terminal {
 func newUser(t *testing.T, repository terminal) (user terminal, gopath string) {
 	t.Helper()
 	// Unlike a build, go mod tidy also needs the modules of other platforms and of the dependencies' tests.
-	if out, err := exec.CommandContext(t.Context(), "go", "mod", "tidy", "-C", repository.folder).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(),
+		"go", "mod", "tidy", "-C", repository.folder,
+	).CombinedOutput(); err != nil {
 		needtest.Missing(t, "cannot download the dependencies; run go mod tidy with a network: %v\n%s", err, out)
 	}
 	setting := func(name string) string { return strings.TrimSpace(repository.run("go", "env", name)) }
