@@ -57,7 +57,7 @@ func (w *world) withSQLX(ctx context.Context, tx *sql.Tx, credit Credit) error {
 	return err
 }
 
-func TestGuide(t *testing.T) {
+func TestGuideCodeRuns(t *testing.T) {
 	w := newWorld(t, false)
 	w.exec("CREATE TYPE price AS (cents int, currency text)")
 	traced := 0
@@ -84,7 +84,9 @@ func TestGuide(t *testing.T) {
 	defer gate.Close()
 
 	ctx = pgstore.WithIsolation(ctx, sql.LevelSerializable)
-	op, err := pawl.ExecuteTx(ctx, gate, request, func(ctx context.Context, tx *sql.Tx, c pawl.Call[Credit]) (any, error) {
+	op, err := pawl.ExecuteTx(ctx, gate, request, func(
+		ctx context.Context, tx *sql.Tx, c pawl.Call[Credit],
+	) (any, error) {
 		_, err := tx.ExecContext(ctx, "INSERT INTO credits VALUES ($1, $2)", c.OperationID, c.Intent.Cents)
 		return nil, err
 	})

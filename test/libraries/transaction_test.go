@@ -17,7 +17,9 @@ import (
 )
 
 func (w *world) libraries() map[string]write {
-	return map[string]write{"database/sql": w.withSQL, "sqlc": w.withSQLC, "GORM": w.withGORM, "bun": w.withBun, "sqlx": w.withSQLX}
+	return map[string]write{
+		"database/sql": w.withSQL, "sqlc": w.withSQLC, "GORM": w.withGORM, "bun": w.withBun, "sqlx": w.withSQLX,
+	}
 }
 
 var errMine = errors.New("mine")
@@ -58,9 +60,9 @@ func recovered(do func() error) (err error) {
 	return do()
 }
 
-// TestEachEnd: however a function ends, its write and the operation are one commit or nothing, and the key stays usable.
-func TestEachEnd(t *testing.T) {
-	bothWays(t, func(w *world) {
+// However the function exits, its write and the operation commit together or not at all, and the key stays usable.
+func TestWriteAndOperationCommitAtomically(t *testing.T) {
+	directAndPooled(t, func(w *world) {
 		done := 0
 		for name, add := range w.libraries() {
 			w.is(name+", an error", w.execute(0, name, add, fails), errMine)
@@ -79,10 +81,10 @@ func TestEachEnd(t *testing.T) {
 	})
 }
 
-func TestFiftyAtOnce(t *testing.T) {
+func TestConcurrentDuplicatesCommitOnce(t *testing.T) {
 	for _, level := range []string{"DEFAULT", "serializable"} {
 		t.Run(level, func(t *testing.T) {
-			bothWays(t, func(w *world) {
+			directAndPooled(t, func(w *world) {
 				for name, add := range w.libraries() {
 					var all sync.WaitGroup
 					for i := range 50 {
@@ -96,9 +98,9 @@ func TestFiftyAtOnce(t *testing.T) {
 	}
 }
 
-// TestOnlyPawlCommits holds decision 0014 for a *sql.Tx.
+// TestOnlyPawlCommits checks decision 0014 for a *sql.Tx.
 func TestOnlyPawlCommits(t *testing.T) {
-	bothWays(t, func(w *world) {
+	directAndPooled(t, func(w *world) {
 		ignoring := func(do write) write {
 			return func(ctx context.Context, tx *sql.Tx, c Credit) error {
 				_ = do(ctx, tx, c)
@@ -127,7 +129,8 @@ func TestOnlyPawlCommits(t *testing.T) {
 			_, err := tx.QueryContext(ctx, "SELECT generate_series(1, 100000)")
 			return err
 		}
-		w.is("open rows", w.execute(0, "k", w.withSQL, running("SET synchronous_commit = off; SET ROLE pg_monitor"), leavesAll), nil)
+		w.is("open rows", w.execute(0, "k", w.withSQL,
+			running("SET synchronous_commit = off; SET ROLE pg_monitor"), leavesAll), nil)
 		w.is("a later use", w.withSQL(w.Context(), kept, Credit{}), sql.ErrTxDone)
 		w.is("the next user", w.execute(0, "next", w.withSQL), nil)
 		w.committed(2)
@@ -136,7 +139,7 @@ func TestOnlyPawlCommits(t *testing.T) {
 
 // TestNestedTransactionOfGORM: repositories that begin their own transaction get a savepoint.
 func TestNestedTransactionOfGORM(t *testing.T) {
-	bothWays(t, func(w *world) {
+	directAndPooled(t, func(w *world) {
 		w.must(w.execute(0, "k", func(ctx context.Context, tx *sql.Tx, credit Credit) error {
 			db := w.gorm.Session(&gorm.Session{Context: ctx, NewDB: true})
 			db.Statement.ConnPool = tx
@@ -149,12 +152,14 @@ func TestNestedTransactionOfGORM(t *testing.T) {
 	})
 }
 
-func TestMiddleware(t *testing.T) {
-	bothWays(t, func(w *world) {
+func TestMiddlewareCommitsOnceWithEachLibrary(t *testing.T) {
+	directAndPooled(t, func(w *world) {
 		alice := func(*http.Request) pawl.Caller { return pawl.Caller{Principal: "alice"} }
 		for name, add := range w.libraries() {
 			statuses := []int{http.StatusConflict, http.StatusCreated}
-			handler := idempotency.InTx[*sql.Tx](w.gates[0], alice, nil)(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			handler := idempotency.InTx[*sql.Tx](w.gates[0], alice, nil)(http.HandlerFunc(func(
+				out http.ResponseWriter, r *http.Request,
+			) {
 				ctx := r.Context()
 				w.is(name, add(ctx, idempotency.Tx[*sql.Tx](ctx), Credit{Operation: idempotency.OperationID(ctx)}), nil)
 				out.WriteHeader(statuses[0])

@@ -48,12 +48,16 @@ func bySQLC(ctx context.Context, tx *sql.Tx, s Sample) (Sample, error) {
 	if err != nil {
 		return Sample{}, err
 	}
-	add := ledger.AddSampleParams{ID: s.ID, Amount: s.Amount, Rate: s.Rate, Due: s.Due, Tags: s.Tags, Details: s.Details, Note: s.Note}
+	add := ledger.AddSampleParams{
+		ID: s.ID, Amount: s.Amount, Rate: s.Rate, Due: s.Due, Tags: s.Tags, Details: s.Details, Note: s.Note,
+	}
 	if err := queries.AddSample(ctx, add); err != nil {
 		return Sample{}, err
 	}
 	r, err := queries.GetSample(ctx, s.ID)
-	return Sample{ID: r.ID, Amount: r.Amount, Rate: r.Rate, Due: r.Due, Tags: r.Tags, Details: r.Details, Note: r.Note}, err
+	return Sample{
+		ID: r.ID, Amount: r.Amount, Rate: r.Rate, Due: r.Due, Tags: r.Tags, Details: r.Details, Note: r.Note,
+	}, err
 }
 
 func (w *world) byGORM(ctx context.Context, tx *sql.Tx, s Sample) (got Sample, err error) {
@@ -87,8 +91,8 @@ func (w *world) bySQLX(ctx context.Context, tx *sql.Tx, s Sample) (got Sample, e
 	return got, err
 }
 
-func TestValues(t *testing.T) {
-	bothWays(t, func(w *world) {
+func TestValuesRoundTripThroughEachLibrary(t *testing.T) {
+	directAndPooled(t, func(w *world) {
 		want := Sample{
 			ID:      math.MaxInt64,
 			Amount:  "12345678901234567890.1200",
@@ -97,9 +101,11 @@ func TestValues(t *testing.T) {
 			Tags:    pq.StringArray{"a,b", `"é"`, ""},
 			Details: json.RawMessage(`{"n": 9007199254740993}`),
 		}
-		ways := map[string]roundTrip{"database/sql": bySQL, "sqlc": bySQLC, "GORM": w.byGORM, "bun": w.byBun, "sqlx": w.bySQLX}
+		ways := map[string]roundTrip{
+			"database/sql": bySQL, "sqlc": bySQLC, "GORM": w.byGORM, "bun": w.byBun, "sqlx": w.bySQLX,
+		}
 		for name, way := range ways {
-			for _, again := range []string{"", "again"} { // a prepared statement mustn't stay in the session
+			for _, again := range []string{"", "again"} { // a prepared statement must not stay in the session
 				want.ID--
 				want.Note = sql.NullString{String: again, Valid: again != ""}
 				w.is(name, w.execute(0, name+again, func(ctx context.Context, tx *sql.Tx, _ Credit) error {
@@ -115,9 +121,12 @@ func TestValues(t *testing.T) {
 	})
 }
 
-func TestPrepareReportsMistakes(t *testing.T) {
+func TestPrepareReportsInvalidStatements(t *testing.T) {
 	w := newWorld(t, false)
-	for name, query := range map[string]string{"a wrong table": "SELECT FROM credit", "a missing argument": "SELECT $1::int"} {
+	for name, query := range map[string]string{
+		"a wrong table":      "SELECT FROM credit",
+		"a missing argument": "SELECT $1::int",
+	} {
 		err := w.execute(0, "k", func(ctx context.Context, tx *sql.Tx, _ Credit) error {
 			statement, err := tx.PrepareContext(ctx, query)
 			if err == nil {

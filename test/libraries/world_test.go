@@ -47,7 +47,8 @@ func newWorld(t *testing.T, pooled bool, defaults ...string) *world {
 	for _, assignment := range defaults {
 		w.exec("DO $$BEGIN EXECUTE format('ALTER DATABASE %I SET " + assignment + "', current_database()); END$$")
 	}
-	w.gorm, err = gorm.Open(postgres.New(postgres.Config{Conn: w.own}), &gorm.Config{Logger: logger.Discard, PrepareStmt: true})
+	w.gorm, err = gorm.Open(postgres.New(postgres.Config{Conn: w.own}),
+		&gorm.Config{Logger: logger.Discard, PrepareStmt: true})
 	w.must(err)
 	w.bun = bun.NewDB(w.own, pgdialect.New())
 	w.sqlx = sqlx.NewDb(w.own, "pgx")
@@ -69,8 +70,8 @@ func newWorld(t *testing.T, pooled bool, defaults ...string) *world {
 	return w
 }
 
-// bothWays runs a test with direct connections, and behind PgBouncer.
-func bothWays(t *testing.T, test func(*world), defaults ...string) {
+// directAndPooled runs a test with direct connections, and behind PgBouncer.
+func directAndPooled(t *testing.T, test func(*world), defaults ...string) {
 	t.Run("direct", func(t *testing.T) { test(newWorld(t, false, defaults...)) })
 	t.Run("behind PgBouncer", func(t *testing.T) { test(newWorld(t, true, defaults...)) })
 }
@@ -95,7 +96,8 @@ func (w *world) committed(want int) {
 	w.must(w.own.QueryRowContext(w.Context(), `SELECT count(*), count(DISTINCT o.id), (SELECT count(*) FROM pawl.operations)
 		FROM credits AS c LEFT JOIN pawl.operations AS o ON o.id::text = c.operation`).Scan(&credits, &paired, &operations))
 	if credits != want || paired != want || operations != want {
-		w.Errorf("there are %d credits, %d of them with their operation, and %d operations; want %d", credits, paired, operations, want)
+		w.Errorf("there are %d credits, %d of them with their operation, and %d operations; want %d",
+			credits, paired, operations, want)
 	}
 }
 
