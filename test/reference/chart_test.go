@@ -42,7 +42,8 @@ func TestPageOfChart(t *testing.T) {
 	colors := []string{"#9ecae1", "#6baed6", "#3182bd", "#08519c"}
 	for i, label := range []string{"1 caller", "16 callers", "64 callers", "256 callers"} {
 		x := chartLeft + i*120
-		add(`<rect x="%d" y="42" width="11" height="11" fill="%s"/><text x="%d" y="52">%s</text>`, x, colors[i], x+16, label)
+		add(`<rect x="%d" y="42" width="11" height="11" fill="%s"/><text x="%d" y="52">%s</text>`,
+			x, colors[i], x+16, label)
 	}
 	for tick := range maxRatio {
 		x := chartLeft + tick*pixelsPerX

@@ -74,7 +74,8 @@ func (d declaredType) durations() []duration {
 				continue
 			}
 			text := strings.Join(strings.Fields(cmp.Or(field.Doc, field.Comment).Text()), " ")
-			found = append(found, duration{name: name.Name, meaning: sentence(strings.TrimPrefix(text, name.Name+" is "))})
+			found = append(found,
+				duration{name: name.Name, meaning: sentence(strings.TrimPrefix(text, name.Name+" is "))})
 		}
 	}
 	return found

@@ -20,7 +20,7 @@ var (
 	figure = regexp.MustCompile(`<br>(\d+)/s<br>([\d.]+) · `)
 )
 
-// TestPageOfPerformance copies the summary's figures from the tables that one run of "make bench" has written. Each row of
+// TestPageOfPerformance copies the summary's figures from the tables that one run of "make bench" wrote. Each row of
 // the summary names its source in a comment: <!-- HEADING / ROW -->.
 func TestPageOfPerformance(t *testing.T) {
 	lines := pagetest.Header("", "median latency, 1 caller",
@@ -31,7 +31,8 @@ func TestPageOfPerformance(t *testing.T) {
 			t.Fatalf("this row must name its source, as in <!-- HEADING / ROW -->: %s", line)
 		}
 		cells := measured(t, named[2], named[3])
-		lines = append(lines, pagetest.Row(named[1], rounded(t, cells[0][2])+" ms", rounded(t, cells[1][1]), rounded(t, cells[3][1])))
+		lines = append(lines,
+			pagetest.Row(named[1], rounded(t, cells[0][2])+" ms", rounded(t, cells[1][1]), rounded(t, cells[3][1])))
 	}
 	pagetest.Check(t, summaryPage, "figures", lines)
 
@@ -49,7 +50,8 @@ func measured(t *testing.T, table, row string) [][]string {
 			if strings.HasPrefix(line, "#") {
 				break
 			}
-			if cells := figure.FindAllStringSubmatch(line, -1); strings.HasPrefix(line, "| "+row+" |") && len(cells) == 4 {
+			if cells := figure.FindAllStringSubmatch(line, -1); strings.HasPrefix(line, "| "+row+" |") &&
+				len(cells) == 4 {
 				return cells
 			}
 		}
