@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// testAdminLog makes changes in a store that a release created, before and after the migration, beside a released server [L1].
+// testAdminLog makes audited changes before and after migrating a store that an older version created and still serves
+// [L1].
 func (v versions) testAdminLog(t *testing.T, store string) {
 	folder := deploy(t, v.released, store, plainConfig)
 	older := serve(t, v.released, folder)
@@ -43,7 +44,8 @@ func (v versions) testAdminLog(t *testing.T, store string) {
 	for _, name := range []string{"migrate", "check", "purge", "operations"} {
 		pawl(v.released, name)
 	}
-	if log := pawl(v.current, "admin-log", "--csv"); strings.Count(log, ",erase,") != 1 || !strings.Contains(log, ",erase,nina,") {
+	if log := pawl(v.current, "admin-log", "--csv"); strings.Count(log, ",erase,") != 1 ||
+		!strings.Contains(log, ",erase,nina,") {
 		t.Errorf("the admin log is %s", log)
 	}
 }

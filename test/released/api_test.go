@@ -11,24 +11,27 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-func TestGoAPI(t *testing.T) {
+func TestGoAPIStaysCompatible(t *testing.T) {
 	apidiff := tool(t, "apidiff")
 	export := func(t *testing.T, source string) string {
 		file := filepath.Join(t.TempDir(), "api")
 		output(t, command(t, source, apidiff, "-m", "-w", file, "github.com/pawl-go/pawl"),
-			"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0", "GOWORK=off") // shares the build cache with releasedtest.Build
+			// Share the build cache with releasedtest.Build.
+			"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0", "GOWORK=off")
 		return file
 	}
 	current := export(t, releasedtest.Root(t))
 	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
 		changes := output(t, command(t, "", apidiff, "-m", "-incompatible", export(t, source), current))
 		// No program can import a package that has only tests.
-		onlyTests := command(t, source, "go", "list", "-find", "-f", "{{if not .GoFiles}}{{.ImportPath}}{{end}}", "./...")
+		onlyTests := command(t, source,
+			"go", "list", "-find", "-f", "{{if not .GoFiles}}{{.ImportPath}}{{end}}", "./...")
 		for path := range strings.FieldsSeq(output(t, onlyTests, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
 			changes = strings.Replace(changes, "- package "+path+": removed\n", "", 1)
 		}
 		// Neither can it import a main package, such as an example.
-		programs := command(t, source, "go", "list", "-find", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
+		programs := command(t, source,
+			"go", "list", "-find", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
 		for path := range strings.FieldsSeq(output(t, programs, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
 			folder := "." + strings.TrimPrefix(path, "github.com/pawl-go/pawl")
 			changes = regexp.MustCompile(`(?m)^- `+regexp.QuoteMeta(folder)+`\.\w.*\n`).ReplaceAllString(changes, "")
@@ -39,8 +42,8 @@ func TestGoAPI(t *testing.T) {
 	})
 }
 
-// TestValues compares the default timings, and the exit code and HTTP status of each class of errors.
-func TestValues(t *testing.T) {
+// This test compares the default timings, and the exit code and HTTP status of each error class.
+func TestDefaultsAndErrorCodesAreUnchanged(t *testing.T) {
 	root := releasedtest.Root(t)
 	values := func(t *testing.T, source string) facts {
 		run := command(t, source, "go", "run", "-trimpath", root+"/test/released/testdata/values/main.go")
@@ -53,11 +56,12 @@ func TestValues(t *testing.T) {
 	})
 }
 
-func TestOpenAPI(t *testing.T) {
+func TestOpenAPIStaysCompatible(t *testing.T) {
 	const document = "/service/openapi.yaml"
 	oasdiff := tool(t, "oasdiff")
-	// By default, oasdiff lets optional parts of a response go, but programs read them.
-	levels := write(t, t.TempDir(), "levels", "response-optional-property-removed err\nresponse-non-success-status-removed err\n"+
+	// By default, oasdiff allows removing optional parts of a response, but clients read them.
+	levels := write(t, t.TempDir(), "levels", "response-optional-property-removed err\n"+
+		"response-non-success-status-removed err\n"+
 		"api-operation-id-removed err\nrequest-parameter-default-value-changed err\n")
 	current := inFirstForm(t, releasedtest.Root(t)+document)
 	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
@@ -66,9 +70,9 @@ func TestOpenAPI(t *testing.T) {
 	})
 }
 
-// inFirstForm returns a copy of a document whose problems are written as in the first release: with allOf for each response's
-// x-problem-types, and with oneOf for the enum. Both forms allow the same responses, which oasdiff can't see. It still finds a new
-// type, on which a generated client would fail.
+// inFirstForm returns a copy of a document whose problems are written as in version 0.1: with allOf for each response's
+// x-problem-types, and with oneOf for the enum. Both forms allow the same responses, which oasdiff can't detect. It
+// still reports a new type, on which a generated client would fail.
 func inFirstForm(t *testing.T, file string) string {
 	t.Helper()
 	text, err := os.ReadFile(file)

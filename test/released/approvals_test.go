@@ -20,10 +20,11 @@ const (
 
 // payout returns the field intent of a body.
 func payout(amount string) string {
-	return fmt.Sprintf(`"intent": {"kind": "payout", "details": {"amount": %q, "currency": "USD", "to": "A-é"}}`, amount)
+	return fmt.Sprintf(`"intent": {"kind": "payout", "details": {"amount": %q, "currency": "USD", "to": "A-é"}}`,
+		amount)
 }
 
-// review is a request for approval, as a person reads it.
+// review is an approval request, as an approver sees it.
 type review struct {
 	Status, Seen, Why string
 	Approved          []string
@@ -40,7 +41,8 @@ func (s *server) expect(t *testing.T, status int, person, path, body string) res
 	return r
 }
 
-// ask asks as alice. Each ID has its own action, so that no request has a warning, and both versions compute one seen.
+// ask requests approval as alice. Each ID has a distinct intent, so that no request has a duplicate warning, and both
+// versions compute the same seen value.
 func (s *server) ask(t *testing.T, status int, id, amount string) {
 	t.Helper()
 	intent := strings.Replace(payout(amount), "A-é", "A-é "+id, 1)
@@ -72,8 +74,8 @@ func (s *server) use(t *testing.T, id string) {
 	s.expect(t, http.StatusOK, "alice", "/v1/tasks/"+task.Operation.ID+"/report", report)
 }
 
-// leaveRequests leaves a request in each status, whose ID is the prefix and that status. It also leaves one with the
-// first of two answers, and returns the value seen for the second answer.
+// leaveRequests creates a request in each status, whose ID is the prefix and that status. It also creates a request
+// with the first of two approvals, and returns the seen value for the second.
 func leaveRequests(t *testing.T, s *server, prefix string) (seen string) {
 	for _, status := range []string{"waiting", "approved", "denied", "withdrawn", "succeeded"} {
 		s.ask(t, http.StatusAccepted, prefix+status, onePerson)
@@ -96,7 +98,7 @@ func leaveRequests(t *testing.T, s *server, prefix string) (seen string) {
 	return s.review(t, "carol", prefix+"half").Seen
 }
 
-// finishRequests goes on with the requests that leaveRequests left on another server.
+// finishRequests completes the requests that leaveRequests left on another server.
 func finishRequests(t *testing.T, s *server, prefix, seen string) {
 	for _, want := range []string{"waiting", "approved", "denied", "withdrawn", "succeeded", "expired"} {
 		got := s.review(t, "bob", prefix+want).Status

@@ -33,14 +33,16 @@ func flags(t *testing.T, binary string) facts {
 		for word := range strings.FieldsSeq(output(t, command(t, "", binary, "complete"), "COMP_LINE="+name+" ")) {
 			f[name+" "+word+", as a choice"] = ""
 		}
-		for _, m := range regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(\S*)(.*)`).FindAllStringSubmatch(text, -1) {
+		for _, m := range regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(\S*)(.*)`).
+			FindAllStringSubmatch(text, -1) {
 			f.addFlag(name+" "+m[2], m[1], m[3], m[4])
 		}
 	}
 	return f
 }
 
-// addFlag adds one line of the help. Its value is empty for a switch, and otherwise a default, a type, or a name for a text.
+// addFlag records one line of the help. value is empty for a Boolean flag, and otherwise a default, a type, or a
+// placeholder.
 func (f facts) addFlag(name, short, value, help string) {
 	if !regexp.MustCompile(`^=(U?INT|FLOAT|DURATION)`).MatchString(value) {
 		value = regexp.MustCompile(`^=[A-Z_-]+`).ReplaceAllString(value, "=STRING")

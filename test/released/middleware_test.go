@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// shareKeys lets the released middleware work beside one that uses what is new.
+// shareKeys runs an older version's middleware alongside middleware that uses newer features.
 func shareKeys(t *testing.T, older, newer installation) {
 	send := func(i installation, args ...string) shopResponse {
 		return i.sendToShop(t, args...)
@@ -18,8 +18,10 @@ func shareKeys(t *testing.T, older, newer installation) {
 		}
 	}
 	const order = `{"b": 1, "a": 2}`
-	wantReplay("a fingerprint of bytes under Canonical", send(older, "bytes", order), send(newer, "bytes", order, "--canonical"))
-	wantReplay("a body that Canonical leaves alone", send(newer, "text", "book", "--canonical"), send(older, "text", "book"))
+	wantReplay("a fingerprint of bytes under Canonical",
+		send(older, "bytes", order), send(newer, "bytes", order, "--canonical"))
+	wantReplay("a body that Canonical leaves alone",
+		send(newer, "text", "book", "--canonical"), send(older, "text", "book"))
 	wantReplay("a flushed response", send(newer, "flushed", "flushed"), send(older, "flushed", "flushed"))
 
 	first := send(newer, "canonical", order, "--canonical")
@@ -29,7 +31,7 @@ func shareKeys(t *testing.T, older, newer installation) {
 	if r := send(newer, "not-sent", order, "--not-sent"); r.Status != http.StatusTooManyRequests {
 		t.Errorf("the handler's 429 became %d", r.Status)
 	}
-	// The released version waits up to a second before it runs a request that wasn't sent.
+	// The older version waits up to a second before it runs a request that wasn't sent.
 	first = send(older, "not-sent", order)
 	for try := 0; first.Status == http.StatusConflict && try < 20; try++ {
 		time.Sleep(250 * time.Millisecond)

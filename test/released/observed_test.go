@@ -10,18 +10,21 @@ import (
 	"github.com/pawl-go/pawl/client"
 )
 
-// testObservedCaller: a released server doesn't compare callers, so it must refuse an observation that names one. It reads the
+// An older server doesn't compare callers, so it must reject an observation that names one. It must also read the
 // conflict that the working tree records.
 func (v versions) testObservedCaller(t *testing.T) {
 	folder := deploy(t, v.released, "sqlite:pawl.db", plainConfig)
 	older, newer := serve(t, v.released, folder), serve(t, v.current, folder)
-	const request = `{"under": {"key": "k"}, "intent": {"kind": "credit.create", "details": {"account": "A", "amount": "1"}}}`
+	const request = `{"under": {"key": "k"}, ` +
+		`"intent": {"kind": "credit.create", "details": {"account": "A", "amount": "1"}}}`
 	id := older.expect(t, http.StatusCreated, "alice", "/v1/tasks", request).Operation.ID
 	observe := func(s *server, caller pawl.ObservedCaller, out pawl.Outcome) error {
 		c, err := client.Open(s.url, bearer, nil)
 		check(t, err)
 		defer c.Close()
-		return c.Observe(t.Context(), pawl.Observation{OperationID: id, Intent: credit{"A", "1"}, For: caller, Outcome: out, Source: "billing"})
+		return c.Observe(t.Context(), pawl.Observation{
+			OperationID: id, Intent: credit{"A", "1"}, For: caller, Outcome: out, Source: "billing",
+		})
 	}
 	eve := pawl.ObservedCaller{Principal: new("eve")}
 	if err := observe(older, eve, pawl.Succeeded("cr_8")); !errors.Is(err, pawl.ErrInvalid) {
@@ -29,7 +32,8 @@ func (v versions) testObservedCaller(t *testing.T) {
 	}
 	check(t, observe(older, pawl.ObservedCaller{}, pawl.Outcome{}))
 	check(t, observe(newer, eve, pawl.Succeeded("cr_8")))
-	if got := older.send("/v1/status", request).body; !strings.Contains(got, `"conflict"`) || strings.Contains(got, "cr_8") {
+	if got := older.send("/v1/status", request).body; !strings.Contains(got, `"conflict"`) ||
+		strings.Contains(got, "cr_8") {
 		t.Errorf("the released server returns %s", got)
 	}
 }

@@ -15,10 +15,11 @@ approvals:
   - {kind: payout}
 `
 
-// testPerDay sends 50 free requests at once to two servers of the working tree. Those past the count wait for a person.
+// testPerDay sends 50 concurrent requests under an auto-approval rule to two servers of the working tree. Requests
+// beyond the daily quota require an approver.
 func testPerDay(t *testing.T, binary string) { // [Q12]
 	onEachStore(t, releasedtest.Second, func(t *testing.T, store string) {
-		folder := deploy(t, binary, store, askerConfig+perDayRules)
+		folder := deploy(t, binary, store, requesterConfig+perDayRules)
 		a, b := serve(t, binary, folder), serve(t, binary, folder)
 		want := map[int]int{http.StatusOK: 10, http.StatusAccepted: 40}
 		for _, when := range []string{"at first", "repeated at the other server"} {

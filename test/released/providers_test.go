@@ -10,8 +10,8 @@ import (
 var (
 	// providerHost matches the host of a provider file, after its scheme.
 	providerHost = regexp.MustCompile(`(?m)^(host: https?://).*`)
-	// trialResult matches the lines of a trial that say how a situation ended, without their explanation.
-	trialResult = regexp.MustCompile(`^(status|actions) +(\w+)`)
+	// dryRunResult matches the lines of a dry run that report a scenario's outcome, without their explanation.
+	dryRunResult = regexp.MustCompile(`^(status|actions) +(\w+)`)
 )
 
 // testProviderFiles: both versions build the same requests from a released file, and come to the same outcomes.
@@ -26,19 +26,19 @@ func (v versions) testProviderFiles(t *testing.T) {
 			text := providerHost.ReplaceAllString(read(t, "", file), "${1}billing.example")
 			path := write(t, t.TempDir(), "provider.yaml", offline(t)(text))
 			compare(t, v.released, v.current, func(t *testing.T, binary string) facts {
-				return trial(t, binary, path)
+				return dryRun(t, binary, path)
 			})
 		})
 	}
 }
 
-// trial returns the call and the lookup of a provider file, and how each situation ends.
-func trial(t *testing.T, binary, path string) facts {
+// dryRun returns a provider file's call and lookup, and the outcome of each scenario.
+func dryRun(t *testing.T, binary, path string) facts {
 	report := output(t, command(t, "", binary, "provider", "test", path, "--json"))
 	f := facts{}
 	for i, section := range decode[[]struct{ Lines []string }](t, report) {
 		for _, line := range section.Lines {
-			result := trialResult.FindStringSubmatch(line)
+			result := dryRunResult.FindStringSubmatch(line)
 			switch {
 			case i < 2: // these sections have the call and the lookup
 				f[fmt.Sprintf("section %d: %s", i+1, line)] = ""

@@ -30,7 +30,8 @@ func billingTools() {
 		result := `{}`
 		switch request.Method {
 		case "initialize":
-			result = `{"protocolVersion": "2025-11-25", "capabilities": {"tools": {}}, "serverInfo": {"name": "billing"}}`
+			result = `{"protocolVersion": "2025-11-25", "capabilities": {"tools": {}}, ` +
+				`"serverInfo": {"name": "billing"}}`
 		case "tools/list":
 			result = `{"tools": [{"name": "credit", "inputSchema": {"type": "object"}}]}`
 		case "tools/call":
@@ -106,7 +107,8 @@ func (p *proxy) send(t *testing.T, method, params string) string {
 	watchdog := time.AfterFunc(2*time.Minute, p.kill)
 	defer watchdog.Stop()
 	p.sent++
-	_, err := fmt.Fprintf(p.input, `{"jsonrpc": "2.0", "id": %d, "method": %q, "params": %s}`+"\n", p.sent, method, params)
+	_, err := fmt.Fprintf(p.input, `{"jsonrpc": "2.0", "id": %d, "method": %q, "params": %s}`+"\n",
+		p.sent, method, params)
 	check(t, err)
 	var response struct {
 		ID            int
@@ -153,7 +155,7 @@ func (p *proxy) call(t *testing.T, arguments string) (r toolResult) {
 	return r
 }
 
-// hold makes a call that must wait for a person, and returns the ID of its request.
+// hold makes a call that requires approval, and returns the ID of its request.
 func (p *proxy) hold(t *testing.T, account, again string) string {
 	t.Helper()
 	r := p.credit(t, account, again)
@@ -171,8 +173,8 @@ func (p *proxy) finish(t *testing.T, account string) {
 	})
 }
 
-// checkRepeat checks that a call gets the recorded result of a request, and that the tool ran only once.
-func (p *proxy) checkRepeat(t *testing.T, account, request string) {
+// checkReplay checks that a call gets the recorded result of a request, and that the tool ran only once.
+func (p *proxy) checkReplay(t *testing.T, account, request string) {
 	t.Helper()
 	r := p.credit(t, account, "")
 	if r.Meta.Request != request || !r.Meta.Repeat || r.IsError || r.Content[0].Text != "credited "+account {
@@ -190,7 +192,7 @@ type toolCalls struct {
 	ranOnce, denied   string // the same call twice; the second request has a warning
 }
 
-// leaveToolCalls leaves finished and waiting calls, and stops the proxy. People answer on s.
+// leaveToolCalls creates finished and pending calls, and stops the proxy. Approvers send their decisions to s.
 func leaveToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left toolCalls) {
 	left.ranOnce = p.hold(t, prefix+"again", "")
 	s.answer(t, "bob", left.ranOnce, true)
@@ -208,20 +210,20 @@ func leaveToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left tool
 	return left
 }
 
-// finishToolCalls goes on with the calls that another proxy left, and stops the proxy.
+// finishToolCalls completes the calls that another proxy left, and stops the proxy.
 func finishToolCalls(t *testing.T, p *proxy, s *server, prefix string, left toolCalls) {
-	p.checkRepeat(t, prefix+"finished", left.finished)
+	p.checkReplay(t, prefix+"finished", left.finished)
 	if t.Failed() {
 		t.FailNow() // a proxy that computes other IDs would never run the waiting call
 	}
 
-	// No agent repeats this call, so the proxy must recognize the request's name and origin.
+	// No agent retries this call, so the proxy must recognize the request's name and origin.
 	s.answer(t, "bob", left.waiting, true)
 	await(t, "the proxy has run the call that another one left", func() bool {
 		return s.review(t, "bob", left.waiting).Status == "succeeded"
 	})
 	p.finish(t, prefix+"waiting") // the first delivery
-	p.checkRepeat(t, prefix+"waiting", left.waiting)
+	p.checkReplay(t, prefix+"waiting", left.waiting)
 
 	// Only the warning of the denied request says that the call has run before.
 	third := p.hold(t, prefix+"again", left.denied)
@@ -257,7 +259,7 @@ func (v versions) testProxies(t *testing.T) {
 		for _, p := range proxies {
 			p.finish(t, account)
 		}
-		released.checkRepeat(t, account, request)
-		current.checkRepeat(t, account, request)
+		released.checkReplay(t, account, request)
+		current.checkReplay(t, account, request)
 	}
 }

@@ -1,5 +1,5 @@
-// Package released tests that everything that works with a released version works with the working tree.
-// The tests look at both versions only from outside, as users do.
+// Package released tests backward compatibility: whatever works with an older version must work with the working tree.
+// The tests treat both versions as black boxes.
 package released
 
 import (
@@ -34,8 +34,8 @@ type versions struct {
 	released, current, source string
 }
 
-// TestBinaries builds each version once, for all tests that run it.
-func TestBinaries(t *testing.T) {
+// This test builds each version once, for all subtests that run it.
+func TestBinariesStayCompatible(t *testing.T) {
 	if testing.Short() || runtime.GOOS == "windows" {
 		t.Skip("builds several versions, and needs a shell and signals")
 	}
@@ -53,7 +53,7 @@ func TestBinaries(t *testing.T) {
 			t.Run("output of 0.3", func(t *testing.T) { compare(t, v.released, v.current, thirdOutput) })
 		} else {
 			waiting.Go(func() { t.Run("raised leeway", v.mixed(v.testRaisedLeeway)) })
-			t.Run("counts", v.mixed(v.testCounts))
+			t.Run("counts", v.mixed(v.testQuotaTables))
 			t.Run("observed caller", v.mixed(v.testObservedCaller))
 			t.Run("admin log", v.mixed(func(t *testing.T) { onEachStore(t, release, v.testAdminLog) }))
 		}
@@ -63,7 +63,7 @@ func TestBinaries(t *testing.T) {
 		t.Run("configuration keys", func(t *testing.T) { compare(t, v.released, v.current, configurationKeys) })
 		t.Run("configuration values", v.testConfigurationValues)
 		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
-		t.Run("side by side", v.mixed(v.testSideBySide))
+		t.Run("side by side", v.mixed(v.testRollingUpgrade))
 		if release == releasedtest.First {
 			return
 		}
@@ -74,7 +74,7 @@ func TestBinaries(t *testing.T) {
 		t.Run("proxies", v.mixed(v.testProxies))
 		if release == releasedtest.Second {
 			t.Run("retentions", v.mixed(v.testRetentions))
-			t.Run("asking again", v.mixed(v.testAskingAgain))
+			t.Run("asking again", v.mixed(v.testRerunAfterError))
 		}
 	})
 }
@@ -87,7 +87,7 @@ func (v versions) mixed(test func(*testing.T)) func(*testing.T) {
 	}
 }
 
-// eachRelease runs a subtest for each released version. source is a folder with the files of that version.
+// eachRelease runs a subtest for each release. source is a directory with that release's files.
 func eachRelease(t *testing.T, test func(t *testing.T, release releasedtest.Release, source string)) {
 	for _, release := range releasedtest.Releases() {
 		t.Run(release.String(), func(t *testing.T) {
@@ -132,7 +132,7 @@ var (
 func (f facts) add(name string, document any) {
 	f[name] = fmt.Sprintf("%T", document)
 	switch d := document.(type) {
-	case nil: // the released commands print an empty list as null
+	case nil: // older versions print an empty list as null
 		f.add(name, []any{})
 	case map[string]any:
 		for member, value := range d {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// requests has a request in each line: the status of its response, its path, and its body. $ID and $TOKEN are of the last task.
-// A line that ends with $ATTEMPT sends the header Pawl-Attempt, always with the same value.
+// requests lists one request per line: the expected status, the path, and the body. $ID and $TOKEN refer to the last
+// task. A line that ends with $ATTEMPT sends the Pawl-Attempt header, always with the same value.
 const requests = `200 /healthz
 200 /readyz
 404 /v1/nothing
@@ -89,7 +89,7 @@ const approvalRequests = `400 /v1/approvals {}
 200 /v1/approvals.csv
 200 /v1/operations.csv`
 
-// responses returns what a server responds to the requests. The document alone can't show that, because it can be wrong.
+// responses returns a server's actual responses to the requests, because the OpenAPI document could be wrong.
 func responses(t *testing.T, binary string) facts {
 	return respond(t, serve(t, binary, deploy(t, binary, "sqlite:pawl.db", plainConfig)), requests)
 }

@@ -41,7 +41,7 @@ credentials:
     signs_people_in: true
 `
 
-// testScripts runs the scripts with which the released version tested its commands and exit codes.
+// testScripts runs the scripts with which the older version tested its commands and exit codes.
 func (v versions) testScripts(t *testing.T) {
 	t.Run("current command", func(t *testing.T) {
 		v.runScripts(t, v.current, ".", nil)
@@ -127,7 +127,7 @@ func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, va
 
 // corrected replaces the wrong results in a released script. CHANGELOG.md must name each of them.
 func corrected(script string) string {
-	// The exit code 4 tells a pipeline to repeat a command, but this one can never start.
+	// The exit code 4 tells a pipeline to retry a command, but this one can never start.
 	return regexp.MustCompile(`(?m)^exits 4 (.* \./no-interpreter)$`).ReplaceAllString(script, "exits 2 $1")
 }
 
@@ -151,7 +151,9 @@ func perform() {
 		log.Fatal(err)
 	}
 	request := pawl.Request{Under: pawl.Grant{ID: os.Args[1]}, Caller: pawl.Caller{Principal: "alice"}}
-	op, err := pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+	op, err := pawl.ExecuteFunc(ctx, gate, request, func(
+		context.Context, pawl.Call[pawl.Intent],
+	) (pawl.Outcome, error) {
 		fmt.Println("performed")
 		if len(os.Args) > 2 {
 			return pawl.Outcome{}, errors.New(os.Args[2])

@@ -16,7 +16,7 @@ import (
 // programs are the paths of the command pawl and of testdata/shop, built from one version.
 type programs struct{ pawl, shop string }
 
-// testStores lets the released programs fill a store of each kind, and the current ones go on with it.
+// testStores fills each type of store with the older version, and then continues with the current version.
 func (v versions) testStores(t *testing.T) {
 	root := releasedtest.Root(t)
 	shop := filepath.Join(root, "test", "released", "testdata", "shop", "main.go")
@@ -36,8 +36,8 @@ func (v versions) testStores(t *testing.T) {
 	})
 }
 
-// shareStore upgrades a store that only the released version has written. Then the servers of both versions run, and
-// each version finishes the work of the other one.
+// shareStore upgrades a store that only the older version has written. It then runs servers of both versions, and each
+// finishes the other's work.
 func (v versions) shareStore(t *testing.T, released, current programs, store string) {
 	folder := deploy(t, released.pawl, store, approvalsConfig)
 	older := installation{programs: released, store: store, folder: folder, server: serve(t, released.pawl, folder)}
@@ -53,7 +53,7 @@ func (v versions) shareStore(t *testing.T, released, current programs, store str
 	t.Run("both versions", v.mixed(func(t *testing.T) {
 		older.finish(t, newer.leave(t, "new-"))
 		checkKept(t, contents(t, older.server), contents(t, newer.server))
-		obeyVoid(t, older.server, newer.server)
+		checkInvalidatedApproval(t, older.server, newer.server)
 		if v.release == releasedtest.Second { // these tests are about features that it lacks
 			warnOfSameAction(t, older, newer)
 			shareLargeCalls(t, older, newer)

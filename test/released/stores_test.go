@@ -24,7 +24,7 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-func TestSQLiteStore(t *testing.T) {
+func TestOldSQLiteStoreStillWorks(t *testing.T) {
 	path := write(t, t.TempDir(), "store.db", read(t, "testdata", "store.db"))
 	before := rows(t, "sqlite", path, "pawl_")
 	store, err := sqlitestore.Open(t.Context(), path, nil)
@@ -36,7 +36,7 @@ func TestSQLiteStore(t *testing.T) {
 	checkAnswers(t, store, "grants.keys", "sqlite.json")
 }
 
-func TestPostgresStore(t *testing.T) {
+func TestOldPostgresStoreStillWorks(t *testing.T) {
 	for _, major := range pgtest.Versions(t) {
 		server := pgtest.Start(t, major, nil)
 		for _, migrate := range []bool{false, true} {
@@ -131,9 +131,13 @@ func checkAnswers(t *testing.T, store driver.Store, keysFile, answersFile string
 	for _, want := range decode[[]answer](t, read(t, "testdata", answersFile)) {
 		got := want
 		got.Calls = 0
-		under := map[string]pawl.SingleUse{"grant": pawl.Grant{ID: want.Value}, "token": pawl.Token(want.Value), "key": pawl.Key(want.Value)}
+		under := map[string]pawl.SingleUse{
+			"grant": pawl.Grant{ID: want.Value}, "token": pawl.Token(want.Value), "key": pawl.Key(want.Value),
+		}
 		request := pawl.Request{Under: under[want.Under], Caller: pawl.Caller{Principal: "alice"}, Intent: want.Credit}
-		op, err := pawl.ExecuteFunc(t.Context(), gate, request, func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+		op, err := pawl.ExecuteFunc(t.Context(), gate, request, func(
+			context.Context, pawl.Call[credit],
+		) (pawl.Outcome, error) {
 			got.Calls++
 			return pawl.Succeeded("cr_new"), nil
 		})
@@ -150,7 +154,10 @@ func checkAnswers(t *testing.T, store driver.Store, keysFile, answersFile string
 			}
 			want.Status, want.Result = "succeeded", "cr_new"
 		}
-		class := map[string]error{"failed": pawl.ErrFailed, "unknown": pawl.ErrPending, "conflict": pawl.ErrPending, "revoked": pawl.ErrRefused}
+		class := map[string]error{
+			"failed": pawl.ErrFailed, "unknown": pawl.ErrPending, "conflict": pawl.ErrPending,
+			"revoked": pawl.ErrRefused,
+		}
 		if diff := cmp.Diff(want, got); diff != "" || !errors.Is(err, class[want.Status]) {
 			t.Errorf("%s: the error is %v, and the answer (-released +now):\n%s", want.Name, err, diff)
 		}

@@ -20,9 +20,9 @@ const (
 	actionsPerStep = 54
 )
 
-// testSideBySide replaces the released servers of one store one by one, under load, and then goes back with one of them.
-// Each action must have one owner [A2] and keep its result [A8], and only a 503 may require a retry.
-func (v versions) testSideBySide(t *testing.T) {
+// testRollingUpgrade replaces a store's older servers one at a time, under load, and then rolls one back. Each action
+// must have one owner [A2] and keep its result [A8], and only a 503 may require a retry.
+func (v versions) testRollingUpgrade(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { v.upgrade(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) { v.upgrade(t, enginetest.Postgres.NewURL(t)) })
 	if needtest.Long() {
@@ -101,7 +101,7 @@ func (v versions) upgrade(t *testing.T, store string) {
 	}
 }
 
-// fleet stands for a load balancer: it lets a server's requests end before the server is replaced.
+// fleet simulates a load balancer: it drains a server's requests before the server is replaced.
 type fleet struct {
 	servers  [instances]*server
 	draining [instances]sync.RWMutex
@@ -122,7 +122,8 @@ func (f *fleet) perform(name string, turn int) (action, error) {
 	const intent = `"intent": {"kind": "credit.create", "details": {"amount": "250.00", "account": "A-é"}}`
 	a, under := action{name: name}, fmt.Sprintf(`{"key": %q}`, name)
 	if form := turn % 3; form > 0 {
-		r := f.send(turn/3, "/v1/grants", fmt.Sprintf(`{"id": %q, "for": {"principal": "alice"}, "signed": %t, %s}`, name, form == 2, intent))
+		r := f.send(turn/3, "/v1/grants",
+			fmt.Sprintf(`{"id": %q, "for": {"principal": "alice"}, "signed": %t, %s}`, name, form == 2, intent))
 		duplicate := r.retried && r.code == http.StatusOK
 		if r.code != http.StatusCreated && !duplicate {
 			return a, fmt.Errorf("issuing was refused: %v", r)

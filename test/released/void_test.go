@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// obeyVoid voids a yes on the current server. The released one must not count it, even after it has rewritten the request [Q11].
-func obeyVoid(t *testing.T, older, newer *server) {
+// checkInvalidatedApproval invalidates an approval on the current server. The older server must not count it, even
+// after it has rewritten the request [Q11].
+func checkInvalidatedApproval(t *testing.T, older, newer *server) {
 	older.ask(t, http.StatusAccepted, "voided", twoPeople)
 	older.answer(t, "bob", "voided", true)
 	newer.expect(t, http.StatusOK, "nina", "/v1/voids", `{"person": "bob", "why": "left"}`)

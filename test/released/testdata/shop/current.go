@@ -7,7 +7,7 @@ import (
 	"github.com/pawl-go/pawl/idempotency"
 )
 
-// A fourth argument turns on something that the released version lacks.
+// An optional fourth argument enables a feature that version 0.2 lacks.
 func init() {
 	switch os.Args[len(os.Args)-1] {
 	case "--canonical":

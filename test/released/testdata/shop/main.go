@@ -1,9 +1,11 @@
-// Command shop passes one request through the middleware, and prints the response. Both versions compile it.
+// Command shop passes one request through the idempotency middleware, and prints the response. The tests build it with
+// both an older version and the working tree.
 //
 //	shop STORE KEY BODY
 //
-// Each run of the handler gives another response. With the body "large", the response is too large to keep. With "flushed",
-// the handler flushes it. The current version also compiles current.go.
+// The handler's response is random, so an identical response proves a replay. If BODY is "large", the response is too
+// large to store. If it is "flushed", the handler flushes the response. Only the working tree's build includes
+// current.go.
 package main
 
 import (
@@ -26,10 +28,10 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// These are for current.go.
+// current.go can override these variables.
 var (
 	options *idempotency.Options
-	handler http.HandlerFunc = order
+	handler http.HandlerFunc = serveOrder
 )
 
 func main() {
@@ -40,7 +42,7 @@ func main() {
 }
 
 func run(ctx context.Context, address, key, body string) error {
-	store, err := open(ctx, address)
+	store, err := openStore(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -68,7 +70,7 @@ func run(ctx context.Context, address, key, body string) error {
 	})
 }
 
-func open(ctx context.Context, address string) (driver.Store, error) {
+func openStore(ctx context.Context, address string) (driver.Store, error) {
 	scheme, path, _ := strings.Cut(address, ":")
 	switch scheme {
 	case "sqlite":
@@ -79,7 +81,7 @@ func open(ctx context.Context, address string) (driver.Store, error) {
 	return pgstore.Open(ctx, address, nil)
 }
 
-func order(w http.ResponseWriter, r *http.Request) {
+func serveOrder(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		log.Fatal(err)

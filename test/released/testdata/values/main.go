@@ -1,4 +1,5 @@
-// Command values prints values that programs rely on, and that types don't show. Both versions compile it.
+// Command values prints the default timings, exit codes, and HTTP statuses, which a comparison of API types can't
+// check. The tests build it with both an older version and the working tree.
 package main
 
 import (
@@ -13,7 +14,8 @@ import (
 func main() {
 	values := map[string]any{"default timings": timings.Timings{}.Filled()}
 	for _, class := range []driver.Class{
-		driver.ErrInvalid, driver.ErrRefused, driver.ErrExpired, driver.ErrKeyReused, driver.ErrNotConfirmed, driver.ErrUnavailable,
+		driver.ErrInvalid, driver.ErrRefused, driver.ErrExpired, driver.ErrKeyReused,
+		driver.ErrNotConfirmed, driver.ErrUnavailable,
 		driver.ErrPending, driver.ErrFailed, driver.ErrNotFound, driver.ErrMisconfigured, driver.ErrNotOwner,
 	} {
 		err := driver.Errorf(class, "an error")

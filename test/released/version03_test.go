@@ -64,8 +64,9 @@ func thirdOutput(t *testing.T, binary string) facts {
 	})
 }
 
-// testFormat3 lets version 0.3 write quota slots, a requester-only confirmation, an invalidated approval, a retention, and
-// an audit log entry. The current version must read all of them, and share the daily quota with version 0.3 [Q12].
+// testFormat3 has version 0.3 write quota slots, a requester-only confirmation, an invalidated approval, a retention
+// period, and an audit log entry. The current version must read all of them, and share the daily quota with version 0.3
+// [Q12].
 func (v versions) testFormat3(t *testing.T, store string) {
 	folder := deploy(t, v.released, store, thirdConfig)
 	pawl := func(binary string, args ...string) string {

@@ -16,8 +16,8 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// askerConfig is a configuration without its store. Its rules must follow.
-const askerConfig = `
+// requesterConfig is a configuration without its store. Its rules must follow.
+const requesterConfig = `
 credentials:
   app: {token_file: app.token, principal: app, rights: [execute, operate, on_behalf], requests_per_second: 100000}
 `
@@ -38,8 +38,8 @@ func onEachStore(t *testing.T, release releasedtest.Release, test func(t *testin
 	enginetest.Run(t, engines, test)
 }
 
-// testCounts lets a released server work beside the tables of counts, until their rule locks it out.
-func (v versions) testCounts(t *testing.T) {
+// testQuotaTables checks that an older server works with the quota tables until a rule that uses them locks it out.
+func (v versions) testQuotaTables(t *testing.T) {
 	if v.release == releasedtest.First {
 		onEachStore(t, v.release, v.lockOutFirst)
 		return
@@ -57,7 +57,7 @@ func (v versions) lockOutFirst(t *testing.T, store string) {
 }
 
 func (v versions) lockOutSecond(t *testing.T, store string) { // [Q10]
-	folder := deploy(t, v.released, store, askerConfig+waitingRules)
+	folder := deploy(t, v.released, store, requesterConfig+waitingRules)
 	older, newer := serve(t, v.released, folder), serve(t, v.current, folder)
 	if !strings.HasPrefix(store, "mongodb:") { // it needs no new collection
 		err := requireCounting(t, store)
@@ -84,7 +84,7 @@ func (v versions) lockOutSecond(t *testing.T, store string) { // [Q10]
 	v.checkLockedOut(t, folder, older, newer)
 }
 
-// migrateBeside adds the new tables, which must stop neither a released server nor a released command.
+// migrateBeside adds the new tables, which must not break an older version's server or commands.
 func (v versions) migrateBeside(t *testing.T, folder string, older *server) {
 	output(t, command(t, folder, v.current, "migrate", "--config", "pawl.yaml"))
 	for _, name := range []string{"migrate", "check", "purge"} {
@@ -103,7 +103,8 @@ func (v versions) checkLockedOut(t *testing.T, folder string, older, newer *serv
 		c := command(t, folder, v.released, name, "--config", "pawl.yaml")
 		out, err := c.Output()
 		said := fmt.Sprint(string(out), c.Stderr)
-		if err == nil || !strings.Contains(said, "upgrade Pawl") && !strings.Contains(said, "this program knows version 1") {
+		if err == nil ||
+			!strings.Contains(said, "upgrade Pawl") && !strings.Contains(said, "this program knows version 1") {
 			t.Fatalf("after the rule, the released pawl %s returns %v: %s", name, err, said)
 		}
 	}

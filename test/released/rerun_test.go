@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-// freeToolCalls lets a free rule approve the calls of billingTools that have a small amount.
+// freeToolCalls configures auto-approval for calls to billingTools that have a small amount.
 const freeToolCalls = `
   - {kind: mcp.call, up_to: "20", amount: arguments.amount, free: true}
 `
 
-// testAskingAgain checks that no version lets a free rule approve a call that the agent makes again after an error [T2].
-func (v versions) testAskingAgain(t *testing.T) {
+// testRerunAfterError checks that no version auto-approves a call that the agent makes again after an error [T2].
+func (v versions) testRerunAfterError(t *testing.T) {
 	folder := deploy(t, v.released, "sqlite:pawl.db", approvalsConfig+freeToolCalls)
 	releasedServer, currentServer := serve(t, v.released, folder), serve(t, v.current, folder)
 	start := func(binary string, s *server) *proxy {
@@ -39,7 +39,7 @@ func (v versions) testAskingAgain(t *testing.T) {
 	if second.Meta.Status != "waiting" {
 		t.Fatalf("the call must wait for a person: %+v", second)
 	}
-	// A released server approves each waiting request whose rule is free, if it is asked for it.
+	// An older server approves any pending request under an auto-approval rule when it receives that request again.
 	call(start(v.released, releasedServer), id)
 	call(start(v.current, releasedServer), id)
 	if status := currentServer.review(t, "bob", second.Meta.Request).Status; status != "waiting" || runs() != 1 {

@@ -7,11 +7,12 @@ import (
 	"testing"
 )
 
-// warnOfSameAction lets the released server write two requests for one action. The current one must warn of the first,
-// also through the released command, and take no yes from a reading without that warning [Q13].
+// warnOfSameAction has the older server write two requests for one action. The current server must show a duplicate
+// warning, also through the older command, and reject an approval from a user who didn't see that warning [Q13].
 func warnOfSameAction(t *testing.T, older, newer installation) {
 	ask := func(id string) {
-		older.server.expect(t, http.StatusAccepted, "alice", "/v1/approvals", fmt.Sprintf(`{"id": %q, %s}`, id, payout(onePerson)))
+		older.server.expect(t, http.StatusAccepted, "alice", "/v1/approvals",
+			fmt.Sprintf(`{"id": %q, %s}`, id, payout(onePerson)))
 	}
 	refuses := func(s *server, seen string) {
 		s.expect(t, http.StatusGone, "carol", "/v1/answers", fmt.Sprintf(`{"seen": %q, "approve": true}`, seen))
