@@ -8,15 +8,17 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// TestOptionalFacts: storetest skips what a store doesn't claim, so this holds that each real store claims it.
-func TestOptionalFacts(t *testing.T) {
+// storetest skips the optional facts that a store doesn't report, so this test checks that each real store reports
+// them.
+func TestStoresReportOptionalFacts(t *testing.T) {
 	eachStore(t, func(t *testing.T, o opener) {
 		s := o.open(t, timings.Timings{})
 		if !s.Identity().TakesFence {
 			t.Error("the store doesn't take a fence")
 		}
 		_, _, err := s.Admit(t.Context(), driver.NewOperation{
-			StoreID: s.Identity().StoreID, ID: driver.OperationID{1}, Use: driver.Use{Name: "order-17"}, Terms: driver.TermsNone,
+			StoreID: s.Identity().StoreID, ID: driver.OperationID{1}, Use: driver.Use{Name: "order-17"},
+			Terms:  driver.TermsNone,
 			Intent: driver.Intent{Kind: "credit.create", Details: "{}"}, Lease: time.Minute, CallWindow: time.Hour,
 		})
 		must(t, err)
