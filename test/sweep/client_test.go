@@ -94,7 +94,8 @@ func (r *run) goClient(token string) *client.Client {
 
 // openClient returns a passive client, because recovery would take over the operations of other runs.
 func openClient(t *testing.T, url, token string, handlers ...pawl.Handler) *client.Client {
-	c, err := client.Open(url, token, &client.Options{Passive: true, Logger: slog.New(slog.DiscardHandler)}, handlers...)
+	c, err := client.Open(url, token,
+		&client.Options{Passive: true, Logger: slog.New(slog.DiscardHandler)}, handlers...)
 	check(t, err)
 	t.Cleanup(func() { check(t, c.Close()) })
 	return c

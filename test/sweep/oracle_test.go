@@ -42,7 +42,8 @@ const (
 )
 
 var (
-	claimsNoEffect = regexp.MustCompile(`(?i)nothing (ran|happened|will|was \w+)|(started|performed|changed|wrote) nothing`)
+	claimsNoEffect = regexp.MustCompile(
+		`(?i)nothing (ran|happened|will|was \w+)|(started|performed|changed|wrote) nothing`)
 	claimsNoRunYet = regexp.MustCompile(`(?i)nothing (ran|happened|has run)|hasn't run|(started|performed) nothing`)
 )
 
@@ -83,7 +84,7 @@ func (o observation) judge() (violation string, exempt bool) {
 	case !o.committed && (o.code == misconfigured || o.code == agentError) && !claimsNoEffect.MatchString(o.text):
 		return "", false // a foreign 200 at a read, and the call wrote nothing
 	}
-	// Whether or not the server acted on this write, the client received the same response, and can't rule out an effect.
+	// The client received the same response whether or not the server acted, so it can't rule out an effect.
 	return falseFinal, false
 }
 

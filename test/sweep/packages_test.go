@@ -18,11 +18,13 @@ func packageFlows() (flows []flow) {
 		{name: "ask-expired", kind: expiringKind, play: ask, want: declined},
 		{name: "once-with-find", kind: keyedKind, play: callPackage("once", true, executed()), want: ok, credits: 1},
 		{
-			name: "withdraw", setup: (*run).ask, play: callPackage("withdraw", false, verdicts{declined: {"withdrawn"}}),
+			name: "withdraw", setup: (*run).ask,
+			play: callPackage("withdraw", false, verdicts{declined: {"withdrawn"}}),
 			want: declined,
 		},
 		{
-			name: "status", setup: startElsewhere, onPoll: finishElsewhere, play: callPackage("status", false, executed()),
+			name: "status", setup: startElsewhere, onPoll: finishElsewhere,
+			play: callPackage("status", false, executed()),
 			want: ok, credits: 1,
 		},
 	} {
@@ -47,7 +49,8 @@ func callPackage(method string, hasFind bool, v verdicts) func(*run) {
 			r.t.Cleanup(func() { r.program.send(r.t, fields{"client": r.id, "do": "close"}) })
 		}
 		command := fields{
-			"client": r.id, "do": method, "kind": r.flow.kind, "id": r.id, "user": "alice", "details": fields{"run": r.id},
+			"client": r.id, "do": method, "kind": r.flow.kind, "id": r.id, "user": "alice",
+			"details": fields{"run": r.id},
 		}
 		if method != "withdraw" {
 			command["wait"] = r.wait.Seconds()

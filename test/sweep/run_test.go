@@ -145,14 +145,16 @@ func (r *run) call(v verdicts, do func() result) bool {
 		r.t.Fatal("the call didn't end")
 	}
 	o.credits = r.credits()
-	// The packages return "done" for an action that they performed even if its report failed, and keep retrying the report.
+	// The packages return "done" for an action that they performed even if its report failed, and keep retrying the
+	// report.
 	if o.isPackage && o.code == ok && o.credits > 0 {
 		r.await(func() bool { return r.stored().Status != "admitted" })
 	}
 	o.status = r.stored().Status
 	violation, exempt := o.judge()
 	if violation != "" {
-		r.violate(violation, "the client reported %q, with the stored status %q and %d credits", o.code, o.status, o.credits)
+		r.violate(violation, "the client reported %q, with the stored status %q and %d credits",
+			o.code, o.status, o.credits)
 	}
 	r.exempt = r.exempt || exempt
 	r.last = o

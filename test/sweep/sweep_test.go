@@ -32,7 +32,7 @@ type sweep struct {
 	counts map[string]map[string]int // by flow and column
 }
 
-func TestSweep(t *testing.T) {
+func TestClientsReportCorrectlyUnderFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and starts pawl serve")
 	}
@@ -45,7 +45,9 @@ func TestSweep(t *testing.T) {
 	flows := slices.Concat(goFlows(), commandFlows(), mcpFlows(), packageFlows(), agentFlows())
 	// The flows take their samples from one shuffled list in turn, so that together they use every fault sequence.
 	sequences := faultSequences()
-	s.random("faults").Shuffle(len(sequences), func(i, j int) { sequences[i], sequences[j] = sequences[j], sequences[i] })
+	s.random("faults").Shuffle(len(sequences), func(i, j int) {
+		sequences[i], sequences[j] = sequences[j], sequences[i]
+	})
 	var running sync.WaitGroup
 	for i, f := range flows {
 		f.kind = cmp.Or(f.kind, clientKind)
@@ -110,7 +112,8 @@ func (s *sweep) discover(t *testing.T, f flow) (shared *program, requests []stri
 	requests = r.play()
 	if r.last.code != f.want || r.credits() != f.credits || t.Failed() {
 		_, trace := r.found()
-		t.Fatalf("without faults: %q and %d credits, want %q and %d\n%s", r.last.code, r.credits(), f.want, f.credits, trace)
+		t.Fatalf("without faults: %q and %d credits, want %q and %d\n%s",
+			r.last.code, r.credits(), f.want, f.credits, trace)
 	}
 	t.Logf("requests: %s", strings.Join(requests, " "))
 	return shared, requests
@@ -123,7 +126,8 @@ func (s *sweep) newRun(t *testing.T, f flow, shared *program, p plan) *run {
 		r.checkCredits()
 		columns, trace := r.found()
 		if t.Failed() {
-			t.Logf("%s\nrerun: PAWL_LONG=1 go test ./test/sweep -run '%s$'", trace, strings.ReplaceAll(t.Name(), "/", "$/^"))
+			t.Logf("%s\nrerun: PAWL_LONG=1 go test ./test/sweep -run '%s$'",
+				trace, strings.ReplaceAll(t.Name(), "/", "$/^"))
 			columns = append(columns, "failed")
 		}
 		if r.exempt {
