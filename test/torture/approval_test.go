@@ -31,7 +31,7 @@ const (
 	withdraw verb = "withdraw"
 )
 
-// The states of a request that waits, by who said yes.
+// The states of a pending request, by who has approved it.
 const (
 	asked      state = "asked"
 	onlyBob          = asked + " bob"
@@ -41,14 +41,23 @@ const (
 
 func (s state) isAsked() bool { return strings.HasPrefix(string(s), string(asked)) }
 
-// approvalSteps lets answers race with each other, with a use, and with an end. Some askers never return, and some get one yes twice.
-func approvalSteps(dice *rand.Rand) [][]verb {
-	race := []verb{bobYes, oneOf(dice, carolYes, carolYes, carolYes, carolYes, bobYes), oneOf(dice, execute, execute, bobYes, look, doraNo, withdraw, revoke)}
-	return [][]verb{oneOf(dice, []verb{ask}, []verb{ask, ask}), race, oneOf(dice, []verb{look}, []verb{execute}, []verb{execute, withdraw})}
+// approvalSteps races decisions against each other, against execution, and against ending the request. Some requesters
+// never return, and some requests get the same approval twice.
+func approvalSteps(rng *rand.Rand) [][]verb {
+	race := []verb{
+		bobYes,
+		oneOf(rng, carolYes, carolYes, carolYes, carolYes, bobYes),
+		oneOf(rng, execute, execute, bobYes, look, doraNo, withdraw, revoke),
+	}
+	return [][]verb{
+		oneOf(rng, []verb{ask}, []verb{ask, ask}),
+		race,
+		oneOf(rng, []verb{look}, []verb{execute}, []verb{execute, withdraw}),
+	}
 }
 
-// office has the calls that a desk and a client share.
-type office interface {
+// approvalAPI has the methods that approvals.Desk and the client share.
+type approvalAPI interface {
 	Ask(context.Context, approvals.Request) (pawl.Grant, error)
 	Approve(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error)
 	Deny(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error)
@@ -62,8 +71,8 @@ func (o localOffice) Review(ctx context.Context, by pawl.Caller, id string) (app
 	return o.Get(ctx, by, id)
 }
 
-func (d Desk) openOffice(ctx context.Context, perDay int) (office, error) {
-	if remote, ok := d.gate.(office); ok {
+func (d Desk) openOffice(ctx context.Context, perDay int) (approvalAPI, error) {
+	if remote, ok := d.gate.(approvalAPI); ok {
 		return remote, nil
 	}
 	desk, err := approvals.New(ctx, d.gate.(*pawl.Gate),
@@ -108,7 +117,8 @@ func (d Desk) decide(ctx context.Context, v verb, t ticket) (Answer, error) {
 	return Answer{State: cmp.Or(s, unexpected), Text: r.Result}, err
 }
 
-// askedWith returns the state of a request without a grant. With two people, that is a state which the model never reaches.
+// askedWith returns the state of a request that has no grant. With two approvals, it returns a state that the model
+// never reaches.
 func askedWith(people []string) state {
 	return state(strings.Join(slices.Insert(people, 0, string(asked)), " "))
 }
@@ -126,7 +136,7 @@ func stateOfRequest(q *driver.Request) state {
 // approvalMoves returns the writes of a call about a request.
 func (o *order) approvalMoves(v verb) []move {
 	first := asked
-	if o.wasFree() {
+	if o.wasAutoApproved() {
 		first = granted
 	}
 	end := []move{{from: asked, to: revoked}, {from: onlyBob, to: revoked}, {from: onlyCarol, to: revoked}}
@@ -140,7 +150,7 @@ func (o *order) approvalMoves(v verb) []move {
 	}[v]
 }
 
-// approvedBefore reports whether both people had sent their yes before an event.
+// approvedBefore reports whether both approvers had sent their approvals before an event.
 func (o *order) approvedBefore(e event) bool {
 	sent := func(v verb) bool {
 		return slices.ContainsFunc(o.history, func(yes event) bool { return yes.verb == v && yes.from < e.to })

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// habit is what the bank does with the first call for a credit.
-type habit string
+// bankBehavior is what the bank does with the first call for a credit.
+type bankBehavior string
 
 const (
-	performs      habit = "performs it"
-	declines      habit = "declines it"
-	losesCall     habit = "loses the call"
-	losesResponse habit = "loses the response"
-	isLate        habit = "performs it after a lookup found nothing"
+	performs      bankBehavior = "performs it"
+	declines      bankBehavior = "declines it"
+	losesCall     bankBehavior = "loses the call"
+	losesResponse bankBehavior = "loses the response"
+	isLate        bankBehavior = "performs it after a lookup found nothing"
 )
 
 // books are the bank's records of one order.
@@ -26,7 +26,7 @@ type books struct {
 	calls    int
 	credits  []string
 	declined bool
-	delayed  bool // The first call is still on its way.
+	delayed  bool // The first call is still in flight.
 }
 
 // Slip is a call to the bank.
@@ -73,7 +73,8 @@ func (b Bank) Create(s Slip, r *Receipt) error {
 		o.credit(s.Key)
 	}
 	*r = o.books.receipt()
-	o.history = append(o.history, event{perform, o.age(), o.age(), b.caller.name, Answer{State: outcome, Text: r.Credit}})
+	o.history = append(o.history,
+		event{perform, o.age(), o.age(), b.caller.name, Answer{State: outcome, Text: r.Credit}})
 	if first && o.bank != performs && o.bank != declines {
 		return errLost
 	}

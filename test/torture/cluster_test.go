@@ -55,18 +55,22 @@ func newCluster(t *testing.T, folder string) (*run, string, setUp) {
 	for _, z := range c.zones {
 		c.configure(z)
 		z.boot()
-		direct, proxied, s.clocks = append(direct, z.address), append(proxied, p.to(t, z.address+":5432")), append(s.clocks, z.clock)
+		direct, proxied, s.clocks = append(direct, z.address),
+			append(proxied, p.to(t, z.address+":5432")),
+			append(s.clocks, z.clock)
 	}
-	c.whole()
+	c.awaitHealthy()
 	await(t, "the store is replicated", func() error {
-		return pgstore.Migrate(t.Context(), dsn(direct...), &pgstore.Options{Replicated: true, Timings: shortTimings(), Logger: quiet})
+		return pgstore.Migrate(t.Context(), dsn(direct...),
+			&pgstore.Options{Replicated: true, Timings: shortTimings(), Logger: quiet})
 	})
 	c.run = newRun(t, dsn(direct...))
 	c.createWitness(dsn(direct...))
 	c.watch(replicatedWrite, direct...)
 	t.Cleanup(func() {
 		if slices.Sort(c.delays); c.delays != nil {
-			c.say("Pawl admitted again after a new primary's first write: median %v, longest %v", c.delays[len(c.delays)/2], slices.Max(c.delays))
+			c.say("Pawl admitted again after a new primary's first write: median %v, longest %v",
+				c.delays[len(c.delays)/2], slices.Max(c.delays))
 		}
 	})
 	if length(t) == 0 {
@@ -77,7 +81,8 @@ func newCluster(t *testing.T, folder string) (*run, string, setUp) {
 	return c.run, dsn(proxied...), s
 }
 
-// manual returns the code on the cluster's page: how to start a zone, how to create the store, and what the check shows.
+// manual returns three code blocks from the cluster's documentation: starting a zone, creating the store, and the
+// check's output.
 func (c *cluster) manual() (start, create, shown string) {
 	page, err := os.ReadFile("../../docs/operating/cluster.md")
 	must(c, err)
@@ -91,16 +96,21 @@ func (c *cluster) configure(z *machine) {
 	here := strings.NewReplacer("10.0.0.0/8", "192.0.2.0/24", "10.0.0.", "192.0.2.",
 		"/var/lib/postgresql/pawl", z.file("disk/data"), "/usr/lib/postgresql/15/bin", z.file("bin"),
 		"patroni patroni.yaml", "while :; do patroni patroni.yaml; sleep 1; done",
-		parameters, parameters+"        max_wal_size: 64MB\n        min_wal_size: 32MB\n        unix_socket_directories: ''\n")
+		parameters, parameters+"        max_wal_size: 64MB\n        min_wal_size: 32MB\n"+
+			"        unix_socket_directories: ''\n")
 	config, err := os.ReadFile("../../deploy/patroni.yaml")
 	must(c, err)
 	must(c, os.WriteFile(z.file("patroni.yaml"), []byte(here.Replace(string(config))), 0o644))
 	start, _, _ := c.manual()
 	z.script = here.Replace(start)
-	z.env = []string{"NAME=" + z.name, "ADDRESS=" + z.address, "SUPERUSER_PASSWORD=" + password, "REPLICATION_PASSWORD=" + password, "API_PASSWORD=" + password}
+	z.env = []string{
+		"NAME=" + z.name, "ADDRESS=" + z.address,
+		"SUPERUSER_PASSWORD=" + password, "REPLICATION_PASSWORD=" + password, "API_PASSWORD=" + password,
+	}
 }
 
-// createWitness creates a second store, as the manual says. It ends with the sandbox, because Close can wait for a dead zone.
+// createWitness creates a second store, as documented. The store stays open until the sandbox exits, because Close can
+// block on a dead zone.
 func (c *cluster) createWitness(place string) {
 	_, create, shown := c.manual()
 	await(c, "pawl check shows the guarantee", func() error {
@@ -119,11 +129,15 @@ func (c *cluster) createWitness(place string) {
 
 // patroni calls a zone's REST API.
 func (m *machine) patroni(method, path, body string) ([]byte, error) {
-	request, err := http.NewRequest(method, "http://patroni:"+password+"@"+m.address+":8008"+path, strings.NewReader(body))
+	request, err := http.NewRequest(method, "http://patroni:"+password+"@"+m.address+":8008"+path,
+		strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 30 * time.Second}).Do(request)
+	response, err := (&http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true},
+		Timeout:   30 * time.Second,
+	}).Do(request)
 	if err != nil {
 		return nil, err
 	}
@@ -135,8 +149,8 @@ func (m *machine) patroni(method, path, body string) ([]byte, error) {
 	return text, err
 }
 
-// whole waits until both standbys stream, and Patroni may promote one of them. It returns that one first.
-func (c *cluster) whole() (primary *machine, standbys []*machine) {
+// awaitHealthy waits until both standbys stream, and Patroni may promote one of them. It returns that one first.
+func (c *cluster) awaitHealthy() (primary *machine, standbys []*machine) {
 	since := time.Now()
 	await(c, "the cluster is whole", func() error {
 		time.Sleep(400 * time.Millisecond) // Patroni's answers are expensive.
@@ -201,29 +215,35 @@ func (c *cluster) faults(p *proxy) []fault {
 		{"primary's zone killed", 2, c.outage(func(primary *machine, standbys []*machine) func() {
 			return killZone(primary, standbys[1], standbys[0])
 		})},
-		{"primary cut off from its standbys, and still running", 2, c.outage(func(primary *machine, standbys []*machine) func() {
+		{"primary cut off from its standbys, and still running", 2, c.outage(func(
+			primary *machine, standbys []*machine,
+		) func() {
 			heal := primary.cut(standbys[1], standbys[0])
-			for range 4 { // The driver cancels the commit of a broken connection. The primary then shows rows that no standby has.
+			// The driver cancels the commit of a broken connection. The primary then shows rows that no standby has.
+			for range 4 {
 				time.Sleep(500 * time.Millisecond)
 				p.breakAll()
 			}
 			return heal
 		})},
 		{"primary's database killed", 3, c.outage(func(primary *machine, _ []*machine) func() {
-			shell(c.T, `nsenter --target $1 --pid sh -c "kill -KILL $(head -n 1 "$2")"`, fmt.Sprint(primary.first.Process.Pid), primary.file("disk/data/postmaster.pid"))
+			shell(c.T, `nsenter --target $1 --pid sh -c "kill -KILL $(head -n 1 "$2")"`,
+				fmt.Sprint(primary.first.Process.Pid), primary.file("disk/data/postmaster.pid"))
 			return func() {}
 		})},
 		{"switchover", 6, c.outage(func(primary *machine, standbys []*machine) func() {
 			var asking sync.WaitGroup
 			asking.Go(func() {
-				if _, err := primary.patroni("POST", "/switchover", fmt.Sprintf(`{"leader": %q, "candidate": %q}`, primary.name, standbys[0].name)); err != nil {
+				if _, err := primary.patroni("POST", "/switchover",
+					fmt.Sprintf(`{"leader": %q, "candidate": %q}`, primary.name, standbys[0].name),
+				); err != nil {
 					c.say("%v", err)
 				}
 			})
 			return asking.Wait
 		})},
 		{"synchronous standby's zone killed", 1, func(*rand.Rand) bool {
-			primary, standbys := c.whole()
+			primary, standbys := c.awaitHealthy()
 			defer killZone(standbys[0], primary, standbys[1])()
 			await(c, "commits wait for the other standby", c.progress())
 			return true
@@ -234,8 +254,8 @@ func (c *cluster) faults(p *proxy) []fault {
 // outage harms the primary, and measures how soon the witness admits again. It counts only if a standby takes over.
 func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repair func())) func(*rand.Rand) bool {
 	return func(*rand.Rand) bool {
-		primary, standbys := c.whole()
-		ctx, cancel := context.WithTimeout(c.ctx, patience)
+		primary, standbys := c.awaitHealthy()
+		ctx, cancel := context.WithTimeout(c.ctx, waitTimeout)
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
@@ -263,7 +283,8 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 			case admitted := <-admissions:
 				delay := max(0, admitted.Sub(written)).Round(time.Millisecond)
 				c.delays = append(c.delays, delay)
-				c.say("change %d: the new primary wrote after %.1fs, and Pawl admitted %v later", c.count(failovers, 1), written.Sub(begun).Seconds(), delay)
+				c.say("change %d: the new primary wrote after %.1fs, and Pawl admitted %v later",
+					c.count(failovers, 1), written.Sub(begun).Seconds(), delay)
 				if delay > time.Second {
 					c.say("in between:%s", seen.since(written))
 				}
@@ -282,7 +303,9 @@ func (c *cluster) admit(ctx context.Context, admissions chan<- time.Time) error 
 	if err != nil {
 		return err
 	}
-	_, err = pawl.ExecuteFunc(ctx, c.witness, pawl.Request{Under: grant, Caller: alice}, func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+	_, err = pawl.ExecuteFunc(ctx, c.witness, pawl.Request{Under: grant, Caller: alice}, func(
+		context.Context, pawl.Call[pawl.Intent],
+	) (pawl.Outcome, error) {
 		select {
 		case admissions <- time.Now():
 		default:
@@ -304,7 +327,8 @@ func (m *machine) firstWrite(ctx context.Context, writes chan<- time.Time, seen 
 		}
 		if err == nil {
 			writes <- time.Now()
-			for state := ""; conn.QueryRow(ctx, replicationState).Scan(&state) == nil; time.Sleep(200 * time.Millisecond) {
+			for state := ""; conn.QueryRow(ctx, replicationState).
+				Scan(&state) == nil; time.Sleep(200 * time.Millisecond) {
 				seen.add(m.name + ": " + state)
 			}
 			<-ctx.Done()
@@ -313,13 +337,18 @@ func (m *machine) firstWrite(ctx context.Context, writes chan<- time.Time, seen 
 	}
 }
 
-// replicatedWrite reports whether a commit reached a standby. Its confirmation doesn't prove that: a standby that is ahead on
-// the former timeline confirms a few commits that it never gets. All later ones wait until Patroni has rewound a standby.
+// replicatedWrite reports whether a commit reached a standby. Its acknowledgment doesn't prove that: a standby that is
+// ahead on the previous timeline acknowledges a few commits that it never receives. All later commits wait until
+// Patroni has rewound a standby.
 func replicatedWrite(ctx context.Context, conn *pgx.Conn) (sent bool, _ error) {
 	var position *string
-	err := conn.QueryRow(ctx, "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_logical_emit_message(true, 'probe', '')::text END").Scan(&position)
+	err := conn.QueryRow(ctx,
+		"SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_logical_emit_message(true, 'probe', '')::text END",
+	).Scan(&position)
 	if err == nil && position != nil {
-		err = conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sent_lsn >= $1::text::pg_lsn)", position).Scan(&sent)
+		err = conn.QueryRow(ctx,
+			"SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sent_lsn >= $1::text::pg_lsn)", position,
+		).Scan(&sent)
 	}
 	return sent, err
 }

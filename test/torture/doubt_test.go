@@ -13,7 +13,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file judges operations that wait for a person, or failed as never started, although the bank never got a call.
+// This file checks operations that need reconciliation, or failed as never started, although the bank never received a
+// call. An injected fault must explain each of them.
 
 // doubt says why Pawl couldn't know that it made no call.
 type doubt string
@@ -55,7 +56,7 @@ type ownership struct {
 	from, until time.Time
 }
 
-// owner is an instance that can have had an ownership.
+// owner is an instance that may have held an ownership.
 type owner struct {
 	instance string
 	since    time.Time // It ran at this time.
@@ -76,7 +77,7 @@ func (o *order) uncalled() *Record {
 	return nil
 }
 
-// doubt judges an uncalled order by the harms of the run.
+// doubt returns the injected fault, if any, that explains why Pawl gave up on an uncalled order.
 func (o *order) doubt(harms *timeline, lease func(instance string) time.Duration) doubt {
 	record := o.uncalled()
 	if record == nil {
@@ -93,14 +94,16 @@ func (o *order) doubt(harms *timeline, lease func(instance string) time.Duration
 			}
 		}
 	}
-	// One harmed owner with a permission causes doubt. An operation never starts only if all of its owners were harmed.
+	// One faulted owner with a call permit causes doubt. An operation never starts only if faults hit all of its
+	// owners.
 	if excuses == nil || record.Row.Status == driver.Failed && len(excuses) < len(suspects) {
 		return falseDoubt
 	}
 	return excuses[0]
 }
 
-// suspects returns the ownerships that can have kept a permission. The row names the one, unless a lookup cleared that.
+// suspects returns the ownerships that may have an outstanding call permit. The row identifies the ownership, unless a
+// lookup cleared that field.
 func (o *order) suspects(record *Record) []ownership {
 	var all []ownership
 	current := ownership{from: record.Row.CreatedAt}
@@ -126,8 +129,8 @@ func (o *order) suspects(record *Record) []ownership {
 	return slices.DeleteFunc(all, func(s ownership) bool { return s.until.After(firstLookup) })
 }
 
-// owners returns the instance that said that it had an ownership. If none did, it returns each one that can have
-// written the row without hearing the confirmation.
+// owners returns the instance that reported holding an ownership. If none did, it returns every instance that may have
+// written the row without receiving the confirmation.
 func (o *order) owners(s ownership, clockLag time.Duration) (possible []owner) {
 	from, until := s.from.Add(-clockStep), s.until.Add(-clockStep) // The store's clock is ahead by up to clockStep.
 	admission := s.fence == 0
@@ -145,7 +148,8 @@ func (o *order) owners(s ownership, clockLag time.Duration) (possible []owner) {
 		case e.verb != execute || asked.After(s.from.Add(clockLag)):
 		case admission && e.First:
 			return []owner{{instance: e.instance, since: asked}}
-		case e.instance == clientName, s.byRequest, admission && e.State == unanswered: // The client doesn't say what it admitted.
+		case e.instance == clientName, s.byRequest, admission && e.State == unanswered:
+			// The client doesn't report what it admitted.
 			possible = append(possible, owner{instance: e.instance, since: later(asked, sent)})
 		}
 	}
@@ -164,11 +168,11 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// excuse returns the harm that kept an owner from telling the store that it made no call. A harm that ended
-// before the last chance is no excuse. Neither are slow commits, load, short pauses, or broken connections.
+// excuse returns the fault that kept an owner from recording that it made no call. A fault that ended before lastChance
+// doesn't count, nor do slow commits, load, short pauses, or broken connections.
 func (t *timeline) excuse(o owner, s ownership, lease time.Duration) doubt {
 	chance := s.from.Add(lease - clockStep - lastChance)
-	// A permission can renew the lease before it ends. If recovery comes later than that, the rest doesn't count.
+	// A call permit can renew the lease before it ends. If recovery comes later than that, the rest doesn't count.
 	if end := s.from.Add(2 * lease); end.Before(s.until) {
 		s.until = end
 	}
@@ -194,8 +198,10 @@ func (o *order) evidence(harms *timeline) string {
 	var b strings.Builder
 	record := o.uncalled()
 	row := record.Row
-	fmt.Fprintf(&b, "%s\noperation %s was admitted at %s: %s, %q, fence %d, permitted %d, standing %d", o.story(),
-		row.ID, row.CreatedAt.Local().Format(clockFormat), row.Status, row.Reason, row.Fence, row.Permitted, row.Standing)
+	fmt.Fprintf(&b, "%s\noperation %s was admitted at %s: %s, %q, fence %d, permitted %d, standing %d",
+		o.formatHistory(),
+		row.ID, row.CreatedAt.Local().Format(clockFormat),
+		row.Status, row.Reason, row.Fence, row.Permitted, row.Standing)
 	end := row.CreatedAt
 	for _, e := range record.Log {
 		end = e.At
@@ -206,13 +212,14 @@ func (o *order) evidence(harms *timeline) string {
 		fmt.Fprintf(&b, "\n  note %s %s: %s %s", n.At.Format(clockFormat), n.Instance, n.Type, n.Text)
 	}
 	for _, h := range harms.between(o.begun, end) {
-		fmt.Fprintf(&b, "\n  harm %s to %s %s %s", h.from.Format(clockFormat), h.until.Format(clockFormat), h.what, h.instance)
+		fmt.Fprintf(&b, "\n  harm %s to %s %s %s",
+			h.from.Format(clockFormat), h.until.Format(clockFormat), h.what, h.instance)
 	}
 	return b.String()
 }
 
-// TestDoubt has an operation whose admission got no answer at second 0. Its lease ends at second 10.
-func TestDoubt(t *testing.T) {
+// The operation's admission gets no response at second 0, and its lease expires at second 10.
+func TestDoubtRequiresAnExplainingFault(t *testing.T) {
 	start := time.Now()
 	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
 	harmed := func(what doubt, instance string, from, until int) period {

@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// fault harms something and repairs it. It counts only if strike reports that it hit.
+// A fault breaks something and then repairs it. It counts only if strike reports that it took effect.
 type fault struct {
 	name   string
 	weight int
@@ -28,7 +28,7 @@ type setUp struct {
 	outages []fault // They happen one at a time.
 	calm    time.Duration
 	clocks  []clock
-	callers int           // the default is mostCallers
+	callers int           // the default is maxCallers
 	slow    []fault       // They take turns with the outages, and the store stays within its bounds.
 	hold    time.Duration // how long a busy transaction keeps its connection; the default is half a second
 }
@@ -46,18 +46,18 @@ func (r *run) disturb(s setUp, length time.Duration) {
 	defer cancel()
 	running.Go(func() {
 		for n := uint64(0); ctx.Err() == nil; n++ {
-			dice := rand.New(rand.NewPCG(r.seed+1, n))
-			f := r.choose(dice, small)
-			wait.Sleep(ctx, time.Duration(dice.IntN(1300))*time.Millisecond)
-			running.Go(func() { r.strike(f, dice) })
+			rng := rand.New(rand.NewPCG(r.seed+1, n))
+			f := r.choose(rng, small)
+			wait.Sleep(ctx, time.Duration(rng.IntN(1300))*time.Millisecond)
+			running.Go(func() { r.strike(f, rng) })
 		}
 	})
-	running.Go(func() { // One at a time, so that the orders under way stay bounded.
-		dice := rand.New(rand.NewPCG(r.seed+3, 0))
+	running.Go(func() { // One at a time, so that the orders in flight stay bounded.
+		rng := rand.New(rand.NewPCG(r.seed+3, 0))
 		for pause := 3 * time.Second; wait.Sleep(ctx, pause); {
-			r.strike(r.choose(dice, load), dice)
+			r.strike(r.choose(rng, load), rng)
 			if r.missing(load) < 0 {
-				pause = time.Duration(20+dice.IntN(40)) * time.Second
+				pause = time.Duration(20+rng.IntN(40)) * time.Second
 			}
 		}
 	})
@@ -67,27 +67,29 @@ func (r *run) disturb(s setUp, length time.Duration) {
 				r.count(placed, 0), r.count(faults, 0), r.count(violations, 0), r.count(string(falseDoubt), 0))
 		}
 	})
-	dice := rand.New(rand.NewPCG(r.seed+2, 0))
+	rng := rand.New(rand.NewPCG(r.seed+2, 0))
 	for end := time.Now().Add(length); ctx.Err() == nil && (time.Now().Before(end) || r.missing(large) >= 0); {
-		if time.Since(end) > 3*patience {
+		if time.Since(end) > 3*waitTimeout {
 			r.Fatalf("the fault %q never hit", large[r.missing(large)].name)
 		}
 		wait.Sleep(ctx, min(s.calm, max(time.Second, time.Until(end))))
 		if len(large) > 0 {
-			f := r.choose(dice, large)
+			f := r.choose(rng, large)
 			r.say("%s", f.name)
 			r.harms.setOutage(slices.ContainsFunc(s.outages, func(outage fault) bool { return outage.name == f.name }))
-			r.strike(f, dice)
+			r.strike(f, rng)
 			r.harms.setOutage(false)
 		}
 		await(r, "callers get answers again", r.progress())
 	}
-	await(r, "each fault has hit", func() error { return unless(ctx.Err() != nil || r.missing(slices.Concat(small, load)) < 0) })
+	await(r, "each fault has hit", func() error {
+		return unless(ctx.Err() != nil || r.missing(slices.Concat(small, load)) < 0)
+	})
 }
 
 // progress returns a condition that holds after callers have placed many more orders.
 func (r *run) progress() func() error {
-	enough := r.count(placed, 0) + 2*mostCallers
+	enough := r.count(placed, 0) + 2*maxCallers
 	return func() error { return unless(r.ctx.Err() != nil || r.count(placed, 0) > enough) }
 }
 
@@ -96,7 +98,7 @@ func (r *run) missing(all []fault) int {
 	return slices.IndexFunc(all, func(f fault) bool { return r.count(faults+": "+f.name, 0) == 0 })
 }
 
-func (r *run) choose(dice *rand.Rand, all []fault) fault {
+func (r *run) choose(rng *rand.Rand, all []fault) fault {
 	var weighted, missing []fault
 	for _, f := range all {
 		weighted = append(weighted, slices.Repeat([]fault{f}, f.weight)...)
@@ -105,14 +107,14 @@ func (r *run) choose(dice *rand.Rand, all []fault) fault {
 		}
 	}
 	if missing != nil {
-		return oneOf(dice, missing...)
+		return oneOf(rng, missing...)
 	}
-	return oneOf(dice, weighted...)
+	return oneOf(rng, weighted...)
 }
 
-func (r *run) strike(f fault, dice *rand.Rand) {
+func (r *run) strike(f fault, rng *rand.Rand) {
 	begun := time.Now()
-	if f.strike(dice) {
+	if f.strike(rng) {
 		if time.Since(begun) > time.Second { // only for the reader of a false doubt
 			r.harms.add(doubt("fault: "+f.name), "", begun)
 		}
@@ -121,15 +123,16 @@ func (r *run) strike(f fault, dice *rand.Rand) {
 	}
 }
 
-// clock is a file that says how far a store's clock is ahead of the machine's, which never changes. PostgreSQL reads the
-// file through libfaketime. For SQLite, see build.
+// A clock is a file that holds the offset of a store's clock from the host's clock, which the test never changes.
+// PostgreSQL reads the file through libfaketime. For SQLite, see build.
 type clock string
 
 const clockVariable = "FAKETIME_TIMESTAMP_FILE"
 
 func (c clock) set(ahead time.Duration) error {
 	next := fmt.Sprint(c, ahead)
-	return errors.Join(os.WriteFile(next, fmt.Appendf(nil, "%+f", ahead.Seconds()), 0o644), os.Chmod(next, 0o644), os.Rename(next, string(c)))
+	return errors.Join(os.WriteFile(next, fmt.Appendf(nil, "%+f", ahead.Seconds()), 0o644),
+		os.Chmod(next, 0o644), os.Rename(next, string(c)))
 }
 
 // clockFault first makes sure that the store follows the clocks.
@@ -141,7 +144,7 @@ func (r *run) clockFault(clocks []clock) fault {
 		a := r.instances[0].ask(&order{}, Question{Verb: look, Patience: time.Second})
 		return unless(a.Now > time.Now().UnixMicro())
 	})
-	return fault{"clock stepped", 35, func(dice *rand.Rand) bool {
-		return oneOf(dice, clocks...).set(time.Duration(dice.Int64N(int64(clockStep)))) == nil
+	return fault{"clock stepped", 35, func(rng *rand.Rand) bool {
+		return oneOf(rng, clocks...).set(time.Duration(rng.Int64N(int64(clockStep)))) == nil
 	}}
 }

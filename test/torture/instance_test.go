@@ -36,7 +36,7 @@ type instance struct {
 	calling chan struct{} // The bank sends on it during a call, if a fault listens.
 
 	process atomic.Pointer[os.Process]
-	asked   atomic.Int32               // calls under way
+	asked   atomic.Int32               // calls in flight
 	desk    atomic.Pointer[rpc.Client] // nil until the store is open
 	paused  atomic.Bool
 	struck  sync.Mutex // One fault at a time holds it.
@@ -55,14 +55,15 @@ const servedCallTimeout = 2 * time.Second
 
 // addLibraries adds the two instances that open the store themselves.
 func (r *run) addLibraries(program string, j job) {
-	j.PerDay = r.places.most
+	j.PerDay = r.quota.limit
 	r.add(libraryA, &j, program)
 	r.add(libraryB, &j, program)
 }
 
 // addServer adds pawl serve, and an instance that performs operations for it.
 func (r *run) addServer(programs, store string) {
-	free, err := net.Listen("tcp", "127.0.72.95:0") // No outgoing connection takes a port of this address during a restart.
+	// No outgoing connection takes a port of this address during a restart.
+	free, err := net.Listen("tcp", "127.0.72.95:0")
 	must(r, err)
 	must(r, free.Close())
 	config := filepath.Join(r.TempDir(), "pawl.yaml")
@@ -83,7 +84,7 @@ kinds:
   %[9]s: {call_timeout: %[5]v}
   %[8]s: {call_timeout: %[5]v, provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}
 `, strings.Replace(store, ":"+password, "", 1), free.Addr(), sha256.Sum256([]byte(bearerToken)),
-		reviewed, servedCallTimeout, forgotten, blind, kept, counted, freeAmount, r.places.most), 0o600))
+		reviewed, servedCallTimeout, forgotten, blind, kept, counted, freeAmount, r.quota.limit), 0o600))
 	r.client = r.add(clientName, &job{Store: "http://" + free.Addr().String()}, filepath.Join(programs, "instance"))
 	server := r.add(serveName, nil, filepath.Join(programs, "pawl"), "serve", "--config", config)
 	server.address = free.Addr().String()
@@ -111,7 +112,7 @@ func (r *run) startInstances() {
 	for _, in := range r.instances {
 		running.Go(func() {
 			for ctx.Err() == nil {
-				in.live(ctx)
+				in.runProcess(ctx)
 			}
 		})
 		if in.address != "" {
@@ -138,14 +139,17 @@ func (in *instance) watchListener(ctx context.Context) {
 	}
 }
 
-// live runs one process. It may end by itself only because the store is unavailable at its start.
-func (in *instance) live(ctx context.Context) {
+// runProcess runs one process. It may end by itself only because the store is unavailable at its start.
+func (in *instance) runProcess(ctx context.Context) {
 	var stderr bytes.Buffer
 	desk, theirDesk := socketPair()
 	bank, theirBank := socketPair()
 	j, _ := json.Marshal(in.job)
 	cmd := exec.CommandContext(ctx, in.command[0], in.command[1:]...)
-	cmd.Env = []string{jobVariable + "=" + string(j), clockVariable + "=" + string(in.run.hostClock), "PGPASSWORD=" + password, "GOGC=200"}
+	cmd.Env = []string{
+		jobVariable + "=" + string(j), clockVariable + "=" + string(in.run.hostClock),
+		"PGPASSWORD=" + password, "GOGC=200",
+	}
 	if !strings.HasPrefix(in.name, "library") { // Idle threads of so many processes would take a part of the cores.
 		cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
 	}
@@ -187,14 +191,15 @@ func socketPair() (ours, theirs *os.File) {
 	return os.NewFile(uintptr(fds[0]), "ours"), os.NewFile(uintptr(fds[1]), "theirs")
 }
 
-// strike sends a signal, if possible while the bank has a call of the instance. It reports whether a process got the signal.
+// strike sends a signal, if possible during one of the instance's calls to the bank. It reports whether a process
+// received the signal.
 func (in *instance) strike(signal syscall.Signal) bool {
 	select {
 	case <-in.calling:
 	case <-time.After(50 * time.Millisecond):
 	}
 	p := in.process.Load()
-	if signal == syscall.SIGKILL { // On a busy machine, live notices the end much later.
+	if signal == syscall.SIGKILL { // On a busy machine, runProcess notices the end much later.
 		defer in.run.harms.add(ownerKilled, in.name, time.Now())
 	}
 	return p != nil && p.Signal(signal) == nil
@@ -202,8 +207,8 @@ func (in *instance) strike(signal syscall.Signal) bool {
 
 func (r *run) instanceFaults() []fault {
 	strike := func(do func(*instance) bool) func(*rand.Rand) bool {
-		return func(dice *rand.Rand) bool {
-			in := oneOf(dice, r.instances...)
+		return func(rng *rand.Rand) bool {
+			in := oneOf(rng, r.instances...)
 			if !in.struck.TryLock() {
 				return false
 			}
@@ -232,12 +237,12 @@ func (r *run) instanceFaults() []fault {
 	return []fault{
 		{"instance killed", 20, strike(func(in *instance) bool { return in.strike(syscall.SIGKILL) })},
 		{"instance paused", 35, pause(200 * time.Millisecond)},
-		{"instance paused beyond its leases", 1, func(dice *rand.Rand) bool {
+		{"instance paused beyond its leases", 1, func(rng *rand.Rand) bool {
 			if !alone.TryLock() {
 				return false
 			}
 			defer alone.Unlock()
-			return long(dice)
+			return long(rng)
 		}},
 	}
 }

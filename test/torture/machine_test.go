@@ -43,7 +43,8 @@ func needMachines(t *testing.T) (faketime string) {
 
 // newMachines returns machines on one bridge. None of them runs yet.
 func newMachines(t *testing.T, folder string, major int, names ...string) (all []*machine) {
-	shell(t, `ip link add name bridge0 address 02:00:00:00:00:01 type bridge; ip address add $1/24 dev bridge0; ip link set bridge0 up`, gateway)
+	shell(t, `ip link add name bridge0 address 02:00:00:00:00:01 type bridge; `+
+		`ip address add $1/24 dev bridge0; ip link set bridge0 up`, gateway)
 	for i, name := range names {
 		m := &machine{T: t, name: name, address: fmt.Sprint("192.0.2.", i+1), folder: filepath.Join(folder, name)}
 		m.disk, m.clock = volume{t, m.file("disk")}, clock(m.file("clock"))
@@ -55,7 +56,8 @@ func newMachines(t *testing.T, folder string, major int, names ...string) (all [
 			ip link set to-$2 master bridge0 up`, m.folder, name, m.address, pgtest.Programs(major))
 		must(t, m.clock.set(0))
 		must(t, os.WriteFile(m.file("bin/postgres"), fmt.Appendf(nil,
-			"#!/bin/sh\nLD_PRELOAD=%q %s=%q FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 exec %q \"$@\"\n",
+			"#!/bin/sh\nLD_PRELOAD=%q %s=%q "+
+				"FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 exec %q \"$@\"\n",
 			needMachines(t), clockVariable, m.clock, filepath.Join(pgtest.Programs(major), "postgres")), 0o755))
 		t.Cleanup(func() {
 			m.kill()
@@ -76,7 +78,9 @@ func (m *machine) boot() {
 		mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; rm -f disk/data/postmaster.pid
 		exec setpriv --reuid 65534 --regid 65534 --clear-groups sh -c "$0"`, m.script)
 	m.first.Dir, m.first.SysProcAttr = m.folder, namespaces(0)
-	m.first.Env = append([]string{"PATH=" + m.file("bin") + ":" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + m.folder}, m.env...)
+	m.first.Env = append([]string{
+		"PATH=" + m.file("bin") + ":" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + m.folder,
+	}, m.env...)
 	must(m, m.first.Start())
 }
 
@@ -115,7 +119,7 @@ func dsn(hosts ...string) string {
 
 func newPostgreSQL(t *testing.T, folder string) (*run, string, setUp) {
 	m := newMachines(t, folder, pgtest.Newest(t), "db")[0]
-	// Small files of the log that are never reused make a full disk hurt soon.
+	// Small WAL files that are never reused make a full disk take effect quickly.
 	m.script = `[ -d disk/data ] || { initdb -D disk/data -U postgres -A trust -E UTF8 --no-locale --wal-segsize 1
 			echo host all all samenet trust >>disk/data/pg_hba.conf; }
 		while :; do postgres -D disk/data -h '*' -k '' -c wal_recycle=off -c max_wal_size=64MB -c autovacuum_naptime=5; sleep 0.5; done`

@@ -26,7 +26,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// sharded is a MongoDB cluster: two routers with their own clocks, two shards of three members, and a third shard that joins later.
+// sharded is a MongoDB cluster: two routers with their own clocks, two shards of three members, and a third shard that
+// joins later.
 type sharded struct {
 	*run
 	routers []*mongotest.Server
@@ -54,7 +55,8 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 			"--setParameter=transactionLifetimeLimitSeconds=3", "--setParameter=orphanCleanupDelaySecs=1",
 			"--setParameter=enableTestCommands=1", // for fail points
 			// Secondaries that share the cores would otherwise spend most of them on batches of one write.
-			"--setParameter=oplogBatchDelayMillis=20", "--setParameter=replWriterThreadCount=1", "--setParameter=oplogFetcherUsesExhaust=false"))
+			"--setParameter=oplogBatchDelayMillis=20", "--setParameter=replWriterThreadCount=1",
+			"--setParameter=oplogFetcherUsesExhaust=false"))
 	}
 	c.routers = lab.Routers(2)
 	var proxied []string
@@ -66,7 +68,8 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	c.routers[0].AddShard(c.shards[1])
 	c.run = newRun(t, "mongodb://"+c.routers[0].Address+"/torture")
 	c.harms.clockLag = time.Second // The store estimates the time from its last look at the clock.
-	_, err := c.routers[0].Client.Database("torture").Collection("ledger").Indexes().CreateOne(c.ctx, mongo.IndexModel{Keys: bson.M{"account": 1}})
+	_, err := c.routers[0].Client.Database("torture").Collection("ledger").Indexes().
+		CreateOne(c.ctx, mongo.IndexModel{Keys: bson.M{"account": 1}})
 	must(t, err)
 	for _, shard := range c.shards {
 		probe := c.newProbe(lab, shard)
@@ -77,16 +80,16 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	s.outages = []fault{
 		{"shard's primary stepped down", 6, c.stepDown},
 		{"shard's primary killed", 8, c.killPrimary},
-		{"shard's primary killed while rows move", 1, func(dice *rand.Rand) bool {
+		{"shard's primary killed while rows move", 1, func(rng *rand.Rand) bool {
 			var moving sync.WaitGroup
 			defer moving.Wait()
-			own := rand.New(rand.NewPCG(dice.Uint64(), 0))
+			own := rand.New(rand.NewPCG(rng.Uint64(), 0))
 			moving.Go(func() { c.moveRows(own) })
-			wait.Sleep(c.ctx, time.Duration(dice.IntN(500))*time.Millisecond)
-			return c.killPrimary(dice)
+			wait.Sleep(c.ctx, time.Duration(rng.IntN(500))*time.Millisecond)
+			return c.killPrimary(rng)
 		}},
-		{"router killed", 1, func(dice *rand.Rand) bool {
-			router := oneOf(dice, c.routers...)
+		{"router killed", 1, func(rng *rand.Rand) bool {
+			router := oneOf(rng, c.routers...)
 			router.Kill()
 			router.Start()
 			router.Insist(`{"ping": 1}`)
@@ -105,7 +108,8 @@ type probe struct {
 }
 
 func (c *sharded) newProbe(lab mongotest.Lab, shard mongotest.Set) probe {
-	client := lab.Connect("mongodb://" + mongotest.Hosts(shard.Members...) + "/?w=majority&journal=true&replicaSet=" + shard.Name)
+	client := lab.Connect("mongodb://" + mongotest.Hosts(shard.Members...) +
+		"/?w=majority&journal=true&replicaSet=" + shard.Name)
 	return probe{
 		shard: shard.Name,
 		rows:  client.Database("admin").Collection("probes"), // The other databases of a shard belong to the routers.
@@ -121,8 +125,8 @@ func (p probe) write(ctx context.Context) error {
 	return err
 }
 
-// watchShard writes until the run ends. As on PostgreSQL, a silence beyond the store's declared bounds counts as an
-// absence. On a busy machine, a shard can lose its primary without any fault.
+// watchShard writes until the run ends. As on PostgreSQL, a stall beyond the store's declared bounds counts as an
+// outage. On a busy machine, a shard can lose its primary without any injected fault.
 func (c *sharded) watchShard(p probe) {
 	await(c, p.shard+" confirms a write", func() error { return p.write(c.ctx) })
 	var running sync.WaitGroup
@@ -151,12 +155,14 @@ func (c clock) shift(response []byte) {
 }
 
 // killPrimary starts the server again after the others have elected a primary.
-func (c *sharded) killPrimary(dice *rand.Rand) bool {
-	shard := c.shards[dice.IntN(2)]
+func (c *sharded) killPrimary(rng *rand.Rand) bool {
+	shard := c.shards[rng.IntN(2)]
 	primary := shard.Whole()
 	killed := time.Now()
 	primary.Kill()
-	shard.Members = slices.DeleteFunc(slices.Clone(shard.Members), func(s *mongotest.Server) bool { return s == primary })
+	shard.Members = slices.DeleteFunc(slices.Clone(shard.Members), func(s *mongotest.Server) bool {
+		return s == primary
+	})
 	shard.Whole()
 	c.harms.add(storeAway, "", killed)
 	c.count("elections", 1)
@@ -165,8 +171,8 @@ func (c *sharded) killPrimary(dice *rand.Rand) bool {
 }
 
 // stepDown hands a shard over to a secondary, as an operator does before maintenance.
-func (c *sharded) stepDown(dice *rand.Rand) bool {
-	shard := c.shards[dice.IntN(2)]
+func (c *sharded) stepDown(rng *rand.Rand) bool {
+	shard := c.shards[rng.IntN(2)]
 	primary := shard.Whole()
 	defer c.harms.add(storeAway, "", time.Now())
 	// On a busy machine, the secondaries are many seconds behind.
@@ -182,9 +188,9 @@ func (c *sharded) stepDown(dice *rand.Rand) bool {
 }
 
 // moveRows moves a range of IDs to another shard. The first range goes to a shard that it adds.
-func (c *sharded) moveRows(dice *rand.Rand) bool {
+func (c *sharded) moveRows(rng *rand.Rand) bool {
 	const added, moved = "shards added", "rows that moved to another shard"
-	router, to := c.routers[0], oneOf(dice, c.shards...)
+	router, to := c.routers[0], oneOf(rng, c.shards...)
 	if c.count(moved, 0) == 0 {
 		to = c.shards[2]
 	}
@@ -193,7 +199,9 @@ func (c *sharded) moveRows(dice *rand.Rand) bool {
 		c.count(added, 1)
 	}
 	before := c.cloned()
-	_, err := router.Run(time.Minute, `{"moveRange": "torture.pawl", "min": {"_id": {"$numberLong": "%d"}}, "toShard": %q}`, int64(dice.Uint64()), to.Name)
+	_, err := router.Run(time.Minute,
+		`{"moveRange": "torture.pawl", "min": {"_id": {"$numberLong": "%d"}}, "toShard": %q}`,
+		int64(rng.Uint64()), to.Name)
 	if err != nil {
 		c.say("the rows didn't move: %v", err)
 		return false
@@ -209,7 +217,8 @@ func (c *sharded) cloned() (n int) {
 		Details struct{ Counts struct{ Cloned int } }
 	}
 	await(c, "the cluster lists its moves", func() error {
-		cursor, err := c.routers[0].Client.Database("config").Collection("changelog").Find(c.Context(), bson.M{"what": "moveChunk.commit", "ns": "torture.pawl"})
+		cursor, err := c.routers[0].Client.Database("config").Collection("changelog").
+			Find(c.Context(), bson.M{"what": "moveChunk.commit", "ns": "torture.pawl"})
 		if err != nil {
 			return err
 		}
@@ -228,7 +237,8 @@ func queryMongoDB(ctx context.Context, db *mongo.Database, statement string, arg
 	case "INSERT":
 		_, err = db.Collection("ledger").InsertOne(ctx, bson.M{"account": args[0]})
 	case "SELECT":
-		n, err = db.Collection("ledger", options.Collection().SetReadConcern(readconcern.Linearizable())).CountDocuments(ctx, bson.M{"account": args[0]})
+		n, err = db.Collection("ledger", options.Collection().SetReadConcern(readconcern.Linearizable())).
+			CountDocuments(ctx, bson.M{"account": args[0]})
 	}
 	return int(n), err
 }

@@ -19,7 +19,7 @@ import (
 type order struct {
 	ticket
 	id    string // of its operation
-	bank  habit
+	bank  bankBehavior
 	steps [][]verb // The calls of one step race. The next step begins when they are answered.
 	dice  *rand.Rand
 	begun time.Time
@@ -40,7 +40,7 @@ type ticket struct {
 
 // The kinds of credits.
 const (
-	kept      = "credit.kept"      // The bank recognizes repeated keys, and the handler says so.
+	kept      = "credit.kept"      // The bank deduplicates by idempotency key, and the handler declares that.
 	forgotten = "credit.forgotten" // The bank performs each call.
 	blind     = "credit.blind"     // The same, and the handler has no Find.
 	ledger    = "credit.ledger"    // ExecuteTx inserts a row in the store's own database.
@@ -66,7 +66,7 @@ const (
 	absent     state = "absent"
 	granted    state = "granted"
 	open       state = "open"
-	waiting    state = "waiting" // for a person
+	waiting    state = "waiting" // for manual reconciliation
 	succeeded  state = "succeeded"
 	failed     state = "failed"
 	revoked    state = "revoked"
@@ -97,7 +97,7 @@ type Answer struct {
 	Rows   int    // in the ledger, at a look
 	Now    int64  // the store's clock at a look, in microseconds
 
-	Record *Record // at a look, if the operation waits for a person or failed
+	Record *Record // at a look, if the operation needs reconciliation or failed
 }
 
 // event is an answered or unanswered call. Its times count from the order's beginning, on the test's monotonic clock.
@@ -110,16 +110,16 @@ type event struct {
 
 // newOrder returns the order with this number. It depends only on its arguments.
 func newOrder(seed, number uint64) *order {
-	dice := rand.New(rand.NewPCG(seed, number))
-	percent := func(n int) bool { return dice.IntN(100) < n }
-	t := ticket{Name: fmt.Sprint("ticket-", number), Key: percent(50), Kind: oneOf(dice, kept, forgotten, blind)}
-	o := &order{ticket: t, bank: performs, dice: dice}
+	rng := rand.New(rand.NewPCG(seed, number))
+	percent := func(n int) bool { return rng.IntN(100) < n }
+	t := ticket{Name: fmt.Sprint("ticket-", number), Key: percent(50), Kind: oneOf(rng, kept, forgotten, blind)}
+	o := &order{ticket: t, bank: performs, dice: rng}
 	if percent(1) {
 		o.Kind = ledger
 	} else if percent(2) {
-		o.bank = oneOf(dice, declines, losesCall, losesResponse, isLate)
+		o.bank = oneOf(rng, declines, losesCall, losesResponse, isLate)
 	}
-	race := slices.Repeat([]verb{execute}, oneOf(dice, 1, 1, 1, 1, 2, 3))
+	race := slices.Repeat([]verb{execute}, oneOf(rng, 1, 1, 1, 1, 2, 3))
 	if !o.Key {
 		o.steps = [][]verb{{issue}}
 		if percent(15) {
@@ -128,12 +128,12 @@ func newOrder(seed, number uint64) *order {
 	}
 	o.steps = append(o.steps, race)
 	if o.Kind != ledger && percent(4) {
-		o.Key, o.Kind, o.steps = false, reviewed, approvalSteps(dice)
+		o.Key, o.Kind, o.steps = false, reviewed, approvalSteps(rng)
 	} else if o.Kind != ledger && percent(2) {
-		o.Key, o.Kind, o.steps = false, counted, countedSteps(dice)
+		o.Key, o.Kind, o.steps = false, counted, countedSteps(rng)
 	}
 	if o.bank != performs || percent(4) {
-		o.steps = append(o.steps, []verb{observe, look, execute}[dice.IntN(2):])
+		o.steps = append(o.steps, []verb{observe, look, execute}[rng.IntN(2):])
 	}
 	return o
 }
@@ -146,7 +146,7 @@ func (t ticket) operationID(store driver.Identity) driver.OperationID {
 	return rules.GrantOperationID(store, "", t.Name)
 }
 
-func oneOf[T any](dice *rand.Rand, all ...T) T { return all[dice.IntN(len(all))] }
+func oneOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
 
 func (o *order) age() time.Duration { return time.Since(o.begun) }
 
@@ -157,10 +157,11 @@ func (o *order) roll(n int) int {
 	return o.dice.IntN(n)
 }
 
-// story returns the order's history for a reader. Of an instance's unanswered calls, it shows the first three.
-func (o *order) story() string {
+// formatHistory returns the order's history for a reader. Of an instance's unanswered calls, it shows the first three.
+func (o *order) formatHistory() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%+v began at %s; the bank %s; its books: %+v", o.ticket, o.begun.Format(clockFormat), o.bank, o.books)
+	fmt.Fprintf(&b, "%+v began at %s; the bank %s; its books: %+v",
+		o.ticket, o.begun.Format(clockFormat), o.bank, o.books)
 	silent := map[string]int{}
 	for _, e := range o.history {
 		if e.State == unanswered {
@@ -168,7 +169,8 @@ func (o *order) story() string {
 				continue
 			}
 		}
-		fmt.Fprintf(&b, "\n%9.4f to %8.4f s  %-9s %-7s  %s %q first=%t", e.from.Seconds(), e.to.Seconds(), e.instance, e.verb, cmp.Or(e.State, "no answer"), e.Text, e.First)
+		fmt.Fprintf(&b, "\n%9.4f to %8.4f s  %-9s %-7s  %s %q first=%t",
+			e.from.Seconds(), e.to.Seconds(), e.instance, e.verb, cmp.Or(e.State, "no answer"), e.Text, e.First)
 		if o.Kind == ledger && e.verb == look {
 			fmt.Fprintf(&b, " rows=%d", e.Rows)
 		}

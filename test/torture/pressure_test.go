@@ -27,8 +27,8 @@ const (
 // slowCommits returns a fault that makes commits slow for longer than a lease. hold keeps all commits from ending
 // for a time, and reports whether it did.
 func (r *run) slowCommits(hold func(time.Duration) bool) fault {
-	return fault{name: "commits slow", weight: 2, strike: func(dice *rand.Rand) (hit bool) {
-		commit := oneOf(dice, fastestSlowCommit, 2*time.Second, slowestCommit)
+	return fault{name: "commits slow", weight: 2, strike: func(rng *rand.Rand) (hit bool) {
+		commit := oneOf(rng, fastestSlowCommit, 2*time.Second, slowestCommit)
 		period := r.timings.RecoveryLease + commit
 		if length(r.T) == 0 {
 			period = 2 * commit
@@ -115,7 +115,8 @@ func (c *sharded) holdSecondaries(d time.Duration) bool {
 		isPrimary := func(s *mongotest.Server) bool { return s == primary }
 		secondaries = append(secondaries, slices.DeleteFunc(slices.Clone(shard.Members), isPrimary)...)
 	}
-	// A secondary looks at stopReplProducer only once a second, so with that one, it would miss the time between two holds.
+	// A secondary checks stopReplProducer only once per second, so with that fail point, it would miss the gap between
+	// two holds.
 	const failPoint = `{"configureFailPoint": "rsSyncApplyStop", "mode": %q}`
 	var holding sync.WaitGroup
 	for _, s := range secondaries {

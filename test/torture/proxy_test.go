@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// proxy carries the instances' connections to the database. A fault offers a harm, and the next fitting message takes it.
+// proxy forwards the instances' connections to the database. A fault offers a harm, which the proxy applies to the next
+// matching message.
 type proxy struct {
 	requests, responses, commits chan harm
 	clients                      sync.Map
@@ -106,16 +107,18 @@ func confirmsCommit(response []byte) bool {
 		return true
 	}
 	return bytes.HasSuffix(response, []byte("Z\x00\x00\x00\x05I")) &&
-		slices.ContainsFunc([]string{"INSERT 0 ", "UPDATE ", "COMMIT\x00"}, func(tag string) bool { return bytes.Contains(response, []byte(tag)) })
+		slices.ContainsFunc([]string{"INSERT 0 ", "UPDATE ", "COMMIT\x00"}, func(tag string) bool {
+			return bytes.Contains(response, []byte(tag))
+		})
 }
 
 func (p *proxy) faults() []fault {
 	offer := func(h harm, to ...chan harm) func(*rand.Rand) bool {
-		return func(dice *rand.Rand) bool {
+		return func(rng *rand.Rand) bool {
 			h := h
-			h.delay = oneOf[time.Duration](dice, 10, 20, 50, 50, 100, 200, 600, 1500) * time.Millisecond
+			h.delay = oneOf[time.Duration](rng, 10, 20, 50, 50, 100, 200, 600, 1500) * time.Millisecond
 			select {
-			case oneOf(dice, to...) <- h:
+			case oneOf(rng, to...) <- h:
 				return true
 			case <-time.After(time.Second):
 				return false

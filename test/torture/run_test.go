@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	patience = 2 * time.Minute // Only a wait in vain gets there.
+	waitTimeout = 2 * time.Minute // Only a failing test reaches it.
 
 	// The ages of an order. Callers give up long before a purge, because a purged key may run again [B3].
 	auditAge  = 30 * time.Second
@@ -40,7 +40,7 @@ type run struct {
 	identity driver.Identity
 	timings  timings.Timings // of the libraries
 	harms    timeline
-	places   places
+	quota    quotaUsage
 
 	instances     []*instance // the libraries first
 	client        *instance
@@ -59,8 +59,8 @@ type run struct {
 
 // newRun creates the store.
 func newRun(t *testing.T, place string) *run {
-	r := &run{T: t, looking: make(chan struct{}, mostCallers), tally: tally{}, killInstances: func() {}}
-	r.places.most = perDay(length(t))
+	r := &run{T: t, looking: make(chan struct{}, maxCallers), tally: tally{}, killInstances: func() {}}
+	r.quota.limit = perDay(length(t))
 	r.ctx, r.abort = context.WithCancel(t.Context())
 	t.Cleanup(func() { r.killInstances() })
 	await(t, "the store exists", func() error {
@@ -86,7 +86,7 @@ func must(t testing.TB, err error) {
 
 func await(t testing.TB, what string, try func() error) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
 		if err := try(); err == nil {
 			return
 		} else if time.Now().After(end) {
@@ -133,13 +133,13 @@ func (r *run) play(callers int, disturb func()) {
 	}
 	disturb()
 	finish()
-	r.exceedCount() // After the callers, because a store that they overload refuses most of its requests.
+	r.exceedQuota() // After the callers, because a store that they overload refuses most of its requests.
 	running.Wait()
 	r.killInstances()
 	for _, o := range r.orders.Range {
 		r.judge(o.(*order))
 	}
-	r.judgeCount()
+	r.checkQuota()
 }
 
 func (r *run) nextOrder() *order { return newOrder(r.seed, r.number.Add(1)) }
@@ -154,15 +154,16 @@ func (r *run) place(o *order) {
 	for _, step := range o.steps {
 		var racing sync.WaitGroup
 		for i, v := range step[1:] {
-			racing.Go(func() { r.insist(o, v, turn+i+1, giveUpAge) })
+			racing.Go(func() { r.callWithRetry(o, v, turn+i+1, giveUpAge) })
 		}
-		r.insist(o, step[0], turn, giveUpAge)
+		r.callWithRetry(o, step[0], turn, giveUpAge)
 		racing.Wait()
 		turn++
 	}
 }
 
-// follow audits an order after more faults have happened, and judges it after its purge. So memory doesn't grow with the run.
+// follow audits an order after more faults have occurred, and checks its history once it is purged, so that memory use
+// stays bounded.
 func (r *run) follow(busy context.Context, o *order) {
 	wait.Sleep(busy, auditAge-o.age())
 	r.audit(o)
@@ -179,11 +180,13 @@ func (r *run) follow(busy context.Context, o *order) {
 	r.judge(o)
 }
 
-// audit reads an order from the store until its operation has ended or waits for a person. An approved one starts by itself.
+// audit polls the store until an order's operation has settled or needs reconciliation. An approved action starts
+// without a caller.
 func (r *run) audit(o *order) {
 	for {
 		a := r.inTurn(o, look, oldestAge)
-		if o.Kind == ledger && a.State == succeeded && a.Rows == 0 { // The violation then shows whether the row is lost or late.
+		// Read again later, so that the violation shows whether the row is lost or late.
+		if o.Kind == ledger && a.State == succeeded && a.Rows == 0 {
 			time.Sleep(15 * time.Second)
 			r.inTurn(o, look, oldestAge)
 		}
@@ -198,11 +201,11 @@ func (r *run) audit(o *order) {
 func (r *run) inTurn(o *order, v verb, until time.Duration) Answer {
 	r.looking <- struct{}{}
 	defer func() { <-r.looking }()
-	return r.insist(o, v, o.roll(2), until)
+	return r.callWithRetry(o, v, o.roll(2), until)
 }
 
-// insist asks one instance after the other until there is an answer, or the order is too old.
-func (r *run) insist(o *order, v verb, turn int, until time.Duration) Answer {
+// callWithRetry tries the instances in turn until one responds or the order is too old.
+func (r *run) callWithRetry(o *order, v verb, turn int, until time.Duration) Answer {
 	for pause := 5 * time.Millisecond; o.age() < until && r.ctx.Err() == nil; turn++ {
 		o.mu.Lock()
 		q := Question{v, o.ticket, 2 * time.Second, o.books.key, o.books.receipt().Credit}
@@ -232,7 +235,7 @@ func (in *instance) ask(o *order, q Question) Answer {
 	if desk == nil || in.paused.Load() {
 		return Answer{}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	in.asked.Add(1)
 	defer in.asked.Add(-1)
@@ -258,10 +261,10 @@ func (r *run) judge(o *order) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if found := o.verdict(); found != nil {
-		r.violation("%s\n%s", strings.Join(found, "; "), o.story())
+		r.violation("%s\n%s", strings.Join(found, "; "), o.formatHistory())
 	}
 	r.judgeDoubt(o)
-	r.places.add(o)
+	r.quota.add(o)
 	var last state
 	for _, e := range o.history {
 		switch {

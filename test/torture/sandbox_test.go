@@ -28,7 +28,10 @@ const sandboxVariable = "PAWL_TORTURE_SANDBOX"
 func inSandbox() bool { return os.Getenv(sandboxVariable) != "" && os.Getpid() == 1 }
 
 func namespaces(more uintptr) *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWIPC | more, Unshareflags: syscall.CLONE_NEWNS}
+	return &syscall.SysProcAttr{
+		Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWIPC | more,
+		Unshareflags: syscall.CLONE_NEWNS,
+	}
 }
 
 // sandbox runs the test again as the first process of new namespaces, and calls do there. The sandbox has no route to
@@ -42,7 +45,7 @@ func sandbox(t *testing.T, env []string, do func(folder string)) {
 		syscall.Umask(0o022)
 		folder := os.Getenv(sandboxVariable)
 		shell(t, `mount -t proc proc /proc; mount -t tmpfs -o size=12g,mode=755 tmpfs "$1"; ip link set lo up`, folder)
-		goFirst(t)
+		raisePriority(t)
 		do(folder)
 		return
 	}
@@ -55,8 +58,10 @@ func sandbox(t *testing.T, env []string, do func(folder string)) {
 	folder, err := os.MkdirTemp("/tmp", "pawl-torture-") // PostgreSQL's user must reach it.
 	must(t, err)
 	defer os.Remove(folder)
-	cmd := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$", "-test.timeout="+(length(t)+15*time.Minute).String())
-	cmd.Env = slices.Concat(os.Environ(), env, []string{sandboxVariable + "=" + folder, "TMPDIR=" + folder, "GOMAXPROCS=1"})
+	cmd := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$",
+		"-test.timeout="+(length(t)+15*time.Minute).String())
+	cmd.Env = slices.Concat(os.Environ(), env,
+		[]string{sandboxVariable + "=" + folder, "TMPDIR=" + folder, "GOMAXPROCS=1"})
 	cmd.SysProcAttr, cmd.Stdout = namespaces(syscall.CLONE_NEWNET), os.Stdout
 	if length(t) == 0 {
 		cmd.Stdout = t.Output()
@@ -67,10 +72,10 @@ func sandbox(t *testing.T, env []string, do func(folder string)) {
 	must(t, cmd.Run())
 }
 
-// goFirst gives this process the CPU before the programs that it starts, until the test ends. It is their network and their
-// provider, and it ends each fault. If it waited its turn among dozens of them, a pause of 0.2 s could last for a lease.
-// Without the right to do so, goFirst changes nothing.
-func goFirst(t *testing.T) {
+// raisePriority schedules this process ahead of its children until the test ends. It is their network and their
+// provider, and it ends each fault. If it competed equally with dozens of them, a pause of 0.2 s could last a whole
+// lease. Without the necessary privilege, raisePriority does nothing.
+func raisePriority(t *testing.T) {
 	first := &unix.SchedAttr{Nice: -15, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
@@ -114,7 +119,8 @@ func needLoopDevices(t *testing.T) {
 // newDisk returns a volume with ext4, whose power can fail.
 func newDisk(t *testing.T, folder string) volume {
 	v := volume{t, filepath.Join(folder, "disk")}
-	shell(t, `mkdir "$1"; truncate -s 2G "$1.img"; mkfs.ext4 -q -b 4096 -m 0 "$1.img"; mount -o loop "$1.img" "$1"`, v.path)
+	shell(t, `mkdir "$1"; truncate -s 2G "$1.img"; mkfs.ext4 -q -b 4096 -m 0 "$1.img"; mount -o loop "$1.img" "$1"`,
+		v.path)
 	return v
 }
 
@@ -127,7 +133,7 @@ func (v volume) mustBeMounted() {
 	}
 }
 
-// losePower kills the instances, and makes ext4 drop all data and all of its journal that it hasn't written to the device.
+// losePower kills the instances, and makes ext4 drop all data and journal entries that haven't reached the device.
 func (v volume) losePower(r *run) {
 	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 	v.mustBeMounted()

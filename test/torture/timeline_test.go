@@ -16,7 +16,7 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// timeline has the harms of a run, as the test itself saw them.
+// timeline records the faults of a run, as the test observed them.
 type timeline struct {
 	mu      sync.Mutex
 	periods []period
@@ -24,8 +24,8 @@ type timeline struct {
 	clockLag time.Duration // how much earlier than a request the time in its row can be
 
 	lastWrite time.Time // of the test's own writes to PostgreSQL
-	outage    bool      // An outage is under way.
-	suspect   bool      // An outage was under way at some time since lastWrite.
+	outage    bool      // An outage is in progress.
+	suspect   bool      // An outage was in progress at some time since lastWrite.
 }
 
 // period is the time of one harm. A kill has no length.
@@ -66,8 +66,8 @@ func (t *timeline) setOutage(outage bool) {
 	t.suspect = t.suspect || outage
 }
 
-// wrote notes that PostgreSQL confirmed a write of the test. Without an outage, only a silence beyond the store's
-// declared bounds counts as an absence, so that load and slow commits excuse nothing.
+// wrote records that PostgreSQL confirmed one of the test's writes. Outside an injected outage, only a stall beyond the
+// store's declared bounds counts as downtime, so that load and slow commits excuse nothing.
 func (t *timeline) wrote() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,7 +88,7 @@ func plainWrite(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	return err == nil, err
 }
 
-// watch writes to PostgreSQL's hosts until the run ends, to find out when the store is away.
+// watch writes to PostgreSQL's hosts until the run ends, to detect when the store is unavailable.
 func (r *run) watch(try write, hosts ...string) {
 	var running sync.WaitGroup
 	r.Cleanup(running.Wait)

@@ -28,7 +28,7 @@ const (
 	seedVariable     = "PAWL_SEED"
 	programsVariable = "PAWL_TORTURE_PROGRAMS"
 
-	mostCallers = 160
+	maxCallers = 160
 )
 
 func TestMain(m *testing.M) {
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	os.Exit(driver.ExitCode(err))
 }
 
-// length returns how long faults go on. Zero is the short form.
+// length returns how long to inject faults. Zero selects the short form.
 func length(t *testing.T) time.Duration {
 	d, err := time.ParseDuration(cmp.Or(os.Getenv(lengthVariable), "0"))
 	if err != nil || d < 0 {
@@ -52,7 +52,7 @@ func length(t *testing.T) time.Duration {
 	return d
 }
 
-func TestTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13, E5, O2, O5, R1]
+func TestGuaranteesHoldUnderTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13, E5, O2, O5, R1]
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("the torture takes more than a minute")
@@ -71,7 +71,9 @@ func TestTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13, E5, O2, O5, R1]
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				need(t)
-				sandbox(t, []string{programsVariable + "=" + programs}, func(folder string) { torture(t, create, folder, programs, seed) })
+				sandbox(t, []string{programsVariable + "=" + programs}, func(folder string) {
+					torture(t, create, folder, programs, seed)
+				})
 			})
 		})
 	}
@@ -105,7 +107,7 @@ func torture(t *testing.T, create creator, folder, programs string, seed uint64)
 	r.addServer(programs, store)
 	r.startInstances()
 	s.hold = cmp.Or(s.hold, 500*time.Millisecond)
-	s.callers = cmp.Or(s.callers, mostCallers)
+	s.callers = cmp.Or(s.callers, maxCallers)
 	if length(t) == 0 {
 		s.callers = 8
 	}
@@ -151,8 +153,12 @@ func build(t *testing.T) string {
 	} {
 		must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
-	for name, args := range map[string][]string{"pawl": {"build", "../../cmd/pawl"}, "instance": {"test", "-c", "-vet=off"}} {
-		args = slices.Insert(args, 1, "-buildvcs=false", "-ldflags=-w", "-overlay", folder+"/overlay", "-o", filepath.Join(folder, name))
+	for name, args := range map[string][]string{
+		"pawl":     {"build", "../../cmd/pawl"},
+		"instance": {"test", "-c", "-vet=off"},
+	} {
+		args = slices.Insert(args, 1,
+			"-buildvcs=false", "-ldflags=-w", "-overlay", folder+"/overlay", "-o", filepath.Join(folder, name))
 		if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 			t.Fatalf("go %s: %v: %s", args, err, out)
 		}

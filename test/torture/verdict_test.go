@@ -15,15 +15,16 @@ import (
 
 // The violations.
 const (
-	twice           = "it was performed more than once"
-	revokedRan      = "it was revoked, and the provider was called"
-	unapprovedRan   = "the provider was called before both people said yes"
-	unstarted       = "it was approved, and never started"
-	falseSuccess    = "it succeeded, but the provider has no such credit"
-	falseFailure    = "it failed, but the provider didn't decline it"
-	lost            = "the store lost what it had confirmed"
-	unfinished      = "it didn't end, and no person is told why"
-	unaudited       = "no look at it got an answer in time, so the store stayed away, or the machine is too busy for this test"
+	twice         = "it was performed more than once"
+	revokedRan    = "it was revoked, and the provider was called"
+	unapprovedRan = "the provider was called before both people said yes"
+	unstarted     = "it was approved, and never started"
+	falseSuccess  = "it succeeded, but the provider has no such credit"
+	falseFailure  = "it failed, but the provider didn't decline it"
+	lost          = "the store lost what it had confirmed"
+	unfinished    = "it didn't end, and no person is told why"
+	unaudited     = "no look at it got an answer in time, so the store stayed away, " +
+		"or the machine is too busy for this test"
 	falseAlarm      = "it is marked as a duplicate"
 	wrongAnswer     = "a caller got an error that no fault explains"
 	notLinearizable = "its history isn't linearizable"
@@ -43,7 +44,8 @@ func (o *order) verdict() (found []string) {
 			last = e
 		}
 	}
-	ranUnseen := purged && o.books.calls > 0                                  // On a busy machine, the audit can come after the purge.
+	// On a busy machine, the audit can come after the purge.
+	ranUnseen := purged && o.books.calls > 0
 	find(unstarted, o.needsApproval() && last.State == granted && !ranUnseen) // [Q9]
 	find(twice, len(o.books.credits) > 1)
 	find(unaudited, !purged && last.State == unanswered)
@@ -199,8 +201,8 @@ func (o *order) linearizable(history []event) bool {
 	}, all)
 }
 
-// TestVerdict gives the verdict histories whose calls follow each other. The bank has one credit if it was called.
-func TestVerdict(t *testing.T) {
+// The calls in these histories are sequential. The bank has one credit if it was called.
+func TestVerdictDetectsViolations(t *testing.T) {
 	const ran = "issue:granted execute: perform:succeeded "
 	for history, want := range map[string][]string{
 		ran + "look:open revoke:used look:succeeded":           nil,

@@ -11,84 +11,85 @@ import (
 	"time"
 )
 
-// This file has the orders under a free rule with a count per day. Past the count, they need a person, and none ever
-// answers. So each one that gets a grant was approved without people.
+// This file has the orders under an auto-approval rule with a daily quota. Beyond the quota, they require an approver,
+// who never decides. Every order that gets a grant was therefore auto-approved.
 
 const (
 	counted    = "credit.counted"
-	freeAmount = "20" // of each such order, and the limit of the free rule
+	freeAmount = "20" // of each such order, and the limit of the auto-approval rule
 )
 
 // approved is what a successful Ask says: the request has a grant, or has used it.
 const approved state = "granted or used"
 
-// The violations of a count.
+// The violations of a quota.
 const (
 	tooManyFree = "more requests than the count were approved without people"
 	tooFewFree  = "a request needed people although the count had room"
 )
 
-// perDay returns the count for a run. It fills while faults happen, even on the slowest set-up.
+// perDay returns a run's daily quota. It is small enough to run out during the faults, even on the slowest setup.
 func perDay(length time.Duration) int { return min(5+int(15*length.Minutes()), 10_000) }
 
-func countedSteps(dice *rand.Rand) [][]verb {
-	return [][]verb{oneOf(dice, []verb{ask}, []verb{ask, ask}), {oneOf(dice, look, execute)}}
+func countedSteps(rng *rand.Rand) [][]verb {
+	return [][]verb{oneOf(rng, []verb{ask}, []verb{ask, ask}), {oneOf(rng, look, execute)}}
 }
 
-// wasFree reports whether an order with a count was approved.
-func (o *order) wasFree() bool {
+// wasAutoApproved reports whether an order under the quota was approved.
+func (o *order) wasAutoApproved() bool {
 	return o.Kind == counted && slices.ContainsFunc(o.history, func(e event) bool {
 		return e.verb == perform || e.State == approved || e.State == granted || e.State.isUsed()
 	})
 }
 
-// places is what the orders of a run did with the count.
-type places struct {
-	most int
+// quotaUsage records how a run's orders used the daily quota.
+type quotaUsage struct {
+	limit int
 
 	mu     sync.Mutex
-	free   int // approved without people
-	past   int // sent to people
-	unsure int // not approved, but a request without an answer can have wasted a place
+	free   int // auto-approved
+	past   int // left for an approver
+	unsure int // not approved, but a request that got no response may have consumed a quota slot
 }
 
 // add counts an order whose history is complete.
-func (p *places) add(o *order) {
+func (p *quotaUsage) add(o *order) {
 	if o.Kind != counted {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if o.wasFree() {
+	if o.wasAutoApproved() {
 		p.free++
 		return
 	}
 	if slices.ContainsFunc(o.history, func(e event) bool { return e.State == asked }) {
 		p.past++
-		return // A repeated request gets the place that it has, so this one has none.
+		return // A retry reuses the request's quota slot, so this request has none.
 	}
 	if slices.ContainsFunc(o.history, func(e event) bool { return e.verb == ask }) {
 		p.unsure++
 	}
 }
 
-// verdict returns the violation of the count, or "". Call it after the last add.
-func (p *places) verdict() string {
+// verdict returns the violation of the quota, or "". Call it after the last add.
+func (p *quotaUsage) verdict() string {
 	switch {
-	case p.free > p.most:
+	case p.free > p.limit:
 		return tooManyFree
-	case p.past > 0 && p.free+p.unsure < p.most:
+	case p.past > 0 && p.free+p.unsure < p.limit:
 		return tooFewFree
 	}
 	return ""
 }
 
-func (p *places) String() string {
-	return fmt.Sprintf("the count is %d; %d were free, %d needed people, and %d got no answer", p.most, p.free, p.past, p.unsure)
+func (p *quotaUsage) String() string {
+	return fmt.Sprintf("the count is %d; %d were free, %d needed people, and %d got no answer",
+		p.limit, p.free, p.past, p.unsure)
 }
 
-// exceedCount places orders until one needs people, so that even a short run reaches the count.
-func (r *run) exceedCount() {
+// exceedQuota places orders until one requires an approver, so that even a short run exhausts the quota.
+func (r *run) exceedQuota() {
 	await(r, "a request is past the count per day", func() error {
 		o := r.nextOrder()
 		o.Key, o.Kind, o.steps = false, counted, [][]verb{{ask}}
@@ -100,21 +101,21 @@ func (r *run) exceedCount() {
 	})
 }
 
-// judgeCount judges the count after all orders.
-func (r *run) judgeCount() {
+// checkQuota checks the quota after all orders have finished.
+func (r *run) checkQuota() {
 	if r.ctx.Err() != nil { // Some orders have no verdict.
 		return
 	}
-	r.count("count per day", r.places.most)
-	r.count("count per day: approved without people", r.places.free)
-	r.count("count per day: sent to people", r.places.past)
-	if found := r.places.verdict(); found != "" {
-		r.violation("%s: %v", found, &r.places)
+	r.count("count per day", r.quota.limit)
+	r.count("count per day: approved without people", r.quota.free)
+	r.count("count per day: sent to people", r.quota.past)
+	if found := r.quota.verdict(); found != "" {
+		r.violation("%s: %v", found, &r.quota)
 	}
 }
 
-// TestCount has a count of two, and orders with one request each.
-func TestCount(t *testing.T) {
+// Each case has a quota of two, and orders with one request each.
+func TestQuotaViolationsAreDetected(t *testing.T) {
 	for name, c := range map[string]struct {
 		answers []state
 		want    string
@@ -124,7 +125,7 @@ func TestCount(t *testing.T) {
 		"a place wasted":   {answers: []state{approved, unanswered, asked}},
 		"a place withheld": {answers: []state{approved, asked, asked}, want: tooFewFree},
 	} {
-		p := &places{most: 2}
+		p := &quotaUsage{limit: 2}
 		for _, s := range c.answers {
 			p.add(&order{ticket: ticket{Kind: counted}, history: []event{{verb: ask, Answer: Answer{State: s}}}})
 		}

@@ -37,10 +37,10 @@ import (
 
 // This file is the program that an instance runs: an application with Pawl's library, or with its client.
 
-// job tells an instance what to do.
+// job is an instance's configuration.
 type job struct {
 	Store    string // sqlite:PATH, postgres://…, mongodb://…, or the URL of pawl serve
-	PerDay   int    // the count of the free rule
+	PerDay   int    // the daily quota of the auto-approval rule
 	Mistakes bool
 	NoSync   bool
 }
@@ -92,7 +92,7 @@ func openStore(ctx context.Context, place string) (driver.Store, error) {
 	return pgstore.Open(ctx, place, &pgstore.Options{Timings: shortTimings(), Logger: quiet})
 }
 
-// work answers the test until the test hangs up. On standard error, an instance reports only violations.
+// work serves the test's RPCs until the test disconnects. An instance writes only violations to stderr.
 func (j job) work(ctx context.Context) (err error) {
 	if j.NoSync {
 		if err := ignoreSyncs(); err != nil {
@@ -101,7 +101,9 @@ func (j job) work(ctx context.Context) (err error) {
 	}
 	bank, kinds := rpc.NewClient(inherited(4)), []string{kept, forgotten, reviewed, counted}
 	if j.Mistakes {
-		kinds = slices.DeleteFunc(slices.Collect(maps.Keys(mistakes())), func(kind string) bool { return kind == disowned })
+		kinds = slices.DeleteFunc(slices.Collect(maps.Keys(injectedBugs())), func(kind string) bool {
+			return kind == disowned
+		})
 		kinds = append(kinds, counted)
 	}
 	var handlers []pawl.Handler
@@ -110,13 +112,13 @@ func (j job) work(ctx context.Context) (err error) {
 	}
 	withoutFind := pawl.Handle(teller{kind: blind, bank: bank})
 	// OnEvent must not wait. In a burst, hundreds of goroutines queue up for the bank's connection.
-	notes := make(chan Note, mostNotes)
+	notes := make(chan Note, maxNotes)
 	var passing sync.WaitGroup
 	defer passing.Wait()
 	open, stop := context.WithCancel(ctx)
 	defer stop()
 	passing.Go(func() { passNotes(open, notes, bank) })
-	onEvent := func(ctx context.Context, e pawl.Event) { tell(ctx, notes, e) }
+	onEvent := func(ctx context.Context, e pawl.Event) { handleEvent(ctx, notes, e) }
 	var d Desk
 	if strings.HasPrefix(j.Store, "http:") {
 		options := &client.Options{Logger: quiet, OnEvent: onEvent}
@@ -128,7 +130,7 @@ func (j job) work(ctx context.Context) (err error) {
 	} else if d.store, err = openStore(ctx, j.Store); err == nil {
 		handlers = append(handlers, withoutFind)
 		if j.Mistakes {
-			d.store = mistaken{Store: d.store, Approver: d.store.(driver.Approver), Counter: d.store.(driver.Counter)}
+			d.store = buggyStore{Store: d.store, Approver: d.store.(driver.Approver), Counter: d.store.(driver.Counter)}
 			handlers = append(handlers, pawl.Handle(teller{kind: disowned, bank: bank}))
 		}
 		d.gate, err = pawl.New(ctx, d.store, &pawl.Config{Logger: quiet, OnEvent: onEvent}, handlers...)
@@ -164,9 +166,9 @@ type request struct {
 
 type requestKey struct{}
 
-// tell notes which request admitted an operation, sends unusual events to the test, and reports internal errors.
-// A handler's own errors aren't Pawl's.
-func tell(ctx context.Context, notes chan<- Note, e pawl.Event) {
+// handleEvent records which request admitted an operation, sends unusual events to the test, and reports internal
+// errors. A handler's own errors don't count as internal.
+func handleEvent(ctx context.Context, notes chan<- Note, e pawl.Event) {
 	if e.Err != nil && driver.ClassOf(e.Err) == "" && e.Type != pawl.EventCall && e.Type != pawl.EventLookup {
 		fmt.Fprintf(os.Stderr, "%s of operation %s: %v\n", e.Type, e.Operation, e.Err)
 	}
@@ -198,8 +200,8 @@ func tell(ctx context.Context, notes chan<- Note, e pawl.Event) {
 	}
 }
 
-// mostNotes is more than the events of a burst.
-const mostNotes = 1 << 14
+// maxNotes is more than the events of a burst.
+const maxNotes = 1 << 14
 
 // passNotes sends notes to the test until ctx ends.
 func passNotes(ctx context.Context, notes <-chan Note, bank *rpc.Client) {
@@ -213,10 +215,10 @@ func passNotes(ctx context.Context, notes <-chan Note, bank *rpc.Client) {
 	}
 }
 
-// Desk answers the test's questions.
+// Desk is the RPC service through which the test calls Pawl in an instance.
 type Desk struct {
 	store  driver.Store // nil with the client
-	office office
+	office approvalAPI
 	gate   interface {
 		Issue(context.Context, pawl.Approval) (pawl.Grant, error)
 		Execute(context.Context, pawl.Request) (pawl.Operation, error)
@@ -224,7 +226,7 @@ type Desk struct {
 		Observe(context.Context, pawl.Observation) error
 	}
 
-	// blindClient performs the kind without Find. A client with such a handler asks for each permission separately,
+	// blindClient performs the kind without Find. A client with such a handler requests each call permit separately,
 	// so the other kinds have a client of their own.
 	blindClient *client.Client
 }
@@ -249,9 +251,12 @@ func (d Desk) do(ctx context.Context, q Question) (Answer, error) {
 	case execute:
 		return d.execute(ctx, t)
 	case revoke:
-		return Answer{State: revoked}, d.gate.Revoke(ctx, pawl.Grant{ID: t.Name}, pawl.Revocation{By: "bob", Reason: "a mistake"})
+		return Answer{State: revoked}, d.gate.Revoke(ctx, pawl.Grant{ID: t.Name},
+			pawl.Revocation{By: "bob", Reason: "a mistake"})
 	case observe:
-		seen := pawl.Observation{OperationID: q.Key, Intent: t.intent(), Outcome: pawl.Succeeded(q.Credit), Source: "bank"}
+		seen := pawl.Observation{
+			OperationID: q.Key, Intent: t.intent(), Outcome: pawl.Succeeded(q.Credit), Source: "bank",
+		}
 		return Answer{State: succeeded, Text: q.Credit}, d.gate.Observe(ctx, seen)
 	case ask:
 		return d.request(ctx, t)
@@ -265,7 +270,7 @@ func (d Desk) do(ctx context.Context, q Question) (Answer, error) {
 
 func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 	this := &request{order: t.Name}
-	if d.store != nil { // The client repeats requests by itself.
+	if d.store != nil { // The client retries requests by itself.
 		ctx = context.WithValue(ctx, requestKey{}, this)
 	}
 	r := pawl.Request{Under: pawl.Grant{ID: t.Name}, Caller: alice, Intent: t.intent()}
@@ -291,7 +296,8 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 		a.State, a.Text = stateOfError(err), err.Error()
 		a.Reason = driver.ReasonOf(err)
 	}
-	if d.store == nil && a.State == used { // The HTTP API has one status for both reasons, and Execute refuses no repeat.
+	// The HTTP API has one status for both reasons, and Execute never rejects a retry.
+	if d.store == nil && a.State == used {
 		a.State = revoked
 	}
 	return a, nil
@@ -337,7 +343,8 @@ func stateOfError(err error) state {
 		return revoked
 	case reason == rules.ReasonUsed:
 		return used
-	case class == driver.ErrNotFound, class == driver.ErrRefused: // No other refusal fits an order, and the client has no reason for this one.
+	case class == driver.ErrNotFound, class == driver.ErrRefused:
+		// No other rejection applies to an order, and the client reports no reason for this one.
 		return absent
 	}
 	return unexpected
@@ -410,7 +417,9 @@ func (h teller) Kind() string { return h.kind }
 func (h teller) Timings() timings.Kind {
 	k := timings.Kind{CallTimeout: time.Second}
 	if h.kind == kept || h.kind == falsePromise {
-		k.Provider = timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Second}
+		k.Provider = timings.Provider{
+			AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Second,
+		}
 	}
 	return k
 }

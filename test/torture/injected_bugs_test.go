@@ -19,9 +19,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// A verdict that misses the mistakes and wrong set-ups of this file would prove nothing.
+// This file injects bugs and misconfigurations, to prove that the verdict detects them.
 
-// Each planted mistake is a kind of credit.
+// The kind of a credit selects the injected bug.
 const (
 	unconfirmed    = "calls-without-an-admission"
 	unpermitted    = "calls-again-without-permission"
@@ -35,12 +35,12 @@ const (
 
 // trap is an order that leads straight to a violation.
 type trap struct {
-	bank  habit
+	bank  bankBehavior
 	steps []verb
 	want  string
 }
 
-func mistakes() map[string]trap {
+func injectedBugs() map[string]trap {
 	once := []verb{issue, execute}
 	return map[string]trap{
 		unconfirmed:    {performs, []verb{issue, execute, execute}, twice},
@@ -54,19 +54,19 @@ func mistakes() map[string]trap {
 	}
 }
 
-// mistaken is a store with the first four mistakes, and with a count that is never full. A rule and the teller have the others.
-type mistaken struct {
+// buggyStore has the first four bugs, and a quota that never runs out. A rule and the handler have the other bugs.
+type buggyStore struct {
 	driver.Store
 	driver.Approver
 	driver.Counter
 }
 
-func (s mistaken) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
+func (s buggyStore) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
 	_, err := s.Counter.TakePlace(ctx, p)
 	return err == nil, err
 }
 
-func (s mistaken) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+func (s buggyStore) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
 	if n.Intent.Kind == disowned {
 		n.Fence = 0 // Without its random fence, the row looks like a rival's.
 		_, _, err := s.Store.Admit(ctx, n)
@@ -79,7 +79,9 @@ func (s mistaken) Admit(ctx context.Context, n driver.NewOperation) (driver.Oper
 	return o, fresh, err
 }
 
-func (s mistaken) TakeOver(ctx context.Context, q driver.Stalled, decide driver.Decision) ([]driver.Operation, error) {
+func (s buggyStore) TakeOver(
+	ctx context.Context, q driver.Stalled, decide driver.Decision,
+) ([]driver.Operation, error) {
 	return s.Store.TakeOver(ctx, q, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if o.Intent.Kind == unpermitted {
 			o.Standing, o.Permitted = 0, 0
@@ -88,7 +90,7 @@ func (s mistaken) TakeOver(ctx context.Context, q driver.Stalled, decide driver.
 	})
 }
 
-func (s mistaken) Revoke(ctx context.Context, r driver.Revocation) (bool, error) {
+func (s buggyStore) Revoke(ctx context.Context, r driver.Revocation) (bool, error) {
 	if r.Intent.Kind == unwritten {
 		return true, nil
 	}
@@ -99,7 +101,9 @@ func startWrong(t *testing.T, j job) *run {
 	r := newRun(t, j.Store)
 	r.addLibraries(os.Args[0], j)
 	r.startInstances()
-	await(t, "both instances run", func() error { return unless(r.instances[0].desk.Load() != nil && r.instances[1].desk.Load() != nil) })
+	await(t, "both instances run", func() error {
+		return unless(r.instances[0].desk.Load() != nil && r.instances[1].desk.Load() != nil)
+	})
 	return r
 }
 
@@ -115,21 +119,21 @@ func (r *run) spring(kind string, p trap, harm func()) error {
 	defer o.mu.Unlock()
 	found := append(o.verdict(), string(o.doubt(&r.harms, r.lease)))
 	if !slices.Contains(found, p.want) {
-		return fmt.Errorf("the verdict is %q, want %q\n%s", found, p.want, o.story())
+		return fmt.Errorf("the verdict is %q, want %q\n%s", found, p.want, o.formatHistory())
 	}
 	return nil
 }
 
-func TestMistakesAreFound(t *testing.T) {
+func TestInjectedBugsAreFound(t *testing.T) {
 	t.Parallel()
 	r := startWrong(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), Mistakes: true})
-	for kind, p := range mistakes() {
+	for kind, p := range injectedBugs() {
 		// On a busy machine, a timeout can stop an instance before it makes its mistake.
 		await(t, "the verdict finds "+kind, func() error { return r.spring(kind, p, func() {}) })
 	}
 }
 
-func TestEndlessCountIsFound(t *testing.T) {
+func TestUnenforcedQuotaIsFound(t *testing.T) {
 	t.Parallel()
 	r := startWrong(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), Mistakes: true})
 	await(t, "the verdict finds too many free approvals", func() error {
@@ -138,8 +142,8 @@ func TestEndlessCountIsFound(t *testing.T) {
 		r.place(o)
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		r.places.add(o)
-		return unless(r.places.verdict() == tooManyFree)
+		r.quota.add(o)
+		return unless(r.quota.verdict() == tooManyFree)
 	})
 }
 
@@ -185,7 +189,10 @@ func ignoreSyncs() error {
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO}, // with the error number 0
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	if _, _, err := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&program))); err != 0 {
+	if _, _, err := unix.Syscall(
+		unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC,
+		uintptr(unsafe.Pointer(&program)),
+	); err != 0 {
 		return err
 	}
 	return nil
