@@ -100,7 +100,7 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 		must(t, Migrate(t.Context(), uri, nil))
 	}
 
-	// With a much shorter leeway, a purge could overtake an admission that is under way [P5].
+	// With a much shorter leeway, a purge could overtake an admission that is in flight [P5].
 	var waits []time.Duration
 	for _, leeway := range []time.Duration{time.Hour, time.Hour - time.Second, time.Second} {
 		o := Options{Timings: timings.Timings{AdmissionLeeway: leeway}, AdoptTimings: true}

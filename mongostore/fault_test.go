@@ -23,7 +23,8 @@ import (
 
 func keyed(s *Store, key string) driver.NewOperation {
 	return driver.NewOperation{
-		StoreID: s.identity.StoreID, ID: uuid.NewSHA1(uuid.Nil, []byte(key)), Use: driver.Use{Name: key}, Intent: driver.Intent{Kind: "credit", Details: "{}"},
+		StoreID: s.identity.StoreID, ID: uuid.NewSHA1(uuid.Nil, []byte(key)),
+		Use: driver.Use{Name: key}, Intent: driver.Intent{Kind: "credit", Details: "{}"},
 		Terms: driver.TermsNone, Lease: time.Minute, CallWindow: time.Hour, Permission: true,
 	}
 }
@@ -76,7 +77,7 @@ func together(t *testing.T, tests map[string]func(*testing.T)) {
 	running.Wait()
 }
 
-// lateAdmissions lets an admission arrive after its caller has left, and after something else happened.
+// lateAdmissions delays an admission until its caller has given up and the store's state has changed.
 func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 	late := func(bound, lifetime time.Duration, arrives bool, meanwhile func(*Store) error) func(*testing.T) {
 		return func(t *testing.T) {

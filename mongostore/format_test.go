@@ -8,9 +8,11 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// The value is that of the released versions. If the test fails, change the code, not the value.
+// Older versions store this value. If the test fails, change the code, not the value.
 func TestFormatOfClaims(t *testing.T) {
-	filter := claimsFilter(driver.Caller{IdentityProvider: "https://id.example", Tenant: "acme", Principal: "alic\u00e9"})
+	filter := claimsFilter(driver.Caller{
+		IdentityProvider: "https://id.example", Tenant: "acme", Principal: "alic\u00e9",
+	})
 	got := fmt.Sprintf("%s %x", filter[0].Key, filter[0].Value)
 	want := "_id cc9e41f548e47f65dbf086ca8aff775d0377a292097c562579b8d91bb82a9133"
 	if got != want {

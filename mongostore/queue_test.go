@@ -41,7 +41,7 @@ func withStuckQueue(t *testing.T, test func(*testing.T, *stuck)) {
 	})
 }
 
-// arrive lets callers ask, one after the other, and returns how many groups are then under way.
+// arrive starts callers one at a time, and returns how many batches are then in flight.
 func (q *stuck) arrive(ctx context.Context, t *testing.T, callers int) int {
 	for i := range callers {
 		q.store.running.Go(func() {

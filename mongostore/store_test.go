@@ -76,8 +76,8 @@ func transactions(t *testing.T, uri string) {
 	}
 }
 
-// groups sends one group that is too large for a command, with winners, losers, and a late write.
-func groups(t *testing.T, uri string) { // [A2]
+// oversizedBatch sends a batch that is too large for one command, with winners, losers, and a late write.
+func oversizedBatch(t *testing.T, uri string) { // [A2]
 	s, _ := openWired(t, uri, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
 	used := admit(t, s, keyed(s, "used"))
 	v, err := s.view(t.Context())
@@ -120,8 +120,13 @@ func text(t *testing.T, uri string) {
 		must(t, s.Guard(ctx, only))
 		asked, err := s.Consider(ctx, n.ID, func(k driver.Known) (driver.Step, error) {
 			return driver.Step{
-				StoreID: n.StoreID, MaxWaiting: 1, Request: &driver.Request{ID: n.ID, Use: n.Use, For: n.Caller, Intent: n.Intent, Why: x, AskedAt: k.Now, ApprovedAt: k.Now},
-				Grant: new(driver.Issuance{ID: n.ID, Use: n.Use, By: x, For: n.Caller, Intent: n.Intent, Lifetime: time.Hour}.At(k.Now, 0)),
+				StoreID: n.StoreID, MaxWaiting: 1,
+				Request: &driver.Request{
+					ID: n.ID, Use: n.Use, For: n.Caller, Intent: n.Intent, Why: x, AskedAt: k.Now, ApprovedAt: k.Now,
+				},
+				Grant: new(driver.Issuance{
+					ID: n.ID, Use: n.Use, By: x, For: n.Caller, Intent: n.Intent, Lifetime: time.Hour,
+				}.At(k.Now, 0)),
 			}, nil
 		})
 		must(t, err)

@@ -64,7 +64,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 	storetest.RunTx[*mongo.Database](t, harness(servers))
 	for name, test := range map[string]func(*testing.T, string){
 		"late admissions": lateAdmissions, "a wrong clock": wrongClock, "an open transaction": openTransaction, "transactions": transactions,
-		"groups": groups, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
+		"groups": oversizedBatch, "text": text, "format 1": format1, "unsafe collections": unsafeCollections, "other settings": otherSettings,
 		"recorded timings":  recordedTimings,
 		"a lost collection": lostCollection, "an idle cluster time": idleClusterTime, "nothing written": nothingWritten,
 		"busy transactions": busyTransactions, "an old reading": oldReading, "a late commit": lateCommit,

@@ -174,8 +174,8 @@ func TestCase_CF12_ExpiredWhileWaiting(t *testing.T) {
 	}
 }
 
-// TestCase_CA9_EachPoint cancels the caller's context while the request, and while the response, is on its
-// way. The server is never asked to cancel, and the row says what happened [A3].
+// TestCase_CA9_EachPoint cancels the caller's context while the request is in flight, and while the response is. The
+// server never receives a cancel request, and the row records what happened [A3].
 func TestCase_CA9_EachPoint(t *testing.T) {
 	var network pgtest.Network
 	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{dial: network.Dial})
@@ -426,7 +426,7 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 	wantError(t, err, driver.ErrMisconfigured, "restore a backup")
 	p.exec(t, "ALTER TABLE @@.lost RENAME TO meta")
 
-	// A new store in the same tables, as a released version makes it.
+	// Create a new store in the same tables, as an older version does.
 	_, err = withSession(t.Context(), s, driver.ErrUnavailable, s.createStore)
 	wantError(t, err, "")
 	other := p.open(t, Options{})

@@ -42,8 +42,7 @@ func firstPoll(network *pgtest.Network, s *Store) <-chan struct{} {
 	return polled
 }
 
-// TestRequesterSeesApprovalAfterConnectionFailures: whatever happens to the connections of an asker that waits,
-// it hears of another instance's yes.
+// A waiting requester sees an approval from another instance, whatever happens to its connections.
 func TestRequesterSeesApprovalAfterConnectionFailures(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	for name, trouble := range map[string]func(*testing.T, *pgtest.Network){

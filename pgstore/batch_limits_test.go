@@ -63,8 +63,7 @@ func TestGroupStaysWithinStatementLimit(t *testing.T) {
 	}
 }
 
-// TestRunningInstanceEnforcesFirstRule: an instance that started before the first rule obeys it, alone and in a
-// group [Q5, Q6].
+// An instance that started before the first rule was enabled enforces it, for single and batched admissions [Q5, Q6].
 func TestRunningInstanceEnforcesFirstRule(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
 		g := &grouping{place: p}

@@ -19,7 +19,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// grouping is a store whose requests a test can hold back, so that later ones form a group.
+// grouping is a store whose requests a test can block, so that later requests are batched.
 type grouping struct {
 	*place
 	s       *Store
@@ -57,7 +57,7 @@ func (g *grouping) behind(q *batchQueue, first, begin func(), calls ...func()) {
 	awaitQueue(q, 0, false)
 }
 
-// awaitQueue returns when so many requests wait for the one that is under way, if any.
+// awaitQueue waits until the given number of requests are queued behind the batch in flight, if any.
 func awaitQueue(q *batchQueue, waiting int, busy bool) {
 	for done := false; !done; {
 		q.mu.Lock()
@@ -437,7 +437,7 @@ func TestUnresponsiveConnectionsAreAbandoned(t *testing.T) {
 			tm := timings.Timings{StoreCallTimeout: time.Second}
 			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
 				Options{Timings: tm, dial: network.Dial}, "pool_max_conns=4")
-			t.Cleanup(func() { network.SetDown(true) }) // so that Close needn't wait
+			t.Cleanup(func() { network.SetDown(true) }) // so that Close doesn't wait
 			var all []*pgxpool.Conn
 			for range 4 {
 				conn, err := s.pool.Acquire(t.Context())

@@ -164,13 +164,12 @@ func TestRuleWaitsForAdmissions(t *testing.T) {
 	wantError(t, errors.Join(err, <-on), "")
 }
 
-// TestOlderVersionWorksUntilARuleIsEnabled: the released version works beside new tables. A rule locks it out,
-// also while it runs.
+// Version 0.1 works alongside the new tables. Enabling a rule locks it out, even while it is running.
 func TestOlderVersionWorksUntilARuleIsEnabled(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	p.schema = "pawl"
 	released := releasedtest.Start(t, p.dsn)
-	p.exec(t, "DROP TABLE @@.notices") // the released version must accept the one that this version creates
+	p.exec(t, "DROP TABLE @@.notices") // version 0.1 must accept the table that this version creates
 	wantError(t, p.upgrade(t), "")
 	later := p.open(t, laterVersion())
 	p.exec(t, "INSERT INTO @@.limits VALUES ('credit.create')")

@@ -56,7 +56,7 @@ func TestUnresponsiveHostIsAbandonedForNewPrimary(t *testing.T) {
 			t.Parallel()
 			h := newTwoHosts(t, accepts)
 			s := h.open(t, h.options)
-			defer h.first.SetDown(true) // so that Close needn't wait
+			defer h.first.SetDown(true) // so that Close doesn't wait
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			admit := func(when string) {

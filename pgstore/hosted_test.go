@@ -73,7 +73,7 @@ func TestRowSecurity(t *testing.T) {
 	everyCall(t, running)
 }
 
-// TestChangedPassword: new connections use the present password, or the last one if it can't be read.
+// TestChangedPassword: new connections use the current password, or the last one if it can't be read.
 func TestChangedPassword(t *testing.T) {
 	t.Setenv("PGPASSWORD", "")
 	server := pgtest.Start(t, pgtest.Newest(t), nil)

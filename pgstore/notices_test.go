@@ -12,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// TestNotices_LateAdmission: an admission that appears after a newer one, within the bounds, gets its notice
-// too. So does an operation that settles long after it was found.
+// An admission that becomes visible after a newer one, within the bounds, still gets a notification. So does an
+// operation that settles long after it was found.
 func TestNotices_LateAdmission(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
 	s := p.open(t, Options{})

@@ -129,8 +129,7 @@ func TestExtraGroupAfterTheGap(t *testing.T) {
 	all.Wait()
 }
 
-// TestRaceInExtraGroups: requests under one ID meet in groups that are under way at the same time. One is
-// admitted [A2].
+// Requests with the same ID race in concurrent batches. Exactly one is admitted [A2].
 func TestRaceInExtraGroups(t *testing.T) {
 	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
 		var network pgtest.Network

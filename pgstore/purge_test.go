@@ -250,7 +250,7 @@ func TestCase_CD16_TakeoverWaits(t *testing.T) {
 	})
 }
 
-// TestRaiseEpochWaits: an admission that read the old epoch, and commits later, is marked all the same [A12].
+// An admission that read the old epoch and commits later is still marked [A12].
 func TestRaiseEpochWaits(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	p.edit = waitsForLocks
@@ -274,8 +274,7 @@ func TestRaiseEpochWaits(t *testing.T) {
 	}
 }
 
-// TestAdoptionWaitsForAdmissions: shorter timings could let a purge delete the row that stops an admission
-// which is under way [P5].
+// Shorter timings could let a purge delete the row that blocks an in-flight admission [P5].
 func TestAdoptionWaitsForAdmissions(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})

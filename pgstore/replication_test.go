@@ -35,8 +35,8 @@ func (r *replicated) hung(t *testing.T, commits int) {
 	r.primary.Await(t, fmt.Sprintf("SELECT count(*) = %d FROM pg_stat_activity WHERE wait_event = 'SyncRep'", commits))
 }
 
-// TestCanceledStandbyWaitConfirmsNothing: an operator cancels commits that wait for a standby, and the server
-// acknowledges them all the same. That confirms nothing, also if the role hides the server's warning [A3].
+// If an operator cancels commits that are waiting for a standby, the server still acknowledges them. The store must not
+// treat that as confirmation, even if the role hides the server's warning [A3].
 func TestCanceledStandbyWaitConfirmsNothing(t *testing.T) {
 	versions := pgtest.Versions(t)
 	for _, major := range []int{versions[0], versions[len(versions)-1]} {
@@ -189,7 +189,7 @@ func TestCase_CA7_Unreachable(t *testing.T) {
 	admitted(t, s, keyed(s))
 }
 
-// admitted repeats a request until the store confirms or refuses it.
+// admitted retries a request until the store confirms or rejects it.
 func admitted(t *testing.T, s *Store, n driver.NewOperation) bool {
 	t.Helper()
 	for {

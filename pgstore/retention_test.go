@@ -24,7 +24,7 @@ func TestSweepResumesFromItsCursor(t *testing.T) {
 	}
 }
 
-// TestExpiryRowsOfDeletedOperationsAreRemoved: a released instance deletes an operation, and leaves its note.
+// An older version deletes an operation, but leaves its expiry row behind.
 func TestExpiryRowsOfDeletedOperationsAreRemoved(t *testing.T) {
 	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
 	s := p.open(t, Options{})

@@ -9,8 +9,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// TestTimeoutErrorsMentionMissingStandby: each call that waits in vain names the standby, and a migration says
-// what it may have changed.
+// Each call that times out mentions the standby, and a migration reports what it may have changed.
 func TestTimeoutErrorsMentionMissingStandby(t *testing.T) {
 	r := startReplicated(t, pgtest.Newest(t))
 	s := r.open(t, Options{Replicated: true})

@@ -77,7 +77,7 @@ func TestNamedStatementsSurvivePoolerSessionChanges(t *testing.T) {
 			}
 			stores := []*Store{
 				via.open(t, patient, "pool_max_conns=4"),
-				// As a released version.
+				// Use the query mode of older versions.
 				via.open(t, patient, "pool_max_conns=4", "default_query_exec_mode=cache_describe"),
 				(&place{dsn: via.dsn, schema: other.schema}).open(t, patient, "pool_max_conns=4"),
 			}

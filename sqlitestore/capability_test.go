@@ -108,11 +108,11 @@ func TestRuleLocksOutOnlyIncompatibleInstances(t *testing.T) {
 		errorOf(later.Check(ctx)))
 }
 
-// The released version works beside new tables. A rule locks it out, also while it runs.
+// Version 0.1 works alongside the new tables. Enabling a rule locks it out, even while it is running.
 func TestReleasedVersion(t *testing.T) {
 	path := newPath(t)
 	released := releasedtest.Start(t, "sqlite:"+path)
-	execute(t, path, "DROP TABLE pawl_notices") // the released version must accept the one that this version creates
+	execute(t, path, "DROP TABLE pawl_notices") // version 0.1 must accept the table that this version creates
 	later := migrated(t, path, laterVersion())
 	execute(t, path, "INSERT INTO pawl_limits VALUES ('credit.create')")
 	if err := released.Run("migrate"); err != nil || !released.Admits("first") || !released.Admits("second") {

@@ -100,8 +100,8 @@ func start(t *testing.T, do task, prepare ...func(*exec.Cmd)) *process {
 	return p
 }
 
-// hear reads a line that must come.
-func (p *process) hear() (s says) {
+// mustReceive reads the process's next line, which must arrive.
+func (p *process) mustReceive() (s says) {
 	p.t.Helper()
 	if err := p.lines.Decode(&s); err != nil {
 		p.t.Fatalf("the process ended: %v: %s", p.cmd.Wait(), p.stderr)

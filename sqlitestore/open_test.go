@@ -210,7 +210,8 @@ func TestCase_CF8_UnwritableFile(t *testing.T) {
 			dropRights(c) // permissions don't bind root
 		}
 	})
-	if got := p.hear().Text; !strings.Contains(got, "can't write the file") || !strings.Contains(got, "misconfigured") {
+	if got := p.mustReceive().Text; !strings.Contains(got, "can't write the file") ||
+		!strings.Contains(got, "misconfigured") {
 		t.Errorf("a user without the right to write got %q, want a problem and ErrMisconfigured", got)
 	}
 	if _, err := p.rest(); err != nil {

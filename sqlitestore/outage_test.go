@@ -19,7 +19,7 @@ func TestCase_CF8_FullDisk(t *testing.T) { // [A6]
 	s := openStore(t, newPath(t), nil, hooks{})
 	grants := names("ticket-", 500)
 	issue(t, s, grants...)
-	// The limit is the engine's, and ends with the connection. It can't be less than the present size.
+	// The limit is the engine's, and ends with the connection. It can't be less than the current size.
 	err := s.run(t.Context(), "", func(x *txn) error {
 		return x.forEach("PRAGMA max_page_count = 1", func(*row) {})
 	})
@@ -413,7 +413,7 @@ func TestBusyProcessIsFair(t *testing.T) {
 	}
 }
 
-// A request that waited for its turn for too long doesn't run after the outage, when its caller has left.
+// A request that timed out in the queue must not run after the outage, because its caller has already returned.
 func TestRequestsDontWaitForever(t *testing.T) {
 	held, free := make(chan struct{}), make(chan struct{})
 	hold := false

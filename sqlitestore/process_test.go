@@ -124,14 +124,14 @@ func TestCase_CA1_TwoProcesses(t *testing.T) { // [A1, A2]
 	do := task{Name: "race", Path: path, Names: grants}
 	both := []*process{start(t, do), start(t, do)}
 	for _, p := range both {
-		p.hear()
+		p.mustReceive()
 	}
 	for _, p := range both {
 		p.begin()
 	}
 	var all []string
 	for _, p := range both {
-		got := p.hear()
+		got := p.mustReceive()
 		if _, err := p.rest(); err != nil || got.Text != "" {
 			t.Errorf("a process met the error %v, and ended with %v", got.Text, err)
 		}
@@ -154,7 +154,7 @@ func TestCase_CA6_KilledAtAnyMoment(t *testing.T) { // [A2, A3]
 		p := start(t, task{Name: "admit", Path: path, Names: grants})
 		var confirmed []says
 		for range 1 + 37*round {
-			confirmed = append(confirmed, p.hear())
+			confirmed = append(confirmed, p.mustReceive())
 		}
 		confirmed = append(confirmed, p.kill()...)
 		later := openStore(t, path, nil, hooks{})
@@ -201,14 +201,14 @@ func TestManyProcessesCreateOneStore(t *testing.T) { // [A1]
 			all = append(all, start(t, task{Name: "open", Path: path}))
 		}
 		for _, p := range all {
-			p.hear()
+			p.mustReceive()
 		}
 		for _, p := range all {
 			p.begin()
 		}
 		realms := map[string]bool{}
 		for _, p := range all {
-			realms[p.hear().Text] = true
+			realms[p.mustReceive().Text] = true
 			if _, err := p.rest(); err != nil {
 				t.Errorf("a process ended with %v: %s", err, p.stderr)
 			}
@@ -230,7 +230,7 @@ func TestHandlesComeAndGo(t *testing.T) { // [A1]
 		t.Fatal(err)
 	}
 	visitor := start(t, task{Name: "open", Path: path})
-	visitor.hear()
+	visitor.mustReceive()
 	visitor.begin()
 	if _, err := visitor.rest(); err != nil {
 		t.Fatal(err)
@@ -239,7 +239,7 @@ func TestHandlesComeAndGo(t *testing.T) { // [A1]
 		t.Fatal("the grant wasn't admitted")
 	}
 	p := start(t, task{Name: "admit", Path: path, Names: []string{"ticket-1", "ticket-2"}})
-	if got := p.hear(); !slices.Equal(got.Admitted, []string{"ticket-2"}) {
+	if got := p.mustReceive(); !slices.Equal(got.Admitted, []string{"ticket-2"}) {
 		t.Errorf("another process said %+v, want only ticket-2 admitted", got)
 	}
 	p.kill()

@@ -55,7 +55,8 @@ func TestFileThatIsMountedAlone(t *testing.T) { // [A1]
 			`mount --bind "$1" "$2" && exec "$0"`, c.Path, file, path)
 		c.Path, c.Args = with.Path, with.Args
 	})
-	if got := p.hear().Text; !strings.Contains(got, "mount the directory") || !strings.Contains(got, "misconfigured") {
+	if got := p.mustReceive().Text; !strings.Contains(got, "mount the directory") ||
+		!strings.Contains(got, "misconfigured") {
 		t.Errorf("for a file that is mounted alone, another process got %q, want a problem and ErrMisconfigured", got)
 	}
 	if _, err := p.rest(); err != nil {

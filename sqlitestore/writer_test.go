@@ -154,7 +154,7 @@ func TestFunctionThatHangs(t *testing.T) {
 	})
 }
 
-// A process with one long turn after the other lets in a rival that seldom gets a CPU [G1].
+// A process that runs long transactions back to back still yields the lock to a process that rarely gets a CPU [G1].
 func TestSlowProcessStillGetsTheLock(t *testing.T) {
 	const turn, asksEvery = time.Second, 290 * time.Millisecond
 	for name, write := range map[string]func(*testing.T, *Store, driver.Operation) error{
