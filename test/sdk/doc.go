@@ -1,5 +1,5 @@
-// Package sdk tests the Go client and the packages for Python and TypeScript with one table of situations.
+// Package sdk tests the Go, Python, and TypeScript clients with one table of scenarios (see the situation type).
 //
-// Each situation runs against a real pawl serve, through a proxy that loses and delays messages, with a provider that
-// counts its calls. Run sdk/setup first.
+// Each scenario runs against a real "pawl serve" process, through a proxy that drops and delays messages, with a fake
+// provider that counts its calls. Run sdk/setup first.
 package sdk

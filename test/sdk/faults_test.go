@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// How long some faults last. A busy machine can make them miss their aim, but can't make a correct client fail.
+// The durations of some faults. On a busy machine, a fault can have no effect, but it can't fail a correct client.
 const (
 	signalArrives = time.Second
-	storeHangs    = 6 * time.Second // longer than a write may take, and than a permission lasts
+	storeHangs    = 6 * time.Second // longer than the write timeout and a call permit's lifetime
 )
 
-// headStart is longer than the server leaves an approved action to its asker.
+// headStart is longer than the server reserves an approved action for its requester.
 const headStart = 3 * time.Second
 
-// lostOnce loses each request of each usual way once, and each response.
+// lostOnce returns situations that each drop one request or one response of a common flow.
 func lostOnce() (rows []situation) {
 	for _, way := range []struct {
 		name  string
@@ -43,8 +43,10 @@ func lostOnce() (rows []situation) {
 			var before int
 			begin(w, func() { before = len(w.proxy.seen()) })
 			w.ends("succeeded", 1)
-			for _, step := range w.proxy.seen()[before:] { // a busy server can make a client repeat, reclaim, confirm, and read
-				if !slices.Contains(way.steps, step) && !slices.Contains([]string{"reclaim", "confirm", "read", "status"}, step) {
+			// A busy server can make a client retry, reclaim, confirm, and read.
+			for _, step := range w.proxy.seen()[before:] {
+				if !slices.Contains(way.steps, step) &&
+					!slices.Contains([]string{"reclaim", "confirm", "read", "status"}, step) {
 					w.failf("no situation loses the request %s", step)
 				}
 			}
@@ -76,9 +78,10 @@ func slowNetwork() []situation {
 			w.proxy.set(func(x *exchange) *response {
 				switch {
 				case x.step == "tasks" && admissions.Add(1) == 1:
-					return w.insist(x)
+					return w.forwardUntilAccepted(x)
 				case x.step == "tasks":
-					return problem(http.StatusServiceUnavailable, `{"type": "/problems/not-confirmed", "reason": "overloaded"}`)
+					return problem(http.StatusServiceUnavailable,
+						`{"type": "/problems/not-confirmed", "reason": "overloaded"}`)
 				case x.step == "reclaim" && reclaims.Add(1) == 1:
 					return loseResponse(x)
 				}
@@ -91,7 +94,7 @@ func slowNetwork() []situation {
 			a := w.approved(setup{find: true})
 			w.cutAfterAdmission()
 			w.want(a.begin(command{Do: "ask"}).result(), "Unavailable")
-			w.proxy.mend()
+			w.proxy.clearFault()
 			w.succeeds(a)
 		}},
 		{name: "a worker waits until its own process was heard", kind: kind{short: true}, play: func(w *world) { // [G3]
@@ -113,7 +116,7 @@ func slowNetwork() []situation {
 		}},
 		{name: "a late permission is confirmed", play: func(w *world) { // [G1]
 			a := w.approved(setup{find: true})
-			w.proxy.first(1, "tasks", delayPermission)
+			w.proxy.first(1, "tasks", delayPermit)
 			w.want(a.ask(), "done")
 			w.succeeds(a)
 		}},
@@ -123,7 +126,7 @@ func slowNetwork() []situation {
 			w.proxy.set(func(x *exchange) *response {
 				switch {
 				case x.step == "confirm" && reports.Load() == 0:
-					return delayPermission(x)
+					return delayPermit(x)
 				case x.step == "report" && reports.Add(1) < 3:
 					return loseRequest(x)
 				}
@@ -201,8 +204,8 @@ func slowNetwork() []situation {
 	}
 }
 
-// insist forwards a request until the server accepts it, however busy it is, and loses the response.
-func (w *world) insist(x *exchange) *response {
+// forwardUntilAccepted forwards a request until the server accepts it, however busy it is, and loses the response.
+func (w *world) forwardUntilAccepted(x *exchange) *response {
 	for w.ctx.Err() == nil {
 		if r := x.forward(); r != nil && r.status != http.StatusServiceUnavailable {
 			break
@@ -211,7 +214,7 @@ func (w *world) insist(x *exchange) *response {
 	return nil
 }
 
-// cutAfterAdmission lets only a request for approval and the first admission through, and loses the admission's response.
+// cutAfterAdmission forwards only approval requests and the first admission, and drops the admission's response.
 func (w *world) cutAfterAdmission() {
 	var admissions atomic.Int32
 	w.proxy.set(func(x *exchange) *response {
@@ -219,7 +222,7 @@ func (w *world) cutAfterAdmission() {
 		case x.step == "approvals":
 			return x.forward()
 		case x.step == "tasks" && admissions.Add(1) == 1:
-			return w.insist(x)
+			return w.forwardUntilAccepted(x)
 		}
 		return nil
 	})
@@ -254,7 +257,7 @@ func crashes() []situation {
 					return x.forward()
 				}
 				if x.step == "tasks" {
-					w.insist(x)
+					w.forwardUntilAccepted(x)
 					admitted.Store(true)
 				}
 				return nil
@@ -286,7 +289,7 @@ func crashes() []situation {
 			a := w.approved(setup{find: true})
 			w.proxy.first(1, "tasks", func(x *exchange) *response {
 				defer w.server.kill()
-				return w.insist(x)
+				return w.forwardUntilAccepted(x)
 			})
 			c := a.begin(command{Do: "ask", Wait: 100})
 			w.until("the server is down", func() bool { return w.server.url() == "" })

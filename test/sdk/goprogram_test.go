@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// goProgram is programs/program.py for the Go client. It translates that client's results into the packages' words.
+// goProgram is the Go equivalent of programs/program.py. It converts the Go client's results to the packages' statuses.
 type goProgram struct {
 	replies, cancels, clients, opened sync.Map
 
@@ -120,7 +120,7 @@ func (g *goProgram) closeOnSignal(name string) {
 
 func request(ctx context.Context, gate *client.Client, c command) message {
 	caller := pawl.Caller{Principal: c.User, Tenant: c.Tenant}
-	patience := time.Duration(c.Wait) * time.Second
+	maxWait := time.Duration(c.Wait) * time.Second
 	r := pawl.Request{Under: pawl.Grant{Tenant: c.Tenant, ID: c.ID}, Caller: caller}
 	switch c.Do {
 	case "withdraw":
@@ -142,7 +142,9 @@ func request(ctx context.Context, gate *client.Client, c command) message {
 		r.Under = pawl.Key(c.ID)
 		r.Intent = intentOf(c.Kind, c.Details)
 	case "ask":
-		_, err := gate.Ask(ctx, approvals.Request{ID: c.ID, For: caller, Intent: intentOf(c.Kind, c.Details), Wait: patience})
+		_, err := gate.Ask(ctx, approvals.Request{
+			ID: c.ID, For: caller, Intent: intentOf(c.Kind, c.Details), Wait: maxWait,
+		})
 		if errors.Is(err, pawl.ErrPending) {
 			return message{Status: "waiting"}
 		}
@@ -151,8 +153,8 @@ func request(ctx context.Context, gate *client.Client, c command) message {
 		}
 	}
 	op, err := gate.Execute(ctx, r)
-	if errors.Is(err, pawl.ErrPending) && patience > 0 {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+	if errors.Is(err, pawl.ErrPending) && maxWait > 0 {
+		ctx, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()
 		op, err = gate.Wait(ctx, r)
 	}
@@ -212,12 +214,17 @@ func (h goHandler) Timings() timings.Kind {
 	if !h.idempotent {
 		return timings.Kind{}
 	}
-	return timings.Kind{Provider: timings.Provider{AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute}}
+	return timings.Kind{Provider: timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
+	}}
 }
 
 func (h goHandler) askProvider(function string, call pawl.Call[pawl.Intent]) command {
 	g := h.program
-	m := message{Function: function, Kind: h.kind, Key: call.OperationID, User: call.Caller.Principal, Tenant: call.Caller.Tenant}
+	m := message{
+		Function: function, Kind: h.kind, Key: call.OperationID,
+		User: call.Caller.Principal, Tenant: call.Caller.Tenant,
+	}
 	text, _ := json.Marshal(call.Intent)
 	_ = json.Unmarshal(text, &m.Details)
 	g.mu.Lock()

@@ -19,7 +19,11 @@ import (
 )
 
 func kindsOfLanguageTests() map[string]kind {
-	return map[string]kind{"python.once": {rule: "none"}, "node.once": {rule: "none"}, "refund.create": {rule: "free: true"}}
+	return map[string]kind{
+		"python.once":   {rule: "none"},
+		"node.once":     {rule: "none"},
+		"refund.create": {rule: "free: true"},
+	}
 }
 
 // languageTests returns the tests that concern only one language.
@@ -48,7 +52,8 @@ func (r *rig) variables(t *testing.T) []string {
 	}
 }
 
-// comparisons returns values, and for each pair whether the server takes them for the same in a success and in a failure.
+// comparisons returns JSON with a list of values and, for each pair, whether the server considers them equal in a
+// success and in a failure.
 func comparisons(t *testing.T) string {
 	const values = `[null, true, false, "true", "True", 0, 1, "0", "1", "", 250, 250.5, "250", "250.00", "250.50", "250.5", "25", "2.5e2",
 		"250.0\n", 100, "100.0", "10", -1.5e-7, "-0.00000015", "-1.5e-7", 9007199254740991, "9007199254740991", "0.0",
@@ -94,7 +99,8 @@ declare const billing: {
 	check(t, os.CopyFS(project, os.DirFS(r.project)))
 	check(t, os.WriteFile(filepath.Join(project, "page.py"), []byte(pythonBilling+code("python")), 0o600))
 	check(t, os.WriteFile(filepath.Join(project, "page.mts"), []byte(typescriptBilling+code("ts")), 0o600))
-	r.run(t, project, nil, filepath.Join(r.nodeModules, ".bin/tsc"), "--strict", "--module", "nodenext", "--skipLibCheck",
+	r.run(t, project, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
+		"--strict", "--module", "nodenext", "--skipLibCheck",
 		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "page.mts")
 	for _, args := range [][]string{{r.python, "page.py"}, {r.node, "page.mjs"}} {
 		if got := r.run(t, project, r.variables(t), args...); !strings.HasSuffix(got, `Done: {"order":"17"}`+"\n") {

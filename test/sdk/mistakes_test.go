@@ -1,10 +1,10 @@
 package sdk
 
-// mistake is a wrong variant of the packages, and the situation that must catch it.
-type mistake struct {
+// A mutant is a deliberate bug in the packages, with the situation that must detect it.
+type mutant struct {
 	name    string
 	row     string
-	verdict string // a part of it
+	verdict string // a substring of the expected failure
 	patches []patch
 }
 
@@ -13,15 +13,15 @@ type patch struct{ language, file, right, wrong string }
 
 const neverEnds = "waited in vain until the operation ends"
 
-func mistakes() []mistake {
-	return []mistake{
+func mutants() []mutant {
+	return []mutant{
 		{
 			name:    "it gives up a lost admission",
 			row:     "a lost task is reclaimed after its caller gave up",
 			verdict: neverEnds,
 			patches: []patch{
 				{pythonSync, "_request.py", "if not problem.may_have_written:", "if True:"},
-				{typescript, "request.js", "!lost.mayHaveWritten", "true"},
+				{typescript, "request.js", "!cause.mayHaveWritten", "true"},
 			},
 		},
 		{
@@ -38,8 +38,8 @@ func mistakes() []mistake {
 			row:     "a late permission is confirmed",
 			verdict: "a permission that had run out",
 			patches: []patch{
-				{pythonAsync, "_task.py", "self._watch.elapsed() <= self.call_within", "True"},
-				{typescript, "owner.js", "this.#task.mayStart()", "true"},
+				{pythonAsync, "_task.py", "self._stopwatch.elapsed() <= self.call_within", "True"},
+				{typescript, "owner.js", "this.#task.canStart()", "true"},
 			},
 		},
 		{
@@ -47,8 +47,8 @@ func mistakes() []mistake {
 			row:     "a late permission is confirmed",
 			verdict: "a permission that had run out",
 			patches: []patch{
-				{pythonSync, "_http.py", "shape), watch)", "shape), Stopwatch())"},
-				{typescript, "http.js", "body: body, watch }", "body, watch: new clock_js_1.Stopwatch() }"},
+				{pythonSync, "_http.py", "shape), stopwatch)", "shape), Stopwatch())"},
+				{typescript, "http.js", "body: body, stopwatch }", "body, stopwatch: new clock_js_1.Stopwatch() }"},
 			},
 		},
 		{
@@ -56,8 +56,8 @@ func mistakes() []mistake {
 			row:     "an older server loses the response of start",
 			verdict: neverEnds,
 			patches: []patch{
-				{pythonSync, "_owner.py", "if not self._holds:", "if True:"},
-				{typescript, "owner.js", "if (!this.#holds)", "if (true)"},
+				{pythonSync, "_owner.py", "if not self._may_hold_permit:", "if True:"},
+				{typescript, "owner.js", "if (!this.#mayHoldPermit)", "if (true)"},
 			},
 		},
 		{
@@ -65,8 +65,8 @@ func mistakes() []mistake {
 			row:     "an older server loses the response of start",
 			verdict: "a repeated start",
 			patches: []patch{
-				{pythonAsync, "_owner.py", "once=True", "once=False"},
-				{typescript, "owner.js", "once: true", "once: false"},
+				{pythonAsync, "_owner.py", "no_retry=True", "no_retry=False"},
+				{typescript, "owner.js", "noRetry: true", "noRetry: false"},
 			},
 		},
 		{
@@ -107,8 +107,8 @@ func mistakes() []mistake {
 			row:     "find has the record",
 			verdict: "a lost outcome",
 			patches: []patch{
-				{pythonAsync, "_owner.py", "if self._called and self._handler.find:", "if False:"},
-				{typescript, "owner.js", "if (this.#called && find)", "if (false)"},
+				{pythonAsync, "_owner.py", "if self._maybe_called and self._handler.find:", "if False:"},
+				{typescript, "owner.js", "if (this.#maybeCalled && find)", "if (false)"},
 			},
 		},
 		{
@@ -116,8 +116,8 @@ func mistakes() []mistake {
 			row:     "a report outlasts a token that isn't accepted",
 			verdict: neverEnds,
 			patches: []patch{
-				{pythonSync, "_owner.py", "if last:", "if True:"},
-				{typescript, "owner.js", "if (last)", "if (true)"},
+				{pythonSync, "_owner.py", "if is_last_round:", "if True:"},
+				{typescript, "owner.js", "if (isLastRound)", "if (true)"},
 			},
 		},
 		{
@@ -134,8 +134,8 @@ func mistakes() []mistake {
 			row:     "a worker waits until its own process was heard",
 			verdict: "false doubt",
 			patches: []patch{
-				{pythonAsync, "_recovery.py", "self._session.has_unheard()", "False"},
-				{typescript, "recovery.js", "this.#session.hasUnheard()", "false"},
+				{pythonAsync, "_recovery.py", "self._session.is_recovery_held()", "False"},
+				{typescript, "recovery.js", "this.#session.isRecoveryHeld()", "false"},
 			},
 		},
 		{
@@ -143,8 +143,8 @@ func mistakes() []mistake {
 			row:     "find has the record",
 			verdict: "has the secret",
 			patches: []patch{
-				{pythonSync, "_session.py", "[type(error).__name__, *places]", "[repr(error), *places]"},
-				{typescript, "session.js", "${what} ${describe(error)}", "${what} ${error}"},
+				{pythonSync, "_session.py", "[type(error).__name__, *frames]", "[repr(error), *frames]"},
+				{typescript, "session.js", "${what} ${formatRedacted(error)}", "${what} ${error}"},
 			},
 		},
 	}

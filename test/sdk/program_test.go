@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// command is a line that the test writes to a program. It is a call of the client, the provider's reply, or a cancellation.
+// A command is a line that the test writes to a program: a client call, the provider's reply, or a cancellation.
 type command struct {
 	Number int    `json:"number,omitzero"`
 	Client string `json:"client,omitempty"`

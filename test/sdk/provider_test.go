@@ -12,8 +12,8 @@ const (
 	refundID = "re_8812"
 )
 
-// provider is the billing system of one situation. It doesn't recognize repeated keys, so each call that it accepts is
-// one more refund.
+// A provider is the fake billing system of one situation. It doesn't deduplicate by key, so each call that it accepts
+// is another refund.
 type provider struct {
 	world *world
 

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// exchange is one request on its way through the proxy.
+// An exchange is one request in flight through the proxy.
 type exchange struct {
 	step    string // the end of the path, such as "tasks" or "report"; "read" for a GET
 	outcome string // of a report
@@ -87,7 +87,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // forward lets the server respond. It returns nil if the server is down.
 func (x *exchange) forward() *response {
 	w := x.proxy.world
-	r, err := http.NewRequestWithContext(w.ctx, x.request.Method, w.server.url()+x.request.RequestURI, bytes.NewReader(x.body))
+	r, err := http.NewRequestWithContext(w.ctx,
+		x.request.Method, w.server.url()+x.request.RequestURI, bytes.NewReader(x.body))
 	if err != nil {
 		return nil
 	}
@@ -108,7 +109,7 @@ func (x *exchange) forward() *response {
 	return response
 }
 
-// permission returns how long the permission in a response lasts, or zero.
+// permission returns the lifetime of the call permit in a response, or zero.
 func (r *response) permission() time.Duration {
 	var body struct {
 		Task struct {
@@ -122,7 +123,11 @@ func (r *response) permission() time.Duration {
 }
 
 func problem(status int, body string) *response {
-	return &response{status: status, header: http.Header{"Content-Type": {"application/problem+json"}}, body: []byte(body)}
+	return &response{
+		status: status,
+		header: http.Header{"Content-Type": {"application/problem+json"}},
+		body:   []byte(body),
+	}
 }
 
 // set applies a fault to all later requests.
@@ -132,7 +137,7 @@ func (p *proxy) set(f fault) {
 	p.fault = f
 }
 
-func (p *proxy) mend() { p.set((*exchange).forward) }
+func (p *proxy) clearFault() { p.set((*exchange).forward) }
 
 // first applies a fault to the first n requests of a step. The situation fails if there are fewer.
 func (p *proxy) first(n int, step string, f fault) {
@@ -184,8 +189,8 @@ func cutResponse(x *exchange) *response {
 	return r
 }
 
-// delayPermission holds a response until its permission has run out.
-func delayPermission(x *exchange) *response {
+// delayPermit delays a response until its call permit has expired.
+func delayPermit(x *exchange) *response {
 	r := x.forward()
 	if lasts := r.permission(); lasts > 0 {
 		x.proxy.world.provider.forbid("with a permission that had run out")

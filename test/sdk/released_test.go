@@ -35,8 +35,9 @@ func mixedSituations() []string {
 	}
 }
 
-// TestReleased compares the packages with those of each release, and runs each version on the other version's server.
-func TestReleased(t *testing.T) {
+// TestReleasedPackagesStayCompatible compares the packages' API with that of each release, and runs each version
+// against the other version's server.
+func TestReleasedPackagesStayCompatible(t *testing.T) {
 	t.Parallel()
 	current := installed(t)
 	currentProject := current.newProject(t)
@@ -69,7 +70,8 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-// compareAPI runs a script of testdata in both projects. The current one must print each line that the released one prints.
+// compareAPI runs a script from testdata in both projects. The current project must print every line that the older
+// project prints.
 func (s tools) compareAPI(t *testing.T, released, current, interpreter, script string) {
 	lines := func(project string) []string {
 		copyFile(t, filepath.Join(project, script), filepath.Join("testdata", script))

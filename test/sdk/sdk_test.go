@@ -51,9 +51,9 @@ func (t *traffic) await() {
 	}
 }
 
-// TestPackages runs everything that needs a server. Almost all of its time passes in leases and pauses, so all subtests run
-// at the same time, whatever the flag -parallel says.
-func TestPackages(t *testing.T) {
+// TestClientsRunActionsAtMostOnce runs everything that needs a server. It spends most of its time waiting for leases
+// and delays, so all subtests run concurrently, regardless of -parallel.
+func TestClientsRunActionsAtMostOnce(t *testing.T) {
 	t.Parallel()
 	r := &rig{tools: installed(t), traffic: &traffic{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}}
 	defer r.traffic.CloseIdleConnections()
@@ -85,17 +85,19 @@ func TestPackages(t *testing.T) {
 				}
 			})
 		}
-		for _, m := range mistakes() {
+		for _, m := range mutants() {
 			if m.row != row.name {
 				continue
 			}
 			caught++
 			for _, p := range m.patches {
-				add("wrong "+p.language+"/"+m.name, row.kind, func(t *testing.T, kind string) { r.catch(t, m, p, row, kind) })
+				add("wrong "+p.language+"/"+m.name, row.kind, func(t *testing.T, kind string) {
+					r.checkMutantFails(t, m, p, row, kind)
+				})
 			}
 		}
 	}
-	if caught != len(mistakes()) {
+	if caught != len(mutants()) {
 		t.Fatal("a mistake names a situation that doesn't exist")
 	}
 	for name, test := range r.languageTests() {
@@ -128,13 +130,13 @@ func (r *rig) start(t *testing.T, l language) *program {
 
 func (r *rig) world(t *testing.T, l language, shared *program, row situation, name string) *world {
 	w := &world{
-		ctx:      t.Context(),
-		language: l,
-		shared:   shared,
-		server:   r.server,
-		http:     &http.Client{Transport: r.traffic},
-		kind:     name,
-		patience: 2 * time.Minute,
+		ctx:         t.Context(),
+		language:    l,
+		shared:      shared,
+		server:      r.server,
+		http:        &http.Client{Transport: r.traffic},
+		kind:        name,
+		stepTimeout: 2 * time.Minute,
 	}
 	if row.ownServer {
 		w.http.Transport = r.traffic.Transport // its faults must not hold up the others
@@ -146,8 +148,8 @@ func (r *rig) world(t *testing.T, l language, shared *program, row situation, na
 	return w
 }
 
-// catch shows that a situation fails for a patched copy of a package.
-func (r *rig) catch(t *testing.T, m mistake, p patch, row situation, kind string) {
+// checkMutantFails shows that a situation fails for a patched copy of a package.
+func (r *rig) checkMutantFails(t *testing.T, m mutant, p patch, row situation, kind string) {
 	project := t.TempDir()
 	check(t, os.CopyFS(project, os.DirFS(r.project)))
 	file := filepath.Join(project, pythonPackage, p.file)

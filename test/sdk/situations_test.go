@@ -14,12 +14,12 @@ import (
 )
 
 // situation is one row of the table. Besides what it checks itself, each row fails after a second action, a call
-// without a permission, or a secret in a log or an error.
+// without a call permit, or a secret in a log or an error.
 type situation struct {
 	name      string
 	kind      kind
 	ownServer bool
-	except    []string // the languages that can't get into it
+	except    []string // the languages that the situation doesn't apply to
 	play      func(w *world)
 }
 
@@ -31,7 +31,8 @@ const (
 )
 
 func situations() []situation {
-	return slices.Concat(slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), callers(), requests()) // the slowest first
+	// The slowest situations come first.
+	return slices.Concat(slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), callers(), requests())
 }
 
 func requests() []situation {
@@ -50,17 +51,21 @@ func requests() []situation {
 				w.failf("the function got %+v", call)
 			}
 		}},
-		{name: "an approved action's task has its intent, which saves the server a read", except: []string{golang}, play: func(w *world) {
-			a := w.approved(setup{})
-			w.proxy.first(1, "tasks", func(x *exchange) *response {
-				if !bytes.Contains(x.body, []byte(`"intent"`)) {
-					w.provider.violate("the request for the task has no intent")
-				}
-				return x.forward()
-			})
-			w.want(a.ask(), "done")
-			w.succeeds(a)
-		}},
+		{
+			name:   "an approved action's task has its intent, which saves the server a read",
+			except: []string{golang},
+			play: func(w *world) {
+				a := w.approved(setup{})
+				w.proxy.first(1, "tasks", func(x *exchange) *response {
+					if !bytes.Contains(x.body, []byte(`"intent"`)) {
+						w.provider.violate("the request for the task has no intent")
+					}
+					return x.forward()
+				})
+				w.want(a.ask(), "done")
+				w.succeeds(a)
+			},
+		},
 		{name: "a caller waits for the yes", play: func(w *world) {
 			a := w.open(setup{})
 			w.want(a.do(command{Do: "ask"}), "waiting")
@@ -88,9 +93,13 @@ func requests() []situation {
 			w.want(waiting.result(), "waiting")
 			w.until("the request has ended", gaveUp.Load)
 		}},
-		{name: "a wait doesn't renew an expired request", kind: kind{rule: "role: lead, answer_within: 2s"}, play: func(w *world) {
-			w.want(w.open(setup{}).ask(), "refused")
-		}},
+		{
+			name: "a wait doesn't renew an expired request",
+			kind: kind{rule: "role: lead, answer_within: 2s"},
+			play: func(w *world) {
+				w.want(w.open(setup{}).ask(), "refused")
+			},
+		},
 		{name: "a request links to its page", except: []string{golang}, play: func(w *world) {
 			a := w.open(setup{})
 			for _, do := range []string{"ask", "status"} {
@@ -135,7 +144,8 @@ func requests() []situation {
 			w.want(a.do(command{Do: "status", Tenant: "another"}), "nothing")
 			w.want(a.do(command{Do: "status"}), "waiting")
 			w.want(a.ask(), "done")
-			if op := w.ends("succeeded", 1); op.Tenant != w.tenant || w.provider.callsOf("perform")[0].Tenant != w.tenant {
+			if op := w.ends("succeeded", 1); op.Tenant != w.tenant ||
+				w.provider.callsOf("perform")[0].Tenant != w.tenant {
 				w.failf("the operation or its call lacks the tenant")
 			}
 		}},
@@ -223,7 +233,8 @@ func outcomes() []situation {
 	return []situation{
 		{name: "the provider refuses", play: func(w *world) {
 			a := w.approved(setup{find: true})
-			w.provider.will("perform", just(command{Do: "refuse", Reason: "closed\x00\uffff" + strings.Repeat("é", 2000)}))
+			w.provider.will("perform",
+				just(command{Do: "refuse", Reason: "closed\x00\uffff" + strings.Repeat("é", 2000)}))
 			for range 2 {
 				if m := w.want(a.ask(), "refused"); !strings.Contains(m.Text, "closed") {
 					w.failf("the text lacks the provider's reason: %s", m.Text)
@@ -245,7 +256,9 @@ func outcomes() []situation {
 				c := command{Do: "once", ID: order, Wait: 100}
 				return w.want(a.do(c), "done").Value, w.want(a.do(c), "done").Value
 			}
-			values := []any{nil, "cr_1", "é\n\x00", "\uffff\U0001fffe", false, 0.0, []any{1.5, "a"}, details{"a": details{"b": nil}}}
+			values := []any{
+				nil, "cr_1", "é\n\x00", "\uffff\U0001fffe", false, 0.0, []any{1.5, "a"}, details{"a": details{"b": nil}},
+			}
 			if w.language.name != golang { // its results are bytes
 				values = append(values, "", "123", "null", `{"a":1}`, "NaN")
 			}
@@ -262,30 +275,31 @@ func outcomes() []situation {
 			}
 		}},
 		{name: "an error without a find goes to a person", play: func(w *world) {
-			a := w.inDoubt(setup{}, w.provider.refundThen(timeout()))
+			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(timeout()))
 			w.ends("needs_reconciliation", 1)
 			w.want(a.do(command{Do: "ask"}), "unknown")
 		}},
-		{name: "an idempotent call is repeated with its key", kind: kind{promise: true}, play: func(w *world) {
-			w.succeeds(w.inDoubt(setup{idempotent: true}, just(timeout())))
+		{name: "an idempotent call is repeated with its key", kind: kind{idempotent: true}, play: func(w *world) {
+			w.succeeds(w.startWithUnknownOutcome(setup{idempotent: true}, just(timeout())))
 			if calls := w.provider.callsOf("perform"); len(calls) != 2 || calls[0].Key != calls[1].Key {
 				w.failf("the calls were %+v", calls)
 			}
 		}},
 		{name: "only the server's promise allows a second call", play: func(w *world) {
-			w.inDoubt(setup{idempotent: true}, w.provider.refundThen(timeout()))
+			w.startWithUnknownOutcome(setup{idempotent: true}, w.provider.refundThen(timeout()))
 			w.ends("needs_reconciliation", 1)
 		}},
-		{name: "a refusal of the second call goes to a person", kind: kind{promise: true}, play: func(w *world) {
-			a := w.inDoubt(setup{idempotent: true}, w.provider.refundThen(timeout()), just(command{Do: "refuse", Reason: "no"}))
+		{name: "a refusal of the second call goes to a person", kind: kind{idempotent: true}, play: func(w *world) {
+			a := w.startWithUnknownOutcome(setup{idempotent: true},
+				w.provider.refundThen(timeout()), just(command{Do: "refuse", Reason: "no"}))
 			w.ends("needs_reconciliation", 1)
 			w.want(a.do(command{Do: "ask"}), "unknown")
 		}},
 	}
 }
 
-// inDoubt lets the first call end without an outcome, and then starts a worker.
-func (w *world) inDoubt(s setup, calls ...script) *app {
+// startWithUnknownOutcome lets the first call end without an outcome, and then starts a worker.
+func (w *world) startWithUnknownOutcome(s setup, calls ...script) *app {
 	a := w.approved(s)
 	w.provider.will("perform", calls...)
 	w.want(a.do(command{Do: "ask"}), "unknown")
@@ -305,7 +319,7 @@ func lookups() []situation {
 			if actions > 0 {
 				first = w.provider.refundThen(timeout())
 			}
-			w.inDoubt(setup{find: true}, first)
+			w.startWithUnknownOutcome(setup{find: true}, first)
 			w.ends(status, actions)
 			if n := len(w.provider.callsOf("find")); n < len(answers) {
 				w.failf("a wrong outcome: the operation ended after %d of %d lookups", n, len(answers))
@@ -323,11 +337,11 @@ func lookups() []situation {
 		row("find fails at first", "succeeded", 1, just(timeout()), just(command{Do: "refuse", Reason: "404"}), found("done", amount)),
 		row("find returns an empty list", "failed", 0, just(command{Do: "return", Value: []any{}}), found("refused", amount)),
 		row("the call reaches the provider late", "succeeded", 1, just(command{Do: "return"}), just(command{Do: "return"})),
-		{name: "find has nothing, and the call is idempotent", kind: kind{promise: true}, play: func(w *world) {
-			w.succeeds(w.inDoubt(setup{find: true, idempotent: true}, just(timeout())))
+		{name: "find has nothing, and the call is idempotent", kind: kind{idempotent: true}, play: func(w *world) {
+			w.succeeds(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, just(timeout())))
 		}},
 		{name: "lookups go on while a person decides", play: func(w *world) { // [G5]
-			a := w.inDoubt(setup{}, w.provider.refundThen(timeout()))
+			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(timeout()))
 			w.ends("needs_reconciliation", 1)
 			w.want(w.open(setup{find: true}).do(command{Do: "recover"}), "nothing")
 			w.succeeds(a)
@@ -382,7 +396,8 @@ func workers() []situation {
 			w.pause(signalArrives)
 			release()
 			<-a.ended
-			if code, status := a.process.ProcessState.ExitCode(), w.operation().Status; code != 0 || status != "succeeded" {
+			if code, status := a.process.ProcessState.ExitCode(), w.operation().Status; code != 0 ||
+				status != "succeeded" {
 				w.failf("a lost outcome: the exit code is %d, and the operation is %s\n%s", code, status, &a.log)
 			}
 		}},

@@ -19,16 +19,16 @@ import (
 
 // world is one situation in one language. It has its own kind, user, proxy, and provider.
 type world struct {
-	ctx      context.Context
-	language language
-	shared   *program
-	server   *server
-	http     *http.Client
-	kind     string
-	tenant   string
-	patience time.Duration // for one step
+	ctx         context.Context
+	language    language
+	shared      *program
+	server      *server
+	http        *http.Client
+	kind        string
+	tenant      string
+	stepTimeout time.Duration
 
-	// endsWithin is a shorter patience for the end of an operation. With a wrong package, that may never come.
+	// endsWithin, if set, is a shorter timeout for the operation to end, which may never happen with a mutant.
 	endsWithin time.Duration
 
 	proxy    *proxy
@@ -41,7 +41,7 @@ type world struct {
 	change chan struct{} // is closed, and replaced, after each request and call
 }
 
-// verdict ends a situation. It isn't a test's failure, because wrong packages must get one.
+// A verdict is the failure that aborts a situation. It doesn't fail the test directly, because mutants must fail.
 type verdict string
 
 func (w *world) failf(format string, args ...any) { panic(verdict(fmt.Sprintf(format, args...))) }
@@ -121,7 +121,7 @@ func (w *world) changed() {
 
 // until waits for a condition that a request or a call brings about.
 func (w *world) until(what string, holds func() bool) {
-	for limit := time.After(w.patience); ; {
+	for limit := time.After(w.stepTimeout); ; {
 		w.mu.Lock()
 		change := w.change
 		w.mu.Unlock()
@@ -229,15 +229,15 @@ func (c call) result() message {
 		return m
 	case <-c.app.ended:
 		w.failf("the program has ended:\n%s", &c.app.log)
-	case <-time.After(w.patience):
+	case <-time.After(w.stepTimeout):
 		w.failf("waited in vain until the call returns")
 	}
 	return message{}
 }
 
-// do runs a command. As a user does, it repeats the command after Unavailable, which a busy machine can cause.
+// do runs a command. Like a real application, it retries after Unavailable, which a busy machine can cause.
 func (a *app) do(c command) message {
-	for limit := time.Now().Add(a.world.patience); ; {
+	for limit := time.Now().Add(a.world.stepTimeout); ; {
 		if m := a.begin(c).result(); m.Error != "Unavailable" || time.Now().After(limit) {
 			return m
 		}
@@ -256,20 +256,22 @@ func (w *world) want(m message, allowed ...string) message {
 	return m
 }
 
-// people returns the server as approvers and operators use it, without the proxy.
-func (w *world) people() *remote.Server {
+// adminClient returns the server as approvers and operators use it, without the proxy.
+func (w *world) adminClient() *remote.Server {
 	s, err := remote.New(w.server.url(), peopleToken, w.http, nil)
 	w.check(err)
 	return s
 }
 
-// answer answers the request for an order as a lead.
+// answer approves or denies the request for an order, as a lead.
 func (w *world) answer(by, order string, yes bool) (err error) {
 	lead := api.By(pawl.Caller{Principal: by, Tenant: w.tenant, Scopes: []string{"lead"}})
-	for limit := time.Now().Add(w.patience); time.Now().Before(limit); {
-		review, failed := w.people().Review(w.ctx, w.id(order), lead.Caller)
+	for limit := time.Now().Add(w.stepTimeout); time.Now().Before(limit); {
+		review, failed := w.adminClient().Review(w.ctx, w.id(order), lead.Caller)
 		if err = failed; err == nil {
-			_, err = w.people().Answer(w.ctx, api.Answer{Seen: cmp.Or(review.Seen, review.OperationID), Approve: &yes, Why: "checked", From: lead})
+			_, err = w.adminClient().Answer(w.ctx, api.Answer{
+				Seen: cmp.Or(review.Seen, review.OperationID), Approve: &yes, Why: "checked", From: lead,
+			})
 		}
 		if driver.ReasonOf(err) == "same_action" { // many orders have the same details, so the lead reads again
 			continue
@@ -281,7 +283,8 @@ func (w *world) answer(by, order string, yes bool) (err error) {
 	return err
 }
 
-// approved returns a client whose request for the order 17 is approved, and hasn't started. Its worker starts after that.
+// approved returns a client whose request for order 17 is approved but hasn't started. Its worker, if any, starts after
+// the approval.
 func (w *world) approved(s setup) *app {
 	worker := s.worker
 	s.worker = false
@@ -296,7 +299,7 @@ func (w *world) approved(s setup) *app {
 
 // operation returns the newest operation of this world's kind. It is empty if there is none.
 func (w *world) operation() admin.Operation {
-	list, err := w.people().Operations(w.ctx, admin.Filter{Kinds: []string{w.kind}})
+	list, err := w.adminClient().Operations(w.ctx, admin.Filter{Kinds: []string{w.kind}})
 	w.check(err)
 	if len(list.Operations) == 0 {
 		return admin.Operation{}
@@ -308,7 +311,7 @@ func (w *world) operation() admin.Operation {
 func (w *world) ends(status string, actions int) admin.Operation {
 	var op admin.Operation
 	if w.endsWithin > 0 {
-		w.patience = w.endsWithin
+		w.stepTimeout = w.endsWithin
 	}
 	read := int64(-1)
 	w.until("the operation ends", func() bool {
@@ -327,12 +330,13 @@ func (w *world) ends(status string, actions int) admin.Operation {
 	case op.Status == "needs_reconciliation" && status != op.Status:
 		w.failf("a lost outcome: a person must decide: %s", op.Reason)
 	default:
-		w.failf("a wrong outcome: the operation is %s after %d actions, and must be %s after %d: %s", op.Status, made, status, actions, op.Reason)
+		w.failf("a wrong outcome: the operation is %s after %d actions, and must be %s after %d: %s",
+			op.Status, made, status, actions, op.Reason)
 	}
 	return op
 }
 
-// succeeds checks that the action happened once, and that the asker learns it.
+// succeeds checks that the action ran once, and that the requester gets its result.
 func (w *world) succeeds(a *app) {
 	w.ends("succeeded", 1)
 	value, _ := w.want(a.ask(), "done").Value.(details)

@@ -1,11 +1,19 @@
-"""Runs an approved action only once, through a Pawl server.
+"""A client for Pawl, which runs an approved action at most once.
 
-pawl = Pawl()
+Register the function that calls your provider (an external system, such as a payment API), and then request approval.
+The function runs in your process. The Pawl server stores the approval and the outcome, so that a retry with the same ID
+doesn't run the action twice.
 
-@pawl.action("refund.create", find=find_refund)
-def refund(call, order, amount): ...
+    pawl = Pawl()
 
-result = refund.ask("refund-17", {"order": "17", "amount": "250.00"}, user="alice")
+    @pawl.action("refund.create", find=find_refund)
+    def refund(call, order, amount): ...
+
+    result = refund.ask("refund-17", {"order": "17", "amount": "250.00"}, user="alice")
+
+Run at least one worker (Pawl.worker) to start actions that are approved later, and to recover from crashes.
+
+To review the implementation, read _client.py, _request.py, and _owner.py, in that order.
 """
 
 from ._client import Action, Pawl, Worker

@@ -1,7 +1,8 @@
-"""Connects a request's thread with its caller.
+"""Connects the background thread that runs a request to the thread or task that waits for it.
 
-The protocol is blocking code in a thread of the session. Only the program's own function runs where the program expects
-it: an ordinary function in the thread that waits for it, and an async function on the caller's event loop.
+The protocol is blocking code that runs in one of the session's threads. Only the application's functions run where the
+application expects them: a synchronous function in the waiting thread, and an async function on the caller's event
+loop.
 """
 
 import asyncio
@@ -15,13 +16,13 @@ from typing import Any
 
 from ._session import Session
 
-# How many seconds pass between two checks that a caller or a loop is still there.
-CHECK_EVERY = 0.1
+# The seconds between checks that a caller is still waiting, or that an event loop is still running.
+POLL_INTERVAL = 0.1
 
 
 @dataclass
-class Ending:
-    """How a function or a request ended."""
+class Completion:
+    """The return value or the exception of a function or a request."""
 
     value: Any = None
     error: BaseException | None = None
@@ -32,15 +33,22 @@ class Ending:
         return self.value
 
 
-class Run:
-    """One run of a program's function. Either the function starts or the run is abandoned, never both."""
+class Invocation:
+    """One invocation of an application's function. It either starts or is abandoned, never both.
 
-    def __init__(self, function: Callable[[], Any], may_start: Callable[[], bool], left: Callable[[], float]) -> None:
+    Several threads can race to start or abandon it, and only the winner of claim() proceeds. That keeps the function
+    from running twice, or from starting after the client has reported that it didn't run. can_start is checked
+    immediately before the call, because the deadline can pass while the invocation is queued.
+    """
+
+    def __init__(
+        self, function: Callable[[], Any], can_start: Callable[[], bool], time_left: Callable[[], float]
+    ) -> None:
         self.function = function
-        self.may_start = may_start
-        self.left = left  # the seconds until the function must have ended
-        self._ticket = [True]
-        self._endings: queue.SimpleQueue[Ending | None] = queue.SimpleQueue()
+        self.can_start = can_start
+        self.time_left = time_left  # returns the seconds until the function must finish
+        self._ticket = [True]  # list.pop is atomic, so only one thread gets the item
+        self._completions: queue.SimpleQueue[Completion | None] = queue.SimpleQueue()
 
     def claim(self) -> bool:
         """Returns True only to the first thread that calls it."""
@@ -53,116 +61,127 @@ class Run:
         if not self.claim():
             return
         try:
-            self._endings.put(Ending(self.function()) if self.may_start() else None)
+            self._completions.put(Completion(self.function()) if self.can_start() else None)
         except BaseException as error:
-            self._endings.put(Ending(error=error))
-            if not isinstance(error, Exception):  # such as KeyboardInterrupt, which is for the thread's owner
+            self._completions.put(Completion(error=error))
+            if not isinstance(error, Exception):  # such as KeyboardInterrupt, which the application must receive
                 raise
 
     async def call_async(self) -> None:
         if not self.claim():
             return
         try:
-            self._endings.put(Ending(await self.function()) if self.may_start() else None)
+            self._completions.put(Completion(await self.function()) if self.can_start() else None)
         except BaseException as error:
-            self._endings.put(Ending(error=error))
+            self._completions.put(Completion(error=error))
             if not isinstance(error, Exception):
                 raise
 
-    def ending(self) -> Ending | None:
-        """Returns None if it was too late to start. Raises queue.Empty if the function hasn't ended yet."""
-        return self._endings.get(timeout=CHECK_EVERY)
+    def poll_completion(self) -> Completion | None:
+        """Waits briefly for the function, and raises queue.Empty if it hasn't finished.
+
+        Returns None if it was too late to start the function.
+        """
+        return self._completions.get(timeout=POLL_INTERVAL)
 
 
 class Caller:
-    """The program that waits for a request. This base class is for recovery, for which no program waits."""
+    """The code that waits for a request. Recovery uses this base class, because nothing waits for its tasks."""
 
     def __init__(self, session: Session, loop: asyncio.AbstractEventLoop | None = None) -> None:
         self.session = session
         self.loop = loop
-        self.has_left = False
+        self.stopped_waiting = False
 
-    def respond(self, ending: Ending) -> None:
-        """Ends the caller's wait. Only the first response counts."""
+    def respond(self, completion: Completion) -> None:
+        """Delivers the result that the caller is waiting for. Responses after the first are ignored."""
 
-    def run(self, run: Run, is_async: bool) -> Ending | None:
-        """Runs a function to its end. Returns None if it certainly hasn't started, and never will."""
+    def run(self, invocation: Invocation, is_async: bool) -> Completion | None:
+        """Runs a function and waits for it. Returns None only if the function hasn't started and never will."""
         if is_async:
-            return self._run_async(run)
-        ending = self._run_sync(run)
-        if ending and inspect.isawaitable(ending.value):  # a lambda or a decorator hides an async function
-            return self._await(ending.value, run)
-        return ending
+            return self._run_async(invocation)
+        completion = self._run_sync(invocation)
+        # A lambda or a decorator can make an async function look synchronous.
+        if completion and inspect.isawaitable(completion.value):
+            return self._await(completion.value, invocation)
+        return completion
 
-    def _run_sync(self, run: Run) -> Ending | None:
-        with contextlib.suppress(BaseException):  # the ending has it
-            run.call()
-        return run.ending()
+    def _run_sync(self, invocation: Invocation) -> Completion | None:
+        with contextlib.suppress(BaseException):  # the completion holds the exception
+            invocation.call()
+        return invocation.poll_completion()
 
-    def _await(self, awaitable: Awaitable[Any], run: Run) -> Ending:
-        ending = self._run_async(Run(lambda: awaitable, run.may_start, run.left))
-        return ending or Ending(error=TimeoutError())  # the part before the await has run, and can have called
+    def _await(self, awaitable: Awaitable[Any], invocation: Invocation) -> Completion:
+        completion = self._run_async(Invocation(lambda: awaitable, invocation.can_start, invocation.time_left))
+        # Never return None here: the synchronous part has already run, and may have called the provider.
+        return completion or Completion(error=TimeoutError())
 
-    def _run_async(self, run: Run) -> Ending | None:
+    def _run_async(self, invocation: Invocation) -> Completion | None:
+        """Runs an async function on an event loop, and cancels it when its time is up."""
         tasks: list[asyncio.Task[None]] = []
-        # In Django, the variables of a thread that waits would send the function's queries to that very thread.
+        # Use an empty context unless the caller is async. In Django, a blocked thread's context variables would route
+        # the function's queries back to that thread, which would deadlock.
         context = None if self.loop else contextvars.Context()
         try:
             loop = self.session.loop(self.loop)
-            # A task of its own isn't canceled along with the caller's.
-            loop.call_soon_threadsafe(lambda: tasks.append(loop.create_task(run.call_async())), context=context)
+            # Use a separate task, so that canceling the caller's task doesn't cancel the function.
+            loop.call_soon_threadsafe(lambda: tasks.append(loop.create_task(invocation.call_async())), context=context)
         except RuntimeError:  # the loop has just closed, or Python is exiting
             return None
         while True:
             stopped = not loop.is_running()
             with contextlib.suppress(queue.Empty):
-                return run.ending()
-            if (stopped or not run.may_start()) and run.claim():
+                return invocation.poll_completion()
+            if (stopped or not invocation.can_start()) and invocation.claim():
                 return None
-            if stopped and (loop.is_closed() or run.left() <= 0):
-                return Ending(error=asyncio.CancelledError())
-            if tasks and run.left() <= 0:
+            if stopped and (loop.is_closed() or invocation.time_left() <= 0):
+                return Completion(error=asyncio.CancelledError())
+            if tasks and invocation.time_left() <= 0:
                 with contextlib.suppress(RuntimeError):
                     loop.call_soon_threadsafe(tasks.pop().cancel)
 
 
 class SyncCaller(Caller):
-    """A thread that waits. It runs ordinary functions itself, so that they see its database connection and locals."""
+    """A thread that blocks until its request responds.
+
+    It runs synchronous functions itself, so that they see its database connection and other thread-local state. If it
+    stops waiting, as after KeyboardInterrupt, the request's thread runs them instead.
+    """
 
     def __init__(self, session: Session) -> None:
         super().__init__(session)
-        self._inbox: queue.SimpleQueue[Run | Ending] = queue.SimpleQueue()
+        self._inbox: queue.SimpleQueue[Invocation | Completion] = queue.SimpleQueue()
 
     def wait(self, request: Callable[[], object]) -> Any:
         try:
             self.session.spawn(request)
-            while isinstance(message := self._inbox.get(), Run):
+            while isinstance(message := self._inbox.get(), Invocation):
                 message.call()
             return message.unwrap()
         finally:
-            self.has_left = True
+            self.stopped_waiting = True
 
-    def respond(self, ending: Ending) -> None:
-        self._inbox.put(ending)
+    def respond(self, completion: Completion) -> None:
+        self._inbox.put(completion)
 
-    def _run_sync(self, run: Run) -> Ending | None:
-        if self.has_left:
-            return super()._run_sync(run)
-        self._inbox.put(run)
-        while not self.has_left:
+    def _run_sync(self, invocation: Invocation) -> Completion | None:
+        if self.stopped_waiting:
+            return super()._run_sync(invocation)
+        self._inbox.put(invocation)
+        while not self.stopped_waiting:
             with contextlib.suppress(queue.Empty):
-                return run.ending()
+                return invocation.poll_completion()
         try:
-            return super()._run_sync(run)  # it calls the function only if the caller hasn't
+            return super()._run_sync(invocation)  # calls the function only if the caller hasn't claimed it
         except queue.Empty:
-            return Ending(error=InterruptedError())
+            return Completion(error=InterruptedError())
 
 
 class AsyncCaller(Caller):
-    """A task that waits."""
+    """An asyncio task that awaits its request's response."""
 
     def __init__(self, session: Session) -> None:
-        self._future: asyncio.Future[Ending] = asyncio.get_running_loop().create_future()
+        self._future: asyncio.Future[Completion] = asyncio.get_running_loop().create_future()
         super().__init__(session, self._future.get_loop())
 
     async def wait(self, request: Callable[[], object]) -> Any:
@@ -170,12 +189,12 @@ class AsyncCaller(Caller):
             self.session.spawn(request)
             return (await self._future).unwrap()
         finally:
-            self.has_left = True
+            self.stopped_waiting = True
 
-    def respond(self, ending: Ending) -> None:
+    def respond(self, completion: Completion) -> None:
         def resolve() -> None:
             if not self._future.done():
-                self._future.set_result(ending)
+                self._future.set_result(completion)
 
         with contextlib.suppress(RuntimeError):  # the loop is closed
             self._future.get_loop().call_soon_threadsafe(resolve)

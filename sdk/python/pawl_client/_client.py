@@ -1,4 +1,4 @@
-"""The client and its actions."""
+"""The public API: the client, and the actions that are registered with it."""
 
 import asyncio
 import os
@@ -12,12 +12,12 @@ from functools import partial
 from typing import Any, cast
 
 from . import _recovery
-from ._caller import AsyncCaller, Caller, Ending, SyncCaller
+from ._caller import AsyncCaller, Caller, Completion, SyncCaller
 from ._errors import Misconfigured, Problem
 from ._handler import Function, Handler
 from ._http import Address
 from ._json import copy_details
-from ._owner import LEASE_WITHOUT_CALL
+from ._owner import LEASE_MARGIN
 from ._request import Request
 from ._result import Result
 from ._session import OnError, Session
@@ -26,7 +26,7 @@ DEFAULT_TIMEOUT = 10
 
 
 class Pawl:
-    """A client of one Pawl server. Create one for your program; threads, tasks, and forked processes can share it."""
+    """A client of one Pawl server. Create one per application; threads, tasks, and forked processes can share it."""
 
     def __init__(
         self,
@@ -36,32 +36,39 @@ class Pawl:
         tls: ssl.SSLContext | None = None,
         on_error: OnError | None = None,
     ) -> None:
-        """Sends nothing. The defaults of server and token are the variables PAWL_SERVER and PAWL_TOKEN.
+        """Creates a client without contacting the server.
 
-        tls is for a private certificate authority or a client certificate. on_error(error, call) gets the exceptions
-        of your functions, whose messages the log leaves out. Raises Misconfigured if the URL or the token is invalid.
+        server and token default to the environment variables PAWL_SERVER and PAWL_TOKEN. Set tls to use a private
+        certificate authority or a client certificate. on_error(error, call) receives the exceptions that your functions
+        raise. The log omits their messages, which can contain an action's details.
+
+        Raises Misconfigured if the URL or the token is invalid.
         """
         server = os.environ.get("PAWL_SERVER", "") if server is None else server
         token = os.environ.get("PAWL_TOKEN", "") if token is None else token
         self._address = Address(server.strip(), token.strip(), tls)
         self._on_error = on_error
         self._handlers: dict[str, Handler] = {}
-        self._sessions: dict[int, Session] = {}  # by process, because a fork has no threads and must share no socket
-        weakref.finalize(self, _abandon, self._sessions)
+        # Keyed by process ID, because a forked child inherits no threads and must not share its parent's sockets.
+        self._sessions: dict[int, Session] = {}
+        weakref.finalize(self, _close_idle_session, self._sessions)
 
     def action(
         self, kind: str, *, find: Function | None = None, timeout: float = DEFAULT_TIMEOUT, idempotent: bool = False
     ) -> Callable[[Function], "Action"]:
-        """Returns a decorator for the function that performs one kind of action: perform(call, **details).
+        """Returns a decorator that registers the function for one kind of action: perform(call, **details).
 
-        The function calls the provider once, and returns the result. It raises Refused or NotSent if nothing happened.
-        After any other exception, the outcome is unknown. It can be an ordinary or an async function.
+        The function, synchronous or async, calls the provider once and returns the result. It raises Refused or NotSent
+        if nothing happened. After any other exception, the outcome is unknown.
 
-        find(call, **details) asks the provider for call.key if an outcome is unknown. It returns the provider's record
-        as a dict with the fields of the details, a Found, or None. Without find, an operator decides.
+        find(call, **details) looks up call.key at the provider when an outcome is unknown. It returns the provider's
+        record as a dict with every field of the details, a Found, or None if the provider has no such call. Without
+        find, an operator must resolve an unknown outcome, unless the action is idempotent.
 
-        timeout is the seconds for one call. Set idempotent if the provider recognizes a repeated call.key. For both,
-        write the same into the server's configuration, under kinds.
+        timeout is the time limit for one call, in seconds. Set idempotent if the provider deduplicates by call.key, so
+        that a worker may retry a call. Declare both in the server's configuration too, under kinds.
+
+        The decorator raises Misconfigured if the kind is already registered, or a function or the timeout is invalid.
         """
 
         def register(perform: Function) -> Action:
@@ -73,13 +80,16 @@ class Pawl:
         return register
 
     def worker(self) -> "Worker":
-        """Starts approved actions and finishes those of dead processes, in the background, until close.
+        """Starts a background worker, which runs until the client closes.
 
-        Use the result in "with" or "async with" to close the client at the end of a block. If an event loop is
-        running, async functions run on it. The token needs the rights execute and on_behalf.
+        The worker starts approved actions and recovers the operations of crashed processes. The token needs the execute
+        and on_behalf permissions.
+
+        Use the result in "with" or "async with" to close the client at the end of the block. If an event loop is
+        running, async functions run on it.
         """
         session = self._session()
-        if session.worker.acquire(blocking=False):
+        if session.worker_started.acquire(blocking=False):
             session.worker_loop = _running_loop()
             session.spawn(lambda: _recovery.work(Caller(session), lambda: list(self._handlers.values())))
         return Worker(self)
@@ -89,64 +99,67 @@ class Pawl:
         if threading.current_thread() is not threading.main_thread() or _running_loop():
             raise Misconfigured("work needs the main thread, without an event loop; use worker here")
         signals: queue.SimpleQueue[int] = queue.SimpleQueue()  # unlike an Event, it is safe in a signal handler
-        before = {s: signal.signal(s, lambda n, _: signals.put(n)) for s in (signal.SIGINT, signal.SIGTERM)}
+        previous_handlers = {s: signal.signal(s, lambda n, _: signals.put(n)) for s in (signal.SIGINT, signal.SIGTERM)}
         try:
             self.worker()
             while True:
                 try:
-                    signals.get(timeout=0.5)  # on Windows, no signal interrupts a wait
+                    signals.get(timeout=0.5)  # on Windows, a signal doesn't interrupt a blocking wait
                     break
                 except queue.Empty:
                     continue
         finally:
-            for number, handler in before.items():
+            for number, handler in previous_handlers.items():
                 signal.signal(number, handler)
         self.close()
 
     def recover(self) -> int:
-        """Does a worker's job once, for a scheduler. Returns the number of operations that it worked on."""
+        """Runs one worker pass, for use with a scheduler. Returns the number of operations processed."""
         caller = self._sync_caller("recover", any(handler.has_async for handler in self._handlers.values()))
         return cast(int, caller.wait(lambda: self._recover(caller)))
 
     async def recover_async(self) -> int:
-        """Is recover for async programs."""
+        """The async variant of recover."""
         caller = AsyncCaller(self._session())
         return cast(int, await caller.wait(lambda: self._recover(caller)))
 
     def close(self) -> None:
-        """Stops the worker, and waits until running calls have ended and are reported, at most for one lease.
+        """Stops the worker, and waits for running calls to finish and for their outcomes to be reported.
 
-        Python calls it at a normal exit. You can use the client again afterward.
+        It waits for at most one lease, which is 41 seconds with the default timeout. You can use the client again
+        afterward. The client also closes when Python exits normally.
+
+        Raises Misconfigured if this thread is running an event loop; use close_async there.
         """
         if _running_loop():
             raise Misconfigured("close would block the event loop that running calls need; use close_async")
         self._close()
 
     async def close_async(self) -> None:
-        """Is close for async programs."""
+        """The async variant of close."""
         caller = AsyncCaller(self._session())
 
         def close() -> None:
             self._close()
-            caller.respond(Ending())
+            caller.respond(Completion())
 
-        # The session can't wait for a thread of its own, and the loop's executor can be full.
+        # Use a dedicated thread. In a session thread, close would wait for itself, and the loop's executor may be full.
         await caller.wait(threading.Thread(target=close, name="pawl-close", daemon=True).start)
 
     def _recover(self, caller: Caller) -> None:
         try:
             count = _recovery.recover(Caller(caller.session, caller.loop), list(self._handlers.values()))
-            caller.respond(Ending(count))
+            caller.respond(Completion(count))
         except Problem as problem:
-            caller.respond(Ending(error=problem.public()))
+            caller.respond(Completion(error=problem.to_public_error()))
         except Exception as error:
-            caller.respond(Ending(error=error))
+            caller.respond(Completion(error=error))
 
     def _session(self) -> Session:
         pid = os.getpid()
         if session := self._sessions.get(pid):
             return session
-        session = Session(self._address, self._on_error, partial(_patience, self._handlers))
+        session = Session(self._address, self._on_error, partial(_close_timeout, self._handlers))
         return self._sessions.setdefault(pid, session)
 
     def _close(self) -> None:
@@ -182,11 +195,14 @@ class Worker:
 class Action:
     """One kind of action. Create it with Pawl.action.
 
-    An ID names one action, such as "refund-17". However often you repeat a call with it, the action happens once.
-    user is the person for whom the program acts, and needs the right on_behalf. With None, it is the token's own.
-    wait is how many seconds a call waits for people, and for an action that runs elsewhere.
+    An ID, such as "refund-17", identifies one action. The action runs at most once, however often you retry with that
+    ID.
 
-    If the caller is canceled or interrupted, an action that has started goes on, and its outcome is recorded.
+    user is the user that the application acts for, which requires the on_behalf permission. None means the token's own
+    user. wait is how many seconds a method waits for approvers, or for an action that is running elsewhere. By default,
+    it doesn't wait.
+
+    If the caller is canceled or interrupted, an action that has started continues, and its outcome is recorded.
     """
 
     def __init__(self, pawl: Pawl, handler: Handler) -> None:
@@ -203,10 +219,10 @@ class Action:
         why: str = "",
         wait: float = 0,
     ) -> Result:
-        """Asks for approval, and performs the action if it is approved. The people who answer read why."""
+        """Requests approval, and runs the action if it is approved. why is the justification that approvers see."""
         caller = self._pawl._sync_caller("ask", self._handler.has_async)
         request = Request(caller, self._handler, id, user, tenant, wait)
-        checked = self._check(details)
+        checked = self._copy_valid_details(details)
         return cast(Result, caller.wait(request.job(lambda: request.ask(checked, why))))
 
     async def ask_async(
@@ -219,10 +235,10 @@ class Action:
         why: str = "",
         wait: float = 0,
     ) -> Result:
-        """Is ask for async programs."""
+        """The async variant of ask."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant, wait)
-        checked = self._check(details)
+        checked = self._copy_valid_details(details)
         return cast(Result, await caller.wait(request.job(lambda: request.ask(checked, why))))
 
     def once(
@@ -234,10 +250,10 @@ class Action:
         tenant: str | None = None,
         wait: float = 0,
     ) -> Result:
-        """Performs the action once for this ID and user, without approval. It is for kinds without a rule."""
+        """Runs the action at most once per ID and user, without approval. The kind must have no approval rule."""
         caller = self._pawl._sync_caller("once", self._handler.has_async)
         request = Request(caller, self._handler, id, user, tenant, wait)
-        checked = self._check(details)
+        checked = self._copy_valid_details(details)
         return cast(Result, caller.wait(request.job(lambda: request.once(checked))))
 
     async def once_async(
@@ -249,14 +265,14 @@ class Action:
         tenant: str | None = None,
         wait: float = 0,
     ) -> Result:
-        """Is once for async programs."""
+        """The async variant of once."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant, wait)
-        checked = self._check(details)
+        checked = self._copy_valid_details(details)
         return cast(Result, await caller.wait(request.job(lambda: request.once(checked))))
 
     def status(self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0) -> Result | None:
-        """Returns the state of an earlier ask or once, and starts nothing. It is None if the server knows neither."""
+        """Returns the state of an earlier ask or once, or None if there is none. It never starts an action."""
         caller = self._pawl._sync_caller("status")
         request = Request(caller, self._handler, id, user, tenant, wait)
         return cast(Result | None, caller.wait(request.job(request.status)))
@@ -264,26 +280,29 @@ class Action:
     async def status_async(
         self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
     ) -> Result | None:
-        """Is status for async programs."""
+        """The async variant of status."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant, wait)
         return cast(Result | None, await caller.wait(request.job(request.status)))
 
     def withdraw(self, id: str, *, user: str | None, tenant: str | None = None, why: str = "") -> Result:
-        """Ends the user's own request. If the status is "refused", nothing ran. Otherwise, the action had started."""
+        """Withdraws the user's own approval request. Raises Invalid if there is no such request.
+
+        If the result's status is "refused", nothing ran. Otherwise, the action had already started.
+        """
         caller = self._pawl._sync_caller("withdraw")
         request = Request(caller, self._handler, id, user, tenant)
         return cast(Result, caller.wait(request.job(lambda: request.withdraw(why))))
 
     async def withdraw_async(self, id: str, *, user: str | None, tenant: str | None = None, why: str = "") -> Result:
-        """Is withdraw for async programs."""
+        """The async variant of withdraw."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant)
         return cast(Result, await caller.wait(request.job(lambda: request.withdraw(why))))
 
-    def _check(self, details: Mapping[str, Any]) -> dict[str, Any]:
+    def _copy_valid_details(self, details: Mapping[str, Any]) -> dict[str, Any]:
         checked = copy_details(details)
-        self._handler.check(checked)
+        self._handler.validate_details(checked)
         return checked
 
 
@@ -294,12 +313,12 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
-def _patience(handlers: dict[str, Handler]) -> float:
-    """Returns the longest lease of a recovered task, which has room for a lookup and a call."""
-    return LEASE_WITHOUT_CALL + 2 * max([DEFAULT_TIMEOUT, *(handler.timeout for handler in handlers.values())])
+def _close_timeout(handlers: dict[str, Handler]) -> float:
+    """Returns how long close waits: the longest lease of a recovered task, which covers a lookup and a call."""
+    return LEASE_MARGIN + 2 * max([DEFAULT_TIMEOUT, *(handler.timeout for handler in handlers.values())])
 
 
-def _abandon(sessions: dict[int, Session]) -> None:
-    """Frees the threads of a client that was dropped. It must not wait, because it can run in any thread."""
+def _close_idle_session(sessions: dict[int, Session]) -> None:
+    """Stops the threads of a garbage-collected client. It must not block, because it can run in any thread."""
     if session := sessions.get(os.getpid()):
         session.close_if_idle()

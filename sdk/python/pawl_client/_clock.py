@@ -1,10 +1,10 @@
-"""Measures time, and spaces repetitions."""
+"""A stopwatch for deadlines, and backoff for retries."""
 
 import time
 
 
 class Stopwatch:
-    """Measures seconds, including those in which the machine was suspended."""
+    """Measures elapsed seconds, including time during which the machine was suspended."""
 
     def __init__(self) -> None:
         self._monotonic = time.monotonic()
@@ -16,13 +16,13 @@ class Stopwatch:
 
 
 class Backoff:
-    """Returns pauses that double up to a limit."""
+    """Exponential backoff: each delay, in seconds, is twice the previous one, up to a maximum."""
 
-    def __init__(self, first: float = 0.1, longest: float = 2) -> None:
+    def __init__(self, first: float = 0.1, maximum: float = 2) -> None:
         self._next = first
-        self._longest = longest
+        self._maximum = maximum
 
     def next(self) -> float:
-        pause = self._next
-        self._next = min(pause * 2, self._longest)
-        return pause
+        delay = self._next
+        self._next = min(delay * 2, self._maximum)
+        return delay

@@ -1,10 +1,10 @@
-"""The errors that callers see, and the server's problems from which they come."""
+"""The public error classes, and Problem, the internal form of a failed HTTP request."""
 
 from typing import Any
 
 
 class PawlError(Exception):
-    """The base of all errors. Without a subclass, the server has an internal error."""
+    """The base class of the client's errors. A plain PawlError means that the server had an internal error."""
 
 
 class Unavailable(PawlError):
@@ -12,11 +12,11 @@ class Unavailable(PawlError):
 
 
 class Invalid(PawlError):
-    """An argument can't be used. Correct the call."""
+    """An argument is invalid. Correct the call."""
 
 
 class Reused(PawlError):
-    """The ID belongs to an action with other details or another user. Use a new ID only for a new action."""
+    """The ID was already used with different details or by another user. Use a new ID only for a new action."""
 
 
 class NotAllowed(PawlError):
@@ -24,7 +24,7 @@ class NotAllowed(PawlError):
 
 
 class Misconfigured(PawlError):
-    """The URL, the server, or this program is set up wrongly. The message says what to change."""
+    """The URL, the server, or the application is configured incorrectly. The message says what to change."""
 
 
 # A rejection with one of these reasons describes what the store has recorded for the request.
@@ -33,9 +33,10 @@ NOT_PAWL = "not_a_pawl_server"
 
 
 class Problem(Exception):
-    """A request that didn't succeed. Its type and reason are those of the HTTP API.
+    """A failed HTTP request. Its type and reason are those of the API's problem documents (RFC 9457).
 
-    This class is the only place that decides what an error proves. It follows internal/rules/verdict.go of the server.
+    This class is the only place that decides what an error proves: whether Pawl rejected the request, and whether a
+    write may have taken effect. It mirrors the server's internal/rules/verdict.go.
     """
 
     def __init__(self, type: str, text: str, reason: str = "", operation: dict[str, Any] | None = None) -> None:
@@ -43,16 +44,16 @@ class Problem(Exception):
         self.type = type
         self.reason = reason
         self.operation = operation
-        self.status = 0  # of the response, if there was one
+        self.status = 0  # the HTTP status, or 0 if there was no response
         self.retry_after = 0.0
 
     @property
-    def temporary(self) -> bool:
+    def is_temporary(self) -> bool:
         return self.type in ("unavailable", "not-confirmed")
 
     @property
-    def unsupported(self) -> bool:
-        """Whether Pawl itself responded that it lacks the call. A proxy's 404 doesn't qualify."""
+    def is_unsupported(self) -> bool:
+        """Whether Pawl itself responded that it doesn't have the endpoint. A proxy's 404 doesn't qualify."""
         return self.reason == "unsupported"
 
     @property
@@ -62,11 +63,11 @@ class Problem(Exception):
             return self.status // 100 == 2
         if self.reason in ("overloaded", "unreachable", "closed"):
             return False
-        return self.temporary or self.type == "internal"
+        return self.is_temporary or self.type == "internal"
 
     @property
     def is_verdict(self) -> bool:
-        """Whether Pawl has decided about the request itself, and not about the token or its permissions."""
+        """Whether this is Pawl's decision on the request itself, rather than a token, permission, or proxy error."""
         if self.reason in ("unauthorized", NOT_PAWL):
             return False
         if self.type == "refused":
@@ -75,20 +76,24 @@ class Problem(Exception):
 
     @property
     def _describes_stored_state(self) -> bool:
-        """Unlike other verdicts, such an error also covers earlier attempts."""
+        """Whether the error describes the stored record. Unlike other verdicts, it also covers earlier attempts."""
         if self.type == "refused":
             return self.reason in STORED_REASONS
         return self.type in ("expired", "key-reused", "not-the-owner")
 
     def keep_uncertain(self) -> "Problem":
-        """Returns the problem to report for a call that may have written something, or has seen an open request."""
-        if self._describes_stored_state or self.temporary and self.may_have_written:
+        """Returns the problem to report if the call may have written something, or has seen a pending request.
+
+        An error that covers only the last attempt, such as a 401, becomes "not-confirmed". Otherwise, the application
+        could conclude that nothing happened, and run the action again under a new ID.
+        """
+        if self._describes_stored_state or self.is_temporary and self.may_have_written:
             return self
         text = "the result isn't confirmed, and the request may have taken effect; retry the call with the same ID"
         return Problem("not-confirmed", f"{text}; the last error was: {self}")
 
-    def public(self) -> PawlError:
-        if self.temporary:
+    def to_public_error(self) -> PawlError:
+        if self.is_temporary:
             return Unavailable(str(self))
         classes = {
             "invalid": Invalid,

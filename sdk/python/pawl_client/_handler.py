@@ -1,4 +1,4 @@
-"""What a program's own functions get, return, and raise."""
+"""The types that an application's perform and find functions receive, return, and raise."""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -14,45 +14,45 @@ Function = Callable[..., Any]
 
 @dataclass(frozen=True)
 class Call:
-    """The first argument of an action's function and of its find."""
+    """The first argument of an action's perform and find functions."""
 
     key: str
-    """The operation's ID. Send it to the provider as the idempotency key, and look the call up by it."""
+    """The operation ID. Send it to the provider as the idempotency key, and use it to look up the call."""
     timeout: float
-    """The function must end within this many seconds."""
+    """The function's time limit, in seconds."""
     user: str
     tenant: str | None
     attempt: int
-    """Starts at 1, and grows each time that another owner takes the operation over."""
+    """Starts at 1, and increases each time that the operation is taken over, as after a crash."""
 
 
 class Refused(Exception):
-    """Raise it from an action if the provider confirmed that nothing happened and nothing will.
+    """Raise this from an action if the provider declined the call, and confirmed that nothing happened or will.
 
-    Pawl records the message as the reason.
+    Pawl records the message as the reason, so don't include secrets.
     """
 
 
 class NotSent(Exception):
-    """Raise it from an action if no request left for the provider. A worker then calls the action again.
+    """Raise this from an action if no request was sent to the provider. A worker then retries the action.
 
-    Pawl records the message as the reason.
+    A timeout doesn't prove that nothing was sent. Pawl records the message as the reason, so don't include secrets.
     """
 
 
 @dataclass(frozen=True)
 class Found:
-    """What find returns if the provider's record doesn't have the form of the details, or isn't a success."""
+    """The return value of find when the provider's record isn't shaped like the details, or isn't a success."""
 
     details: Mapping[str, Any]
-    """The details as the provider has them. Pawl compares them with the approved ones."""
+    """The details according to the provider's record. Pawl compares them with the approved details."""
     value: Any = None
-    """The result of a success."""
+    """The action's result, if it succeeded."""
     _: KW_ONLY
     status: Literal["done", "refused", "unknown"] = "done"
-    """It is "refused" if the call failed for good, and "unknown" if the provider has no final outcome yet."""
+    """Use "refused" if the call definitively failed, and "unknown" if the provider has no final outcome yet."""
     reason: str = ""
-    """Why the provider refused the call."""
+    """Why the provider declined the call."""
 
 
 class Handler:
@@ -66,7 +66,8 @@ class Handler:
         self.find = find
         self.timeout = timeout
         self.idempotent = idempotent
-        self.looked_up: Stopwatch | None = None  # since the last lookups for operations that wait for a person
+        # Started when recovery last looked up the operations that require manual reconciliation.
+        self.since_last_lookup: Stopwatch | None = None
         functions = [perform] if find is None else [perform, find]
         for function in functions:
             if not callable(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
@@ -74,13 +75,16 @@ class Handler:
         self.perform_is_async = _is_async(perform)
         self.find_is_async = find is not None and _is_async(find)
         self.has_async = self.perform_is_async or self.find_is_async
-        # A decorator can supply arguments, so only the outermost function counts.
+        # A decorator can supply arguments, so use the signature of the outermost function.
         self._signatures = [inspect.signature(function, follow_wrapped=False) for function in functions]
-        self._fitting: frozenset[str] | None = None
+        self._valid_keys: frozenset[str] | None = None  # caches the last keys that passed validate_details
 
-    def check(self, details: JSON) -> None:
-        """Raises Invalid unless the functions accept these details. A TypeError in the call would be a doubt."""
-        if details.keys() == self._fitting:
+    def validate_details(self, details: JSON) -> None:
+        """Raises Invalid unless perform and find accept these details as keyword arguments.
+
+        Without this check, the mismatch would raise TypeError during the call, which makes the outcome unknown.
+        """
+        if details.keys() == self._valid_keys:
             return
         try:
             for signature in self._signatures:
@@ -91,7 +95,7 @@ class Handler:
                 f"the details don't fit a function of {self.kind}, which takes ({parameters}); "
                 "it gets the call first, and then each detail as a keyword argument"
             ) from None
-        self._fitting = frozenset(details)
+        self._valid_keys = frozenset(details)
 
 
 def _is_async(function: Function) -> bool:

@@ -1,4 +1,4 @@
-"""Sends requests to the server, over connections that are reused."""
+"""The HTTP client for the Pawl server: connection pooling, retries, and the mapping of responses to errors."""
 
 import json
 import random
@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from urllib.parse import urljoin, urlsplit
 
 from ._clock import Backoff, Stopwatch
-from ._connection import Connection, Message
+from ._connection import Connection, RawResponse
 from ._errors import NOT_PAWL, STORED_REASONS, Invalid, Misconfigured, Problem
 from ._json import JSON
 from ._shapes import Shape
 
-PATIENCE = 10  # how many seconds a request is repeated
-LONGEST_RESPONSE = 15
-MOST_IDLE = 64
+RETRY_TIMEOUT = 10  # seconds after which send stops retrying
+RESPONSE_TIMEOUT = 15  # seconds
+MAX_IDLE_CONNECTIONS = 64
 
 PROBLEM_TYPES = (
     "invalid",
@@ -34,17 +34,19 @@ PROBLEM_TYPES = (
 
 
 class Address:
-    """Where the server is, and how this program identifies itself."""
+    """The server's validated URL, with the bearer token and TLS settings for reaching it."""
 
     def __init__(self, url: str, token: str, tls: ssl.SSLContext | None) -> None:
-        wrong = Misconfigured("the server's URL must be like https://pawl.example.com; set PAWL_SERVER, or pass server")
+        invalid_url = Misconfigured(
+            "the server's URL must be like https://pawl.example.com; set PAWL_SERVER, or pass server"
+        )
         try:
             parts = urlsplit(url)
             port = parts.port
         except ValueError:
-            raise wrong from None
+            raise invalid_url from None
         if parts.scheme not in ("http", "https") or not parts.hostname or not re.fullmatch(r"((?![@?#])[!-~])+", url):
-            raise wrong
+            raise invalid_url
         if not re.fullmatch(r"[!-~]+", token):
             raise Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token")
         if tls and parts.scheme == "http":
@@ -57,10 +59,10 @@ class Address:
         self._port = port or (443 if self._tls else 80)
 
     def connect(self) -> Connection:
-        return Connection(self._host, self._port, self._tls, LONGEST_RESPONSE)
+        return Connection(self._host, self._port, self._tls, RESPONSE_TIMEOUT)
 
-    def request(self, path: str, data: bytes | None, headers: dict[str, str]) -> bytes:
-        """The path and the headers must be percent-encoded."""
+    def create_request(self, path: str, data: bytes | None, headers: dict[str, str]) -> bytes:
+        """Serializes a request. It escapes nothing, so the path and header values must already be percent-encoded."""
         head = f"{'GET' if data is None else 'POST'} {self._prefix}{path} HTTP/1.1\r\n{self._headers}"
         for name, value in headers.items():
             head += f"{name}: {value}\r\n"
@@ -69,7 +71,7 @@ class Address:
         return f"{head}\r\n".encode() + (data or b"")
 
     def link(self, body: JSON) -> str | None:
-        """Returns the link in a response. It is relative if the server doesn't know its own address."""
+        """Returns a response's link as an absolute URL. A server that doesn't know its URL sends a relative link."""
         return urljoin(self.url, body["link"]) if body.get("link") else None
 
 
@@ -77,11 +79,11 @@ class Address:
 class Response:
     status: int
     body: JSON
-    watch: Stopwatch  # started before the request was sent
+    stopwatch: Stopwatch  # started before the request was sent
 
 
 class Server:
-    """The server as one process uses it. Any thread can send. Redirects are never followed."""
+    """One session's connection pool for the server. It is thread-safe, and never follows redirects."""
 
     def __init__(self, address: Address, closing: threading.Event) -> None:
         self.address = address
@@ -97,50 +99,56 @@ class Server:
         headers: dict[str, str] | None = None,
         *,
         read_only: bool = False,
-        once: bool = False,
-        last: bool = False,
+        no_retry: bool = False,
+        retry_while_closing: bool = False,
         wait: float = 0,
-        after_loss: str = "",
+        reclaim_path: str = "",
     ) -> Response:
-        """Sends a POST, or a GET without a body, and raises Problem unless Pawl's response has the shape.
+        """Sends a POST, or a GET if there is no body, and retries temporary failures for up to ten seconds.
 
-        If any attempt of a write may have taken effect, the problem reports that, whatever the last attempt got. Set
-        read_only for a POST that writes nothing.
+        Raises Problem unless the response is a success that matches shape. If any attempt of a write may have taken
+        effect, the problem reports that, regardless of how the last attempt failed.
 
-        Unless once is set, the request is repeated for ten seconds. With last, that also holds while the client closes.
-        wait is how long the server may hold the request. after_loss is the path that finds what a lost request wrote.
+        read_only marks a POST that writes nothing.
+        no_retry limits the request to one attempt.
+        retry_while_closing continues the retries after the client starts to close.
+        wait is how many seconds the server may hold a long poll. Closing the client aborts a long poll.
+        reclaim_path is an endpoint that returns what an unconfirmed attempt wrote. Retries query it first.
         """
         try:
             data = None if body is None else json.dumps(body).encode()
         except (TypeError, ValueError):
             raise Invalid("the ID, the user, the tenant, and the reason must be strings") from None
-        watch = Stopwatch()
-        pauses = Backoff()
+        stopwatch = Stopwatch()
+        backoff = Backoff()
         writes = data is not None and not read_only
         uncertain = False
         while True:
             try:
-                if uncertain and after_loss and (found := self._find(after_loss, shape, data, headers or {})):
+                if uncertain and reclaim_path and (found := self._reclaim(reclaim_path, shape, data, headers or {})):
                     return found
                 return self._send_once(path, shape, data, headers or {}, wait)
             except Problem as problem:
                 uncertain = uncertain or writes and problem.may_have_written
-                final = problem.keep_uncertain() if uncertain else problem
-                # Callers that were refused together must not return together.
-                pause = max(pauses.next(), problem.retry_after) * random.uniform(1, 1.5)
-                if once or not problem.temporary or watch.elapsed() + pause > PATIENCE:
-                    raise final from None
-                if last:
-                    time.sleep(pause)
-                elif self._closing.wait(pause):
-                    raise final from None
+                reported = problem.keep_uncertain() if uncertain else problem
+                # Add jitter, so that clients that were rejected together don't all retry together.
+                delay = max(backoff.next(), problem.retry_after) * random.uniform(1, 1.5)
+                if no_retry or not problem.is_temporary or stopwatch.elapsed() + delay > RETRY_TIMEOUT:
+                    raise reported from None
+                if retry_while_closing:
+                    time.sleep(delay)
+                elif self._closing.wait(delay):
+                    raise reported from None
 
-    def _find(self, path: str, shape: Shape, data: bytes | None, headers: dict[str, str]) -> Response | None:
-        """An overloaded server would refuse a repeated request as new work, but not this one."""
+    def _reclaim(self, path: str, shape: Shape, data: bytes | None, headers: dict[str, str]) -> Response | None:
+        """Returns what an unconfirmed attempt wrote, or None if the server has no record or lacks the endpoint.
+
+        An overloaded server would shed an ordinary retry as new work, but it still serves this request.
+        """
         try:
             return self._send_once(path, shape, data, headers)
         except Problem as problem:
-            if problem.type != "not-found" and not problem.unsupported:
+            if problem.type != "not-found" and not problem.is_unsupported:
                 raise
             return None
 
@@ -148,24 +156,24 @@ class Server:
         self, path: str, shape: Shape, data: bytes | None, headers: dict[str, str], wait: float = 0
     ) -> Response:
         url = self.address.url
-        watch = Stopwatch()
+        stopwatch = Stopwatch()
         connection = self._connect()
         try:
             if wait:
                 self._polling.add(connection)
                 if self._closing.is_set():
                     connection.interrupt()
-            message = connection.exchange(self.address.request(path, data, headers), LONGEST_RESPONSE + wait)
+            response = connection.exchange(self.address.create_request(path, data, headers), RESPONSE_TIMEOUT + wait)
         except OSError as error:
             connection.close()
             raise Problem("unavailable", f"no response from {url}: {error}") from None
         finally:
             self._polling.discard(connection)
-        if connection.stays_open and not self._closing.is_set() and len(self._idle) < MOST_IDLE:
+        if connection.stays_open and not self._closing.is_set() and len(self._idle) < MAX_IDLE_CONNECTIONS:
             self._idle.append(connection)
         else:
             connection.close()
-        return Response(message.status, _read(url, message, shape), watch)
+        return Response(response.status, _parse_response(url, response, shape), stopwatch)
 
     def _connect(self) -> Connection:
         while connection := self._take_idle():
@@ -174,7 +182,7 @@ class Server:
             connection.close()
         try:
             return self.address.connect()
-        except (OSError, UnicodeError) as error:  # the latter is about the host's name
+        except (OSError, UnicodeError) as error:  # an invalid hostname can raise UnicodeError
             text = f"no response from {self.address.url}: {error}; check that the server is running"
             raise Problem("unavailable", text, "unreachable") from None
 
@@ -184,7 +192,7 @@ class Server:
         except IndexError:
             return None
 
-    def end_polls(self) -> None:
+    def interrupt_polls(self) -> None:
         for connection in self._polling.copy():
             connection.interrupt()
 
@@ -193,19 +201,20 @@ class Server:
             connection.close()
 
 
-def _read(url: str, message: Message, shape: Shape) -> JSON:
-    is_success = message.status < 300 and message.headers.get("content-type", "").startswith("application/json")
+def _parse_response(url: str, response: RawResponse, shape: Shape) -> JSON:
+    """Returns the body of a successful response from Pawl. Raises Problem for any other response."""
+    is_success = response.status < 300 and response.headers.get("content-type", "").startswith("application/json")
     try:
-        body = json.loads(message.body.decode())
+        body = json.loads(response.body.decode())
     except ValueError:
         if is_success:
             raise Problem("unavailable", f"the response from {url} was cut off") from None
         body = None
     if is_success and isinstance(body, dict) and shape(body):
         return body
-    problem = _problem(url, message, body if isinstance(body, dict) else {})
-    problem.status = message.status
-    retry_after = message.headers.get("retry-after", "")
+    problem = _parse_problem(url, response, body if isinstance(body, dict) else {})
+    problem.status = response.status
+    retry_after = response.headers.get("retry-after", "")
     if re.fullmatch(r"[0-9]{1,9}", retry_after):
         problem.retry_after = int(retry_after)
     raise problem
@@ -218,8 +227,8 @@ def _problem_type(body: JSON) -> str:
     return type if prefix == "/problems" and body.get("title", title) == title else ""
 
 
-def _problem(url: str, message: Message, body: JSON) -> Problem:
-    status = message.status
+def _parse_problem(url: str, response: RawResponse, body: JSON) -> Problem:
+    status = response.status
     type = _problem_type(body)
     if type in PROBLEM_TYPES:
         reason = body.get("reason", "")
@@ -230,7 +239,7 @@ def _problem(url: str, message: Message, body: JSON) -> Problem:
         text = f"the Pawl server at {url} doesn't have this call; check the URL, or upgrade the server"
         return Problem("misconfigured", text, "unsupported")
     if type == "internal-error":
-        request = message.headers.get("x-request-id", "")
+        request = response.headers.get("x-request-id", "")
         return Problem("internal", f"the server {url} has an internal error; its log says more about {request}")
     if status // 100 == 3:
         text = f"{url} redirects the request with the status {status}; use the URL that it leads to"
@@ -242,7 +251,7 @@ def _problem(url: str, message: Message, body: JSON) -> Problem:
         return Problem("invalid", "the request is too large; replace large details with their ID or hash", NOT_PAWL)
     if status in (408, 429) or status >= 500:
         text = f"the server {url} can't respond now, and its status is {status}; repeat the call"
-        # A proxy can have passed the request on before its own 429.
+        # Only Pawl's own 429 proves that nothing was written. A proxy may have forwarded the request first.
         return Problem("unavailable", text, "overloaded" if type == "too-many-requests" else "")
     text = f"{url} doesn't respond as a Pawl server, and its status is {status}; check the URL"
     return Problem("misconfigured", text, NOT_PAWL)

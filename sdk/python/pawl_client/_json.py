@@ -1,4 +1,4 @@
-"""Checks and compares details, and converts results."""
+"""Validates and compares an action's details, and encodes results and reasons for the server."""
 
 import dataclasses
 import datetime
@@ -14,66 +14,72 @@ from ._errors import Invalid
 
 JSON = dict[str, Any]
 
-LARGEST_NUMBER = 2**53 - 1
-DEEPEST = 64
-LARGEST_RESULT = 64 << 10
-LONGEST_REASON = 1 << 10
+MAX_SAFE_INTEGER = 2**53 - 1
+MAX_DEPTH = 64
+MAX_RESULT_BYTES = 64 << 10
+MAX_REASON_BYTES = 1 << 10
 
-# The server refuses a body with U+0000, a surrogate, or a noncharacter. It would then never record the outcome.
+# The server rejects a body that contains U+0000, a surrogate, or a noncharacter. Results and reasons must not contain
+# them, or the outcome could never be recorded.
 _PLANE_ENDS = "".join(chr(plane << 16 | end) for plane in range(17) for end in (0xFFFE, 0xFFFF))
-_REFUSED = re.compile(f"[\0\ud800-\udfff\ufdd0-\ufdef{_PLANE_ENDS}]")
+_FORBIDDEN_CHARACTERS = re.compile(f"[\0\ud800-\udfff\ufdd0-\ufdef{_PLANE_ENDS}]")
 
 
 def copy_details(details: object) -> JSON:
-    """Returns a copy of details. Raises Invalid if JSON would change them."""
+    """Returns a deep copy of details. Raises Invalid if a JSON round trip could change them."""
     if not isinstance(details, Mapping):
         raise Invalid(f"the details must be a dict, and they are of the type {type(details).__name__}")
-    copy: JSON = _copy(details, 0)
+    copy: JSON = _copy_value(details, 0)
     return copy
 
 
-def _copy(value: object, depth: int) -> Any:
+def _copy_value(value: object, depth: int) -> Any:
     if value is None or isinstance(value, str | bool):
         return value
     if isinstance(value, int | float):
-        if not abs(value) <= LARGEST_NUMBER:  # also true of NaN
+        if not abs(value) <= MAX_SAFE_INTEGER:  # also true of NaN
             raise Invalid("the details have a number that readers of JSON could change; write it as a string")
         return value
-    if depth > DEEPEST:
+    if depth > MAX_DEPTH:
         raise Invalid("the details are nested too deeply, or contain themselves")
     if isinstance(value, list | tuple):
-        return [_copy(item, depth + 1) for item in value]
+        return [_copy_value(item, depth + 1) for item in value]
     if not isinstance(value, Mapping):
         raise Invalid(f"the details have a value of the type {type(value).__name__}; write it as a string")
     if not all(isinstance(name, str) for name in value):
         raise Invalid("each key in the details must be a string")
-    return {name: _copy(item, depth + 1) for name, item in value.items()}
+    return {name: _copy_value(item, depth + 1) for name, item in value.items()}
 
 
-def agrees(approved: Any, theirs: Any, allow_null: bool) -> bool:
-    """Reports whether a provider's value is the approved one, by the server's rules for observations."""
-    if theirs is None:
+def agrees(approved: Any, reported: Any, allow_null: bool) -> bool:
+    """Reports whether the value that a provider reported matches the approved value.
+
+    It mirrors the server's rules.Agrees. A provider may report a number or a boolean as a string. With allow_null, null
+    matches any value, because it means that the provider doesn't report that field.
+    """
+    if reported is None:
         return allow_null or approved is None
-    if isinstance(theirs, dict):
-        if not isinstance(approved, dict) or approved.keys() != theirs.keys():
+    if isinstance(reported, dict):
+        if not isinstance(approved, dict) or approved.keys() != reported.keys():
             return False
-        return all(agrees(approved[name], theirs[name], allow_null) for name in approved)
-    if isinstance(theirs, list):
-        if not isinstance(approved, list) or len(approved) != len(theirs):
+        return all(agrees(approved[name], reported[name], allow_null) for name in approved)
+    if isinstance(reported, list):
+        if not isinstance(approved, list) or len(approved) != len(reported):
             return False
-        return all(agrees(a, b, allow_null) for a, b in zip(approved, theirs, strict=True))
+        return all(agrees(a, b, allow_null) for a, b in zip(approved, reported, strict=True))
     if isinstance(approved, bool):
-        return theirs is approved or theirs == json.dumps(approved)
-    if isinstance(theirs, bool):
+        return reported is approved or reported == json.dumps(approved)
+    if isinstance(reported, bool):
         return False
-    if isinstance(approved, str) and isinstance(theirs, int | float):
-        return approved == _digits(theirs)  # the string "250.00" isn't the number 250, which can be cents
-    if isinstance(approved, int | float) and isinstance(theirs, str):
-        return _digits(approved) == _without_trailing_zeros(theirs)
-    return bool(approved == theirs)
+    if isinstance(approved, str) and isinstance(reported, int | float):
+        # The string "250.00" must not match the number 250, which could be an amount in cents.
+        return approved == _format_decimal(reported)
+    if isinstance(approved, int | float) and isinstance(reported, str):
+        return _format_decimal(approved) == _without_trailing_zeros(reported)
+    return bool(approved == reported)
 
 
-def _digits(number: float) -> str:
+def _format_decimal(number: float) -> str:
     return _without_trailing_zeros(format(Decimal(repr(number + 0.0)), "f"))
 
 
@@ -81,8 +87,8 @@ def _without_trailing_zeros(number: str) -> str:
     return number.rstrip("0").removesuffix(".") if re.fullmatch(r"-?[0-9]+\.[0-9]+", number) else number
 
 
-def plain(value: object) -> object:
-    """Converts the common types that the json module doesn't know."""
+def to_serializable(value: object) -> object:
+    """Converts common types that the json module can't serialize. Raises TypeError for other types."""
     if isinstance(value, Decimal | uuid.UUID):
         return str(value)
     if isinstance(value, datetime.date | datetime.time):
@@ -96,31 +102,35 @@ def plain(value: object) -> object:
     raise TypeError(f"{type(value).__name__} can't be written as JSON")
 
 
-def _refuse_constant(name: str) -> NoReturn:
+def _reject_constant(name: str) -> NoReturn:
     raise ValueError("JSON has no such number")
 
 
-_ENCODER = json.JSONEncoder(default=plain, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
-_DECODER = json.JSONDecoder(parse_constant=_refuse_constant)
+_ENCODER = json.JSONEncoder(default=to_serializable, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+_DECODER = json.JSONDecoder(parse_constant=_reject_constant)
 
 
 def encode_result(value: object) -> str:
-    """Returns a value as the server records it. A string stays as it is, unless it would be read back as JSON."""
+    """Encodes a function's return value as the text that the server records.
+
+    A printable string is stored as is, unless decode_result would parse it as JSON. A result over 64 KiB is replaced
+    with its size and hash.
+    """
     if value is None:
         return ""
     if isinstance(value, str) and value.isprintable() and decode_result(value) is value:
         text: str = value
     else:
         text = _ENCODER.encode(value)
-        text = _REFUSED.sub(lambda match: json.dumps(match[0])[1:-1], text)
+        text = _FORBIDDEN_CHARACTERS.sub(lambda match: json.dumps(match[0])[1:-1], text)
     data = text.encode()
-    if len(data) > LARGEST_RESULT:
+    if len(data) > MAX_RESULT_BYTES:
         return f'{{"size":{len(data)},"sha256":"{hashlib.sha256(data).hexdigest()}"}}'
     return text
 
 
 def decode_result(text: str) -> Any:
-    """Returns the value of a recorded result."""
+    """Parses a recorded result. Text that isn't JSON is returned as a string."""
     if not text:
         return None
     try:
@@ -129,6 +139,6 @@ def decode_result(text: str) -> Any:
         return text
 
 
-def bounded(reason: str) -> str:
-    """Returns a reason that the server accepts."""
-    return _REFUSED.sub("\ufffd", reason).encode()[:LONGEST_REASON].decode(errors="ignore")
+def sanitize_reason(reason: str) -> str:
+    """Replaces forbidden characters and truncates the reason, so that the server accepts it."""
+    return _FORBIDDEN_CHARACTERS.sub("\ufffd", reason).encode()[:MAX_REASON_BYTES].decode(errors="ignore")

@@ -1,6 +1,6 @@
-"""Brings one task to its end: asks for permission, calls, looks up, and reports.
+"""Runs one task: acquires a call permit, calls the provider or looks up an earlier call, and reports the outcome.
 
-It follows internal/worker and internal/rules/recovery.go of the server's repository, step by step.
+It mirrors the server's internal/worker and internal/rules/recovery.go, step by step.
 """
 
 import contextlib
@@ -15,193 +15,237 @@ from ._session import log
 from ._shapes import is_operation, is_task
 from ._task import Task, look_up, observe, outcome, perform
 
-MOST_LATE = 3  # how many permissions in a row can come too late, before the owner gives up
-LEASE_WITHOUT_CALL = 21  # how many seconds the server's default lease is longer than the call's timeout
+# The number of call permits that can arrive too late to use before the owner gives up.
+MAX_LATE_PERMITS = 3
+# The server's default lease is the call timeout plus this margin, in seconds.
+LEASE_MARGIN = 21
 
 
 class Owner:
-    """This process as the owner of one task."""
+    """Runs one operation while this process holds the operation's lease. It calls the provider at most once.
+
+    Before the call, the owner needs a call permit: a durable record on the server that a call may have been sent. If
+    this process crashes, the permit shows the next owner that another call may be unsafe. The call must start before
+    the permit's deadline. An owner that may hold a permit but makes no call releases it by reporting "not_sent".
+
+    If an earlier owner may have called the provider, this owner looks up the outcome with the action's find function.
+    It calls again only if the action is idempotent. If it can't determine the outcome, it escalates to an operator.
+    """
 
     def __init__(
         self,
         caller: Caller,
         handler: Handler,
         task: Task,
-        holds: bool = False,
-        delayed: Callable[[JSON], None] = lambda operation: None,
+        may_hold_permit: bool = False,
+        on_delay: Callable[[JSON], None] = lambda operation: None,
     ) -> None:
-        """holds says that an earlier request asked for a permission. delayed is called if the server is away."""
-        self.gave_back = False  # the owner got no permission that it could use, and said so
+        """Set may_hold_permit if the request that returned the task also requested a permit.
+
+        on_delay receives the operation's known state before each backoff, so that the application can get a response
+        while the server is unavailable.
+        """
+        # Whether the owner got no usable permit, and so reported "not_sent".
+        self.released_task = False
         self._caller = caller
         self._session = caller.session
         self._handler = handler
         self._task = task
-        self._called = task.may_have_been_called  # by an earlier owner
-        self._holds = holds  # a permission can stand that this owner hasn't used
+        self._maybe_called = task.may_have_been_called  # an earlier owner may have called the provider
+        self._may_hold_permit = may_hold_permit  # a permit that this owner hasn't used may be outstanding
         self._recorded = False  # the server has confirmed a report
-        self._delayed = delayed
-        self._pauses = Backoff()
+        self._on_delay = on_delay
+        self._backoff = Backoff()
 
     def run(self, request: object = None) -> JSON:
-        """Returns the operation as this process knows it in the end. If request was unheard, this owner is too."""
-        if not self._called:
-            self._session.begin_unheard(self, self._task.left() - self._task.finish_within / 2)
-        self._session.pass_unheard(request, self)
+        """Runs the task, and returns the operation's last known state.
+
+        If request has a recovery hold (see Session.hold_recovery), the owner inherits it.
+        """
+        # Pause this process's recovery if half of the task's time passes and the call still hasn't started.
+        if not self._maybe_called:
+            self._session.hold_recovery(self, self._task.time_left() - self._task.finish_within / 2)
+        self._session.transfer_recovery_hold(request, self)
         try:
             return self._run()
         finally:
-            self._heard()
+            self._release_recovery_hold()
 
-    def _heard(self) -> None:
-        self._session.end_unheard(self)
+    def _release_recovery_hold(self) -> None:
+        self._session.release_recovery_hold(self)
 
     def _run(self) -> JSON:
-        if self._called and self._handler.find:
-            return self._look_up()
-        if self._called and not self._handler.idempotent:
-            return self._hand_over("a call may have reached the provider, and the action has no find")
-        return self._call()
+        if self._maybe_called and self._handler.find:
+            return self._resolve_by_lookup()
+        if self._maybe_called and not self._handler.idempotent:
+            return self._escalate("a call may have reached the provider, and the action has no find")
+        return self._permit_and_call()
 
-    def _look_up(self) -> JSON:
+    def _resolve_by_lookup(self) -> JSON:
+        """Looks up an earlier owner's call, and then reports its outcome, calls again, or escalates."""
         task, handler = self._task, self._handler
-        answer = look_up(self._caller, handler, task)
-        if answer.status == "error":
-            why = answer.outcome["reason"]
+        lookup = look_up(self._caller, handler, task)
+        if lookup.status == "error":
+            cause = lookup.outcome["reason"]
             if task.overdue:
-                return self._hand_over(f"lookups still fail, and the time for provider calls is over: {why}")
-            return self._report(outcome("unknown", f"the provider didn't answer a lookup: {why}"))
-        if answer.status == "unknown":
+                return self._escalate(f"lookups still fail, and the time for provider calls is over: {cause}")
+            return self._report(outcome("unknown", f"the provider didn't answer a lookup: {cause}"))
+        if lookup.status == "unknown":
             return self._report(outcome("unknown", "the provider has no final outcome yet"))
-        if answer.status == "absent":
+        if lookup.status == "absent":
             if handler.idempotent:
-                return self._call()
-            if _least_age(task.attempt) < LEASE_WITHOUT_CALL + handler.timeout:
+                return self._permit_and_call()
+            # The earlier call may still be in flight. Allow it one lease to arrive before escalating.
+            if _min_age(task.attempt) < LEASE_MARGIN + handler.timeout:
                 return self._report(outcome("unknown", "the provider doesn't have the call yet"))
-            return self._hand_over("the provider has no such call, but an earlier one can still arrive")
-        if not agrees(task.details, answer.details, allow_null=answer.status == "succeeded"):
-            with contextlib.suppress(Problem):  # without the right evidence, only the reason below says it
-                observe(self._caller, handler, task, answer)
-            return self._hand_over("the provider has the call with another intent")
-        operation = self._report(answer.outcome)
+            return self._escalate("the provider has no such call, but an earlier one can still arrive")
+        if not agrees(task.details, lookup.details, allow_null=lookup.status == "succeeded"):
+            # Recording the mismatch requires the evidence permission. If that fails, the reason below still shows it.
+            with contextlib.suppress(Problem):
+                observe(self._caller, handler, task, lookup)
+            return self._escalate("the provider has the call with another intent")
+        operation = self._report(lookup.outcome)
+        # The server keeps the operation open after a failure if another call may have succeeded.
         if self._recorded and operation["status"] in ("admitted", "unknown"):
-            why = answer.outcome.get("reason", "")
-            return self._hand_over(f"the provider reports a failure, but another call can have succeeded: {why}")
+            cause = lookup.outcome.get("reason", "")
+            return self._escalate(f"the provider reports a failure, but another call can have succeeded: {cause}")
         return operation
 
-    def _call(self) -> JSON:
-        """Calls the provider at most once. A late or lost permission is confirmed while the lease lasts."""
+    def _permit_and_call(self) -> JSON:
+        """Acquires a call permit, calls the provider at most once, and reports the outcome.
+
+        If the permit arrives too late or its response is lost, the owner requests confirmation while the lease lasts.
+        """
         try:
-            self._handler.check(self._task.details)
+            self._handler.validate_details(self._task.details)
         except Invalid as error:
             log.warning("pawl: operation %s: %s", self._task.id, error)
             return self._report(outcome("not_sent", str(error)))
-        why = None
+        cause = None
         if self._task.call_within > 0:
-            self._holds = True
+            self._may_hold_permit = True
         else:
-            why = self._ask_first()
-        late = lost = 0
+            cause = self._request_first_permit()
+        late_permits = failed_requests = 0
         while True:
-            if why is None:
-                result = perform(self._caller, self._handler, self._task, self._heard)
+            if cause is None:
+                result = perform(self._caller, self._handler, self._task, self._release_recovery_hold)
                 if result is not None:
                     return self._report(result)
-                late += 1
-                why = Problem("unavailable", "the permission came too late")
+                late_permits += 1
+                cause = Problem("unavailable", "the permission came too late")
             else:
-                lost += 1
-            if not why.temporary or late == MOST_LATE:
-                return self._without_permission(why)
-            if lost > 1 and (self._task.left() <= 0 or not self._repeat(why, self._task.operation)):
-                return self._without_permission(why)
-            problem = self._ask("confirm")
-            if problem and problem.unsupported:
-                return self._without_permission(why)
-            why = problem
+                failed_requests += 1
+            if not cause.is_temporary or late_permits == MAX_LATE_PERMITS:
+                return self._finish_without_permit(cause)
+            if failed_requests > 1 and (
+                self._task.time_left() <= 0 or not self._wait_for_retry(cause, self._task.operation)
+            ):
+                return self._finish_without_permit(cause)
+            problem = self._request_permit("confirm")
+            if problem and problem.is_unsupported:
+                return self._finish_without_permit(cause)
+            cause = problem
 
-    def _ask_first(self) -> Problem | None:
-        """Prefers /confirm, because a /start that arrives late would add a second permission."""
-        held = self._holds
-        problem = self._ask("confirm")
-        if not problem or not problem.unsupported:
+    def _request_first_permit(self) -> Problem | None:
+        """Requests a permit. It prefers the idempotent /confirm, because a delayed /start would add a second permit."""
+        held_before = self._may_hold_permit
+        problem = self._request_permit("confirm")
+        if not problem or not problem.is_unsupported:
             return problem
-        self._holds = held  # an older server lacks that call
-        return self._ask("start")
+        self._may_hold_permit = held_before  # an older server lacks /confirm, so it recorded no permit
+        return self._request_permit("start")
 
-    def _ask(self, question: str) -> Problem | None:
+    def _request_permit(self, endpoint: str) -> Problem | None:
+        """Makes one attempt to get a permit. Returns the problem, or None after updating the task's deadlines."""
         task = self._task
-        path = f"/v1/tasks/{task.id}/{question}"
+        path = f"/v1/tasks/{task.id}/{endpoint}"
         try:
-            response = self._session.server.send(path, is_task, {"token": task.token}, once=True)
+            response = self._session.server.send(path, is_task, {"token": task.token}, no_retry=True)
         except Problem as problem:
-            self._holds = self._holds or not problem.is_verdict
+            # Unless Pawl itself rejected the request, it may have recorded the permit.
+            self._may_hold_permit = self._may_hold_permit or not problem.is_verdict
             return problem
-        self._holds = True
-        self._task = Task(response.body["operation"], response.body["task"], response.watch)
+        self._may_hold_permit = True
+        self._task = Task(response.body["operation"], response.body["task"], response.stopwatch)
         return None
 
-    def _without_permission(self, why: Problem) -> JSON:
-        log.warning("pawl: operation %s got no permission, and wasn't called: %s", self._task.id, why)
-        reason = why.reason
-        if why.type == "not-the-owner" and not reason and self._task.left() > 0:
-            reason = "no_promise"  # an older server names no reason, and within the lease refuses only a second call
-        if reason == "call_window_over" and self._called:
-            return self._hand_over("a call may have reached the provider, and the time for another one is over")
-        if reason == "no_promise" and self._called:
-            return self._hand_over("a call may have reached the provider, which doesn't promise to recognize its key")
+    def _finish_without_permit(self, cause: Problem) -> JSON:
+        """Ends a task that got no usable permit, and releases the permit if it may be outstanding.
+
+        The reason "no_promise" means that the server forbids a second call, because it can't rely on the provider to
+        deduplicate. "call_window_over" means that the deadline for starting any call has passed.
+        """
+        log.warning("pawl: operation %s got no permission, and wasn't called: %s", self._task.id, cause)
+        reason = cause.reason
+        if cause.type == "not-the-owner" and not reason and self._task.time_left() > 0:
+            # An older server sends no reason. During the lease, the only call that it rejects is a second one.
+            reason = "no_promise"
+        if reason == "call_window_over" and self._maybe_called:
+            return self._escalate("a call may have reached the provider, and the time for another one is over")
+        if reason == "no_promise" and self._maybe_called:
+            return self._escalate("a call may have reached the provider, which doesn't promise to recognize its key")
         if reason == "call_window_over":
             failure = outcome("failed", "never started: the time for provider calls is over")
-            # Without a permission, the server has recorded the failure along with its refusal.
-            return self._report(failure) if self._holds else self._task.operation | failure
-        if not self._holds:
+            # If no permit is outstanding, the server recorded the failure when it rejected the request.
+            return self._report(failure) if self._may_hold_permit else self._task.operation | failure
+        if not self._may_hold_permit:
             return self._task.operation
-        self.gave_back = True
+        self.released_task = True
         return self._report(outcome("not_sent", "the store didn't permit the call in time"))
 
-    def _hand_over(self, reason: str) -> JSON:
+    def _escalate(self, reason: str) -> JSON:
         return self._report(outcome("needs_reconciliation", reason))
 
     def _report(self, result: JSON) -> JSON:
-        """Records an outcome. What only this process knows is repeated until the server hears it."""
+        """Reports an outcome to the server, and returns the operation's last known state.
+
+        A success, a failure, or "not_sent" exists only in this process's memory until the server saves it. The owner
+        therefore retries until Pawl accepts or rejects the report, or the client closes.
+        """
         task = self._task
         path = f"/v1/tasks/{task.id}/report"
         report = {"token": task.token, "outcome": result}
         while True:
-            last = self._session.closing.is_set()
+            is_last_round = self._session.closing.is_set()
             try:
-                operation = self._session.server.send(path, is_operation, report, last=True).body
+                operation = self._session.server.send(path, is_operation, report, retry_while_closing=True).body
             except Problem as problem:
                 log.warning("pawl: operation %s: the outcome %s isn't recorded: %s", task.id, result["status"], problem)
-                known = self._unrecorded(result)
+                known = self._unsaved_state(result)
                 if problem.is_verdict:
                     return known
-                if result["status"] in ("unknown", "needs_reconciliation"):  # the lease's end says the same
+                # Giving up is safe here, because recovery also treats the outcome as unknown when the lease expires.
+                if result["status"] in ("unknown", "needs_reconciliation"):
                     return known
-                if last:
+                if is_last_round:
                     return known
-                self._repeat(problem, known)  # if the client closes in this pause, the report gets one more round
+                # If the client closes during this backoff, the report gets one more round of attempts.
+                self._wait_for_retry(problem, known)
             else:
                 self._recorded = True
                 if operation["status"] == "needs_reconciliation":
                     log.warning("pawl: operation %s waits for an operator", task.id)
                 return operation
 
-    def _unrecorded(self, result: JSON) -> JSON:
-        """Returns what the caller can be told without the server. A failure isn't final until it is recorded."""
+    def _unsaved_state(self, result: JSON) -> JSON:
+        """Returns the state to show the caller for an unsaved outcome. A failure isn't final until it is saved."""
         operation = self._task.operation
         if result["status"] == "succeeded":
             return operation | result
-        if result["status"] == "not_sent" and not self._called:
+        if result["status"] == "not_sent" and not self._maybe_called:
             return operation | {"status": "admitted", "reason": result["reason"]}
         return operation | {"status": "unknown"}
 
-    def _repeat(self, problem: Problem, known: JSON) -> bool:
-        self._delayed(known)
-        if not problem.temporary:  # this can last, and recovery must go on
-            self._heard()
-        return self._session.sleep(max(self._pauses.next(), min(problem.retry_after, 2)))
+    def _wait_for_retry(self, problem: Problem, known: JSON) -> bool:
+        """Calls on_delay, and sleeps until the next attempt is due. Returns False if the client is closing."""
+        self._on_delay(known)
+        # An error such as a rejected token can last indefinitely, and must not block recovery.
+        if not problem.is_temporary:
+            self._release_recovery_hold()
+        return self._session.sleep(max(self._backoff.next(), min(problem.retry_after, 2)))
 
 
-def _least_age(attempt: int) -> float:
-    """Returns the least seconds since the admission. The pauses between attempts double, from half a second on."""
+def _min_age(attempt: int) -> float:
+    """Returns a lower bound for the operation's age. The delays between attempts start at 0.5 seconds and double."""
     return ((1 << min(attempt - 1, 20)) - 1) / 2

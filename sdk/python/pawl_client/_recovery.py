@@ -1,4 +1,7 @@
-"""Starts approved actions, and finishes the operations of processes that died."""
+"""The worker, which starts approved actions and recovers the operations of crashed processes.
+
+It polls the server for tasks (operations that the server leases to this process), and runs each with an Owner.
+"""
 
 import threading
 from collections.abc import Callable
@@ -10,17 +13,17 @@ from ._clock import Backoff, Stopwatch
 from ._errors import Problem
 from ._handler import Handler
 from ._owner import Owner
-from ._session import describe, log
+from ._session import format_redacted, log
 from ._shapes import with_list
 from ._task import Task, look_up, observe
 
-SLOTS = 16  # how many operations of one kind are recovered at the same time
-RECOVER_EVERY = 2
-LOOK_UP_EVERY = 300  # for operations that wait for a person
+MAX_CONCURRENT_TASKS = 16  # per kind of action
+POLL_INTERVAL = 2  # seconds
+LOOKUP_INTERVAL = 300  # seconds between lookups of operations that require manual reconciliation
 
 
 class Recovery:
-    """Recovers one kind. Each kind has its own threads, so that a provider that hangs delays no other kind."""
+    """The worker for one kind of action. Kinds don't share slots, so a hung provider can't delay other kinds."""
 
     def __init__(self, caller: Caller, handler: Handler) -> None:
         self._caller = caller
@@ -29,60 +32,66 @@ class Recovery:
         self._changed = threading.Condition()
         self._running: set[Task] = set()
 
-    def keep(self) -> None:
-        """Recovers until the client closes."""
-        pauses = Backoff(RECOVER_EVERY, 60)
+    def run_until_closed(self) -> None:
+        """Polls for tasks and runs them until the client closes."""
+        backoff = Backoff(POLL_INTERVAL, 60)
         failing = False
         while True:
-            pause: float = RECOVER_EVERY
+            delay: float = POLL_INTERVAL
             try:
-                self._drain(once=True)  # a repeated request would skip the check for unheard owners
-                pauses = Backoff(RECOVER_EVERY, 60)
+                # Disable HTTP retries, because they would bypass the check for recovery holds.
+                self._start_due_tasks(no_retry=True)
+                backoff = Backoff(POLL_INTERVAL, 60)
                 failing = False
             except Problem as problem:
-                if not failing or not problem.temporary:
+                if not failing or not problem.is_temporary:
                     log.warning("pawl: the worker can't get tasks of the kind %s: %s", self._handler.kind, problem)
                 failing = True
-                pause = max(pause, min(problem.retry_after, 60))
-                if not problem.temporary:  # after an outage, approved actions must not wait long
-                    pause = pauses.next()
+                delay = max(delay, min(problem.retry_after, 60))
+                # Don't back off during an outage, so that approved actions start promptly when it ends.
+                if not problem.is_temporary:
+                    delay = backoff.next()
             except Exception as error:  # such as a process that can't start another thread
-                log.error("pawl: an internal error in the worker: %s", describe(error))
-                pause = pauses.next()
-            if not failing and self._lookups_are_due():
-                self._session.spawn(self._look_up_waiting)
-            if not self._session.sleep(pause):
+                log.error("pawl: an internal error in the worker: %s", format_redacted(error))
+                delay = backoff.next()
+            if not failing and self._claim_lookup_round():
+                self._session.spawn(self._look_up_escalated)
+            if not self._session.sleep(delay):
                 return
 
     def run_once(self) -> int:
-        """Makes one pass, waits for its tasks, and returns their number."""
+        """Runs one pass, waits for its tasks, and returns the number of tasks."""
         try:
-            count = self._drain(once=False)
-            if self._lookups_are_due():
-                self._look_up_waiting()
+            count = self._start_due_tasks(no_retry=False)
+            if self._claim_lookup_round():
+                self._look_up_escalated()
             return count
         finally:
-            self._await_slots(SLOTS)
+            self._await_slots(MAX_CONCURRENT_TASKS)
 
-    def _drain(self, once: bool) -> int:
-        """Takes tasks as slots become free, so that no lease runs while its task waits for a slot."""
+    def _start_due_tasks(self, no_retry: bool) -> int:
+        """Fetches and starts tasks until none are due, and returns the number started.
+
+        It requests only as many tasks as there are free slots, so that no task uses up its lease in a queue. It stops
+        early if the client is closing or has a recovery hold (see Session.hold_recovery).
+        """
         count = 0
         while True:
             limit = self._await_slots(1)
-            if self._session.closing.is_set() or self._session.has_unheard():
+            if self._session.closing.is_set() or self._session.is_recovery_held():
                 return count
             request = {"kinds": [self._handler.kind], "limit": limit, "caller": {"principal": "recovery"}}
-            response = self._session.server.send("/v1/tasks/recover", with_list("tasks"), request, once=once)
+            response = self._session.server.send("/v1/tasks/recover", with_list("tasks"), request, no_retry=no_retry)
             for body in response.body["tasks"]:
-                task = Task(body["operation"], body["task"], response.watch)
+                task = Task(body["operation"], body["task"], response.stopwatch)
                 with self._changed:
                     self._running.add(task)
-                self._session.spawn(partial(self._finish, task))
+                self._session.spawn(partial(self._run_task, task))
                 count += 1
             if len(response.body["tasks"]) < limit:
                 return count
 
-    def _finish(self, task: Task) -> None:
+    def _run_task(self, task: Task) -> None:
         try:
             Owner(self._caller, self._handler, task).run()
         finally:
@@ -90,25 +99,26 @@ class Recovery:
                 self._running.discard(task)
                 self._changed.notify()
 
-    def _await_slots(self, least: int) -> int:
-        """Returns the number of free slots. A function that hangs keeps its slot only as long as its lease."""
+    def _await_slots(self, min_free: int) -> int:
+        """Waits for min_free slots, and returns the number free. A hung task loses its slot when its lease expires."""
         with self._changed:
             while True:
-                self._running = {task for task in self._running if task.left() > 0}
-                free = SLOTS - len(self._running)
-                if free >= least:
+                self._running = {task for task in self._running if task.time_left() > 0}
+                free = MAX_CONCURRENT_TASKS - len(self._running)
+                if free >= min_free:
                     return free
-                self._changed.wait(min(task.left() for task in self._running))
+                self._changed.wait(min(task.time_left() for task in self._running))
 
-    def _lookups_are_due(self) -> bool:
+    def _claim_lookup_round(self) -> bool:
+        """Reports whether a round of lookups is due. If so, it restarts the interval."""
         handler = self._handler
-        if handler.find is None or handler.looked_up and handler.looked_up.elapsed() < LOOK_UP_EVERY:
+        if handler.find is None or handler.since_last_lookup and handler.since_last_lookup.elapsed() < LOOKUP_INTERVAL:
             return False
-        handler.looked_up = Stopwatch()
+        handler.since_last_lookup = Stopwatch()
         return True
 
-    def _look_up_waiting(self) -> None:
-        """Asks the provider about each operation that waits for a person."""
+    def _look_up_escalated(self) -> None:
+        """Queries the provider for each operation that requires manual reconciliation, and records final outcomes."""
         server = self._session.server
         request: dict[str, object] = {"kinds": [self._handler.kind]}
         try:
@@ -118,37 +128,38 @@ class Recovery:
                     if self._session.closing.is_set():
                         return
                     limit = {"finish_within_ms": self._handler.timeout * 1000}
-                    self._settle(Task(body["operation"], body | limit, Stopwatch()), body["several_calls"])
+                    self._reconcile(Task(body["operation"], body | limit, Stopwatch()), body["several_calls"])
                 if not page.get("next"):
                     return
                 request["cursor"] = page["next"]
         except Problem:
-            return  # without the right evidence, or on an older server, they are left to the person
+            # The token may lack the evidence permission, or the server may be too old. Leave the rest to an operator.
+            return
 
-    def _settle(self, task: Task, several_calls: bool) -> None:
-        answer = look_up(self._caller, self._handler, task)
-        # If several calls can have left, the failure of one proves nothing.
-        if answer.status == "succeeded" or answer.status == "failed" and not several_calls:
+    def _reconcile(self, task: Task, several_calls: bool) -> None:
+        lookup = look_up(self._caller, self._handler, task)
+        # If several calls may have been sent, one call's failure doesn't prove that the others failed.
+        if lookup.status == "succeeded" or lookup.status == "failed" and not several_calls:
             try:
-                observe(self._caller, self._handler, task, answer)
+                observe(self._caller, self._handler, task, lookup)
             except Problem as problem:
                 log.warning("pawl: operation %s: what find returned isn't recorded: %s", task.id, problem.type)
 
 
 def work(caller: Caller, handlers: Callable[[], list[Handler]]) -> None:
-    """Recovers each kind until the client closes, including kinds that are added later."""
+    """Runs a Recovery for each kind until the client closes, including kinds that are registered later."""
     known: set[Handler] = set()
     while True:
         for handler in handlers():
             if handler not in known:
                 known.add(handler)
-                caller.session.spawn(Recovery(caller, handler).keep)
-        if not caller.session.sleep(RECOVER_EVERY):
+                caller.session.spawn(Recovery(caller, handler).run_until_closed)
+        if not caller.session.sleep(POLL_INTERVAL):
             return
 
 
 def recover(caller: Caller, handlers: list[Handler]) -> int:
-    """Makes one pass for all kinds at the same time. If some fail, it raises after the others have ended."""
+    """Runs one pass for all kinds concurrently. If a kind fails, it raises only after the others have finished."""
 
     def run(handler: Handler, count: Future[int]) -> None:
         try:
@@ -161,5 +172,5 @@ def recover(caller: Caller, handlers: list[Handler]) -> int:
         counts.append(Future())
         caller.session.spawn(partial(run, handler, counts[-1]))
     for count in counts:
-        count.exception()
+        count.exception()  # waits without raising
     return sum(count.result() for count in counts)

@@ -1,11 +1,11 @@
-"""One call of ask, once, status, or withdraw. It runs apart from its caller, who can leave at any time."""
+"""The protocol behind Action.ask, once, status, and withdraw."""
 
 import secrets
 from collections.abc import Callable
 from urllib.parse import quote
 
 from . import _result
-from ._caller import Caller, Ending
+from ._caller import Caller, Completion
 from ._clock import Backoff, Stopwatch
 from ._errors import Invalid, Problem, Unavailable
 from ._handler import Handler
@@ -16,28 +16,37 @@ from ._result import Result
 from ._shapes import Shape, grant_or_review, is_operation, is_review, is_task
 from ._task import Task
 
-RECLAIM = "/v1/tasks/reclaim"
-LONGEST_POLL = 20  # many proxies give up after 30 seconds
-LATEST_ARRIVAL = 31  # of an admission whose response was lost; the server's default lease
-CALL_WINDOW = 600  # the server's default
+RECLAIM_ENDPOINT = "/v1/tasks/reclaim"
+MAX_LONG_POLL = 20  # seconds; many proxies time out after 30 seconds
+MAX_ADMISSION_DELAY = 31  # how late an unconfirmed admission can still arrive; the server's default lease
+CALL_WINDOW = 600  # how long after admission a provider call may start; the server's default
 
 
 class Request:
+    """One call of ask, once, status, or withdraw.
+
+    To run an action, the request first has the server create its operation, which uses up the grant (the approval) or
+    the idempotency key. This step, called admission, succeeds only once. It returns a task, which an Owner runs.
+
+    The request runs independently of its caller, which can stop waiting at any time. It can also respond early and
+    continue in the background, for example to retry an outcome report. The caller gets only the first response.
+    """
+
     def __init__(
         self, caller: Caller, handler: Handler, id: str, user: str | None, tenant: str | None, wait: float = 0
     ) -> None:
         _check_name("the ID", id)
-        self._who: JSON = {}
+        self._identity: JSON = {}
         self._headers: dict[str, str] = {}
         if user is not None:
             _check_name("the user", user)
-            self._who = {"caller": {"principal": user}}
+            self._identity = {"caller": {"principal": user}}
             self._headers["Pawl-Principal"] = quote(user, safe="")
         if tenant is not None:
             _check_name("the tenant", tenant)
             if user is None:
                 raise Invalid("a tenant needs a user; without one, both are those of the token")
-            self._who["caller"]["tenant"] = tenant
+            self._identity["caller"]["tenant"] = tenant
             self._headers["Pawl-Tenant"] = quote(tenant, safe="")
         if not wait >= 0:
             raise Invalid("wait must be zero or more seconds")
@@ -47,77 +56,82 @@ class Request:
         self._handler = handler
         self._id = id
         self._wait = wait
-        self._watch = Stopwatch()
+        self._stopwatch = Stopwatch()
         self._responded = False
-        self._exists = False  # the server has the request or its operation, so the action may run whatever fails next
+        # Whether the server has the approval request or its operation. If so, the action may run despite a later error.
+        self._exists_on_server = False
 
     def job(self, steps: Callable[[], object]) -> Callable[[], None]:
-        """Returns a job that takes steps, and passes their errors on to the caller."""
+        """Wraps steps in a background job that delivers their exceptions to the caller."""
 
         def run() -> None:
             try:
                 steps()
             except Problem as problem:
-                reported = problem.keep_uncertain() if self._exists else problem
-                self._end(Ending(error=reported.public()))
+                reported = problem.keep_uncertain() if self._exists_on_server else problem
+                self._deliver(Completion(error=reported.to_public_error()))
             except Exception as error:
-                self._end(Ending(error=error))
+                self._deliver(Completion(error=error))
 
         return run
 
     def ask(self, details: JSON, why: str) -> None:
+        """Submits the approval request, waits for a decision, and runs the action if the server returns a grant."""
         intent = {"kind": self._handler.kind, "details": details}
-        question = {"id": self._id, "intent": intent, "why": why, **self._who}
+        submission = {"id": self._id, "intent": intent, "why": why, **self._identity}
         try:
             while True:
-                response = self._server.send("/v1/approvals", grant_or_review(self._id), question)
-                self._exists = True
+                response = self._server.send("/v1/approvals", grant_or_review(self._id), submission)
+                self._exists_on_server = True
                 if not is_review(response.body):
                     break
-                waiting = _result.of_review(response.body, self._server.address.link(response.body))
-                review = self._await_answer(response.body["operation_id"])
+                waiting = _result.from_review(response.body, self._server.address.link(response.body))
+                review = self._await_decision(response.body["operation_id"])
                 if review is None:
-                    return self._end(Ending(waiting))
-                if review["status"] == "expired":  # asking again would renew it
-                    return self._end(Ending(_result.of_review(review, None)))
+                    return self._deliver(Completion(waiting))
+                if review["status"] == "expired":  # resubmitting the request would renew it
+                    return self._deliver(Completion(_result.from_review(review, None)))
         except Problem as problem:
             if problem.reason != "revoked" and problem.type != "expired":
                 raise
-            return self._end(Ending(_result.refused(str(problem))))
-        # With the intent, the server needn't read it from the grant.
-        self._execute({"under": {"grant": self._id}, "intent": intent, **self._who})
+            return self._deliver(Completion(_result.refused(str(problem))))
+        # Including the intent saves the server from reading it from the grant.
+        self._execute({"under": {"grant": self._id}, "intent": intent, **self._identity})
 
     def once(self, details: JSON) -> None:
         intent = {"kind": self._handler.kind, "details": details}
-        self._execute({"under": {"key": self._id}, "intent": intent, **self._who})
+        self._execute({"under": {"key": self._id}, "intent": intent, **self._identity})
 
     def status(self) -> None:
-        review = self._find(self._review_path(), is_review, None)
+        review = self._fetch(self._review_path(), is_review, None)
         if review is not None:
-            result = _result.of_review(review, self._server.address.link(review))
-            return self._end(Ending(self._await_outcome(result, "approvals")))
-        operation = self._find("/v1/status", is_operation, {"under": {"key": self._id}, **self._who})
+            result = _result.from_review(review, self._server.address.link(review))
+            return self._deliver(Completion(self._await_outcome(result, "approvals")))
+        operation = self._fetch("/v1/status", is_operation, {"under": {"key": self._id}, **self._identity})
         if operation is None:
-            return self._end(Ending(None))
+            return self._deliver(Completion(None))
         self._respond(operation)
 
     def withdraw(self, why: str) -> None:
-        if self._find(self._review_path(), is_review, None) is None:
+        if self._fetch(self._review_path(), is_review, None) is None:
             raise Invalid(f"this user has no request of the kind {self._handler.kind} with this ID")
         try:
-            review = self._server.send("/v1/withdrawals", is_review, {"id": self._id, "why": why, **self._who}).body
+            review = self._server.send(
+                "/v1/withdrawals", is_review, {"id": self._id, "why": why, **self._identity}
+            ).body
         except Problem as problem:
             if problem.reason != "used":
                 raise
-            self._exists = True
+            self._exists_on_server = True
             return self.status()
-        self._end(Ending(_result.of_review(review, None)))
+        self._deliver(Completion(_result.from_review(review, None)))
 
     def _review_path(self) -> str:
-        return "/v1/approvals/" + quote(self._id, safe="").replace(".", "%2E")  # no ID becomes another path
+        # Escape slashes and dots, so that an ID such as ".." can't select another path.
+        return "/v1/approvals/" + quote(self._id, safe="").replace(".", "%2E")
 
-    def _find(self, path: str, shape: Shape, body: JSON | None) -> JSON | None:
-        """Returns a request or an operation, if it exists and is of this kind."""
+    def _fetch(self, path: str, shape: Shape, body: JSON | None) -> JSON | None:
+        """Fetches an approval request or an operation. Returns None if it doesn't exist or has another kind."""
         try:
             found = self._server.send(path, shape, body, None if body else self._headers, read_only=True).body
         except Problem as problem:
@@ -127,104 +141,115 @@ class Request:
         return found if found["kind"] == self._handler.kind else None
 
     def _execute(self, request: JSON) -> None:
-        if self._caller.has_left:
+        if self._caller.stopped_waiting:
             return
-        # An older server can't return a task again after a lost response. So an action that can't find out an outcome
-        # asks for its permission separately.
+        # start requests the call permit (the record that a provider call may be sent) along with the admission. An
+        # older server can't resend a task whose response was lost, so that permit would leave the outcome unknown. An
+        # action that can neither look up nor retry a call therefore requests its permit separately.
         start = self._handler.find is not None or self._handler.idempotent
         try:
             response: Response | None = self._admit(request, start)
         except Problem as problem:
-            self._session.end_unheard(self)
+            self._session.release_recovery_hold(self)
             if problem.operation:  # an earlier request started it
                 return self._respond(problem.operation)
             if problem.reason == "revoked":
-                return self._end(Ending(_result.refused(str(problem))))
-            if problem.type == "expired":  # the next ask ends the request for good, or finds its operation
-                return self._end(Ending(_result.waiting("the approval has just expired")))
+                return self._deliver(Completion(_result.refused(str(problem))))
+            # The next ask either ends the request permanently or finds its operation.
+            if problem.type == "expired":
+                return self._deliver(Completion(_result.waiting("the approval has just expired")))
             raise
         while response:
-            task = Task(response.body["operation"], response.body["task"], response.watch)
+            task = Task(response.body["operation"], response.body["task"], response.stopwatch)
             owner = Owner(self._caller, self._handler, task, start, self._respond)
             self._respond(owner.run(self))
-            response = self._retake(request) if owner.gave_back else None
+            response = self._reacquire(request) if owner.released_task else None
             start = False
 
     def _admit(self, request: JSON, start: bool) -> Response:
+        """Creates the operation, and returns its task.
+
+        If the admission stays unconfirmed, the caller gets Unavailable, and the request keeps trying to reclaim the
+        task. The random Pawl-Attempt header lets the server recognize the attempt that created the operation.
+        """
         attempt = {"Pawl-Attempt": secrets.token_urlsafe(24)}
         request = {**request, "start": start}
         try:
-            return self._server.send("/v1/tasks", is_task, request, attempt, after_loss=RECLAIM)
+            return self._server.send("/v1/tasks", is_task, request, attempt, reclaim_path=RECLAIM_ENDPOINT)
         except Problem as problem:
             if not problem.may_have_written:
                 raise
-            lost = problem
-        text = f"the server didn't confirm the action, and it can still run; repeat the call with the same ID: {lost}"
-        self._end(Ending(error=Unavailable(text)))
-        self._session.begin_unheard(self, 0)  # the attempt has been repeated for seconds already
-        return self._reclaim(request, attempt, lost)
+            cause = problem
+        text = f"the server didn't confirm the action, and it can still run; repeat the call with the same ID: {cause}"
+        self._deliver(Completion(error=Unavailable(text)))
+        self._session.hold_recovery(self, 0)  # immediately, because the retries have already taken seconds
+        return self._reclaim(request, attempt, cause)
 
-    def _reclaim(self, request: JSON, attempt: dict[str, str], lost: Problem) -> Response:
-        """Looks for the task of a lost attempt, until the admission can't arrive any more. It starts nothing new."""
-        pauses = Backoff(0.05, 1)
-        watch = Stopwatch()
+    def _reclaim(self, request: JSON, attempt: dict[str, str], cause: Problem) -> Response:
+        """Polls for the task of an unconfirmed admission until it can no longer arrive. It creates no operation."""
+        backoff = Backoff(0.05, 1)
+        stopwatch = Stopwatch()
         while True:
-            last = watch.elapsed() > LATEST_ARRIVAL
+            past_deadline = stopwatch.elapsed() > MAX_ADMISSION_DELAY
             try:
-                return self._server.send(RECLAIM, is_task, request, attempt, once=True)
+                return self._server.send(RECLAIM_ENDPOINT, is_task, request, attempt, no_retry=True)
             except Problem as problem:
                 if problem.is_verdict and problem.type != "not-found":
                     raise
-                if not problem.temporary:  # this can last, and recovery must go on
-                    self._session.end_unheard(self)
-                    if last:
-                        raise lost from None
-            if not self._session.sleep(pauses.next()):
-                raise lost
+                # This error can last indefinitely, and must not block recovery.
+                if not problem.is_temporary:
+                    self._session.release_recovery_hold(self)
+                    if past_deadline:
+                        raise cause from None
+            if not self._session.sleep(backoff.next()):
+                raise cause
 
-    def _retake(self, request: JSON) -> Response | None:
-        """Gets a task again that this request gave back, because no worker may be there to perform it."""
-        pauses = Backoff(1, 30)
-        watch = Stopwatch()
-        while watch.elapsed() < CALL_WINDOW and self._session.sleep(pauses.next()):
+    def _reacquire(self, request: JSON) -> Response | None:
+        """Takes over a task that this request released without a call, because there may be no worker to run it."""
+        backoff = Backoff(1, 30)
+        stopwatch = Stopwatch()
+        while stopwatch.elapsed() < CALL_WINDOW and self._session.sleep(backoff.next()):
             try:
                 return self._server.send("/v1/tasks", is_task, {**request, "start": False})
             except Problem as problem:
-                not_due = problem.operation and _result.was_given_back(problem.operation)
+                not_due = problem.operation and _result.was_released(problem.operation)
                 if problem.is_verdict and not not_due:
                     break
         return None
 
     def _respond(self, operation: JSON) -> None:
-        """Tells the caller about an operation, after the wait that the caller asked for."""
-        result = _result.of_operation(operation)
-        if self._responded or _result.is_settled(result) or self._left() <= 0:
-            return self._end(Ending(result))
+        """Responds with the operation's state once it is settled or the caller's wait ends. It doesn't block."""
+        result = _result.from_operation(operation)
+        if self._responded or _result.is_settled(result) or self._wait_left() <= 0:
+            return self._deliver(Completion(result))
         self._responded = True
-        # This thread can still have an outcome to report.
-        self._session.spawn(self.job(lambda: self._caller.respond(Ending(self._await_outcome(result, "operations")))))
+        # Poll in another thread, because this thread may still have an outcome to report.
+        self._session.spawn(
+            self.job(lambda: self._caller.respond(Completion(self._await_outcome(result, "operations"))))
+        )
 
-    def _end(self, ending: Ending) -> None:
-        settled = isinstance(ending.value, Result) and _result.is_settled(ending.value)
-        if not self._responded or settled or ending.error:
-            self._caller.respond(ending)
+    def _deliver(self, completion: Completion) -> None:
+        """Responds to the caller. Only a settled result or an error can preempt a poll that _respond has started."""
+        settled = isinstance(completion.value, Result) and _result.is_settled(completion.value)
+        if not self._responded or settled or completion.error:
+            self._caller.respond(completion)
         self._responded = True
 
-    def _left(self) -> float:
-        """Returns how many more seconds the caller waits."""
-        return 0 if self._caller.has_left else self._wait - self._watch.elapsed()
+    def _wait_left(self) -> float:
+        """Returns how many more seconds the caller will wait."""
+        return 0 if self._caller.stopped_waiting else self._wait - self._stopwatch.elapsed()
 
-    def _await_answer(self, operation_id: str) -> JSON | None:
-        """Returns a request when it no longer waits for people, or None when the caller's wait is over."""
+    def _await_decision(self, operation_id: str) -> JSON | None:
+        """Returns the approval request once it is no longer pending, or None if the caller's wait ends first."""
         return self._poll(f"/v1/approvals/{operation_id}", is_review, lambda review: review["status"] != "waiting")
 
     def _await_outcome(self, result: Result, collection: str) -> Result:
         def is_settled(body: JSON) -> bool:
             nonlocal result
             if collection == "approvals":
-                result = _result.of_review(body, self._server.address.link(body))
+                result = _result.from_review(body, self._server.address.link(body))
             else:
-                result = _result.of_operation(body)
+                result = _result.from_operation(body)
             return _result.is_settled(result)
 
         if not _result.is_settled(result):
@@ -232,23 +257,27 @@ class Request:
             self._poll(f"/v1/{collection}/{result.operation_id}", shape, is_settled)
         return result
 
-    def _poll(self, path: str, shape: Shape, is_over: Callable[[JSON], bool]) -> JSON | None:
-        self._exists = True
-        pauses = Backoff(0.05, 1)
-        holds = True
-        while self._left() > 0 and self._session.sleep(min(pauses.next(), self._left())):
-            wait = min(self._left(), LONGEST_POLL)
-            query = f"?wait={int(wait * 1000)}ms" if holds and wait > 0.001 else ""
+    def _poll(self, path: str, shape: Shape, is_done: Callable[[JSON], bool]) -> JSON | None:
+        """Polls until a body satisfies is_done. Returns None if the caller's wait ends or the client closes first."""
+        self._exists_on_server = True
+        backoff = Backoff(0.05, 1)
+        long_poll = True
+        while self._wait_left() > 0 and self._session.sleep(min(backoff.next(), self._wait_left())):
+            wait = min(self._wait_left(), MAX_LONG_POLL)
+            query = f"?wait={int(wait * 1000)}ms" if long_poll and wait > 0.001 else ""
             try:
-                body = self._server.send(path + query, shape, None, self._headers, once=True, wait=max(wait, 0)).body
+                body = self._server.send(
+                    path + query, shape, None, self._headers, no_retry=True, wait=max(wait, 0)
+                ).body
             except Problem as problem:
-                if problem.type == "refused" or problem.is_verdict and not query:  # a rejected token stays rejected
+                # Stop at a rejection, such as an invalid token, that another poll would only get again.
+                if problem.type == "refused" or problem.is_verdict and not query:
                     raise
-                # An outage doesn't end the wait. An older server refuses the parameter.
-                holds = holds and not problem.is_verdict
-                self._session.sleep(min(problem.retry_after, self._left()))
+                # Keep waiting during an outage. An older server rejects the wait parameter, so poll without it.
+                long_poll = long_poll and not problem.is_verdict
+                self._session.sleep(min(problem.retry_after, self._wait_left()))
                 continue
-            if is_over(body):
+            if is_done(body):
                 return body
         return None
 

@@ -1,4 +1,4 @@
-"""What a caller learns about an action."""
+"""The public Result type, and its construction from the server's operations and approval requests."""
 
 import base64
 from dataclasses import dataclass
@@ -12,39 +12,39 @@ class Result:
     """The state of one action.
 
     The status is one of these:
-      - "done": the action happened, and value is what its function returned.
-      - "refused": nothing happened. The request was denied, withdrawn, or expired, or the provider refused it.
-      - "waiting": nothing has run yet, usually because people must still answer. Call again with the same ID.
-      - "unknown": the action is running, or its outcome isn't known yet. Call again with the same ID.
+    - "done": the action succeeded, and value is what its function returned.
+    - "refused": nothing happened. The request was denied, withdrawn, or expired, or the provider declined the call.
+    - "waiting": nothing has run yet, usually because approval is pending. Retry with the same ID.
+    - "unknown": the action is running, or its outcome isn't known yet. Retry with the same ID.
     """
 
     status: Literal["waiting", "done", "refused", "unknown"]
     text: str
-    """Says the same in words, for a person or a model."""
+    """A description of the status, for a user or a language model."""
     value: Any = None
     operation_id: str | None = None
-    """Identifies the action in the console and in commands. It is None if the server refused the request."""
+    """Identifies the action in the console and in commands. It is None if the server rejected the request."""
     link: str | None = None
-    """The page on which people answer. It is None unless the request waits for them and the server has a console."""
+    """The URL of the approval page. It is set only if approval is pending and the server has a console."""
 
 
 def is_settled(result: Result) -> bool:
     return result.status in ("done", "refused")
 
 
-def was_given_back(operation: JSON) -> bool:
-    """Reports whether the last owner of an operation made no call, so that the operation waits for its next one."""
+def was_released(operation: JSON) -> bool:
+    """Reports whether the operation's last owner reported "not_sent", so that it is waiting for a new owner."""
     return operation["status"] == "admitted" and bool(operation.get("reason"))
 
 
-def of_operation(operation: JSON) -> Result:
+def from_operation(operation: JSON) -> Result:
     id, status = operation["id"], operation["status"]
     if status == "succeeded":
         text = operation.get("result") or base64.b64decode(operation.get("result_base64", "")).decode(errors="replace")
         return Result("done", f"Done: {text}" if text else "Done.", decode_result(text), id)
     if status in ("failed", "revoked"):
         return refused(operation.get("reason") or status, id)
-    if was_given_back(operation):
+    if was_released(operation):
         return waiting(operation["reason"], id)
     if status == "admitted":
         state = "The action is running."
@@ -55,7 +55,8 @@ def of_operation(operation: JSON) -> Result:
     return Result("unknown", f"{state} Ask again with the same ID, never with a new one.", None, id)
 
 
-def of_review(review: JSON, link: str | None) -> Result:
+def from_review(review: JSON, link: str | None) -> Result:
+    """Converts a review, which is the API's representation of an approval request."""
     id, status = review["operation_id"], review["status"]
     if status == "waiting":
         return waiting("the request waits for approval", id, link)
@@ -65,7 +66,7 @@ def of_review(review: JSON, link: str | None) -> Result:
         how = "has expired" if status == "expired" else f"was {status}"
         why = f": {review['reason']}" if review.get("reason") else ""
         return refused(f"the request {how}{why}", id)
-    return of_operation({**review, "id": id})
+    return from_operation({**review, "id": id})
 
 
 def refused(why: str, operation_id: str | None = None) -> Result:

@@ -1,4 +1,4 @@
-"""The threads and connections of one client in one process, until it closes."""
+"""The background threads and connections of one client in one process. Closing the client ends its session."""
 
 import asyncio
 import atexit
@@ -20,29 +20,30 @@ log = logging.getLogger("pawl")
 
 OnError = Callable[[BaseException, Call], object]
 
-LONGEST_IDLE = 30  # of a thread, in seconds
+MAX_THREAD_IDLE_SECONDS = 30
 
 
 class Session:
-    """Runs each request in a thread, so that it reaches its end even if its caller leaves.
+    """Runs each request in a pooled thread, so that it completes even if its caller stops waiting.
 
-    The number of threads has no limit. With one, requests that wait for people could keep outcomes from being reported.
+    The pool is unbounded. With a limit, requests that are waiting for approval could occupy every thread and block
+    outcome reports.
     """
 
-    def __init__(self, address: Address, on_error: OnError | None, patience: Callable[[], float]) -> None:
-        """patience returns how many seconds close waits."""
+    def __init__(self, address: Address, on_error: OnError | None, close_timeout: Callable[[], float]) -> None:
+        """close_timeout returns how many seconds close waits for running jobs."""
         self.closing = threading.Event()
         self.server = Server(address, self.closing)
         self.worker_loop: asyncio.AbstractEventLoop | None = None
-        self.worker = threading.Lock()  # is held once a worker has started
+        self.worker_started = threading.Lock()  # acquired when the worker starts, and never released
         self._on_error = on_error
         self._changed = threading.Condition()
         self._jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
         self._running = 0
         self._idle = 0
         self._own_loop: asyncio.AbstractEventLoop | None = None
-        self._unheard: dict[object, tuple[Stopwatch, float]] = {}
-        self._patience = patience
+        self._recovery_holds: dict[object, tuple[Stopwatch, float]] = {}
+        self._close_timeout = close_timeout
         atexit.register(_close_at_exit, weakref.ref(self), os.getpid())
 
     def spawn(self, job: Callable[[], object]) -> None:
@@ -52,14 +53,14 @@ class Session:
             if self._idle:
                 self._idle -= 1
             else:
-                threading.Thread(target=self._serve, name="pawl", daemon=True).start()
+                threading.Thread(target=self._run_jobs, name="pawl", daemon=True).start()
             self._running += 1
             self._jobs.put(lambda: context.run(job))
 
-    def _serve(self) -> None:
+    def _run_jobs(self) -> None:
         while True:
             try:
-                job = self._jobs.get(timeout=LONGEST_IDLE)
+                job = self._jobs.get(timeout=MAX_THREAD_IDLE_SECONDS)
             except queue.Empty:
                 with self._changed:
                     if self._idle:  # otherwise, a job for this thread has just arrived
@@ -71,7 +72,7 @@ class Session:
             try:
                 job()
             except Exception as error:
-                log.error("pawl: an internal error: %s", describe(error))
+                log.error("pawl: an internal error: %s", format_redacted(error))
             del job  # an idle thread must not keep its client alive
             with self._changed:
                 self._running -= 1
@@ -81,59 +82,66 @@ class Session:
                 self._idle += 1
 
     def sleep(self, seconds: float) -> bool:
-        """Pauses, and returns False if the client closes."""
+        """Sleeps, and returns True. If the client starts to close, it returns False immediately."""
         return not self.closing.wait(seconds)
 
     def loop(self, preferred: asyncio.AbstractEventLoop | None) -> asyncio.AbstractEventLoop:
-        """Returns the loop for an async function. It is long-lived, because HTTP clients are bound to their loop."""
+        """Returns the event loop for an async function: preferred, else the worker's, else the session's own.
+
+        The session's loop is long-lived, because async HTTP clients are bound to one loop.
+        """
         for loop in (preferred, self.worker_loop):
             if loop and loop.is_running():
                 return loop
         with self._changed:
-            if not self._own_loop or not self._own_loop.is_running():  # SystemExit in a function ends it
+            if not self._own_loop or not self._own_loop.is_running():  # SystemExit in a function stops the loop
                 self._own_loop = _start_loop()
             return self._own_loop
 
-    def begin_unheard(self, owner: object, after: float) -> None:
-        """Notes an owner that has made no call. If the server hasn't heard from it after a time, recovery waits.
+    def hold_recovery(self, owner: object, delay: float) -> None:
+        """Adds a hold, which pauses recovery in this session once delay seconds have passed, until it is released.
 
-        After an outage, recovery would otherwise take the operation over before its owner can say that no call left.
+        An owner takes a hold while it has a task but hasn't called the provider. Its lease can expire during an outage.
+        Without the hold, this process's worker could then take over before the owner reports "not_sent", and would have
+        to treat a call that was never sent as an unknown outcome.
         """
-        self._unheard[owner] = (Stopwatch(), after)
+        self._recovery_holds[owner] = (Stopwatch(), delay)
 
-    def pass_unheard(self, request: object, owner: object) -> None:
-        """A reclaimed task can have lost its lease already, so recovery must go on waiting without a gap."""
-        if request in self._unheard:
-            self._unheard[owner] = self._unheard[request]
-            self.end_unheard(request)
+    def transfer_recovery_hold(self, request: object, owner: object) -> None:
+        """Moves a request's hold to its owner without a gap, because a reclaimed task's lease may have expired."""
+        if request in self._recovery_holds:
+            self._recovery_holds[owner] = self._recovery_holds[request]
+            self.release_recovery_hold(request)
 
-    def end_unheard(self, owner: object) -> None:
-        self._unheard.pop(owner, None)
+    def release_recovery_hold(self, owner: object) -> None:
+        self._recovery_holds.pop(owner, None)
 
-    def has_unheard(self) -> bool:
-        return any(watch.elapsed() > after for watch, after in self._unheard.copy().values())
+    def is_recovery_held(self) -> bool:
+        return any(stopwatch.elapsed() > delay for stopwatch, delay in self._recovery_holds.copy().values())
 
-    def tell(self, what: str, error: BaseException, call: Call) -> None:
-        """Reports an error of a program's function. Its message can have details, so only on_error gets that."""
-        log.warning("pawl: operation %s: %s: %s", call.key, what, describe(error))
+    def log_handler_error(self, what: str, error: BaseException, call: Call) -> None:
+        """Logs an error from an application's function. Only on_error gets the message, which can contain details."""
+        log.warning("pawl: operation %s: %s: %s", call.key, what, format_redacted(error))
         try:
             if self._on_error:
                 self._on_error(error, call)
         except Exception as failure:
-            log.error("pawl: on_error raised %s", describe(failure))
+            log.error("pawl: on_error raised %s", format_redacted(failure))
 
     def close_if_idle(self) -> None:
-        if not self._running:  # otherwise, its threads end when they have been idle for a while
+        if not self._running:  # otherwise, the threads exit after their idle timeout
             self.close()
 
     def close(self) -> None:
-        """Ends all waits and searches, and waits for running calls and their reports."""
+        """Interrupts sleeps and polls, and waits up to the timeout for running calls and their outcome reports."""
         self.closing.set()
-        self.server.end_polls()
-        patience = self._patience()
+        self.server.interrupt_polls()
+        close_timeout = self._close_timeout()
         with self._changed:
-            if not self._changed.wait_for(lambda: not self._running, patience):
-                log.warning("pawl: %d calls still run after %d seconds; recovery ends them", self._running, patience)
+            if not self._changed.wait_for(lambda: not self._running, close_timeout):
+                log.warning(
+                    "pawl: %d calls still run after %d seconds; recovery ends them", self._running, close_timeout
+                )
             elif self._own_loop:
                 self._own_loop.call_soon_threadsafe(self._own_loop.stop)
                 self._own_loop = None
@@ -149,10 +157,10 @@ def _close_at_exit(reference: weakref.ref[Session], pid: int) -> None:
         session.close()
 
 
-def describe(error: BaseException) -> str:
-    """Returns the type of an error and where it arose, without its message."""
-    places = [f"{f.filename}:{f.lineno} in {f.name}" for f in traceback.extract_tb(error.__traceback__)]
-    return "\n  ".join([type(error).__name__, *places])
+def format_redacted(error: BaseException) -> str:
+    """Returns an error's type and stack trace. It omits the message, which can contain an action's details."""
+    frames = [f"{f.filename}:{f.lineno} in {f.name}" for f in traceback.extract_tb(error.__traceback__)]
+    return "\n  ".join([type(error).__name__, *frames])
 
 
 def _start_loop() -> asyncio.AbstractEventLoop:

@@ -1,6 +1,6 @@
-"""Recognizes Pawl's successful responses, by fields that every version of the server sends.
+"""Predicates that recognize Pawl's successful responses, by fields that every version of the server sends.
 
-The status 200 isn't enough, because a gateway can respond with its own JSON.
+A 200 status isn't enough, because a gateway can respond with its own JSON.
 """
 
 import re
@@ -23,6 +23,7 @@ def is_operation_status(body: JSON) -> bool:
 
 
 def is_review(body: JSON) -> bool:
+    """Matches a review, which is the API's representation of an approval request."""
     return _is_uuid(body.get("operation_id")) and "status" in body
 
 
@@ -32,7 +33,7 @@ def is_task(body: JSON) -> bool:
 
 
 def grant_or_review(id: str) -> Shape:
-    """Returns the shape of the response to a request for approval."""
+    """Matches the response to an approval request: the grant if it is approved, or else the pending request."""
     return lambda body: body.get("grant") == id or is_review(body)
 
 

@@ -1,4 +1,4 @@
-"""A task, and how a program's functions turn it into an outcome."""
+"""Runs an application's perform and find functions for a task, and converts their results to outcomes."""
 
 import copy
 import inspect
@@ -6,47 +6,54 @@ import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from ._caller import Caller, Run
+from ._caller import Caller, Invocation
 from ._clock import Stopwatch
 from ._errors import Invalid
 from ._handler import Call, Found, Handler, NotSent, Refused
-from ._json import JSON, bounded, copy_details, encode_result, plain
+from ._json import JSON, copy_details, encode_result, sanitize_reason, to_serializable
 from ._session import log
 from ._shapes import is_operation_status
 
 
 class Task:
-    """An operation that this process owns. Its durations count from before the request that returned it."""
+    """An operation that the server has leased to this process.
 
-    def __init__(self, operation: JSON, task: JSON, watch: Stopwatch) -> None:
+    The server sends deadlines as durations. They are measured from before the request that returned the task, so that a
+    slow response counts against them.
+    """
+
+    def __init__(self, operation: JSON, task: JSON, stopwatch: Stopwatch) -> None:
         self.operation = operation
         self.id: str = operation["id"]
         self.token: str = task.get("token", "")
         self.details: JSON = task["intent"]["details"]
         self.attempt: int = task["attempt"]
         self.may_have_been_called: bool = task.get("may_have_been_called", False)
-        self.overdue: bool = task.get("overdue", False)
-        self.call_within: float = task.get("call_within_ms", 0) / 1000
+        self.overdue: bool = task.get("overdue", False)  # the call window has closed, so no new call may start
+        self.call_within: float = task.get("call_within_ms", 0) / 1000  # the call permit's lifetime, if any
         self.finish_within: float = task["finish_within_ms"] / 1000
         self._caller: JSON = task["caller"]
-        self._watch = watch
+        self._stopwatch = stopwatch
 
-    def may_start(self) -> bool:
-        return self._watch.elapsed() <= self.call_within
+    def can_start(self) -> bool:
+        """Reports whether the call permit, the server's authorization for one provider call, is still valid."""
+        return self._stopwatch.elapsed() <= self.call_within
 
-    def left(self) -> float:
-        return self.finish_within - self._watch.elapsed()
+    def time_left(self) -> float:
+        """Returns the seconds until the task must be finished."""
+        return self.finish_within - self._stopwatch.elapsed()
 
-    def call(self, handler: Handler) -> Call:
-        timeout = max(min(handler.timeout, self.left()), 0.001)  # many HTTP clients take zero for no limit
+    def new_call(self, handler: Handler) -> Call:
+        timeout = max(min(handler.timeout, self.time_left()), 0.001)  # many HTTP clients treat zero as no timeout
         return Call(self.id, timeout, self._caller["principal"], self._caller.get("tenant"), self.attempt)
 
 
 def outcome(status: str, reason: str) -> JSON:
-    return {"status": status, "reason": bounded(reason)}
+    return {"status": status, "reason": sanitize_reason(reason)}
 
 
-def _success(task: Task, value: object) -> JSON:
+def _success_outcome(task: Task, value: object) -> JSON:
+    """Returns a successful outcome. A result that can't be encoded is dropped, because the action still happened."""
     try:
         return {"status": "succeeded", "result": encode_result(value)}
     except Exception:
@@ -54,90 +61,103 @@ def _success(task: Task, value: object) -> JSON:
         return {"status": "succeeded"}
 
 
-def _reason(error: BaseException, otherwise: str) -> str:
+def _error_reason(error: BaseException, fallback: str) -> str:
     try:
-        return str(error) or otherwise
+        return str(error) or fallback
     except Exception:
-        return otherwise
+        return fallback
 
 
-def perform(caller: Caller, handler: Handler, task: Task, starting: Callable[[], None]) -> JSON | None:
-    """Calls the provider under the task's permission. Returns None if it was too late for that."""
+def perform(caller: Caller, handler: Handler, task: Task, on_start: Callable[[], None]) -> JSON | None:
+    """Calls the provider, and returns the outcome. Returns None if the function didn't start in time.
+
+    on_start is called immediately before the application's function.
+    """
 
     def function() -> object:
-        starting()
-        return handler.perform(task.call(handler), **task.details)
+        on_start()
+        return handler.perform(task.new_call(handler), **task.details)
 
-    ending = caller.run(Run(function, task.may_start, task.left), handler.perform_is_async)
-    if ending is None:
+    completion = caller.run(Invocation(function, task.can_start, task.time_left), handler.perform_is_async)
+    if completion is None:
         return None
-    error = ending.error
-    if inspect.isgenerator(ending.value) or inspect.isasyncgen(ending.value) or inspect.isawaitable(ending.value):
+    error = completion.error
+    if (
+        inspect.isgenerator(completion.value)
+        or inspect.isasyncgen(completion.value)
+        or inspect.isawaitable(completion.value)
+    ):
         error = TypeError("the function returned before it had run; it may lack an await")
     if error is None:
-        return _success(task, ending.value)
+        return _success_outcome(task, completion.value)
     if isinstance(error, Refused):
-        return outcome("failed", _reason(error, "the provider refused the call"))
+        return outcome("failed", _error_reason(error, "the provider refused the call"))
     if isinstance(error, NotSent):
-        return outcome("not_sent", _reason(error, "the call didn't reach the provider"))
-    caller.session.tell("the outcome is unknown, because the function raised", error, task.call(handler))
+        return outcome("not_sent", _error_reason(error, "the call didn't reach the provider"))
+    caller.session.log_handler_error(
+        "the outcome is unknown, because the function raised", error, task.new_call(handler)
+    )
     return outcome("unknown", f"the function raised {type(error).__name__}")
 
 
 @dataclass
-class Answer:
-    """What a lookup found. The status is succeeded, failed, unknown, absent, or error."""
+class Lookup:
+    """The result of a lookup. The status is succeeded, failed, unknown, absent (no such call), or error."""
 
     outcome: JSON
-    details: JSON | None = None  # as the provider has them, if the outcome is final
+    details: JSON | None = None  # according to the provider; set only if the outcome is final
 
     @property
     def status(self) -> str:
         return str(self.outcome["status"])
 
 
-def look_up(caller: Caller, handler: Handler, task: Task) -> Answer:
-    """Asks the provider for the call of a task."""
+def look_up(caller: Caller, handler: Handler, task: Task) -> Lookup:
+    """Runs the action's find function, which queries the provider for the outcome of an earlier call."""
     find = handler.find
     assert find is not None
-    details = copy.deepcopy(task.details)  # the approved details must stay as they are for the comparison
-    run = Run(lambda: find(task.call(handler), **details), lambda: task.left() > 0, task.left)
-    ending = caller.run(run, handler.find_is_async)
-    if ending is None:
-        return Answer(outcome("error", "no time was left for find"))
-    if ending.error is not None:  # even Refused, which can be about the lookup itself
-        caller.session.tell("find raised", ending.error, task.call(handler))
-        return Answer(outcome("error", f"find raised {type(ending.error).__name__}"))
+    # Pass a copy, so that find can't modify the approved details that its result is compared with.
+    details = copy.deepcopy(task.details)
+    invocation = Invocation(
+        lambda: find(task.new_call(handler), **details), lambda: task.time_left() > 0, task.time_left
+    )
+    completion = caller.run(invocation, handler.find_is_async)
+    if completion is None:
+        return Lookup(outcome("error", "no time was left for find"))
+    # Even Refused counts as a lookup error, because the provider may have declined only the lookup.
+    if completion.error is not None:
+        caller.session.log_handler_error("find raised", completion.error, task.new_call(handler))
+        return Lookup(outcome("error", f"find raised {type(completion.error).__name__}"))
     try:
-        return _answer(task, ending.value)
+        return _parse_find_result(task, completion.value)
     except Invalid as error:
         log.warning("pawl: operation %s: %s", task.id, error)
-        return Answer(outcome("error", str(error)))
+        return Lookup(outcome("error", str(error)))
 
 
-def _answer(task: Task, found: object) -> Answer:
+def _parse_find_result(task: Task, found: object) -> Lookup:
     if found is None:
-        return Answer({"status": "absent"})
+        return Lookup({"status": "absent"})
     if isinstance(found, Mapping) and found:
         found = Found(found, found)
     if not isinstance(found, Found) or found.status not in ("done", "refused", "unknown"):
         raise Invalid("find must return the provider's record as a dict, a Found, or None")
     if found.status == "unknown":
-        return Answer({"status": "unknown"})
+        return Lookup({"status": "unknown"})
     try:
-        theirs = json.loads(json.dumps({name: found.details[name] for name in task.details}, default=plain))
+        reported = json.loads(json.dumps({name: found.details[name] for name in task.details}, default=to_serializable))
     except Exception:
         raise Invalid("what find returned lacks a field of the details, or isn't JSON; return a Found") from None
     if found.status == "refused":
-        return Answer(outcome("failed", str(found.reason) or "the provider refused the call"), copy_details(theirs))
-    return Answer(_success(task, found.value), copy_details(theirs))
+        return Lookup(outcome("failed", str(found.reason) or "the provider refused the call"), copy_details(reported))
+    return Lookup(_success_outcome(task, found.value), copy_details(reported))
 
 
-def observe(caller: Caller, handler: Handler, task: Task, answer: Answer) -> None:
-    """Records a final answer, whatever its details. It needs the right evidence."""
+def observe(caller: Caller, handler: Handler, task: Task, lookup: Lookup) -> None:
+    """Records a lookup's final outcome, even if its details don't match. Requires the evidence permission."""
     observation = {
-        "intent": {"kind": handler.kind, "details": answer.details},
-        "outcome": answer.outcome,
+        "intent": {"kind": handler.kind, "details": lookup.details},
+        "outcome": lookup.outcome,
         "caller": {"principal": "lookup"},
     }
     caller.session.server.send(f"/v1/operations/{task.id}/observations", is_operation_status, observation)

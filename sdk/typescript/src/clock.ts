@@ -1,8 +1,8 @@
-// Measures time, and spaces repetitions.
+// A stopwatch for deadlines, and backoff for retries.
 
 import { setTimeout } from "node:timers/promises";
 
-/** Measures milliseconds, including those in which the machine was suspended. */
+/** Measures elapsed milliseconds, including time during which the machine was suspended. */
 export class Stopwatch {
   readonly #monotonic = performance.now();
   readonly #wall = Date.now();
@@ -13,24 +13,24 @@ export class Stopwatch {
   }
 }
 
-/** Returns pauses that double up to a limit. */
+/** Exponential backoff: each delay, in milliseconds, is twice the previous one, up to a maximum. */
 export class Backoff {
   #next: number;
-  readonly #longest: number;
+  readonly #maximum: number;
 
-  constructor(first = 100, longest = 2000) {
+  constructor(first = 100, maximum = 2000) {
     this.#next = first;
-    this.#longest = longest;
+    this.#maximum = maximum;
   }
 
   next(): number {
-    const pause = this.#next;
-    this.#next = Math.min(pause * 2, this.#longest);
-    return pause;
+    const delay = this.#next;
+    this.#next = Math.min(delay * 2, this.#maximum);
+    return delay;
   }
 }
 
-/** Pauses, and returns false if the signal aborts. */
+/** Sleeps, and returns true. If the signal aborts, it returns false immediately. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
   return setTimeout(Math.max(ms, 0), true, { signal }).catch(() => false);
 }

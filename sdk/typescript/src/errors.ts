@@ -1,8 +1,8 @@
-// The errors that callers see, and the server's problems from which they come.
+// The public error classes, and Problem, the internal form of a failed HTTP request.
 
 import type { Operation } from "./result.js";
 
-/** The base of all errors. Without a subclass, the server has an internal error. */
+/** The base class of the client's errors. A plain PawlError means that the server had an internal error. */
 export class PawlError extends Error {
   override name = "PawlError";
 }
@@ -12,12 +12,12 @@ export class Unavailable extends PawlError {
   override name = "Unavailable";
 }
 
-/** An argument can't be used. Correct the call. */
+/** An argument is invalid. Correct the call. */
 export class Invalid extends PawlError {
   override name = "Invalid";
 }
 
-/** The ID belongs to an action with other details or another user. Use a new ID only for a new action. */
+/** The ID was already used with different details or by another user. Use a new ID only for a new action. */
 export class Reused extends PawlError {
   override name = "Reused";
 }
@@ -27,7 +27,7 @@ export class NotAllowed extends PawlError {
   override name = "NotAllowed";
 }
 
-/** The URL, the server, or this program is set up wrongly. The message says what to change. */
+/** The URL, the server, or the application is configured incorrectly. The message says what to change. */
 export class Misconfigured extends PawlError {
   override name = "Misconfigured";
 }
@@ -37,12 +37,13 @@ export const storedReasons = ["used", "revoked", "not_resolvable"];
 export const notPawl = "not_a_pawl_server";
 
 /**
- * A request that didn't succeed. Its type and reason are those of the HTTP API.
+ * A failed HTTP request. Its type and reason are those of the API's problem documents (RFC 9457).
  *
- * This class is the only place that decides what an error proves. It follows internal/rules/verdict.go of the server.
+ * This class is the only place that decides what an error proves: whether Pawl rejected the request, and whether a
+ * write may have taken effect. It mirrors the server's internal/rules/verdict.go.
  */
 export class Problem extends Error {
-  /** The status of the response, if there was one. */
+  /** The HTTP status, or 0 if there was no response. */
   status = 0;
   retryAfterMs = 0;
 
@@ -59,12 +60,12 @@ export class Problem extends Error {
     return types.includes(this.type);
   }
 
-  get temporary(): boolean {
+  get isTemporary(): boolean {
     return this.is("unavailable", "not-confirmed");
   }
 
-  /** Whether Pawl itself responded that it lacks the call. A proxy's 404 doesn't qualify. */
-  get unsupported(): boolean {
+  /** Whether Pawl itself responded that it doesn't have the endpoint. A proxy's 404 doesn't qualify. */
+  get isUnsupported(): boolean {
     return this.reason === "unsupported";
   }
 
@@ -73,40 +74,45 @@ export class Problem extends Error {
     // A 3xx or 4xx usually means a wrong URL, which must not look retryable.
     if (this.reason === notPawl) return this.status < 300;
     if (["overloaded", "unreachable", "closed"].includes(this.reason)) return false;
-    return this.temporary || this.is("internal");
+    return this.isTemporary || this.is("internal");
   }
 
-  /** Whether Pawl has decided about the request itself, and not about the token or its permissions. */
+  /** Whether this is Pawl's decision on the request itself, rather than a token, permission, or proxy error. */
   get isVerdict(): boolean {
     if (this.reason === "unauthorized" || this.reason === notPawl) return false;
     if (this.is("refused")) return this.reason !== "";
     return this.is("invalid", "not-found") || this.#describesStoredState();
   }
 
-  /** Unlike other verdicts, such an error also covers earlier attempts. */
+  /** Whether the error describes the stored record. Unlike other verdicts, it also covers earlier attempts. */
   #describesStoredState(): boolean {
     if (this.is("refused")) return storedReasons.includes(this.reason);
     return this.is("expired", "key-reused", "not-the-owner");
   }
 
-  /** Returns the problem to report for a call that may have written something, or has seen an open request. */
+  /**
+   * Returns the problem to report if the call may have written something, or has seen a pending request.
+   *
+   * An error that covers only the last attempt, such as a 401, becomes "not-confirmed". Otherwise, the application
+   * could conclude that nothing happened, and run the action again under a new ID.
+   */
   keepUncertain(): Problem {
-    if (this.#describesStoredState() || (this.temporary && this.mayHaveWritten)) return this;
+    if (this.#describesStoredState() || (this.isTemporary && this.mayHaveWritten)) return this;
     const text = "the result isn't confirmed, and the request may have taken effect; retry the call with the same ID";
     return new Problem("not-confirmed", `${text}; the last error was: ${this.message}`);
   }
 }
 
-/** Returns a caught error if it is a Problem, and throws any other again. */
+/** Returns a caught error if it is a Problem, and rethrows it otherwise. */
 export function asProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   throw error;
 }
 
-/** Returns an error as callers see it. */
-export function publicError(error: unknown): unknown {
+/** Converts a Problem to the matching public error class. Other errors are returned unchanged. */
+export function toPublicError(error: unknown): unknown {
   if (!(error instanceof Problem)) return error;
-  if (error.temporary) return new Unavailable(error.message);
+  if (error.isTemporary) return new Unavailable(error.message);
   if (error.is("invalid", "not-found")) return new Invalid(error.message);
   if (error.is("key-reused")) return new Reused(error.message);
   if (error.is("refused")) return new NotAllowed(error.message);

@@ -1,23 +1,23 @@
-// What a program's own functions get, return, and throw.
+// The types that an application's perform and find functions receive, return, and throw.
 
 import type { Stopwatch } from "./clock.js";
 import { Misconfigured } from "./errors.js";
 
-/** The first argument of perform and of find. */
+/** The first argument of an action's perform and find functions. */
 export interface Call {
-  /** The operation's ID. Send it to the provider as the idempotency key, and look the call up by it. */
+  /** The operation ID. Send it to the provider as the idempotency key, and use it to look up the call. */
   readonly key: string;
-  /** The function must end within this many milliseconds. */
+  /** The function's time limit, in milliseconds. */
   readonly timeoutMs: number;
   /** Aborts after timeoutMs. Pass it to fetch. */
   readonly signal: AbortSignal;
   readonly user: string;
   readonly tenant: string | undefined;
-  /** Starts at 1, and grows each time that another owner takes the operation over. */
+  /** Starts at 1, and increases each time that the operation is taken over, as after a crash. */
   readonly attempt: number;
 }
 
-/** The functions and settings of one kind of action, with the details D and the result V. */
+/** The functions and settings of one kind of action, with details of type D and a result of type V. */
 export interface Handler<D, V> {
   /**
    * Calls the provider once, and returns the result. It throws Refused or NotSent if nothing happened. After any other
@@ -25,38 +25,50 @@ export interface Handler<D, V> {
    */
   perform(call: Call, details: D): V | Promise<V>;
   /**
-   * Asks the provider for call.key if an outcome is unknown. It returns the provider's record with the fields of the
-   * details, a Found, or undefined. Without find, an operator decides.
+   * Looks up call.key at the provider when an outcome is unknown. It returns the provider's record with every field of
+   * the details, a Found, or undefined if the provider has no such call. Without find, an operator must resolve an
+   * unknown outcome, unless the action is idempotent.
    */
   find?(call: Call, details: D): Finding<D, V> | Promise<Finding<D, V>>;
-  /** The time for one call. The default is 10 seconds. Write the same into the server's configuration, under kinds. */
+  /** The time limit for one call, 10 seconds by default. Set it in the server's configuration too, under kinds. */
   timeoutMs?: number;
-  /** The provider recognizes a repeated call.key. Write its promises into the server's configuration, under kinds. */
+  /**
+   * Whether the provider deduplicates by call.key, so that a worker may retry a call. Declare the provider's
+   * idempotency support in the server's configuration too, under kinds.
+   */
   idempotent?: boolean;
 }
 
 type Finding<D, V> = Found<V> | { [Field in keyof D]: unknown } | undefined | null;
 
-/** Throw it from perform if the provider confirmed that nothing happened and nothing will. Pawl records the message. */
+/**
+ * Throw this from perform if the provider declined the call, and confirmed that nothing happened or will.
+ *
+ * Pawl records the message as the reason, so don't include secrets.
+ */
 export class Refused extends Error {
   override name = "Refused";
 }
 
-/** Throw it from perform if no request left for the provider. Pawl records the message, and a worker calls again. */
+/**
+ * Throw this from perform if no request was sent to the provider. A worker then retries the action.
+ *
+ * A timeout doesn't prove that nothing was sent. Pawl records the message as the reason, so don't include secrets.
+ */
 export class NotSent extends Error {
   override name = "NotSent";
 }
 
-/** What find returns if the provider's record doesn't have the form of the details, or isn't a success. */
+/** The return value of find when the provider's record isn't shaped like the details, or isn't a success. */
 export class Found<V = unknown> {
-  /** It is "refused" if the call failed for good, and "unknown" if the provider has no final outcome yet. */
+  /** Use "refused" if the call definitively failed, and "unknown" if the provider has no final outcome yet. */
   readonly status: "done" | "refused" | "unknown";
-  /** Why the provider refused the call. */
+  /** Why the provider declined the call. */
   readonly reason: string;
 
   /**
-   * @param details The details as the provider has them. Pawl compares them with the approved ones.
-   * @param value The result of a success.
+   * @param details The details according to the provider's record. Pawl compares them with the approved details.
+   * @param value The action's result, if it succeeded.
    */
   constructor(
     readonly details: object,
@@ -71,13 +83,13 @@ export class Found<V = unknown> {
 export const defaultTimeoutMs = 10_000;
 
 /** Timers overflow after 24 days. */
-const longestTimeoutMs = 7 * 24 * 3600_000;
+const maxTimeoutMs = 7 * 24 * 3600_000;
 
-/** A handler that was checked. */
+/** A registered kind of action: its name and its validated handler. */
 export class Kind {
   readonly timeoutMs: number;
-  /** The time since the last lookups for operations that wait for a person. */
-  lookedUp?: Stopwatch;
+  /** Started when recovery last looked up the operations that require manual reconciliation. */
+  sinceLastLookup?: Stopwatch;
 
   constructor(
     readonly name: string,
@@ -88,7 +100,7 @@ export class Kind {
       throw new Misconfigured(`${name} needs an object whose perform and find are functions, without yield`);
     }
     this.timeoutMs = handler.timeoutMs ?? defaultTimeoutMs;
-    if (!(this.timeoutMs > 0 && this.timeoutMs <= longestTimeoutMs)) {
+    if (!(this.timeoutMs > 0 && this.timeoutMs <= maxTimeoutMs)) {
       throw new Misconfigured(`timeoutMs of ${name} must be positive, and at most a week`);
     }
   }

@@ -1,4 +1,4 @@
-// Sends requests to the server, over connections that are reused.
+// The HTTP client for the Pawl server: connection pooling, retries, and the mapping of responses to errors.
 
 import * as http from "node:http";
 import * as https from "node:https";
@@ -9,9 +9,9 @@ import { isRecord } from "./json.js";
 import type { Operation } from "./result.js";
 import type { Shape } from "./shapes.js";
 
-const patienceMs = 10_000; // how long a request is repeated
-const longestResponseMs = 15_000;
-const largestResponse = 64 << 20;
+const retryTimeoutMs = 10_000; // after this time, send stops retrying
+const responseTimeoutMs = 15_000;
+const maxBodyBytes = 64 << 20;
 
 const problemTypes = [
   "invalid",
@@ -27,26 +27,26 @@ const problemTypes = [
 
 export type Headers = Record<string, string>;
 
-/** The stopwatch was started before the request was sent. */
-export type Response<Body> = { status: number; body: Body; watch: Stopwatch };
+/** A successful response. Its stopwatch was started before the request was sent. */
+export type Response<Body> = { status: number; body: Body; stopwatch: Stopwatch };
 
-type Sending = {
+type SendOptions = {
   /** Recognizes Pawl's successful response. */
   shape: Shape;
   headers?: Headers;
-  /** The request writes nothing, although it is a POST. */
+  /** Marks a POST that writes nothing. */
   readOnly?: boolean;
-  /** Don't repeat the request. */
-  once?: boolean;
-  /** Repeat it even while the client closes. */
-  last?: boolean;
-  /** How long the server may hold the request. Closing the client ends such a request. */
+  /** Limits the request to one attempt. */
+  noRetry?: boolean;
+  /** Continues the retries after the client starts to close. */
+  retryWhileClosing?: boolean;
+  /** How long the server may hold a long poll. Closing the client aborts a long poll. */
   waitMs?: number;
-  /** The path that finds what a lost request wrote. */
-  afterLoss?: string;
+  /** An endpoint that returns what an unconfirmed attempt wrote. Retries query it first. */
+  reclaimPath?: string;
 };
 
-/** Where the server is, and how this program identifies itself. */
+/** The server's validated URL, with the bearer token and TLS settings for reaching it. */
 export class Address {
   readonly url: string;
   readonly #isSecure: boolean;
@@ -78,14 +78,14 @@ export class Address {
     this.#tls = tls;
   }
 
-  agent(): http.Agent {
+  createAgent(): http.Agent {
     if (!this.#isSecure) return new http.Agent({ keepAlive: true });
     return new https.Agent({ ...this.#tls, keepAlive: true });
   }
 
-  /** The path is sent as it is. A URL would take an ID such as ".." for a folder. */
-  request(agent: http.Agent, path: string, data: string | undefined, more: Headers = {}): http.ClientRequest {
-    const headers = this.#headers.concat(...Object.entries(more)); // a list is faster than an object
+  /** Starts a request. The path is sent verbatim, because URL parsing would resolve an ID such as "..". */
+  createRequest(agent: http.Agent, path: string, data: string | undefined, extra: Headers = {}): http.ClientRequest {
+    const headers = this.#headers.concat(...Object.entries(extra)); // a list is faster than an object
     if (data) headers.push("Content-Type", "application/json", "Content-Length", String(Buffer.byteLength(data)));
     return (this.#isSecure ? https : http).request({
       agent,
@@ -98,7 +98,7 @@ export class Address {
   }
 }
 
-/** The server as one session uses it. Redirects are never followed. */
+/** One session's connection pool for the server. It never follows redirects. */
 export class Server {
   readonly url: string;
   readonly #address: Address;
@@ -109,64 +109,75 @@ export class Server {
     this.url = address.url;
     this.#address = address;
     this.#closing = closing;
-    this.#agent = address.agent();
+    this.#agent = address.createAgent();
   }
 
   /**
-   * Sends a POST, or a GET without a body, and retries it for ten seconds. Throws Problem unless it succeeds. If any
-   * attempt of a write may have taken effect, the problem reports that, whatever the last attempt got.
+   * Sends a POST, or a GET if there is no body, and retries temporary failures for up to ten seconds.
+   *
+   * Throws Problem unless the response is a success that matches options.shape. If any attempt of a write may have
+   * taken effect, the problem reports that, regardless of how the last attempt failed.
    */
-  async send<Body>(path: string, body: object | undefined, how: Sending): Promise<Response<Body>> {
+  async send<Body>(path: string, body: object | undefined, options: SendOptions): Promise<Response<Body>> {
     const data = body && JSON.stringify(body);
-    const watch = new Stopwatch();
-    const pauses = new Backoff();
-    const writes = body !== undefined && !how.readOnly;
+    const stopwatch = new Stopwatch();
+    const backoff = new Backoff();
+    const writes = body !== undefined && !options.readOnly;
     let uncertain = false;
     for (;;) {
       try {
-        const found = uncertain && how.afterLoss && (await this.#find<Body>(how.afterLoss, data, how));
-        return found || (await this.#sendOnce<Body>(path, data, how));
+        const found =
+          uncertain && options.reclaimPath && (await this.#reclaim<Body>(options.reclaimPath, data, options));
+        return found || (await this.#sendOnce<Body>(path, data, options));
       } catch (error) {
         const problem = asProblem(error);
         uncertain ||= writes && problem.mayHaveWritten;
-        const final = uncertain ? problem.keepUncertain() : problem;
-        // Callers that were refused together must not return together.
-        const pause = Math.max(pauses.next(), problem.retryAfterMs) * (1 + Math.random() / 2);
-        if (how.once || !problem.temporary || watch.elapsed() + pause > patienceMs) throw final;
-        if (!(await sleep(pause, how.last ? undefined : this.#closing))) throw final;
+        const reported = uncertain ? problem.keepUncertain() : problem;
+        // Add jitter, so that clients that were rejected together don't all retry together.
+        const delay = Math.max(backoff.next(), problem.retryAfterMs) * (1 + Math.random() / 2);
+        if (options.noRetry || !problem.isTemporary || stopwatch.elapsed() + delay > retryTimeoutMs) throw reported;
+        if (!(await sleep(delay, options.retryWhileClosing ? undefined : this.#closing))) throw reported;
       }
     }
   }
 
-  /** An overloaded server would refuse a repeated request as new work, but not this one. */
-  async #find<Body>(path: string, data: string | undefined, how: Sending): Promise<Response<Body> | undefined> {
+  /**
+   * Returns what an unconfirmed attempt wrote, or undefined if the server has no record or lacks the endpoint.
+   *
+   * An overloaded server would shed an ordinary retry as new work, but it still serves this request.
+   */
+  async #reclaim<Body>(
+    path: string,
+    data: string | undefined,
+    options: SendOptions,
+  ): Promise<Response<Body> | undefined> {
     try {
-      return await this.#sendOnce(path, data, how);
+      return await this.#sendOnce(path, data, options);
     } catch (error) {
       const problem = asProblem(error);
-      if (problem.is("not-found") || problem.unsupported) return undefined;
+      if (problem.is("not-found") || problem.isUnsupported) return undefined;
       throw error;
     }
   }
 
-  #sendOnce<Body>(path: string, data: string | undefined, how: Sending): Promise<Response<Body>> {
+  #sendOnce<Body>(path: string, data: string | undefined, options: SendOptions): Promise<Response<Body>> {
     return new Promise((resolve, reject) => {
-      const watch = new Stopwatch();
-      const request = this.#address.request(this.#agent, path, data, how.headers);
-      let connected = false;
-      const end = () => {
+      const stopwatch = new Stopwatch();
+      const request = this.#address.createRequest(this.#agent, path, data, options.headers);
+      let connected = false; // a failure before this becomes true proves that nothing was sent
+      const cleanUp = () => {
         clearTimeout(timer);
-        if (how.waitMs) this.#closing.removeEventListener("abort", giveUp);
+        if (options.waitMs) this.#closing.removeEventListener("abort", giveUp);
       };
       const fail = (why: string) => {
-        end();
+        cleanUp();
         request.destroy();
         const text = `no response from ${this.url}: ${why}; check that the server is running`;
         reject(new Problem("unavailable", text, connected ? "" : "unreachable"));
       };
       const giveUp = () => fail("it took too long");
-      const timer = setTimeout(giveUp, longestResponseMs + (how.waitMs ?? 0));
-      if (how.waitMs) this.#closing.addEventListener("abort", giveUp);
+      const timer = setTimeout(giveUp, responseTimeoutMs + (options.waitMs ?? 0));
+      if (options.waitMs) this.#closing.addEventListener("abort", giveUp);
       request.on("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.name));
       request.on("socket", (socket) => {
         if (request.reusedSocket || !socket.connecting) connected = true;
@@ -182,13 +193,13 @@ export class Server {
         response.on("data", (chunk: Buffer) => {
           chunks.push(chunk);
           size += chunk.length;
-          if (size > largestResponse) fail("the response is too large");
+          if (size > maxBodyBytes) fail("the response is too large");
         });
         response.on("end", () => {
-          end();
-          const body = read(this.url, response, Buffer.concat(chunks).toString(), how.shape);
+          cleanUp();
+          const body = parseResponse(this.url, response, Buffer.concat(chunks).toString(), options.shape);
           if (body instanceof Problem) reject(body);
-          else resolve({ status: response.statusCode ?? 0, body: body as Body, watch });
+          else resolve({ status: response.statusCode ?? 0, body: body as Body, stopwatch });
         });
       });
       request.end(data);
@@ -200,7 +211,8 @@ export class Server {
   }
 }
 
-function read(url: string, response: http.IncomingMessage, text: string, shape: Shape): object | Problem {
+/** Returns the body of a successful response from Pawl, or a Problem for any other response. */
+function parseResponse(url: string, response: http.IncomingMessage, text: string, shape: Shape): object | Problem {
   const status = response.statusCode ?? 0;
   const isSuccess = status < 300 && response.headers["content-type"]?.startsWith("application/json");
   let body: unknown;
@@ -210,21 +222,21 @@ function read(url: string, response: http.IncomingMessage, text: string, shape: 
     if (isSuccess) return new Problem("unavailable", `the response from ${url} was cut off`);
   }
   if (isSuccess && isRecord(body) && shape(body)) return body;
-  const problem = problemOf(url, response, isRecord(body) ? body : {});
+  const problem = parseProblem(url, response, isRecord(body) ? body : {});
   problem.status = status;
   problem.retryAfterMs = (Number(response.headers["retry-after"]) || 0) * 1000;
   return problem;
 }
 
-type Document = { type?: unknown; title?: unknown; detail?: string; reason?: string; operation?: Operation };
+type ProblemDocument = { type?: unknown; title?: unknown; detail?: string; reason?: string; operation?: Operation };
 
 /** Returns the type of Pawl's problem document, or "". Other servers send RFC 9457 documents too. */
-function problemType(body: Document): string {
+function problemType(body: ProblemDocument): string {
   const type = /^\/problems\/([a-z-]+)$/.exec(String(body.type))?.[1] ?? "";
   return body.title === undefined || body.title === type.replaceAll("-", " ") ? type : "";
 }
 
-function problemOf(url: string, response: http.IncomingMessage, body: Document): Problem {
+function parseProblem(url: string, response: http.IncomingMessage, body: ProblemDocument): Problem {
   const status = response.statusCode ?? 0;
   const type = problemType(body);
   if (problemTypes.includes(type)) {
@@ -254,7 +266,7 @@ function problemOf(url: string, response: http.IncomingMessage, body: Document):
   }
   if (status === 408 || status === 429 || status >= 500) {
     const text = `the server ${url} can't respond now, and its status is ${status}; repeat the call`;
-    // A proxy can have passed the request on before its own 429.
+    // Only Pawl's own 429 proves that nothing was written. A proxy may have forwarded the request first.
     return new Problem("unavailable", text, type === "too-many-requests" ? "overloaded" : "");
   }
   const text = `${url} doesn't respond as a Pawl server, and its status is ${status}; check the URL`;

@@ -1,4 +1,16 @@
-// Runs an approved action only once, through a Pawl server.
+// A client for Pawl, which runs an approved action at most once.
+//
+// Register the function that calls your provider (an external system, such as a payment API), and then request
+// approval. The function runs in your process. The Pawl server stores the approval and the outcome, so that a retry
+// with the same ID doesn't run the action twice.
+//
+//   const pawl = new Pawl();
+//   const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund });
+//   const result = await refund.ask("refund-17", { order: "17", amount: "250.00" }, { user: "alice" });
+//
+// Run at least one worker (Pawl.worker) to start actions that are approved later, and to recover from crashes.
+//
+// To review the implementation, read client.ts, request.ts, and owner.ts, in that order.
 
 export type { Action, AskOptions, Options, RequestOptions, WithdrawOptions } from "./client.js";
 export { Pawl } from "./client.js";

@@ -1,6 +1,6 @@
-// Brings one task to its end: asks for permission, calls, looks up, and reports.
+// Runs one task: acquires a call permit, calls the provider or looks up an earlier call, and reports the outcome.
 //
-// It follows internal/worker and internal/rules/recovery.go of the server's repository, step by step.
+// It mirrors the server's internal/worker and internal/rules/recovery.go, step by step.
 
 import { Backoff } from "./clock.js";
 import { asProblem, Problem } from "./errors.js";
@@ -11,201 +11,249 @@ import type { Session } from "./session.js";
 import { isOperation, isTask } from "./shapes.js";
 import { lookUp, observe, outcome, perform, Task, type TaskBody } from "./task.js";
 
-/** How many permissions in a row can come too late, before the owner gives up. */
-const mostLate = 3;
+/** The number of call permits that can arrive too late to use before the owner gives up. */
+const maxLatePermits = 3;
 
-/** How much longer the server's default lease is than the call's timeout. */
-export const leaseWithoutCallMs = 21_000;
+/** The server's default lease is the call timeout plus this margin. */
+export const leaseMarginMs = 21_000;
 
-/** This process as the owner of one task. */
+/**
+ * Runs one operation while this process holds the operation's lease. It calls the provider at most once.
+ *
+ * Before the call, the owner needs a call permit: a durable record on the server that a call may have been sent. If
+ * this process crashes, the permit shows the next owner that another call may be unsafe. The call must start before the
+ * permit's deadline. An owner that may hold a permit but makes no call releases it by reporting "not_sent".
+ *
+ * If an earlier owner may have called the provider, this owner looks up the outcome with the action's find function. It
+ * calls again only if the action is idempotent. If it can't determine the outcome, it escalates to an operator.
+ */
 export class Owner {
-  /** The owner got no permission that it could use, and said so. */
-  gaveBack = false;
+  /** Whether the owner got no usable permit, and so reported "not_sent". */
+  releasedTask = false;
   readonly #session: Session;
   readonly #kind: Kind;
-  readonly #called: boolean; // by an earlier owner
-  readonly #delayed: (operation: Operation) => void;
-  readonly #pauses = new Backoff();
+  readonly #maybeCalled: boolean; // an earlier owner may have called the provider
+  readonly #onDelay: (operation: Operation) => void;
+  readonly #backoff = new Backoff();
   #task: Task;
-  #holds: boolean; // a permission can stand that this owner hasn't used
+  #mayHoldPermit: boolean; // a permit that this owner hasn't used may be outstanding
   #recorded = false; // the server has confirmed a report
 
-  /** holds says that an earlier request asked for a permission. delayed is called if the server is away. */
-  constructor(session: Session, kind: Kind, task: Task, holds = false, delayed = (_: Operation) => {}) {
+  /**
+   * Set mayHoldPermit if the request that returned the task also requested a permit.
+   *
+   * onDelay receives the operation's known state before each backoff, so that the application can get a response while
+   * the server is unavailable.
+   */
+  constructor(session: Session, kind: Kind, task: Task, mayHoldPermit = false, onDelay = (_: Operation) => {}) {
     this.#session = session;
     this.#kind = kind;
     this.#task = task;
-    this.#called = task.terms.may_have_been_called ?? false;
-    this.#holds = holds;
-    this.#delayed = delayed;
+    this.#maybeCalled = task.terms.may_have_been_called ?? false;
+    this.#mayHoldPermit = mayHoldPermit;
+    this.#onDelay = onDelay;
   }
 
-  /** Returns the operation as this process knows it in the end. If request was unheard, this owner is too. */
+  /**
+   * Runs the task, and returns the operation's last known state.
+   *
+   * If request has a recovery hold (see Session.holdRecovery), the owner inherits it.
+   */
   async run(request?: object): Promise<Operation> {
-    if (!this.#called) this.#session.beginUnheard(this, this.#task.leftMs() - this.#task.terms.finish_within_ms / 2);
-    if (request) this.#session.passUnheard(request, this);
+    // Pause this process's recovery if half of the task's time passes and the call still hasn't started.
+    if (!this.#maybeCalled)
+      this.#session.holdRecovery(this, this.#task.timeLeftMs() - this.#task.terms.finish_within_ms / 2);
+    if (request) this.#session.transferRecoveryHold(request, this);
     try {
       return await this.#run();
     } finally {
-      this.#session.endUnheard(this);
+      this.#session.releaseRecoveryHold(this);
     }
   }
 
   #run(): Promise<Operation> {
     const { find, idempotent } = this.#kind.handler;
-    if (this.#called && find) return this.#lookUp();
-    if (this.#called && !idempotent) {
-      return this.#handOver("a call may have reached the provider, and the action has no find");
+    if (this.#maybeCalled && find) return this.#resolveByLookup();
+    if (this.#maybeCalled && !idempotent) {
+      return this.#escalate("a call may have reached the provider, and the action has no find");
     }
-    return this.#call();
+    return this.#permitAndCall();
   }
 
-  async #lookUp(): Promise<Operation> {
+  /** Looks up an earlier owner's call, and then reports its outcome, calls again, or escalates. */
+  async #resolveByLookup(): Promise<Operation> {
     const { overdue, attempt, intent } = this.#task.terms;
-    const answer = await lookUp(this.#session, this.#kind, this.#task);
-    const { status, reason = "" } = answer.outcome;
+    const lookup = await lookUp(this.#session, this.#kind, this.#task);
+    const { status, reason = "" } = lookup.outcome;
     if (status === "error") {
-      if (overdue) return this.#handOver(`lookups still fail, and the time for provider calls is over: ${reason}`);
+      if (overdue) return this.#escalate(`lookups still fail, and the time for provider calls is over: ${reason}`);
       return this.#report(outcome("unknown", `the provider didn't answer a lookup: ${reason}`));
     }
     if (status === "unknown") return this.#report(outcome("unknown", "the provider has no final outcome yet"));
     if (status === "absent") {
-      if (this.#kind.handler.idempotent) return this.#call();
-      if (leastAgeMs(attempt) < leaseWithoutCallMs + this.#kind.timeoutMs) {
+      if (this.#kind.handler.idempotent) return this.#permitAndCall();
+      // The earlier call may still be in flight. Allow it one lease to arrive before escalating.
+      if (minAgeMs(attempt) < leaseMarginMs + this.#kind.timeoutMs) {
         return this.#report(outcome("unknown", "the provider doesn't have the call yet"));
       }
-      return this.#handOver("the provider has no such call, but an earlier one can still arrive");
+      return this.#escalate("the provider has no such call, but an earlier one can still arrive");
     }
-    if (!agrees(intent.details, answer.details, status === "succeeded")) {
-      // Without the right evidence, only the reason below says it.
-      await observe(this.#session, this.#kind, this.#task, answer).catch(asProblem);
-      return this.#handOver("the provider has the call with another intent");
+    if (!agrees(intent.details, lookup.details, status === "succeeded")) {
+      // Recording the mismatch requires the evidence permission. If that fails, the reason below still shows it.
+      await observe(this.#session, this.#kind, this.#task, lookup).catch(asProblem);
+      return this.#escalate("the provider has the call with another intent");
     }
-    const operation = await this.#report(answer.outcome);
+    const operation = await this.#report(lookup.outcome);
+    // The server keeps the operation open after a failure if another call may have succeeded.
     if (this.#recorded && ["admitted", "unknown"].includes(operation.status)) {
-      return this.#handOver(`the provider reports a failure, but another call can have succeeded: ${reason}`);
+      return this.#escalate(`the provider reports a failure, but another call can have succeeded: ${reason}`);
     }
     return operation;
   }
 
-  /** Calls the provider at most once. A late or lost permission is confirmed while the lease lasts. */
-  async #call(): Promise<Operation> {
-    let why: Problem | undefined;
-    if ((this.#task.terms.call_within_ms ?? 0) > 0) this.#holds = true;
-    else why = await this.#askFirst();
-    let late = 0;
-    let lost = 0;
+  /**
+   * Acquires a call permit, calls the provider at most once, and reports the outcome.
+   *
+   * If the permit arrives too late or its response is lost, the owner requests confirmation while the lease lasts.
+   */
+  async #permitAndCall(): Promise<Operation> {
+    let cause: Problem | undefined;
+    if ((this.#task.terms.call_within_ms ?? 0) > 0) this.#mayHoldPermit = true;
+    else cause = await this.#requestFirstPermit();
+    let latePermits = 0;
+    let failedRequests = 0;
     for (;;) {
-      if (why) {
-        lost++;
-      } else if (this.#task.mayStart()) {
-        this.#session.endUnheard(this);
+      if (cause) {
+        failedRequests++;
+      } else if (this.#task.canStart()) {
+        this.#session.releaseRecoveryHold(this);
         return this.#report(await perform(this.#session, this.#kind, this.#task));
       } else {
-        late++;
-        why = new Problem("unavailable", "the permission came too late");
+        latePermits++;
+        cause = new Problem("unavailable", "the permission came too late");
       }
-      if (!why.temporary || late === mostLate) return this.#withoutPermission(why);
-      if (lost > 1 && (this.#task.leftMs() <= 0 || !(await this.#repeat(why, this.#task.operation)))) {
-        return this.#withoutPermission(why);
+      if (!cause.isTemporary || latePermits === maxLatePermits) return this.#finishWithoutPermit(cause);
+      if (
+        failedRequests > 1 &&
+        (this.#task.timeLeftMs() <= 0 || !(await this.#waitForRetry(cause, this.#task.operation)))
+      ) {
+        return this.#finishWithoutPermit(cause);
       }
-      const problem = await this.#ask("confirm");
-      if (problem?.unsupported) return this.#withoutPermission(why);
-      why = problem;
+      const problem = await this.#requestPermit("confirm");
+      if (problem?.isUnsupported) return this.#finishWithoutPermit(cause);
+      cause = problem;
     }
   }
 
-  /** Prefers /confirm, because a /start that arrives late would add a second permission. */
-  async #askFirst(): Promise<Problem | undefined> {
-    const held = this.#holds;
-    const problem = await this.#ask("confirm");
-    if (!problem?.unsupported) return problem;
-    this.#holds = held; // an older server lacks that call
-    return this.#ask("start");
+  /** Requests a permit. It prefers the idempotent /confirm, because a delayed /start would add a second permit. */
+  async #requestFirstPermit(): Promise<Problem | undefined> {
+    const heldBefore = this.#mayHoldPermit;
+    const problem = await this.#requestPermit("confirm");
+    if (!problem?.isUnsupported) return problem;
+    this.#mayHoldPermit = heldBefore; // an older server lacks /confirm, so it recorded no permit
+    return this.#requestPermit("start");
   }
 
-  async #ask(question: "confirm" | "start"): Promise<Problem | undefined> {
+  /** Makes one attempt to get a permit. Returns the problem, or undefined after updating the task's deadlines. */
+  async #requestPermit(endpoint: "confirm" | "start"): Promise<Problem | undefined> {
     const { id, terms } = this.#task;
     try {
-      const path = `/v1/tasks/${id}/${question}`;
-      const how = { shape: isTask, once: true };
-      const { body, watch } = await this.#session.server.send<TaskBody>(path, { token: terms.token }, how);
-      this.#holds = true;
-      this.#task = new Task(body, watch);
+      const path = `/v1/tasks/${id}/${endpoint}`;
+      const options = { shape: isTask, noRetry: true };
+      const { body, stopwatch } = await this.#session.server.send<TaskBody>(path, { token: terms.token }, options);
+      this.#mayHoldPermit = true;
+      this.#task = new Task(body, stopwatch);
       return undefined;
     } catch (error) {
       const problem = asProblem(error);
-      this.#holds ||= !problem.isVerdict;
+      // Unless Pawl itself rejected the request, it may have recorded the permit.
+      this.#mayHoldPermit ||= !problem.isVerdict;
       return problem;
     }
   }
 
-  async #withoutPermission(why: Problem): Promise<Operation> {
-    this.#session.warn(`operation ${this.#task.id} got no permission, and wasn't called: ${why.message}`);
-    let reason = why.reason;
-    if (why.is("not-the-owner") && !reason && this.#task.leftMs() > 0) {
-      reason = "no_promise"; // an older server names no reason, and within the lease refuses only a second call
+  /**
+   * Ends a task that got no usable permit, and releases the permit if it may be outstanding.
+   *
+   * The reason "no_promise" means that the server forbids a second call, because it can't rely on the provider to
+   * deduplicate. "call_window_over" means that the deadline for starting any call has passed.
+   */
+  async #finishWithoutPermit(cause: Problem): Promise<Operation> {
+    this.#session.warn(`operation ${this.#task.id} got no permission, and wasn't called: ${cause.message}`);
+    let reason = cause.reason;
+    if (cause.is("not-the-owner") && !reason && this.#task.timeLeftMs() > 0) {
+      // An older server sends no reason. During the lease, the only call that it rejects is a second one.
+      reason = "no_promise";
     }
-    if (reason === "call_window_over" && this.#called) {
-      return this.#handOver("a call may have reached the provider, and the time for another one is over");
+    if (reason === "call_window_over" && this.#maybeCalled) {
+      return this.#escalate("a call may have reached the provider, and the time for another one is over");
     }
-    if (reason === "no_promise" && this.#called) {
-      return this.#handOver("a call may have reached the provider, which doesn't promise to recognize its key");
+    if (reason === "no_promise" && this.#maybeCalled) {
+      return this.#escalate("a call may have reached the provider, which doesn't promise to recognize its key");
     }
     if (reason === "call_window_over") {
       const failure = outcome("failed", "never started: the time for provider calls is over");
-      // Without a permission, the server has recorded the failure along with its refusal.
-      return this.#holds ? this.#report(failure) : { ...this.#task.operation, ...failure };
+      // If no permit is outstanding, the server recorded the failure when it rejected the request.
+      return this.#mayHoldPermit ? this.#report(failure) : { ...this.#task.operation, ...failure };
     }
-    if (!this.#holds) return this.#task.operation;
-    this.gaveBack = true;
+    if (!this.#mayHoldPermit) return this.#task.operation;
+    this.releasedTask = true;
     return this.#report(outcome("not_sent", "the store didn't permit the call in time"));
   }
 
-  #handOver(reason: string): Promise<Operation> {
+  #escalate(reason: string): Promise<Operation> {
     return this.#report(outcome("needs_reconciliation", reason));
   }
 
-  /** Records an outcome. What only this process knows is repeated until the server hears it. */
+  /**
+   * Reports an outcome to the server, and returns the operation's last known state.
+   *
+   * A success, a failure, or "not_sent" exists only in this process's memory until the server saves it. The owner
+   * therefore retries until Pawl accepts or rejects the report, or the client closes.
+   */
   async #report(result: Outcome): Promise<Operation> {
     const { id, terms } = this.#task;
     const report = { token: terms.token, outcome: result };
-    const how = { shape: isOperation, last: true };
+    const options = { shape: isOperation, retryWhileClosing: true };
     for (;;) {
-      const last = this.#session.closing;
+      const isLastRound = this.#session.closing;
       try {
-        const { body } = await this.#session.server.send<Operation>(`/v1/tasks/${id}/report`, report, how);
+        const { body } = await this.#session.server.send<Operation>(`/v1/tasks/${id}/report`, report, options);
         this.#recorded = true;
         if (body.status === "needs_reconciliation") this.#session.warn(`operation ${id} waits for an operator`);
         return body;
       } catch (error) {
         const problem = asProblem(error);
         this.#session.warn(`operation ${id}: the outcome ${result.status} isn't recorded: ${problem.message}`);
-        const known = this.#unrecorded(result);
+        const known = this.#unsavedState(result);
         if (problem.isVerdict) return known;
-        if (["unknown", "needs_reconciliation"].includes(result.status)) return known; // the lease's end says the same
-        if (last) return known;
-        await this.#repeat(problem, known); // if the client closes in this pause, the report gets one more round
+        // Giving up is safe here, because recovery also treats the outcome as unknown when the lease expires.
+        if (["unknown", "needs_reconciliation"].includes(result.status)) return known;
+        if (isLastRound) return known;
+        // If the client closes during this backoff, the report gets one more round of attempts.
+        await this.#waitForRetry(problem, known);
       }
     }
   }
 
-  /** Returns what the caller can be told without the server. A failure isn't final until it is recorded. */
-  #unrecorded(result: Outcome): Operation {
+  /** Returns the state to show the caller for an unsaved outcome. A failure isn't final until it is saved. */
+  #unsavedState(result: Outcome): Operation {
     const { operation } = this.#task;
     if (result.status === "succeeded") return { ...operation, ...result };
-    if (result.status === "not_sent" && !this.#called) return { ...operation, ...result, status: "admitted" };
+    if (result.status === "not_sent" && !this.#maybeCalled) return { ...operation, ...result, status: "admitted" };
     return { ...operation, status: "unknown" };
   }
 
-  #repeat(problem: Problem, known: Operation): Promise<boolean> {
-    this.#delayed(known);
-    if (!problem.temporary) this.#session.endUnheard(this); // this can last, and recovery must go on
-    return this.#session.sleep(Math.max(this.#pauses.next(), Math.min(problem.retryAfterMs, 2000)));
+  /** Calls onDelay, and sleeps until the next attempt is due. Returns false if the client is closing. */
+  #waitForRetry(problem: Problem, known: Operation): Promise<boolean> {
+    this.#onDelay(known);
+    // An error such as a rejected token can last indefinitely, and must not block recovery.
+    if (!problem.isTemporary) this.#session.releaseRecoveryHold(this);
+    return this.#session.sleep(Math.max(this.#backoff.next(), Math.min(problem.retryAfterMs, 2000)));
   }
 }
 
-/** Returns the least time since the admission. The pauses between attempts double, from half a second on. */
-function leastAgeMs(attempt: number): number {
+/** Returns a lower bound for the operation's age. The delays between attempts start at 0.5 seconds and double. */
+function minAgeMs(attempt: number): number {
   return (2 ** Math.min(attempt - 1, 20) - 1) * 500;
 }

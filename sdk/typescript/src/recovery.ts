@@ -1,4 +1,6 @@
-// Starts approved actions, and finishes the operations of processes that died.
+// The worker, which starts approved actions and recovers the operations of crashed processes.
+//
+// It polls the server for tasks (operations that the server leases to this process), and runs each with an Owner.
 
 import { Backoff, Stopwatch } from "./clock.js";
 import { asProblem, Problem } from "./errors.js";
@@ -6,17 +8,17 @@ import type { Kind } from "./handler.js";
 import { typeName } from "./json.js";
 import { Owner } from "./owner.js";
 import type { Operation } from "./result.js";
-import { atMost, type Session } from "./session.js";
+import { type Session, waitWithTimeout } from "./session.js";
 import { withList } from "./shapes.js";
 import { lookUp, observe, Task, type TaskBody } from "./task.js";
 
-const slots = 16; // how many operations of one kind are recovered at the same time
-const recoverEveryMs = 2000;
-const lookUpEveryMs = 300_000; // for operations that wait for a person
+const maxConcurrentTasks = 16; // per kind of action
+const pollIntervalMs = 2000;
+const lookupIntervalMs = 300_000; // between lookups of operations that require manual reconciliation
 
-type Waiting = Omit<TaskBody["task"], "finish_within_ms"> & { operation: Operation; several_calls: boolean };
+type EscalatedOperation = Omit<TaskBody["task"], "finish_within_ms"> & { operation: Operation; several_calls: boolean };
 
-/** Recovers one kind. Each kind has its own slots, so that a provider that hangs delays no other kind. */
+/** The worker for one kind of action. Kinds don't share slots, so a hung provider can't delay other kinds. */
 export class Recovery {
   readonly #session: Session;
   readonly #kind: Kind;
@@ -27,105 +29,114 @@ export class Recovery {
     this.#kind = kind;
   }
 
-  /** Recovers until the client closes. */
-  async keep(): Promise<void> {
-    let pauses = new Backoff(recoverEveryMs, 60_000);
-    let pause: number;
+  /** Polls for tasks and runs them until the client closes. */
+  async runUntilClosed(): Promise<void> {
+    let backoff = new Backoff(pollIntervalMs, 60_000);
+    let delay: number;
     let failing = false;
     do {
-      pause = recoverEveryMs;
+      delay = pollIntervalMs;
       try {
-        await this.#drain({ once: true }); // a repeated request would skip the check for unheard owners
-        pauses = new Backoff(recoverEveryMs, 60_000);
+        // Disable HTTP retries, because they would bypass the check for recovery holds.
+        await this.#startDueTasks({ noRetry: true });
+        backoff = new Backoff(pollIntervalMs, 60_000);
         failing = false;
       } catch (error) {
         const problem = error instanceof Problem ? error : new Problem("internal", typeName(error));
-        if (!failing || !problem.temporary) {
+        if (!failing || !problem.isTemporary) {
           this.#session.warn(`the worker can't get tasks of the kind ${this.#kind.name}: ${problem.message}`);
         }
         failing = true;
-        pause = Math.max(pause, Math.min(problem.retryAfterMs, 60_000));
-        if (!problem.temporary) pause = pauses.next(); // after an outage, approved actions must not wait long
+        delay = Math.max(delay, Math.min(problem.retryAfterMs, 60_000));
+        // Don't back off during an outage, so that approved actions start promptly when it ends.
+        if (!problem.isTemporary) delay = backoff.next();
       }
-      if (!failing && this.#lookupsAreDue()) this.#session.track(this.#lookUpWaiting());
-    } while (await this.#session.sleep(pause));
+      if (!failing && this.#claimLookupRound()) this.#session.track(this.#lookUpEscalated());
+    } while (await this.#session.sleep(delay));
   }
 
-  /** Makes one pass, waits for its tasks, and returns their number. */
+  /** Runs one pass, waits for its tasks, and returns the number of tasks. */
   async runOnce(): Promise<number> {
     try {
-      const count = await this.#drain({ once: false });
-      if (this.#lookupsAreDue()) await this.#lookUpWaiting();
+      const count = await this.#startDueTasks({ noRetry: false });
+      if (this.#claimLookupRound()) await this.#lookUpEscalated();
       return count;
     } finally {
       await Promise.all(this.#running);
     }
   }
 
-  /** Takes tasks as slots become free, so that no lease runs while its task waits for a slot. */
-  async #drain(how: { once: boolean }): Promise<number> {
+  /**
+   * Fetches and starts tasks until none are due, and returns the number started.
+   *
+   * It requests only as many tasks as there are free slots, so that no task uses up its lease in a queue. It stops
+   * early if the client is closing or has a recovery hold (see Session.holdRecovery).
+   */
+  async #startDueTasks(options: { noRetry: boolean }): Promise<number> {
     let count = 0;
     for (;;) {
-      while (this.#running.size >= slots) await Promise.race(this.#running);
-      if (this.#session.closing || this.#session.hasUnheard()) return count;
-      const limit = slots - this.#running.size;
+      while (this.#running.size >= maxConcurrentTasks) await Promise.race(this.#running);
+      if (this.#session.closing || this.#session.isRecoveryHeld()) return count;
+      const limit = maxConcurrentTasks - this.#running.size;
       const request = { kinds: [this.#kind.name], limit, caller: { principal: "recovery" } };
       const { server } = this.#session;
-      const sending = { ...how, shape: withList("tasks") };
-      const { body, watch } = await server.send<{ tasks: TaskBody[] }>("/v1/tasks/recover", request, sending);
-      for (const task of body.tasks) this.#finish(new Task(task, watch));
+      const sendOptions = { ...options, shape: withList("tasks") };
+      const { body, stopwatch } = await server.send<{ tasks: TaskBody[] }>("/v1/tasks/recover", request, sendOptions);
+      for (const task of body.tasks) this.#runTask(new Task(task, stopwatch));
       count += body.tasks.length;
       if (body.tasks.length < limit) return count;
     }
   }
 
-  /** A function that hangs keeps its slot only as long as its lease. */
-  #finish(task: Task): void {
+  /** Runs a task in the background. A hung task loses its slot when its lease expires. */
+  #runTask(task: Task): void {
     const work = new Owner(this.#session, this.#kind, task).run();
     this.#session.track(work);
-    const free = () => void this.#running.delete(slot);
-    const slot: Promise<void> = atMost(task.leftMs(), work).then(free, free);
+    const releaseSlot = () => void this.#running.delete(slot);
+    const slot: Promise<void> = waitWithTimeout(task.timeLeftMs(), work).then(releaseSlot, releaseSlot);
     this.#running.add(slot);
   }
 
-  #lookupsAreDue(): boolean {
+  /** Reports whether a round of lookups is due. If so, it restarts the interval. */
+  #claimLookupRound(): boolean {
     const kind = this.#kind;
-    if (!kind.handler.find || (kind.lookedUp && kind.lookedUp.elapsed() < lookUpEveryMs)) return false;
-    kind.lookedUp = new Stopwatch();
+    if (!kind.handler.find || (kind.sinceLastLookup && kind.sinceLastLookup.elapsed() < lookupIntervalMs)) return false;
+    kind.sinceLastLookup = new Stopwatch();
     return true;
   }
 
-  /** Asks the provider about each operation that waits for a person. */
-  async #lookUpWaiting(): Promise<void> {
+  /** Queries the provider for each operation that requires manual reconciliation, and records final outcomes. */
+  async #lookUpEscalated(): Promise<void> {
     let cursor: string | undefined;
     try {
       do {
         const request = { kinds: [this.#kind.name], cursor };
-        const page = await this.#session.server.send<{ waiting: Waiting[]; next?: string }>(
+        const page = await this.#session.server.send<{ waiting: EscalatedOperation[]; next?: string }>(
           "/v1/tasks/waiting",
           request,
           { shape: withList("waiting"), readOnly: true },
         );
         for (const waiting of page.body.waiting) {
           if (this.#session.closing) return;
-          await this.#settle(waiting);
+          await this.#reconcile(waiting);
         }
         cursor = page.body.next;
       } while (cursor);
     } catch (error) {
-      asProblem(error); // without the right evidence, or on an older server, they are left to the person
+      // The token may lack the evidence permission, or the server may be too old. Leave the rest to an operator.
+      asProblem(error);
     }
   }
 
-  async #settle(waiting: Waiting): Promise<void> {
+  async #reconcile(waiting: EscalatedOperation): Promise<void> {
     const terms = { ...waiting, finish_within_ms: this.#kind.timeoutMs };
     const task = new Task({ operation: waiting.operation, task: terms }, new Stopwatch());
-    const answer = await lookUp(this.#session, this.#kind, task);
-    const { status } = answer.outcome;
-    // If several calls can have left, the failure of one proves nothing.
+    const lookup = await lookUp(this.#session, this.#kind, task);
+    const { status } = lookup.outcome;
+    // If several calls may have been sent, one call's failure doesn't prove that the others failed.
     if (status !== "succeeded" && (status !== "failed" || waiting.several_calls)) return;
     try {
-      await observe(this.#session, this.#kind, task, answer);
+      await observe(this.#session, this.#kind, task, lookup);
     } catch (error) {
       this.#session.warn(`operation ${task.id}: what find returned isn't recorded: ${asProblem(error).type}`);
     }

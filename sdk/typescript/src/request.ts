@@ -1,43 +1,52 @@
-// One call of ask, once, status, or withdraw. It runs apart from its caller, who can leave at any time.
+// The protocol behind Action.ask, once, status, and withdraw.
 
 import { randomUUID } from "node:crypto";
 import { Backoff, Stopwatch } from "./clock.js";
-import { asProblem, Invalid, Problem, publicError, Unavailable } from "./errors.js";
+import { asProblem, Invalid, Problem, toPublicError, Unavailable } from "./errors.js";
 import type { Kind } from "./handler.js";
 import type { Headers, Response } from "./http.js";
 import type { Details } from "./json.js";
 import { Owner } from "./owner.js";
 import {
+  fromOperation,
+  fromReview,
   isSettled,
   type Operation,
-  ofOperation,
-  ofReview,
   type Result,
   type Review,
   refused,
   waiting,
-  wasGivenBack,
+  wasReleased,
 } from "./result.js";
 import type { Session } from "./session.js";
 import { grantOrReview, isOperation, isReview, isTask, type Shape } from "./shapes.js";
 import { Task, type TaskBody } from "./task.js";
 
-const reclaim = "/v1/tasks/reclaim";
-const longestPollMs = 20_000; // many proxies give up after 30 seconds
-const latestArrivalMs = 31_000; // of an admission whose response was lost; the server's default lease
-const callWindowMs = 600_000; // the server's default
+const reclaimEndpoint = "/v1/tasks/reclaim";
+const maxLongPollMs = 20_000; // many proxies time out after 30 seconds
+const maxAdmissionDelayMs = 31_000; // how late an unconfirmed admission can still arrive; the server's default lease
+const callWindowMs = 600_000; // how long after admission a provider call may start; the server's default
 
 export interface RequestOptions {
-  /** The person for whom the program acts, which needs the right on_behalf. With null, it is the token's own. */
+  /** The user that the application acts for, which requires the on_behalf permission. null means the token's user. */
   user?: string | null;
   /** The user's tenant. */
   tenant?: string;
-  /** How long the call waits for people, and for an action that runs elsewhere. The default is not to wait. */
+  /** How long to wait for approvers, or for an action that is running elsewhere. By default, the call doesn't wait. */
   waitMs?: number;
-  /** Ends the caller's wait. An action that has started goes on, and its outcome is recorded. */
+  /** Cancels the wait. An action that has started continues, and its outcome is recorded. */
   signal?: AbortSignal;
 }
 
+/**
+ * One call of ask, once, status, or withdraw.
+ *
+ * To run an action, the request first has the server create its operation, which uses up the grant (the approval) or
+ * the idempotency key. This step, called admission, succeeds only once. It returns a task, which an Owner runs.
+ *
+ * The request runs independently of its caller, which can stop waiting at any time. It can also respond early and
+ * continue in the background, for example to retry an outcome report. The caller gets only the first response.
+ */
 export class Request {
   readonly #session: Session;
   readonly #kind: Kind;
@@ -45,12 +54,13 @@ export class Request {
   readonly #caller: { principal: string; tenant?: string } | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #waitMs: number;
-  readonly #watch = new Stopwatch();
+  readonly #stopwatch = new Stopwatch();
   #resolve: (result: Result | undefined) => void = () => {};
   #reject: (error: unknown) => void = () => {};
-  #hasLeft = false; // the caller has its response, or doesn't want it
+  #stoppedWaiting = false; // the caller has its response, or has aborted
   #awaitsOutcome = false;
-  #exists = false; // the server has the request or its operation, so the action may run whatever fails next
+  // Whether the server has the approval request or its operation. If so, the action may run despite a later error.
+  #existsOnServer = false;
 
   constructor(session: Session, kind: Kind, id: string, { user, tenant, waitMs = 0, signal }: RequestOptions) {
     checkName("the ID", id);
@@ -71,50 +81,51 @@ export class Request {
     this.#waitMs = waitMs;
   }
 
-  /** Takes steps, and returns their first response. They can go on after that. */
+  /** Runs steps, and returns their first response. The steps can continue after that. */
   async run(steps: () => Promise<void>): Promise<Result | undefined> {
-    const leave = () => this.#reject(this.#signal?.reason);
-    this.#signal?.addEventListener("abort", leave);
+    const onAbort = () => this.#reject(this.#signal?.reason);
+    this.#signal?.addEventListener("abort", onAbort);
     try {
       return await new Promise((resolve, reject) => {
         this.#resolve = resolve;
         this.#reject = reject;
-        this.#start(steps());
+        this.#runInBackground(steps());
       });
     } finally {
-      this.#hasLeft = true;
-      this.#signal?.removeEventListener("abort", leave);
+      this.#stoppedWaiting = true;
+      this.#signal?.removeEventListener("abort", onAbort);
     }
   }
 
-  #start(work: Promise<void>): void {
+  #runInBackground(work: Promise<void>): void {
     const fail = (error: unknown) => {
-      const reported = this.#exists && error instanceof Problem ? error.keepUncertain() : error;
-      this.#reject(publicError(reported));
+      const reported = this.#existsOnServer && error instanceof Problem ? error.keepUncertain() : error;
+      this.#reject(toPublicError(reported));
     };
     this.#session.track(work.catch(fail));
   }
 
+  /** Submits the approval request, waits for a decision, and runs the action if the server returns a grant. */
   async ask(details: Details, why: string | undefined): Promise<void> {
     const { server } = this.#session;
-    const question = { id: this.#id, intent: { kind: this.#kind.name, details }, why, caller: this.#caller };
+    const submission = { id: this.#id, intent: { kind: this.#kind.name, details }, why, caller: this.#caller };
     try {
       for (;;) {
-        const { body } = await server.send<Review>("/v1/approvals", question, { shape: grantOrReview(this.#id) });
-        this.#exists = true;
+        const { body } = await server.send<Review>("/v1/approvals", submission, { shape: grantOrReview(this.#id) });
+        this.#existsOnServer = true;
         if (!isReview(body)) break;
         const path = `/v1/approvals/${body.operation_id}`;
         const review = await this.#poll<Review>(path, isReview, (r) => r.status !== "waiting");
-        // Asking again would renew an expired request.
-        if (!review || review.status === "expired") return this.#resolve(ofReview(review ?? body, server.url));
+        // Resubmitting an expired request would renew it.
+        if (!review || review.status === "expired") return this.#resolve(fromReview(review ?? body, server.url));
       }
     } catch (error) {
       const problem = asProblem(error);
       if (problem.reason !== "revoked" && !problem.is("expired")) throw problem;
       return this.#resolve(refused(problem.message));
     }
-    // With the intent, the server needn't read it from the grant.
-    await this.#execute({ under: { grant: this.#id }, intent: question.intent, caller: this.#caller });
+    // Including the intent saves the server from reading it from the grant.
+    await this.#execute({ under: { grant: this.#id }, intent: submission.intent, caller: this.#caller });
   }
 
   once(details: Details): Promise<void> {
@@ -123,43 +134,44 @@ export class Request {
   }
 
   async status(): Promise<void> {
-    const review = await this.#findReview();
+    const review = await this.#fetchReview();
     if (review) {
-      const read = (body: Review) => ofReview(body, this.#session.server.url);
+      const read = (body: Review) => fromReview(body, this.#session.server.url);
       return this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
     }
     const request = { under: { key: this.#id }, caller: this.#caller };
-    const operation = await this.#find<Operation>("/v1/status", isOperation, request);
+    const operation = await this.#fetch<Operation>("/v1/status", isOperation, request);
     if (operation) this.#respond(operation);
     else this.#resolve(undefined);
   }
 
   async withdraw(why: string | undefined): Promise<void> {
     const { server } = this.#session;
-    if (!(await this.#findReview())) {
+    if (!(await this.#fetchReview())) {
       throw new Invalid(`this user has no request of the kind ${this.#kind.name} with this ID`);
     }
     try {
       const withdrawal = { id: this.#id, why, caller: this.#caller };
       const { body } = await server.send<Review>("/v1/withdrawals", withdrawal, { shape: isReview });
-      this.#resolve(ofReview(body, server.url));
+      this.#resolve(fromReview(body, server.url));
     } catch (error) {
       if (asProblem(error).reason !== "used") throw error;
-      this.#exists = true;
+      this.#existsOnServer = true;
       await this.status();
     }
   }
 
-  #findReview(): Promise<Review | undefined> {
-    const name = encodeURIComponent(this.#id).replaceAll(".", "%2E"); // no ID becomes another path
-    return this.#find(`/v1/approvals/${name}`, isReview);
+  #fetchReview(): Promise<Review | undefined> {
+    // Escape slashes and dots, so that an ID such as ".." can't select another path.
+    const name = encodeURIComponent(this.#id).replaceAll(".", "%2E");
+    return this.#fetch(`/v1/approvals/${name}`, isReview);
   }
 
-  /** Returns a request or an operation, if it exists and is of this kind. */
-  async #find<Body extends Operation>(path: string, shape: Shape, request?: object): Promise<Body | undefined> {
+  /** Fetches an approval request or an operation. Returns undefined if it doesn't exist or has another kind. */
+  async #fetch<Body extends Operation>(path: string, shape: Shape, request?: object): Promise<Body | undefined> {
     try {
-      const how = { shape, headers: request ? {} : this.#naming(), readOnly: true };
-      const { body } = await this.#session.server.send<Body>(path, request, how);
+      const options = { shape, headers: request ? {} : this.#identityHeaders(), readOnly: true };
+      const { body } = await this.#session.server.send<Body>(path, request, options);
       return body.kind === this.#kind.name ? body : undefined;
     } catch (error) {
       if (asProblem(error).is("not-found")) return undefined;
@@ -167,8 +179,8 @@ export class Request {
     }
   }
 
-  /** Returns the headers that name the user in a GET. */
-  #naming(): Headers {
+  /** Returns the headers that identify the user in a GET request. */
+  #identityHeaders(): Headers {
     const headers: Headers = {};
     if (this.#caller) headers["Pawl-Principal"] = encodeURIComponent(this.#caller.principal);
     if (this.#caller?.tenant) headers["Pawl-Tenant"] = encodeURIComponent(this.#caller.tenant);
@@ -176,126 +188,139 @@ export class Request {
   }
 
   async #execute(request: object): Promise<void> {
-    if (this.#hasLeft) return;
-    // An older server can't return a task again after a lost response. So an action that can't find out an outcome
-    // asks for its permission separately.
+    if (this.#stoppedWaiting) return;
+    // start requests the call permit (the record that a provider call may be sent) along with the admission. An older
+    // server can't resend a task whose response was lost, so that permit would leave the outcome unknown. An action
+    // that can neither look up nor retry a call therefore requests its permit separately.
     let start = Boolean(this.#kind.handler.find || this.#kind.handler.idempotent);
     let response: Response<TaskBody> | undefined;
     try {
       response = await this.#admit({ ...request, start });
     } catch (error) {
-      this.#session.endUnheard(this);
+      this.#session.releaseRecoveryHold(this);
       const problem = asProblem(error);
       if (problem.operation) return this.#respond(problem.operation); // an earlier request started it
       if (problem.reason === "revoked") return this.#resolve(refused(problem.message));
-      // The next ask ends the request for good, or finds its operation.
+      // The next ask either ends the request permanently or finds its operation.
       if (problem.is("expired")) return this.#resolve(waiting("the approval has just expired"));
       throw problem;
     }
     while (response) {
-      const task = new Task(response.body, response.watch);
+      const task = new Task(response.body, response.stopwatch);
       const owner = new Owner(this.#session, this.#kind, task, start, (operation) => this.#respond(operation));
       this.#respond(await owner.run(this));
-      response = owner.gaveBack ? await this.#retake(request) : undefined;
+      response = owner.releasedTask ? await this.#reacquire(request) : undefined;
       start = false;
     }
   }
 
+  /**
+   * Creates the operation, and returns its task.
+   *
+   * If the admission stays unconfirmed, the caller gets Unavailable, and the request keeps trying to reclaim the task.
+   * The random Pawl-Attempt header lets the server recognize the attempt that created the operation.
+   */
   async #admit(request: object): Promise<Response<TaskBody>> {
     const headers = { "Pawl-Attempt": randomUUID() };
-    let lost: Problem;
+    let cause: Problem;
     try {
-      return await this.#session.server.send("/v1/tasks", request, { shape: isTask, headers, afterLoss: reclaim });
+      return await this.#session.server.send("/v1/tasks", request, {
+        shape: isTask,
+        headers,
+        reclaimPath: reclaimEndpoint,
+      });
     } catch (error) {
-      lost = asProblem(error);
-      if (!lost.mayHaveWritten) throw lost;
+      cause = asProblem(error);
+      if (!cause.mayHaveWritten) throw cause;
     }
     const text = "the server didn't confirm the action, and it can still run; repeat the call with the same ID";
-    this.#reject(new Unavailable(`${text}: ${lost.message}`));
-    this.#session.beginUnheard(this, 0); // the attempt has been repeated for seconds already
-    return this.#reclaim(request, headers, lost);
+    this.#reject(new Unavailable(`${text}: ${cause.message}`));
+    this.#session.holdRecovery(this, 0); // immediately, because the retries have already taken seconds
+    return this.#reclaim(request, headers, cause);
   }
 
-  /** Looks for the task of a lost attempt, until the admission can't arrive any more. It starts nothing new. */
-  async #reclaim(request: object, headers: Headers, lost: Problem): Promise<Response<TaskBody>> {
-    const pauses = new Backoff(50, 1000);
-    const watch = new Stopwatch();
+  /** Polls for the task of an unconfirmed admission until it can no longer arrive. It creates no operation. */
+  async #reclaim(request: object, headers: Headers, cause: Problem): Promise<Response<TaskBody>> {
+    const backoff = new Backoff(50, 1000);
+    const stopwatch = new Stopwatch();
     do {
-      const last = watch.elapsed() > latestArrivalMs;
+      const pastDeadline = stopwatch.elapsed() > maxAdmissionDelayMs;
       try {
-        return await this.#session.server.send(reclaim, request, { shape: isTask, headers, once: true });
+        return await this.#session.server.send(reclaimEndpoint, request, { shape: isTask, headers, noRetry: true });
       } catch (error) {
         const problem = asProblem(error);
         if (problem.isVerdict && !problem.is("not-found")) throw problem;
-        if (!problem.temporary) {
-          this.#session.endUnheard(this); // this can last, and recovery must go on
-          if (last) break;
+        // This error can last indefinitely, and must not block recovery.
+        if (!problem.isTemporary) {
+          this.#session.releaseRecoveryHold(this);
+          if (pastDeadline) break;
         }
       }
-    } while (await this.#session.sleep(pauses.next()));
-    throw lost;
+    } while (await this.#session.sleep(backoff.next()));
+    throw cause;
   }
 
-  /** Gets a task again that this request gave back, because no worker may be there to perform it. */
-  async #retake(request: object): Promise<Response<TaskBody> | undefined> {
-    const pauses = new Backoff(1000, 30_000);
-    const watch = new Stopwatch();
-    while (watch.elapsed() < callWindowMs && (await this.#session.sleep(pauses.next()))) {
+  /** Takes over a task that this request released without a call, because there may be no worker to run it. */
+  async #reacquire(request: object): Promise<Response<TaskBody> | undefined> {
+    const backoff = new Backoff(1000, 30_000);
+    const stopwatch = new Stopwatch();
+    while (stopwatch.elapsed() < callWindowMs && (await this.#session.sleep(backoff.next()))) {
       try {
         return await this.#session.server.send("/v1/tasks", { ...request, start: false }, { shape: isTask });
       } catch (error) {
         const problem = asProblem(error);
-        const notDue = problem.operation && wasGivenBack(problem.operation);
+        const notDue = problem.operation && wasReleased(problem.operation);
         if (problem.isVerdict && !notDue) break;
       }
     }
     return undefined;
   }
 
-  /** Tells the caller about an operation, after the wait that the caller asked for. The owner can go on meanwhile. */
+  /** Responds with the operation's state once it is settled or the caller's wait ends. It doesn't block. */
   #respond(operation: Operation): void {
-    const result = ofOperation(operation);
+    const result = fromOperation(operation);
     if (isSettled(result)) {
       this.#resolve(result);
     } else if (!this.#awaitsOutcome) {
       this.#awaitsOutcome = true;
-      this.#start(this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, ofOperation));
+      this.#runInBackground(this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, fromOperation));
     }
   }
 
   async #awaitOutcome<Body>(path: string, shape: Shape, result: Result, read: (body: Body) => Result): Promise<void> {
     let latest = result;
-    const isOver = (body: Body) => {
+    const isDone = (body: Body) => {
       latest = read(body);
       return isSettled(latest);
     };
-    if (!isSettled(latest)) await this.#poll(path, shape, isOver);
+    if (!isSettled(latest)) await this.#poll(path, shape, isDone);
     this.#resolve(latest);
   }
 
-  /** Returns how much longer the caller waits. */
-  #leftMs(): number {
-    return this.#hasLeft ? 0 : this.#waitMs - this.#watch.elapsed();
+  /** Returns how much longer the caller will wait. */
+  #waitLeftMs(): number {
+    return this.#stoppedWaiting ? 0 : this.#waitMs - this.#stopwatch.elapsed();
   }
 
-  /** Returns a body for which isOver is true, or undefined when the caller's wait is over. */
-  async #poll<Body>(path: string, shape: Shape, isOver: (body: Body) => boolean): Promise<Body | undefined> {
-    this.#exists = true;
-    const pauses = new Backoff(50, 1000);
-    let holds = true;
-    while (this.#leftMs() > 0 && (await this.#session.sleep(Math.min(pauses.next(), this.#leftMs())))) {
-      const waitMs = holds ? Math.max(Math.floor(Math.min(this.#leftMs(), longestPollMs)), 0) : 0;
+  /** Polls until a body satisfies isDone. Returns undefined if the caller's wait ends or the client closes first. */
+  async #poll<Body>(path: string, shape: Shape, isDone: (body: Body) => boolean): Promise<Body | undefined> {
+    this.#existsOnServer = true;
+    const backoff = new Backoff(50, 1000);
+    let longPoll = true;
+    while (this.#waitLeftMs() > 0 && (await this.#session.sleep(Math.min(backoff.next(), this.#waitLeftMs())))) {
+      const waitMs = longPoll ? Math.max(Math.floor(Math.min(this.#waitLeftMs(), maxLongPollMs)), 0) : 0;
       const query = waitMs ? `?wait=${waitMs}ms` : "";
       try {
-        const how = { shape, headers: this.#naming(), once: true, waitMs };
-        const { body } = await this.#session.server.send<Body>(path + query, undefined, how);
-        if (isOver(body)) return body;
+        const options = { shape, headers: this.#identityHeaders(), noRetry: true, waitMs };
+        const { body } = await this.#session.server.send<Body>(path + query, undefined, options);
+        if (isDone(body)) return body;
       } catch (error) {
         const problem = asProblem(error);
-        if (problem.is("refused") || (problem.isVerdict && !query)) throw problem; // a rejected token stays rejected
-        // An outage doesn't end the wait. An older server refuses the parameter.
-        holds &&= !problem.isVerdict;
-        await this.#session.sleep(Math.min(problem.retryAfterMs, this.#leftMs()));
+        // Stop at a rejection, such as an invalid token, that another poll would only get again.
+        if (problem.is("refused") || (problem.isVerdict && !query)) throw problem;
+        // Keep waiting during an outage. An older server rejects the wait parameter, so poll without it.
+        longPoll &&= !problem.isVerdict;
+        await this.#session.sleep(Math.min(problem.retryAfterMs, this.#waitLeftMs()));
       }
     }
     return undefined;

@@ -1,4 +1,4 @@
-// The running work and the connections of one client, until it closes.
+// The background work and connections of one client. Closing the client ends its session.
 
 import { setMaxListeners } from "node:events";
 import { Stopwatch, sleep } from "./clock.js";
@@ -7,9 +7,9 @@ import { type Address, Server } from "./http.js";
 import { typeName } from "./json.js";
 
 export type Listeners = {
-  /** Gets the errors of your functions, whose messages the log leaves out. */
+  /** Receives the errors that your functions throw. The log omits their messages, which can contain details. */
   onError?: (error: unknown, call: Call) => unknown;
-  /** The default is console. */
+  /** Receives the client's warnings. Defaults to console. */
   logger?: { warn(message: string): void };
 };
 
@@ -19,7 +19,7 @@ export class Session {
   readonly #listeners: Listeners;
   readonly #closing = new AbortController();
   readonly #running = new Set<Promise<void>>();
-  readonly #unheard = new Map<object, { watch: Stopwatch; afterMs: number }>();
+  readonly #recoveryHolds = new Map<object, { stopwatch: Stopwatch; delayMs: number }>();
 
   constructor(address: Address, listeners: Listeners) {
     setMaxListeners(0, this.#closing.signal);
@@ -31,71 +31,74 @@ export class Session {
     return this.#closing.signal.aborted;
   }
 
-  /** Lets work go on apart from its caller, and makes close wait for it. */
+  /** Registers background work, so that close waits for it and its errors are logged. */
   track(work: Promise<unknown>): void {
     const tracked: Promise<void> = work
-      .catch((error) => this.warn(`an internal error: ${describe(error)}`))
+      .catch((error) => this.warn(`an internal error: ${formatRedacted(error)}`))
       .then(() => void this.#running.delete(tracked));
     this.#running.add(tracked);
   }
 
-  /** Pauses, and returns false if the client closes. */
+  /** Sleeps, and returns true. If the client starts to close, it returns false immediately. */
   sleep(ms: number): Promise<boolean> {
     return sleep(ms, this.#closing.signal);
   }
 
   /**
-   * Notes an owner that has made no call. If the server hasn't heard from it after a time, recovery waits. After an
-   * outage, recovery would otherwise take the operation over before its owner can say that no call left.
+   * Adds a hold, which pauses recovery in this session once delayMs has passed, until it is released.
+   *
+   * An owner takes a hold while it has a task but hasn't called the provider. Its lease can expire during an outage.
+   * Without the hold, this process's worker could then take over before the owner reports "not_sent", and would have to
+   * treat a call that was never sent as an unknown outcome.
    */
-  beginUnheard(owner: object, afterMs: number): void {
-    this.#unheard.set(owner, { watch: new Stopwatch(), afterMs });
+  holdRecovery(owner: object, delayMs: number): void {
+    this.#recoveryHolds.set(owner, { stopwatch: new Stopwatch(), delayMs });
   }
 
-  /** A reclaimed task can have lost its lease already, so recovery must go on waiting without a gap. */
-  passUnheard(request: object, owner: object): void {
-    const entry = this.#unheard.get(request);
-    if (entry) this.#unheard.set(owner, entry);
-    this.endUnheard(request);
+  /** Moves a request's hold to its owner without a gap, because a reclaimed task's lease may have expired. */
+  transferRecoveryHold(request: object, owner: object): void {
+    const entry = this.#recoveryHolds.get(request);
+    if (entry) this.#recoveryHolds.set(owner, entry);
+    this.releaseRecoveryHold(request);
   }
 
-  endUnheard(owner: object): void {
-    this.#unheard.delete(owner);
+  releaseRecoveryHold(owner: object): void {
+    this.#recoveryHolds.delete(owner);
   }
 
-  hasUnheard(): boolean {
-    return [...this.#unheard.values()].some(({ watch, afterMs }) => watch.elapsed() > afterMs);
+  isRecoveryHeld(): boolean {
+    return [...this.#recoveryHolds.values()].some(({ stopwatch, delayMs }) => stopwatch.elapsed() > delayMs);
   }
 
   warn(message: string): void {
     try {
       (this.#listeners.logger ?? console).warn(`pawl: ${message}`);
     } catch {
-      // A broken log must not keep an outcome from being reported.
+      // A failing logger must not prevent an outcome from being reported.
     }
   }
 
-  /** Reports an error of a program's function. Its message can have details, so only onError gets that. */
-  tell(what: string, error: unknown, call: Call): void {
-    this.warn(`operation ${call.key}: ${what} ${describe(error)}`);
-    const telling = async () => this.#listeners.onError?.(error, call);
-    telling().catch((failure) => this.warn(`onError threw ${describe(failure)}`));
+  /** Logs an error from an application's function. Only onError gets the message, which can contain details. */
+  logHandlerError(what: string, error: unknown, call: Call): void {
+    this.warn(`operation ${call.key}: ${what} ${formatRedacted(error)}`);
+    const notify = async () => this.#listeners.onError?.(error, call);
+    notify().catch((failure) => this.warn(`onError threw ${formatRedacted(failure)}`));
   }
 
-  /** Ends all waits and searches, and waits for running calls and their reports. */
-  async close(patienceMs: number): Promise<void> {
+  /** Interrupts sleeps and polls, and waits up to the timeout for running calls and their outcome reports. */
+  async close(timeoutMs: number): Promise<void> {
     this.#closing.abort();
-    const watch = new Stopwatch();
-    while (this.#running.size > 0 && watch.elapsed() < patienceMs) {
-      await atMost(patienceMs - watch.elapsed(), Promise.all(this.#running));
+    const stopwatch = new Stopwatch();
+    while (this.#running.size > 0 && stopwatch.elapsed() < timeoutMs) {
+      await waitWithTimeout(timeoutMs - stopwatch.elapsed(), Promise.all(this.#running));
     }
     if (this.#running.size > 0) this.warn(`${this.#running.size} calls still run; recovery ends them`);
     else this.server.close();
   }
 }
 
-/** Waits for work, but no longer than a time. */
-export async function atMost(ms: number, work: Promise<unknown>): Promise<void> {
+/** Waits for work for at most ms milliseconds. The timeout doesn't cancel the work, and isn't an error. */
+export async function waitWithTimeout(ms: number, work: Promise<unknown>): Promise<void> {
   const timer = new AbortController();
   try {
     await Promise.race([work, sleep(ms, timer.signal)]);
@@ -104,10 +107,10 @@ export async function atMost(ms: number, work: Promise<unknown>): Promise<void> 
   }
 }
 
-/** Returns the type of an error and where it arose, without its message. */
-function describe(error: unknown): string {
+/** Returns an error's type and stack trace. It omits the message, which can contain an action's details. */
+function formatRedacted(error: unknown): string {
   const { stack, message } = Object(error);
   if (typeof stack !== "string" || typeof message !== "string" || !stack.includes(message)) return typeName(error);
-  const places = stack.slice(stack.indexOf(message) + message.length).match(/^ {4}at .*/gm) ?? [];
-  return [typeName(error), ...places].join("\n");
+  const frames = stack.slice(stack.indexOf(message) + message.length).match(/^ {4}at .*/gm) ?? [];
+  return [typeName(error), ...frames].join("\n");
 }

@@ -1,6 +1,6 @@
-// Recognizes Pawl's successful responses, by fields that every version of the server sends.
+// Predicates that recognize Pawl's successful responses, by fields that every version of the server sends.
 //
-// The status 200 isn't enough, because a gateway can respond with its own JSON.
+// A 200 status isn't enough, because a gateway can respond with its own JSON.
 
 import { isRecord } from "./json.js";
 
@@ -19,11 +19,12 @@ export function isOperation(body: unknown): boolean {
 
 export const isOperationStatus: Shape = (body) => statuses.some((status) => status === body.status);
 
+/** Matches a review, which is the API's representation of an approval request. */
 export const isReview: Shape = (body) => isUuid(body.operation_id) && "status" in body;
 
 export const isTask: Shape = (body) => isOperation(body.operation) && isRecord(body.task) && "token" in body.task;
 
-/** Returns the shape of the response to a request for approval. */
+/** Matches the response to an approval request: the grant if it is approved, or else the pending request. */
 export function grantOrReview(id: string): Shape {
   return (body) => body.grant === id || isReview(body);
 }

@@ -1,9 +1,9 @@
-// A task, and how a program's functions turn it into an outcome.
+// Runs an application's perform and find functions for a task, and converts their results to outcomes.
 
 import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
 import { type Call, Found, type Kind, NotSent, Refused } from "./handler.js";
-import { bounded, copyDetails, type Details, encodeResult, isRecord, stringify, typeName } from "./json.js";
+import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
 import type { Operation, Outcome } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperationStatus } from "./shapes.js";
@@ -16,44 +16,54 @@ export type TaskBody = {
     caller: { principal: string; tenant?: string };
     attempt: number;
     may_have_been_called?: boolean;
-    overdue?: boolean;
-    call_within_ms?: number;
+    overdue?: boolean; // the call window has closed, so no new call may start
+    call_within_ms?: number; // the call permit's lifetime, if any
     finish_within_ms: number;
   };
 };
 
-/** An operation that this process owns. Its durations count from before the request that returned it. */
+/**
+ * An operation that the server has leased to this process.
+ *
+ * The server sends deadlines as durations. They are measured from before the request that returned the task, so that a
+ * slow response counts against them.
+ */
 export class Task {
   readonly id: string;
   readonly operation: Operation;
   readonly terms: TaskBody["task"];
-  readonly #watch: Stopwatch;
+  readonly #stopwatch: Stopwatch;
 
-  constructor(body: TaskBody, watch: Stopwatch) {
+  constructor(body: TaskBody, stopwatch: Stopwatch) {
     this.id = body.operation.id;
     this.operation = body.operation;
     this.terms = body.task;
-    this.#watch = watch;
+    this.#stopwatch = stopwatch;
   }
 
-  mayStart(): boolean {
-    return this.#watch.elapsed() <= (this.terms.call_within_ms ?? -1);
+  /** Reports whether the call permit, the server's authorization for one provider call, is still valid. */
+  canStart(): boolean {
+    return this.#stopwatch.elapsed() <= (this.terms.call_within_ms ?? -1);
   }
 
-  leftMs(): number {
-    return this.terms.finish_within_ms - this.#watch.elapsed();
+  /** Returns the time until the task must be finished. */
+  timeLeftMs(): number {
+    return this.terms.finish_within_ms - this.#stopwatch.elapsed();
   }
 }
 
 export function outcome(status: string, reason: string): Outcome {
-  return { status, reason: bounded(reason) };
+  return { status, reason: sanitizeReason(reason) };
 }
 
-type Ending = { call: Call } & ({ failed: false; value: unknown } | { failed: true; error: unknown });
+type Completion = { call: Call } & ({ failed: false; value: unknown } | { failed: true; error: unknown });
 
-/** Calls a program's function before it returns, so that no other work can come between a check and the call. */
-async function run(kind: Kind, task: Task, f: (call: Call) => unknown): Promise<Ending> {
-  const timeoutMs = Math.max(Math.floor(Math.min(kind.timeoutMs, task.leftMs())), 1);
+/**
+ * Calls an application's function, and captures its result or error. The function starts synchronously, so that no
+ * other work can run between the caller's deadline check and the call.
+ */
+async function invoke(kind: Kind, task: Task, f: (call: Call) => unknown): Promise<Completion> {
+  const timeoutMs = Math.max(Math.floor(Math.min(kind.timeoutMs, task.timeLeftMs())), 1);
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(new DOMException("the call took too long", "TimeoutError")), timeoutMs);
   const { caller, attempt } = task.terms;
@@ -76,7 +86,8 @@ async function run(kind: Kind, task: Task, f: (call: Call) => unknown): Promise<
   }
 }
 
-function success(session: Session, task: Task, value: unknown): Outcome {
+/** Returns a successful outcome. A result that can't be encoded is dropped, because the action still happened. */
+function successOutcome(session: Session, task: Task, value: unknown): Outcome {
   try {
     return { status: "succeeded", result: encodeResult(value) };
   } catch {
@@ -85,37 +96,38 @@ function success(session: Session, task: Task, value: unknown): Outcome {
   }
 }
 
-/** Calls the provider now. The task must have a permission that is still valid. */
+/** Calls the provider immediately, and returns the outcome. The task must have a valid call permit. */
 export async function perform(session: Session, kind: Kind, task: Task): Promise<Outcome> {
-  const ending = await run(kind, task, (call) => kind.handler.perform(call, task.terms.intent.details));
-  if (!ending.failed) return success(session, task, ending.value);
-  const { error, call } = ending;
+  const completion = await invoke(kind, task, (call) => kind.handler.perform(call, task.terms.intent.details));
+  if (!completion.failed) return successOutcome(session, task, completion.value);
+  const { error, call } = completion;
   if (error instanceof Refused) return outcome("failed", String(error.message) || "the provider refused the call");
   if (error instanceof NotSent) {
     return outcome("not_sent", String(error.message) || "the call didn't reach the provider");
   }
-  session.tell("the outcome is unknown, because perform threw", error, call);
+  session.logHandlerError("the outcome is unknown, because perform threw", error, call);
   return outcome("unknown", `the function threw ${typeName(error)}`);
 }
 
 /**
- * What a lookup found. The status is succeeded, failed, unknown, absent, or error. A final outcome has the details as
- * the provider has them.
+ * The result of a lookup. The status is succeeded, failed, unknown, absent (no such call), or error. A final outcome
+ * includes the details according to the provider.
  */
-export type Answer = { outcome: Outcome; details?: Details };
+export type Lookup = { outcome: Outcome; details?: Details };
 
-/** Asks the provider for the call of a task. */
-export async function lookUp(session: Session, kind: Kind, task: Task): Promise<Answer> {
-  if (task.leftMs() <= 0) return { outcome: outcome("error", "no time was left for find") };
-  const details = structuredClone(task.terms.intent.details); // the approved ones must stay for the comparison
-  const ending = await run(kind, task, (call) => kind.handler.find?.(call, details));
-  if (ending.failed) {
-    // Even Refused can be about the lookup itself.
-    session.tell("find threw", ending.error, ending.call);
-    return { outcome: outcome("error", `find threw ${typeName(ending.error)}`) };
+/** Runs the action's find function, which queries the provider for the outcome of an earlier call. */
+export async function lookUp(session: Session, kind: Kind, task: Task): Promise<Lookup> {
+  if (task.timeLeftMs() <= 0) return { outcome: outcome("error", "no time was left for find") };
+  // Pass a copy, so that find can't modify the approved details that its result is compared with.
+  const details = structuredClone(task.terms.intent.details);
+  const completion = await invoke(kind, task, (call) => kind.handler.find?.(call, details));
+  if (completion.failed) {
+    // Even Refused counts as a lookup error, because the provider may have declined only the lookup.
+    session.logHandlerError("find threw", completion.error, completion.call);
+    return { outcome: outcome("error", `find threw ${typeName(completion.error)}`) };
   }
   try {
-    return answerOf(session, task, ending.value);
+    return parseFindResult(session, task, completion.value);
   } catch (error) {
     const why = error instanceof Invalid ? error.message : "what find returned isn't JSON";
     session.warn(`operation ${task.id}: ${why}`);
@@ -123,7 +135,7 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
   }
 }
 
-function answerOf(session: Session, task: Task, value: unknown): Answer {
+function parseFindResult(session: Session, task: Task, value: unknown): Lookup {
   if (value === undefined || value === null) return { outcome: { status: "absent" } };
   const isPlain = !(value instanceof Found) && isRecord(value) && Object.keys(value).length > 0;
   const found = isPlain ? new Found(value, value) : value;
@@ -136,15 +148,15 @@ function answerOf(session: Session, task: Task, value: unknown): Answer {
   if (Object.keys(details).length < fields.length) {
     throw new Invalid("what find returned lacks a field of the details; return a Found");
   }
-  if (found.status === "done") return { outcome: success(session, task, found.value), details };
+  if (found.status === "done") return { outcome: successOutcome(session, task, found.value), details };
   return { outcome: outcome("failed", String(found.reason) || "the provider refused the call"), details };
 }
 
-/** Records a final answer, whatever its details. It needs the right evidence. */
-export async function observe(session: Session, kind: Kind, task: Task, answer: Answer): Promise<void> {
+/** Records a lookup's final outcome, even if its details don't match. Requires the evidence permission. */
+export async function observe(session: Session, kind: Kind, task: Task, lookup: Lookup): Promise<void> {
   const observation = {
-    intent: { kind: kind.name, details: answer.details },
-    outcome: answer.outcome,
+    intent: { kind: kind.name, details: lookup.details },
+    outcome: lookup.outcome,
     caller: { principal: "lookup" },
   };
   await session.server.send(`/v1/operations/${task.id}/observations`, observation, { shape: isOperationStatus });

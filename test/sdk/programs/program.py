@@ -100,14 +100,14 @@ def respond(command: Message, result: Any) -> None:
         write({"number": command["number"], "value": result})
 
 
-def obey(command: Message) -> None:
+def run_command(command: Message) -> None:
     try:
         respond(command, begin(command))
     except Exception as error:
         respond(command, error)
 
 
-async def obey_async(command: Message) -> None:
+async def run_command_async(command: Message) -> None:
     try:
         result = begin(command)
         respond(command, await result if asyncio.iscoroutine(result) else result)
@@ -123,9 +123,9 @@ def read() -> None:
         elif "cancel" in command:
             running[command["cancel"]].cancel()
         elif IS_ASYNC:
-            running[command["number"]] = asyncio.run_coroutine_threadsafe(obey_async(command), loop)
+            running[command["number"]] = asyncio.run_coroutine_threadsafe(run_command_async(command), loop)
         else:
-            threading.Thread(target=obey, args=[command], daemon=True).start()
+            threading.Thread(target=run_command, args=[command], daemon=True).start()
     workers.put(None)
 
 

@@ -31,7 +31,7 @@ from pawl_client._connection import Connection
 from pawl_client._json import agrees
 
 KIND = "python.once"
-PATIENCE = 100
+TIMEOUT = 100
 
 
 def new_id() -> str:
@@ -39,11 +39,11 @@ def new_id() -> str:
 
 
 def once(action: Action, id: str = "", /, **details: Any) -> Result:
-    return action.once(id or new_id(), details, user="alice", wait=PATIENCE)
+    return action.once(id or new_id(), details, user="alice", wait=TIMEOUT)
 
 
 async def once_async(action: Action, id: str = "", /, **details: Any) -> Result:
-    return await action.once_async(id or new_id(), details, user="alice", wait=PATIENCE)
+    return await action.once_async(id or new_id(), details, user="alice", wait=TIMEOUT)
 
 
 class Tests(unittest.TestCase):
@@ -173,7 +173,7 @@ action = pawl_client.Pawl().action("{KIND}")(lambda call: called.set() or time.s
 threading.Thread(target=lambda: action.once("{id}", {{}}, user="alice"), daemon=True).start()
 called.wait()
 """
-        subprocess.run([sys.executable, "-c", program], check=True, timeout=PATIENCE)
+        subprocess.run([sys.executable, "-c", program], check=True, timeout=TIMEOUT)
         self.assertEqual(self.action(lambda call: "again").once(id, {}, user="alice").value, "ran")
 
     def test_threads_and_forks_share_no_connection(self) -> None:
@@ -199,7 +199,7 @@ called.wait()
         before = set(threading.enumerate())
         once(Pawl().action(KIND)(lambda call: None))
         for thread in set(threading.enumerate()) - before:
-            thread.join(PATIENCE)
+            thread.join(TIMEOUT)
             self.assertFalse(thread.is_alive())
 
     def test_details_that_would_change_are_refused(self) -> None:
@@ -255,7 +255,7 @@ called.wait()
         trusting = Pawl(url, tls=ssl.create_default_context(cadata=os.environ["TLS_CERTIFICATE"]))
         action = trusting.action(KIND)(lambda call: "ran")
         self.assertEqual([once(action).value, once(action).value], ["ran", "ran"])
-        with mock.patch("pawl_client._http.PATIENCE", 0), self.assertRaisesRegex(Unavailable, "certificate"):
+        with mock.patch("pawl_client._http.RETRY_TIMEOUT", 0), self.assertRaisesRegex(Unavailable, "certificate"):
             once(Pawl(url).action(KIND)(lambda call: "ran"))
 
     def test_each_form_of_a_response_is_read(self) -> None:
@@ -275,13 +275,13 @@ called.wait()
 
             def read(response: bytes) -> tuple[bytes, bool]:
                 with (
-                    closing(Connection(*listener.getsockname(), None, PATIENCE)) as client,
+                    closing(Connection(*listener.getsockname(), None, TIMEOUT)) as client,
                     listener.accept()[0] as peer,
                 ):
                     self.assertTrue(client.is_usable())
                     peer.sendall(response)
                     peer.shutdown(socket.SHUT_WR)
-                    return client.exchange(b"request", PATIENCE).body, client.stays_open
+                    return client.exchange(b"request", TIMEOUT).body, client.stays_open
 
             for response, stays_open in {**complete, ok + b"\r\n{}": False}.items():
                 self.assertEqual(read(response), (b"{}", stays_open), response)
