@@ -1,6 +1,7 @@
-// Command pack builds the wheels and npm tarballs of the two clients and of the command pawl. Run it with make packages.
+// Command pack builds the Python wheels and npm tarballs for the two client packages and the pawl command. Run it with
+// "make packages".
 //
-// It needs Go, Node.js, and npm. It publishes nothing.
+// It requires Go, Node.js, and npm. It only writes files, and doesn't publish them.
 package main
 
 import (
@@ -16,7 +17,8 @@ import (
 	"strings"
 )
 
-// versionFile has the version of all packages. pip reads this file when it installs from git, so no build could fill it in.
+// versionFile defines the version of every package. The version must be stored there, because pip reads the file
+// directly when it installs from git, with no build step that could fill it in.
 const versionFile = "sdk/python/pyproject.toml"
 
 func main() {
@@ -36,41 +38,44 @@ func main() {
 	}
 }
 
-// release is what all packages share.
+// A release holds the metadata and directories that all packages of one build share.
 type release struct {
 	version string
-	project map[string]string // the strings of the table [project] in versionFile
+	project map[string]string // the string values of the [project] table in versionFile
 	license []byte
-	out     string // the folder for the packages
-	scratch string
+	outDir  string // absolute path of the directory for the finished packages
+	tempDir string
 }
 
+// pack builds both clients, and the command for each named platform, into the directory out. It validates the tag and
+// the platforms before it deletes any existing packages.
 func pack(ctx context.Context, out, tag string, names []string) error {
 	r, err := readRelease()
 	if err != nil {
 		return err
 	}
 	if tag != "" && tag != "v"+r.version {
-		return fmt.Errorf("the tag is %s, but the version is %s; correct %s, and tag again", tag, r.version, versionFile)
+		return fmt.Errorf("the tag is %s, but the version is %s; correct %s, and tag again",
+			tag, r.version, versionFile)
 	}
 	targets, err := findPlatforms(names)
 	if err != nil {
 		return err
 	}
-	r.out, err = clean(out)
+	r.outDir, err = prepareOutputDir(out)
 	if err != nil {
 		return err
 	}
-	r.scratch, err = os.MkdirTemp("", "pawl-pack-")
+	r.tempDir, err = os.MkdirTemp("", "pawl-pack-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(r.scratch)
+	defer os.RemoveAll(r.tempDir)
 
-	if err := r.clientWheel(); err != nil {
+	if err := r.buildClientWheel(); err != nil {
 		return err
 	}
-	if err := r.clientTarball(ctx); err != nil {
+	if err := r.buildClientTarball(ctx); err != nil {
 		return err
 	}
 	for _, p := range targets {
@@ -85,7 +90,7 @@ var (
 	projectTable = regexp.MustCompile(`(?ms)^\[project\]\r?\n(.*?)(^\[|\z)`)
 	stringKey    = regexp.MustCompile(`(?m)^([\w-]+) = "([^"\\]*)"`)
 
-	// Go, Python, and npm agree only on this form of a version.
+	// MAJOR.MINOR.PATCH is the only version syntax that Go, Python, and npm all interpret the same way.
 	plainVersion = regexp.MustCompile(`^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$`)
 )
 
@@ -100,54 +105,57 @@ func readRelease() (release, error) {
 	}
 	r.version = r.project["version"]
 	if !plainVersion.MatchString(r.version) {
-		return release{}, fmt.Errorf("the version in %s is %q; it must be three numbers, such as 1.2.3", versionFile, r.version)
+		return release{}, fmt.Errorf("the version in %s is %q; it must be three numbers, such as 1.2.3",
+			versionFile, r.version)
 	}
 	r.license, err = os.ReadFile("LICENSE")
 	return r, err
 }
 
-// clean creates a folder, or deletes its packages so that none of an earlier version gets into a release. It returns the absolute path.
-func clean(folder string) (string, error) {
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+// prepareOutputDir creates dir if necessary, and returns its absolute path. It deletes any Pawl packages in dir, so
+// that a release can't include files from an earlier version.
+func prepareOutputDir(dir string) (string, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	files, err := os.ReadDir(folder)
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return "", err
 	}
 	for _, f := range files {
 		if regexp.MustCompile(`^pawl[_-]cli.*\.(whl|tgz)$`).MatchString(f.Name()) {
-			err = errors.Join(err, os.Remove(filepath.Join(folder, f.Name())))
+			err = errors.Join(err, os.Remove(filepath.Join(dir, f.Name())))
 		}
 	}
 	if err != nil {
 		return "", err
 	}
-	return filepath.Abs(folder)
+	return filepath.Abs(dir)
 }
 
 // packCommand builds the command for one platform, and puts the same binary into a wheel and a tarball.
 func (r release) packCommand(ctx context.Context, p platform) error {
-	path := filepath.Join(r.scratch, p.binary())
+	path := filepath.Join(r.tempDir, p.binaryName())
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags=-s -X main.packedVersion=v"+r.version, "-o", path, "./cmd/pawl")
-	// The builder's own settings could choose instructions that other processors lack.
-	build.Env = append(os.Environ(), "GOOS="+p.os, "GOARCH="+p.arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GO386=sse2")
-	if err := run(build); err != nil {
+	// Pin the baseline instruction sets. The build machine's settings could select instructions that other CPUs lack.
+	build.Env = append(os.Environ(),
+		"GOOS="+p.os, "GOARCH="+p.arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GO386=sse2")
+	if err := runCommand(build); err != nil {
 		return err
 	}
 	binary, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	if err := r.commandWheel(p, binary); err != nil {
+	if err := r.buildCommandWheel(p, binary); err != nil {
 		return err
 	}
-	return r.commandTarball(ctx, p, binary)
+	return r.buildCommandTarball(ctx, p, binary)
 }
 
-// run shows a command's output only if the command fails.
-func run(c *exec.Cmd) error {
+// runCommand runs c. If c fails, the error includes its output.
+func runCommand(c *exec.Cmd) error {
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", strings.Join(c.Args, " "), err, out)
 	}

@@ -10,8 +10,7 @@ import (
 
 // test/packages builds and installs the packages.
 
-// TestPlatforms: each platform of the Makefile has names for Python and npm.
-func TestPlatforms(t *testing.T) {
+func TestEveryMakefilePlatformHasPackageNames(t *testing.T) {
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {
 		t.Fatal(err)
@@ -22,8 +21,7 @@ func TestPlatforms(t *testing.T) {
 	}
 }
 
-// TestMistakes: after a mistake, the earlier packages are still there.
-func TestMistakes(t *testing.T) {
+func TestInvalidArgumentsKeepExistingPackages(t *testing.T) {
 	t.Chdir("../..")
 	out := t.TempDir()
 	earlier := filepath.Join(out, "pawl-client-0.0.1.tgz")
@@ -34,7 +32,8 @@ func TestMistakes(t *testing.T) {
 		{tag: "v0.0.1", platform: "linux/amd64", want: "the tag is v0.0.1, but the version is"},
 		{platform: "plan9/amd64", want: "the platform plan9/amd64 has no names"},
 	} {
-		if err := pack(t.Context(), out, c.tag, []string{c.platform}); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := pack(t.Context(), out, c.tag, []string{c.platform}); err == nil ||
+			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %s", err, c.want)
 		}
 		if _, err := os.Stat(earlier); err != nil {
@@ -43,14 +42,14 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-func TestClean(t *testing.T) {
+func TestPrepareOutputDirDeletesOnlyPawlPackages(t *testing.T) {
 	out := t.TempDir()
 	for _, name := range []string{"pawl-client-0.0.1.tgz", "pawl_cli-0.0.1-py3-none-win_amd64.whl", "other.whl"} {
 		if err := os.WriteFile(filepath.Join(out, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := clean(out); err != nil {
+	if _, err := prepareOutputDir(out); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(out); err != nil || len(left) != 1 || left[0].Name() != "other.whl" {

@@ -7,7 +7,7 @@ import (
 
 const commandSummary = "The server and command line of Pawl, which runs an approved action only once."
 
-// platform is one target of the command, with its names in Go, npm, and Python.
+// A platform is one build target of the pawl command, with its names in Go, npm, and Python.
 type platform struct {
 	os, arch       string
 	npmOS, npmArch string
@@ -15,7 +15,7 @@ type platform struct {
 }
 
 func platforms() []platform {
-	// The binary needs no C library, so one wheel is for both glibc and musl.
+	// The binary doesn't link to a C library, so one wheel serves both glibc and musl.
 	linux := func(arch string) []string {
 		return []string{"manylinux2014_" + arch, "manylinux_2_17_" + arch, "musllinux_1_1_" + arch}
 	}
@@ -30,20 +30,21 @@ func platforms() []platform {
 	}
 }
 
-// findPlatforms returns the platforms with names such as linux/amd64.
+// findPlatforms looks up platforms by GOOS/GOARCH name, such as linux/amd64. An unknown name is an error.
 func findPlatforms(names []string) (found []platform, _ error) {
 	all := platforms()
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(p platform) bool { return p.os+"/"+p.arch == name })
 		if i < 0 {
-			return nil, fmt.Errorf("the platform %s has no names for Python and npm; add them to sdk/pack/platform.go", name)
+			return nil, fmt.Errorf(
+				"the platform %s has no names for Python and npm; add them to sdk/pack/platform.go", name)
 		}
 		found = append(found, all[i])
 	}
 	return found, nil
 }
 
-func (p platform) binary() string {
+func (p platform) binaryName() string {
 	if p.os == "windows" {
 		return "pawl.exe"
 	}

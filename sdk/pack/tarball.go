@@ -11,23 +11,24 @@ import (
 	"path/filepath"
 )
 
-// clientTarball compiles a copy of the client, so that no file of an earlier build gets into the package.
-func (r release) clientTarball(ctx context.Context) error {
-	folder := filepath.Join(r.scratch, "client")
-	if err := copySource("sdk/typescript", folder); err != nil {
+// buildClientTarball builds the TypeScript client's npm package. It compiles a fresh copy of the source, so that the
+// package can't include files from an earlier build.
+func (r release) buildClientTarball(ctx context.Context) error {
+	dir := filepath.Join(r.tempDir, "client")
+	if err := copySource("sdk/typescript", dir); err != nil {
 		return err
 	}
-	if err := npm(ctx, folder, "ci", "--prefer-offline"); err != nil {
+	if err := runNPM(ctx, dir, "ci", "--prefer-offline"); err != nil {
 		return err
 	}
-	if err := npm(ctx, folder, "run", "build"); err != nil {
+	if err := runNPM(ctx, dir, "run", "build"); err != nil {
 		return err
 	}
-	text, err := os.ReadFile(filepath.Join(folder, "package.json"))
+	text, err := os.ReadFile(filepath.Join(dir, "package.json"))
 	if err != nil {
 		return err
 	}
-	var fields map[string]json.RawMessage // the order within "exports" has a meaning
+	var fields map[string]json.RawMessage // raw values preserve the key order in "exports", which is significant
 	if err := json.Unmarshal(text, &fields); err != nil {
 		return err
 	}
@@ -37,19 +38,19 @@ func (r release) clientTarball(ctx context.Context) error {
 			manifest[name] = value
 		}
 	}
-	return r.writeTarball(ctx, folder, manifest)
+	return r.writeTarball(ctx, dir, manifest)
 }
 
-// copySource leaves out what npm and the compiler have created.
+// copySource copies an npm project, except for the generated node_modules and dist directories.
 func copySource(from, to string) error {
 	source := os.DirFS(from)
 	return fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
-		switch created := name == "node_modules" || name == "dist"; {
+		switch generated := name == "node_modules" || name == "dist"; {
 		case err != nil:
 			return err
-		case created && d.IsDir():
+		case generated && d.IsDir():
 			return fs.SkipDir
-		case created: // a link
+		case generated: // a symbolic link
 			return nil
 		case d.IsDir():
 			return os.Mkdir(filepath.Join(to, name), 0o755)
@@ -62,28 +63,30 @@ func copySource(from, to string) error {
 	})
 }
 
-// commandTarball names the binary itself in "bin". A launcher in JavaScript would stand between the command and its signals.
-func (r release) commandTarball(ctx context.Context, p platform, binary []byte) error {
+// buildCommandTarball builds the pawl command's npm package for one platform. Its "bin" entry is the binary itself,
+// because a JavaScript launcher would receive the signals that are meant for the command.
+func (r release) buildCommandTarball(ctx context.Context, p platform, binary []byte) error {
 	name := "pawl-cli-" + p.npmOS + "-" + p.npmArch
-	folder := filepath.Join(r.scratch, name)
-	if err := os.Mkdir(folder, 0o755); err != nil {
+	dir := filepath.Join(r.tempDir, name)
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(folder, p.binary()), binary, 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, p.binaryName()), binary, 0o755); err != nil {
 		return err
 	}
-	return r.writeTarball(ctx, folder, map[string]any{
+	return r.writeTarball(ctx, dir, map[string]any{
 		"name":            name,
 		"description":     commandSummary,
 		"license":         r.project["license"],
 		"os":              []string{p.npmOS},
 		"cpu":             []string{p.npmArch},
-		"bin":             map[string]string{"pawl": p.binary()},
+		"bin":             map[string]string{"pawl": p.binaryName()},
 		"preferUnplugged": true, // Yarn can't start a binary from within an archive
 	})
 }
 
-func (r release) writeTarball(ctx context.Context, folder string, manifest map[string]any) error {
+// writeTarball adds package.json and the license to dir, and packs dir into the output directory.
+func (r release) writeTarball(ctx context.Context, dir string, manifest map[string]any) error {
 	manifest["version"] = r.version
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -93,17 +96,18 @@ func (r release) writeTarball(ctx context.Context, folder string, manifest map[s
 		return err
 	}
 	err := errors.Join(
-		os.WriteFile(filepath.Join(folder, "package.json"), text.Bytes(), 0o644),
-		os.WriteFile(filepath.Join(folder, "LICENSE"), r.license, 0o644),
+		os.WriteFile(filepath.Join(dir, "package.json"), text.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(dir, "LICENSE"), r.license, 0o644),
 	)
 	if err != nil {
 		return err
 	}
-	return npm(ctx, folder, "pack", "--pack-destination", r.out)
+	return runNPM(ctx, dir, "pack", "--pack-destination", r.outDir)
 }
 
-func npm(ctx context.Context, folder string, args ...string) error {
-	c := exec.CommandContext(ctx, "npm", append(args, "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")...)
-	c.Dir = folder
-	return run(c)
+func runNPM(ctx context.Context, dir string, args ...string) error {
+	c := exec.CommandContext(ctx, "npm",
+		append(args, "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")...)
+	c.Dir = dir
+	return runCommand(c)
 }

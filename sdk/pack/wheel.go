@@ -14,21 +14,21 @@ import (
 	"time"
 )
 
-// wheel is a package for pip, in the "binary distribution format" of the Python Packaging User Guide.
+// A wheel is a package for pip, in the "binary distribution format" of the Python Packaging User Guide.
 type wheel struct {
-	name     string // with underscores
-	metadata string // the lines of METADATA that differ between wheels
-	tags     []string
-	files    []entry
+	name     string   // the distribution name, with underscores for hyphens
+	metadata string   // the lines of METADATA that differ between wheels
+	tags     []string // platform tags, or "any" for pure Python
+	files    []wheelFile
 }
 
-type entry struct {
+type wheelFile struct {
 	path string
 	mode fs.FileMode
 	data []byte
 }
 
-func (r release) clientWheel() error {
+func (r release) buildClientWheel() error {
 	w := wheel{
 		name:     "pawl_client",
 		metadata: "Summary: " + r.project["description"] + "\nRequires-Python: " + r.project["requires-python"] + "\n",
@@ -40,7 +40,7 @@ func (r release) clientWheel() error {
 			return err
 		}
 		data, err := fs.ReadFile(source, name)
-		w.files = append(w.files, entry{path: name, mode: 0o644, data: data})
+		w.files = append(w.files, wheelFile{path: name, mode: 0o644, data: data})
 		return err
 	})
 	if err != nil {
@@ -49,23 +49,28 @@ func (r release) clientWheel() error {
 	return r.writeWheel(w)
 }
 
-// commandWheel has the binary as a script, which pip copies to the environment's folder of commands. So there is no launcher.
-func (r release) commandWheel(p platform, binary []byte) error {
+// buildCommandWheel builds the pawl command's wheel for one platform. It packages the binary as a script, which pip
+// copies to the environment's bin directory, so no launcher is needed.
+func (r release) buildCommandWheel(p platform, binary []byte) error {
 	return r.writeWheel(wheel{
 		name:     "pawl_cli",
 		metadata: "Summary: " + commandSummary + "\n",
 		tags:     p.wheelTags,
-		files:    []entry{{path: "pawl_cli-" + r.version + ".data/scripts/" + p.binary(), mode: 0o755, data: binary}},
+		files: []wheelFile{
+			{path: "pawl_cli-" + r.version + ".data/scripts/" + p.binaryName(), mode: 0o755, data: binary},
+		},
 	})
 }
 
+// writeWheel adds the .dist-info files to w, and writes the archive to the output directory.
 func (r release) writeWheel(w wheel) error {
 	base := w.name + "-" + r.version
 	addInfo := func(name, text string) {
-		w.files = append(w.files, entry{path: base + ".dist-info/" + name, mode: 0o644, data: []byte(text)})
+		w.files = append(w.files, wheelFile{path: base + ".dist-info/" + name, mode: 0o644, data: []byte(text)})
 	}
 	addInfo("licenses/LICENSE", string(r.license))
-	addInfo("METADATA", fmt.Sprintf("Metadata-Version: 2.4\nName: %s\nVersion: %s\n%sLicense-Expression: %s\nLicense-File: LICENSE\n",
+	addInfo("METADATA", fmt.Sprintf(
+		"Metadata-Version: 2.4\nName: %s\nVersion: %s\n%sLicense-Expression: %s\nLicense-File: LICENSE\n",
 		strings.ReplaceAll(w.name, "_", "-"), r.version, w.metadata, r.project["license"]))
 	format := fmt.Sprintf("Wheel-Version: 1.0\nGenerator: pawl\nRoot-Is-Purelib: %t\n", w.tags[0] == "any")
 	for _, tag := range w.tags {
@@ -79,20 +84,24 @@ func (r release) writeWheel(w wheel) error {
 	}
 	addInfo("RECORD", record.String()+base+".dist-info/RECORD,,\n")
 
-	archive, err := zipped(w.files)
+	archive, err := zipFiles(w.files)
 	if err != nil {
 		return err
 	}
 	name := base + "-py3-none-" + strings.Join(w.tags, ".") + ".whl"
-	return os.WriteFile(filepath.Join(r.out, name), archive, 0o644)
+	return os.WriteFile(filepath.Join(r.outDir, name), archive, 0o644)
 }
 
-// zipped gives each file the same time, so that the same source gives the same archive.
-func zipped(files []entry) ([]byte, error) {
+// zipFiles returns a zip archive of files. It uses a fixed modification time, so that builds are reproducible.
+func zipFiles(files []wheelFile) ([]byte, error) {
 	var archive bytes.Buffer
 	z := zip.NewWriter(&archive)
 	for _, f := range files {
-		header := &zip.FileHeader{Name: f.path, Method: zip.Deflate, Modified: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)}
+		header := &zip.FileHeader{
+			Name:     f.path,
+			Method:   zip.Deflate,
+			Modified: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC),
+		}
 		header.SetMode(f.mode)
 		content, err := z.CreateHeader(header)
 		if err != nil {

@@ -1,3 +1,4 @@
-// Package packages tests the files of make packages as users get them: it installs them into empty folders, without Go, and follows
-// the manual's pages. The tests run on Linux, with the oldest supported Python and Node.js, which sdk/setup installs.
+// Package packages tests the output of "make packages" the way users install it: into empty directories, without Go, by
+// following the documentation. The tests run on Linux, with the oldest supported Python and Node.js, which sdk/setup
+// installs.
 package packages

@@ -28,8 +28,8 @@ func newRegistry(t *testing.T) *registry {
 	r.Server = httptest.NewServer(r)
 	t.Cleanup(func() {
 		r.Close()
-		if strings.Contains(r.heard(), "pawl") {
-			t.Errorf("a registry was asked for one of Pawl's names:\n%s", r.heard())
+		if strings.Contains(r.requestLog(), "pawl") {
+			t.Errorf("a registry was asked for one of Pawl's names:\n%s", r.requestLog())
 		}
 	})
 	return r
@@ -49,7 +49,7 @@ func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	http.NotFound(w, request)
 }
 
-func (r *registry) heard() string {
+func (r *registry) requestLog() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return strings.Join(r.requests, "\n")
@@ -59,23 +59,30 @@ func (r *registry) heard() string {
 func (m machine) testInstallPage(t *testing.T) {
 	r := &reader{terminal: m.newTerminal(t, "*")}
 	repository := m.newTerminal(t, "none")
-	if err := os.CopyFS(filepath.Join(repository.folder, "sdk/python"), os.DirFS(filepath.Join(m.root, "sdk/python"))); err != nil {
+	if err := os.CopyFS(
+		filepath.Join(repository.folder, "sdk/python"),
+		os.DirFS(filepath.Join(m.root, "sdk/python")),
+	); err != nil {
 		t.Fatal(err)
 	}
-	repository.run("git init && git add . && git -c user.name=Test -c user.email=test@example.com commit --message=Publish")
+	repository.run("git init && git add . && " +
+		"git -c user.name=Test -c user.email=test@example.com commit --message=Publish")
 	empty := newRegistry(t)
 	r.env = append(r.env,
 		"PIP_INDEX_URL="+empty.URL, "npm_config_registry="+empty.URL, "npm_config_cache="+t.TempDir(),
-		"PIP_NO_BUILD_ISOLATION=false", // pip reads this as --no-build-isolation, and so takes setuptools from PYTHONPATH
+		// pip reads this as --no-build-isolation, and so takes setuptools from PYTHONPATH.
+		"PIP_NO_BUILD_ISOLATION=false",
 		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
-		"GIT_CONFIG_KEY_0=url.file://"+repository.folder+".insteadOf", "GIT_CONFIG_VALUE_0=https://github.com/pawl-go/pawl",
+		"GIT_CONFIG_KEY_0=url.file://"+repository.folder+".insteadOf",
+		"GIT_CONFIG_VALUE_0=https://github.com/pawl-go/pawl",
 	)
 	_, section, _ := strings.Cut(readPage(r.terminal, "operating/install.md"), "\n## Packages")
 	section, _, _ = strings.Cut(section, "\n## ")
 	r.follow(section)
 	r.run("npm ci --no-audit")
 
-	version := regexp.MustCompile(`(?m)^version = "(.*?)"`).FindStringSubmatch(repository.run("cat sdk/python/pyproject.toml"))[1]
+	version := regexp.MustCompile(`(?m)^version = "(.*?)"`).
+		FindStringSubmatch(repository.run("cat sdk/python/pyproject.toml"))[1]
 	for _, line := range []string{
 		".venv/bin/pawl --version",
 		"node_modules/.bin/pawl --version",
@@ -92,18 +99,20 @@ func (m machine) testInstallPage(t *testing.T) {
 
 	// Without this, a package manager that ignores the setting would pass.
 	r.start(".venv/bin/pip install asked-by-pip; npm install --no-audit asked-by-npm").wait()
-	if heard := empty.heard(); !strings.Contains(heard, "asked-by-pip") || !strings.Contains(heard, "asked-by-npm") {
-		t.Errorf("the registry has heard only this:\n%s", heard)
+	if got := empty.requestLog(); !strings.Contains(got, "asked-by-pip") || !strings.Contains(got, "asked-by-npm") {
+		t.Errorf("the registry received only these requests:\n%s", got)
 	}
 }
 
-// checkCommand checks what pawl run and pawl mcp need from an installed command: its input and output, exit code, and signals.
+// checkCommand checks what pawl run and pawl mcp need from an installed command: standard I/O, exit codes, and signals.
 func checkCommand(u *terminal, pawl string) {
 	u.Helper()
 	server := u.start("exec " + pawl + " serve --dev --listen 127.0.0.1:0")
 	u.await(server, "In a browser")
 	u.stop(server, syscall.SIGTERM)
-	if got := u.run("echo through | " + pawl + " run --dev --kind echo --for alice --key " + pawl + " -- cat"); !strings.HasPrefix(got, "through\n") {
+	if got := u.run(
+		"echo through | " + pawl + " run --dev --kind echo --for alice --key " + pawl + " -- cat",
+	); !strings.HasPrefix(got, "through\n") {
 		u.Errorf("%s run printed %q", pawl, got)
 	}
 	if out, code := u.start(pawl + " keys list missing.keys").wait(); code != 78 {
@@ -119,11 +128,13 @@ func (m machine) testWheels(t *testing.T) {
 	if got := u.run("cat */*.dist-info/licenses/LICENSE"); got != license+license {
 		t.Errorf("the licenses are\n%s", got)
 	}
-	u.run(`python3 -c 'import glob, packaging.metadata as m; [m.Metadata.from_email(open(f).read()) for f in glob.glob("*/*/METADATA")]'`)
+	u.run(`python3 -c 'import glob, packaging.metadata as m; ` +
+		`[m.Metadata.from_email(open(f).read()) for f in glob.glob("*/*/METADATA")]'`)
 	if got := u.run("cat */*.dist-info/METADATA"); strings.Contains(got, "Requires-Dist") {
 		t.Errorf("a wheel has a dependency:\n%s", got)
 	}
-	u.run(`python3 -m pip install --dry-run --target none --only-binary :all: --platform musllinux_1_1_"$HOSTTYPE" ./*.whl`)
+	u.run(`python3 -m pip install --dry-run --target none --only-binary :all: ` +
+		`--platform musllinux_1_1_"$HOSTTYPE" ./*.whl`)
 }
 
 // testTarballs checks that npm runs nothing, and fetches nothing, for a tarball.

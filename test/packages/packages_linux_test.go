@@ -22,12 +22,13 @@ type machine struct {
 	dist string // the packages for this platform
 }
 
-func TestPackages(t *testing.T) {
+func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the packages, and waits half a minute until the lease of a killed program ends")
 	}
 	m := newMachine(t)
-	// The first two wait for a lease to end, and the others use that time. With t.Parallel, two cores would run only two.
+	// The first two subtests wait for a lease to expire, and the others use that time. With t.Parallel, two cores would
+	// run only two subtests.
 	var running sync.WaitGroup
 	running.Go(func() { t.Run("python.md", m.testPythonPage) })
 	running.Go(func() { t.Run("typescript.md", m.testTypeScriptPage) })
@@ -60,7 +61,8 @@ func newMachine(t *testing.T) machine {
 	node := filepath.Join(m.sdk, "node/bin")
 	m.path += ":" + filepath.Join(m.sdk, "python/bin") + ":" + node
 
-	pack := exec.CommandContext(t.Context(), "go", "run", "-buildvcs=false", "./sdk/pack", "-out", m.dist, "linux/"+runtime.GOARCH)
+	pack := exec.CommandContext(t.Context(),
+		"go", "run", "-buildvcs=false", "./sdk/pack", "-out", m.dist, "linux/"+runtime.GOARCH)
 	pack.Dir = m.root
 	pack.Env = append(os.Environ(), "PATH="+node+":"+os.Getenv("PATH"))
 	if out, err := pack.CombinedOutput(); err != nil {
@@ -85,10 +87,12 @@ func (m machine) testTypeScriptPage(t *testing.T) {
 	r.follow(readPage(r.terminal, "quickstarts/typescript.md"))
 	r.checkFirstProgram()
 	// tsx doesn't check types.
-	r.run(filepath.Join(m.sdk, "npm/node_modules/.bin/tsc") + " --noEmit --strict --module nodenext --types node --skipLibCheck *.mts")
+	r.run(filepath.Join(m.sdk, "npm/node_modules/.bin/tsc") +
+		" --noEmit --strict --module nodenext --types node --skipLibCheck *.mts")
 }
 
-// testOtherLanguagesPage also shows that a generator reads openapi.yaml, and that a denial and a wrong token are typed errors.
+// testOtherLanguagesPage also checks that a code generator can read openapi.yaml, and that a denial and an invalid
+// token are typed errors.
 func (m machine) testOtherLanguagesPage(t *testing.T) {
 	r := &reader{terminal: m.newTerminal(t, "pawl_cli-*.whl"), click: postForm}
 	r.run("python3 -m pip install --target command ./*.whl")
@@ -99,7 +103,8 @@ func (m machine) testOtherLanguagesPage(t *testing.T) {
 func (r *reader) checkFirstProgram() {
 	r.Helper()
 	if r.first.lines > 20 || r.first.commandsBefore > 3 {
-		r.Errorf("the first program has %d lines, after %d commands; want at most 20 and 3", r.first.lines, r.first.commandsBefore)
+		r.Errorf("the first program has %d lines, after %d commands; want at most 20 and 3",
+			r.first.lines, r.first.commandsBefore)
 	}
 }
 

@@ -105,7 +105,7 @@ func (r *reader) enter(line, shown string) {
 		out, want = r.export, outputPattern(line)
 		r.env = append(r.env, strings.Fields(r.export)[1:]...)
 	case strings.HasPrefix(line, "curl "), strings.HasPrefix(line, "cat "):
-		out = r.repeat(line, want)
+		out = r.retryUntilMatch(line, want)
 	case strings.TrimSpace(shown) == "Killed":
 		out, _ = r.start(line + "; exit").wait() // after a second command, bash says so too
 	default:
@@ -142,8 +142,8 @@ func (r *reader) serve(line string) (output string) {
 	return output
 }
 
-// repeat is for a command that a person enters a moment later: after a service has started, or a worker has acted.
-func (r *reader) repeat(line string, want *regexp.Regexp) (output string) {
+// retryUntilMatch runs a command that a user would enter a moment later, after a service starts or a worker acts.
+func (r *reader) retryUntilMatch(line string, want *regexp.Regexp) (output string) {
 	r.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		if output, _ = r.start(line).wait(); want.MatchString(output) {
@@ -163,7 +163,7 @@ func postForm(r *reader, button string) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	browser := &http.Client{Jar: jar, Timeout: patience}
+	browser := &http.Client{Jar: jar, Timeout: hangTimeout}
 	read := func(response *http.Response, err error) string {
 		r.Helper()
 		if err != nil {
@@ -179,7 +179,8 @@ func postForm(r *reader, button string) {
 	read(browser.Get(r.signIn))
 	page := read(browser.Get(r.request))
 	form := url.Values{}
-	fields := regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"|name="(\w+)" value="(\w+)">` + regexp.QuoteMeta(button) + `<`)
+	fields := regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"|name="(\w+)" value="(\w+)">` +
+		regexp.QuoteMeta(button) + `<`)
 	for _, field := range fields.FindAllStringSubmatch(page, -1) {
 		form.Set(field[1]+field[3], field[2]+field[4])
 	}

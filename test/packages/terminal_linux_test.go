@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// patience is only a limit for a test that hangs.
-const patience = 5 * time.Minute
+// hangTimeout only stops a test that hangs.
+const hangTimeout = 5 * time.Minute
 
 // terminal runs lines of bash in one folder.
 type terminal struct {
@@ -30,7 +30,9 @@ func (m machine) newTerminal(t *testing.T, pattern string) *terminal {
 	t.Helper()
 	u := &terminal{T: t, folder: t.TempDir()}
 	u.env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		return strings.HasPrefix(variable, "PAWL_") || strings.HasPrefix(variable, "PIP_") || strings.HasPrefix(variable, "GIT_")
+		return strings.HasPrefix(variable, "PAWL_") ||
+			strings.HasPrefix(variable, "PIP_") ||
+			strings.HasPrefix(variable, "GIT_")
 	})
 	u.env = append(u.env,
 		"PATH="+m.path, "XDG_DATA_HOME="+t.TempDir(), "NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1",
@@ -78,7 +80,7 @@ type job struct {
 
 func (u *terminal) start(line string) *job {
 	u.Helper()
-	ctx, cancel := context.WithTimeout(u.Context(), patience)
+	ctx, cancel := context.WithTimeout(u.Context(), hangTimeout)
 	j := &job{line: line, command: exec.CommandContext(ctx, "bash", "-c", line), ended: make(chan struct{})}
 	j.command.Dir = u.folder
 	j.command.Env = u.env
