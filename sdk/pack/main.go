@@ -22,10 +22,10 @@ import (
 const versionFile = "sdk/python/pyproject.toml"
 
 func main() {
-	out := flag.String("out", "dist", "the `folder` for the files; the packages that it has are deleted")
+	out := flag.String("out", "dist", "output `directory`; existing Pawl packages in it are deleted")
 	tag := flag.String("tag", "", "fail unless the packages have the version of this `tag`, such as v1.2.3")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "Usage, in the repository's top folder: go run ./sdk/pack [FLAGS] OS/ARCH...")
+		fmt.Fprintln(os.Stderr, "Usage, from the repository root: go run ./sdk/pack [FLAGS] OS/ARCH...")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -97,7 +97,7 @@ var (
 func readRelease() (release, error) {
 	text, err := os.ReadFile(versionFile)
 	if err != nil {
-		return release{}, fmt.Errorf("%w; run pack in the repository's top folder", err)
+		return release{}, fmt.Errorf("%w; run pack from the repository root", err)
 	}
 	r := release{project: map[string]string{}}
 	for _, key := range stringKey.FindAllStringSubmatch(projectTable.FindString(string(text)), -1) {

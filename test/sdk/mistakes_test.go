@@ -11,7 +11,7 @@ type mutant struct {
 // patch replaces a piece of one file. For TypeScript, that is the compiled file.
 type patch struct{ language, file, right, wrong string }
 
-const neverEnds = "waited in vain until the operation ends"
+const neverEnds = "timed out waiting until the operation ends"
 
 func mutants() []mutant {
 	return []mutant{

@@ -132,7 +132,7 @@ func (w *world) until(what string, holds func() bool) {
 		select {
 		case <-change:
 		case <-limit:
-			w.failf("waited in vain until %s", what)
+			w.failf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (c call) result() message {
 	case <-c.app.ended:
 		w.failf("the program has ended:\n%s", &c.app.log)
 	case <-time.After(w.stepTimeout):
-		w.failf("waited in vain until the call returns")
+		w.failf("timed out waiting until the call returns")
 	}
 	return message{}
 }

@@ -74,7 +74,7 @@ class Pawl:
         def register(perform: Function) -> Action:
             handler = Handler(kind, perform, find, timeout, idempotent)
             if self._handlers.setdefault(kind, handler) is not handler:
-                raise Misconfigured(f"two actions have the kind {kind}; register one")
+                raise Misconfigured(f"an action of kind {kind} is already registered")
             return Action(self, handler)
 
         return register
@@ -97,7 +97,7 @@ class Pawl:
     def work(self) -> None:
         """Runs a worker until SIGINT or SIGTERM, and then closes the client. A second signal has its usual effect."""
         if threading.current_thread() is not threading.main_thread() or _running_loop():
-            raise Misconfigured("work needs the main thread, without an event loop; use worker here")
+            raise Misconfigured("work() must run in the main thread, outside an event loop; use worker() instead")
         signals: queue.SimpleQueue[int] = queue.SimpleQueue()  # unlike an Event, it is safe in a signal handler
         previous_handlers = {s: signal.signal(s, lambda n, _: signals.put(n)) for s in (signal.SIGINT, signal.SIGTERM)}
         try:
@@ -132,7 +132,7 @@ class Pawl:
         Raises Misconfigured if this thread is running an event loop; use close_async there.
         """
         if _running_loop():
-            raise Misconfigured("close would block the event loop that running calls need; use close_async")
+            raise Misconfigured("close() would block the event loop that running calls need; use close_async()")
         self._close()
 
     async def close_async(self) -> None:
@@ -168,7 +168,7 @@ class Pawl:
 
     def _sync_caller(self, method: str, needs_loop: bool = False) -> SyncCaller:
         if needs_loop and _running_loop():
-            raise Misconfigured(f"{method} would block the event loop that the action needs; use {method}_async")
+            raise Misconfigured(f"{method}() would block the event loop that the action needs; use {method}_async()")
         return SyncCaller(self._session())
 
 

@@ -60,7 +60,7 @@ class Handler:
 
     def __init__(self, kind: str, perform: Function, find: Function | None, timeout: float, idempotent: bool) -> None:
         if not 0 < timeout < float("inf"):
-            raise Misconfigured(f"the timeout of {kind} must be a positive number of seconds")
+            raise Misconfigured(f"timeout= for {kind} must be a positive number of seconds")
         self.kind = kind
         self.perform = perform
         self.find = find
@@ -71,7 +71,7 @@ class Handler:
         functions = [perform] if find is None else [perform, find]
         for function in functions:
             if not callable(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-                raise Misconfigured(f"{kind} needs ordinary or async functions, without yield")
+                raise Misconfigured(f"{kind} needs synchronous or async functions, not generators")
         self.perform_is_async = _is_async(perform)
         self.find_is_async = find is not None and _is_async(find)
         self.has_async = self.perform_is_async or self.find_is_async

@@ -38,7 +38,7 @@ class Address:
 
     def __init__(self, url: str, token: str, tls: ssl.SSLContext | None) -> None:
         invalid_url = Misconfigured(
-            "the server's URL must be like https://pawl.example.com; set PAWL_SERVER, or pass server"
+            "the server URL must look like https://pawl.example.com; set PAWL_SERVER, or pass server="
         )
         try:
             parts = urlsplit(url)
@@ -48,9 +48,9 @@ class Address:
         if parts.scheme not in ("http", "https") or not parts.hostname or not re.fullmatch(r"((?![@?#])[!-~])+", url):
             raise invalid_url
         if not re.fullmatch(r"[!-~]+", token):
-            raise Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token")
+            raise Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token=")
         if tls and parts.scheme == "http":
-            raise Misconfigured("tls is set, so the server's URL must start with https://")
+            raise Misconfigured("tls= is set, so the server's URL must start with https://")
         self.url = url.rstrip("/")
         self._prefix = parts.path.rstrip("/")
         self._headers = f"Host: {parts.netloc}\r\nAuthorization: Bearer {token}\r\nUser-Agent: pawl-client\r\n"
@@ -118,7 +118,7 @@ class Server:
         try:
             data = None if body is None else json.dumps(body).encode()
         except (TypeError, ValueError):
-            raise Invalid("the ID, the user, the tenant, and the reason must be strings") from None
+            raise Invalid("id, user=, tenant=, and why= must be strings") from None
         stopwatch = Stopwatch()
         backoff = Backoff()
         writes = data is not None and not read_only
@@ -236,13 +236,13 @@ def _parse_problem(url: str, response: RawResponse, body: JSON) -> Problem:
             reason = "used"  # an older server sends no reason, and a newer one can send an unknown one
         return Problem(type, body.get("detail", type), reason, body.get("operation"))
     if type == "no-such-call":
-        text = f"the Pawl server at {url} doesn't have this call; check the URL, or upgrade the server"
+        text = f"the Pawl server at {url} doesn't have this endpoint; check the URL, or upgrade the server"
         return Problem("misconfigured", text, "unsupported")
     if type == "internal-error":
         request = response.headers.get("x-request-id", "")
-        return Problem("internal", f"the server {url} has an internal error; its log says more about {request}")
+        return Problem("internal", f"the server {url} had an internal error; search its log for {request}")
     if status // 100 == 3:
-        text = f"{url} redirects the request with the status {status}; use the URL that it leads to"
+        text = f"{url} redirected the request (HTTP {status}); use the redirect's target as the server URL"
         return Problem("misconfigured", text, NOT_PAWL)
     if status == 401:
         text = f"the server {url} doesn't accept the token; check that it is complete and hasn't expired"
@@ -250,8 +250,8 @@ def _parse_problem(url: str, response: RawResponse, body: JSON) -> Problem:
     if status == 413:
         return Problem("invalid", "the request is too large; replace large details with their ID or hash", NOT_PAWL)
     if status in (408, 429) or status >= 500:
-        text = f"the server {url} can't respond now, and its status is {status}; repeat the call"
+        text = f"the server {url} is temporarily unavailable (HTTP {status}); retry the call"
         # Only Pawl's own 429 proves that nothing was written. A proxy may have forwarded the request first.
         return Problem("unavailable", text, "overloaded" if type == "too-many-requests" else "")
-    text = f"{url} doesn't respond as a Pawl server, and its status is {status}; check the URL"
+    text = f"{url} didn't respond like a Pawl server (HTTP {status}); check the URL"
     return Problem("misconfigured", text, NOT_PAWL)

@@ -133,7 +133,7 @@ class Owner:
                 if result is not None:
                     return self._report(result)
                 late_permits += 1
-                cause = Problem("unavailable", "the permission came too late")
+                cause = Problem("unavailable", "the call permit arrived too late")
             else:
                 failed_requests += 1
             if not cause.is_temporary or late_permits == MAX_LATE_PERMITS:
@@ -176,7 +176,7 @@ class Owner:
         The reason "no_promise" means that the server forbids a second call, because it can't rely on the provider to
         deduplicate. "call_window_over" means that the deadline for starting any call has passed.
         """
-        log.warning("pawl: operation %s got no permission, and wasn't called: %s", self._task.id, cause)
+        log.warning("pawl: operation %s got no call permit, so no call was made: %s", self._task.id, cause)
         reason = cause.reason
         if cause.type == "not-the-owner" and not reason and self._task.time_left() > 0:
             # An older server sends no reason. During the lease, the only call that it rejects is a second one.
@@ -211,7 +211,7 @@ class Owner:
             try:
                 operation = self._session.server.send(path, is_operation, report, retry_while_closing=True).body
             except Problem as problem:
-                log.warning("pawl: operation %s: the outcome %s isn't recorded: %s", task.id, result["status"], problem)
+                log.warning("pawl: operation %s: couldn't save the outcome %s: %s", task.id, result["status"], problem)
                 known = self._unsaved_state(result)
                 if problem.is_verdict:
                     return known
@@ -225,7 +225,7 @@ class Owner:
             else:
                 self._recorded = True
                 if operation["status"] == "needs_reconciliation":
-                    log.warning("pawl: operation %s waits for an operator", task.id)
+                    log.warning("pawl: operation %s needs reconciliation", task.id)
                 return operation
 
     def _unsaved_state(self, result: JSON) -> JSON:

@@ -45,14 +45,14 @@ class Recovery:
                 failing = False
             except Problem as problem:
                 if not failing or not problem.is_temporary:
-                    log.warning("pawl: the worker can't get tasks of the kind %s: %s", self._handler.kind, problem)
+                    log.warning("pawl: the worker can't fetch tasks of kind %s: %s", self._handler.kind, problem)
                 failing = True
                 delay = max(delay, min(problem.retry_after, 60))
                 # Don't back off during an outage, so that approved actions start promptly when it ends.
                 if not problem.is_temporary:
                     delay = backoff.next()
             except Exception as error:  # such as a process that can't start another thread
-                log.error("pawl: an internal error in the worker: %s", format_redacted(error))
+                log.error("pawl: internal error in the worker: %s", format_redacted(error))
                 delay = backoff.next()
             if not failing and self._claim_lookup_round():
                 self._session.spawn(self._look_up_escalated)
@@ -143,7 +143,7 @@ class Recovery:
             try:
                 observe(self._caller, self._handler, task, lookup)
             except Problem as problem:
-                log.warning("pawl: operation %s: what find returned isn't recorded: %s", task.id, problem.type)
+                log.warning("pawl: operation %s: couldn't save the result of find: %s", task.id, problem.type)
 
 
 def work(caller: Caller, handlers: Callable[[], list[Handler]]) -> None:

@@ -35,21 +35,21 @@ class Request:
     def __init__(
         self, caller: Caller, handler: Handler, id: str, user: str | None, tenant: str | None, wait: float = 0
     ) -> None:
-        _check_name("the ID", id)
+        _check_name("id", id)
         self._identity: JSON = {}
         self._headers: dict[str, str] = {}
         if user is not None:
-            _check_name("the user", user)
+            _check_name("user=", user)
             self._identity = {"caller": {"principal": user}}
             self._headers["Pawl-Principal"] = quote(user, safe="")
         if tenant is not None:
-            _check_name("the tenant", tenant)
+            _check_name("tenant=", tenant)
             if user is None:
-                raise Invalid("a tenant needs a user; without one, both are those of the token")
+                raise Invalid("tenant= requires user=; without a user, both come from the token")
             self._identity["caller"]["tenant"] = tenant
             self._headers["Pawl-Tenant"] = quote(tenant, safe="")
         if not wait >= 0:
-            raise Invalid("wait must be zero or more seconds")
+            raise Invalid("wait= must be zero or more seconds")
         self._caller = caller
         self._session = caller.session
         self._server = caller.session.server
@@ -114,7 +114,7 @@ class Request:
 
     def withdraw(self, why: str) -> None:
         if self._fetch(self._review_path(), is_review, None) is None:
-            raise Invalid(f"this user has no request of the kind {self._handler.kind} with this ID")
+            raise Invalid(f"this user has no approval request of kind {self._handler.kind} with this ID")
         try:
             review = self._server.send(
                 "/v1/withdrawals", is_review, {"id": self._id, "why": why, **self._identity}
@@ -180,7 +180,7 @@ class Request:
             if not problem.may_have_written:
                 raise
             cause = problem
-        text = f"the server didn't confirm the action, and it can still run; repeat the call with the same ID: {cause}"
+        text = f"the server didn't confirm the action, which may still run; retry the call with the same ID: {cause}"
         self._deliver(Completion(error=Unavailable(text)))
         self._session.hold_recovery(self, 0)  # immediately, because the retries have already taken seconds
         return self._reclaim(request, attempt, cause)

@@ -51,7 +51,7 @@ def from_operation(operation: JSON) -> Result:
     elif status == "unknown":
         state = "The outcome isn't known yet."
     else:
-        state = "The outcome isn't known, and an operator must find it out."
+        state = "The outcome isn't known, and an operator must determine it."
     return Result("unknown", f"{state} Ask again with the same ID, never with a new one.", None, id)
 
 

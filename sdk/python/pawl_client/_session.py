@@ -72,7 +72,7 @@ class Session:
             try:
                 job()
             except Exception as error:
-                log.error("pawl: an internal error: %s", format_redacted(error))
+                log.error("pawl: internal error: %s", format_redacted(error))
             del job  # an idle thread must not keep its client alive
             with self._changed:
                 self._running -= 1
@@ -140,7 +140,9 @@ class Session:
         with self._changed:
             if not self._changed.wait_for(lambda: not self._running, close_timeout):
                 log.warning(
-                    "pawl: %d calls still run after %d seconds; recovery ends them", self._running, close_timeout
+                    "pawl: %d calls are still running after %d seconds; recovery will take over their operations",
+                    self._running,
+                    close_timeout,
                 )
             elif self._own_loop:
                 self._own_loop.call_soon_threadsafe(self._own_loop.stop)

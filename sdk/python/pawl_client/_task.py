@@ -57,7 +57,7 @@ def _success_outcome(task: Task, value: object) -> JSON:
     try:
         return {"status": "succeeded", "result": encode_result(value)}
     except Exception:
-        log.warning("pawl: operation %s succeeded, and its result isn't recorded, because it isn't JSON", task.id)
+        log.warning("pawl: operation %s succeeded, but its result wasn't saved because it isn't JSON", task.id)
         return {"status": "succeeded"}
 
 

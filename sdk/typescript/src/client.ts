@@ -72,7 +72,7 @@ export class Pawl {
    * already registered or the handler is invalid.
    */
   action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, V> {
-    if (this.#kinds.has(name)) throw new Misconfigured(`two actions have the kind ${name}; register one`);
+    if (this.#kinds.has(name)) throw new Misconfigured(`an action of kind ${name} is already registered`);
     const kind = new Kind(name, handler as Handler<unknown, unknown>);
     this.#kinds.set(name, kind);
     if (this.#session.hasWorker) this.#startRecovery(kind);
@@ -151,6 +151,6 @@ export class Pawl {
  * then approve it.
  */
 function requireUser<O extends RequestOptions>(options: O): O {
-  if (options?.user === undefined) throw new Invalid("name the user, or pass null for the token's own");
+  if (options?.user === undefined) throw new Invalid("user is required; pass null to use the token's own user");
   return options;
 }

@@ -97,11 +97,11 @@ export class Kind {
   ) {
     const functions = handler?.find === undefined ? [handler?.perform] : [handler.perform, handler.find];
     if (functions.some((f) => typeof f !== "function" || f.constructor.name.endsWith("GeneratorFunction"))) {
-      throw new Misconfigured(`${name} needs an object whose perform and find are functions, without yield`);
+      throw new Misconfigured(`${name} needs an object whose perform and find are functions, not generators`);
     }
     this.timeoutMs = handler.timeoutMs ?? defaultTimeoutMs;
     if (!(this.timeoutMs > 0 && this.timeoutMs <= maxTimeoutMs)) {
-      throw new Misconfigured(`timeoutMs of ${name} must be positive, and at most a week`);
+      throw new Misconfigured(`timeoutMs for ${name} must be positive, and at most a week`);
     }
   }
 }

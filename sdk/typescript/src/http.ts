@@ -59,7 +59,7 @@ export class Address {
   constructor(url: string, token: string, tls: SecureContextOptions | undefined) {
     if (!/^https?:\/\/[^@?#\s]+$/.test(url) || !URL.canParse(url)) {
       throw new Misconfigured(
-        "the server's URL must be like https://pawl.example.com; set PAWL_SERVER, or pass server",
+        "the server URL must look like https://pawl.example.com; set PAWL_SERVER, or pass server",
       );
     }
     if (!/^[!-~]+$/.test(token)) {
@@ -175,7 +175,7 @@ export class Server {
         const text = `no response from ${this.url}: ${why}; check that the server is running`;
         reject(new Problem("unavailable", text, connected ? "" : "unreachable"));
       };
-      const giveUp = () => fail("it took too long");
+      const giveUp = () => fail("the request timed out");
       const timer = setTimeout(giveUp, responseTimeoutMs + (options.waitMs ?? 0));
       if (options.waitMs) this.#closing.addEventListener("abort", giveUp);
       request.on("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.name));
@@ -246,15 +246,15 @@ function parseProblem(url: string, response: http.IncomingMessage, body: Problem
     return new Problem(type, body.detail ?? type, reason, body.operation);
   }
   if (type === "no-such-call") {
-    const text = `the Pawl server at ${url} doesn't have this call; check the URL, or upgrade the server`;
+    const text = `the Pawl server at ${url} doesn't have this endpoint; check the URL, or upgrade the server`;
     return new Problem("misconfigured", text, "unsupported");
   }
   if (type === "internal-error") {
     const request = response.headers["x-request-id"];
-    return new Problem("internal", `the server ${url} has an internal error; its log says more about ${request}`);
+    return new Problem("internal", `the server ${url} had an internal error; search its log for ${request}`);
   }
   if (status >= 300 && status < 400) {
-    const text = `${url} redirects the request with the status ${status}; use the URL that it leads to`;
+    const text = `${url} redirected the request (HTTP ${status}); use the redirect's target as the server URL`;
     return new Problem("misconfigured", text, notPawl);
   }
   if (status === 401) {
@@ -265,10 +265,10 @@ function parseProblem(url: string, response: http.IncomingMessage, body: Problem
     return new Problem("invalid", "the request is too large; replace large details with their ID or hash", notPawl);
   }
   if (status === 408 || status === 429 || status >= 500) {
-    const text = `the server ${url} can't respond now, and its status is ${status}; repeat the call`;
+    const text = `the server ${url} is temporarily unavailable (HTTP ${status}); retry the call`;
     // Only Pawl's own 429 proves that nothing was written. A proxy may have forwarded the request first.
     return new Problem("unavailable", text, type === "too-many-requests" ? "overloaded" : "");
   }
-  const text = `${url} doesn't respond as a Pawl server, and its status is ${status}; check the URL`;
+  const text = `${url} didn't respond like a Pawl server (HTTP ${status}); check the URL`;
   return new Problem("misconfigured", text, notPawl);
 }

@@ -130,7 +130,7 @@ export class Owner {
         return this.#report(await perform(this.#session, this.#kind, this.#task));
       } else {
         latePermits++;
-        cause = new Problem("unavailable", "the permission came too late");
+        cause = new Problem("unavailable", "the call permit arrived too late");
       }
       if (!cause.isTemporary || latePermits === maxLatePermits) return this.#finishWithoutPermit(cause);
       if (
@@ -179,7 +179,7 @@ export class Owner {
    * deduplicate. "call_window_over" means that the deadline for starting any call has passed.
    */
   async #finishWithoutPermit(cause: Problem): Promise<Operation> {
-    this.#session.warn(`operation ${this.#task.id} got no permission, and wasn't called: ${cause.message}`);
+    this.#session.warn(`operation ${this.#task.id} got no call permit, so no call was made: ${cause.message}`);
     let reason = cause.reason;
     if (cause.is("not-the-owner") && !reason && this.#task.timeLeftMs() > 0) {
       // An older server sends no reason. During the lease, the only call that it rejects is a second one.
@@ -220,11 +220,11 @@ export class Owner {
       try {
         const { body } = await this.#session.server.send<Operation>(`/v1/tasks/${id}/report`, report, options);
         this.#recorded = true;
-        if (body.status === "needs_reconciliation") this.#session.warn(`operation ${id} waits for an operator`);
+        if (body.status === "needs_reconciliation") this.#session.warn(`operation ${id} needs reconciliation`);
         return body;
       } catch (error) {
         const problem = asProblem(error);
-        this.#session.warn(`operation ${id}: the outcome ${result.status} isn't recorded: ${problem.message}`);
+        this.#session.warn(`operation ${id}: couldn't save the outcome ${result.status}: ${problem.message}`);
         const known = this.#unsavedState(result);
         if (problem.isVerdict) return known;
         // Giving up is safe here, because recovery also treats the outcome as unknown when the lease expires.

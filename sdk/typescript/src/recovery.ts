@@ -44,7 +44,7 @@ export class Recovery {
       } catch (error) {
         const problem = error instanceof Problem ? error : new Problem("internal", typeName(error));
         if (!failing || !problem.isTemporary) {
-          this.#session.warn(`the worker can't get tasks of the kind ${this.#kind.name}: ${problem.message}`);
+          this.#session.warn(`the worker can't fetch tasks of kind ${this.#kind.name}: ${problem.message}`);
         }
         failing = true;
         delay = Math.max(delay, Math.min(problem.retryAfterMs, 60_000));
@@ -138,7 +138,7 @@ export class Recovery {
     try {
       await observe(this.#session, this.#kind, task, lookup);
     } catch (error) {
-      this.#session.warn(`operation ${task.id}: what find returned isn't recorded: ${asProblem(error).type}`);
+      this.#session.warn(`operation ${task.id}: couldn't save the result of find: ${asProblem(error).type}`);
     }
   }
 }

@@ -63,14 +63,14 @@ export class Request {
   #existsOnServer = false;
 
   constructor(session: Session, kind: Kind, id: string, { user, tenant, waitMs = 0, signal }: RequestOptions) {
-    checkName("the ID", id);
+    checkName("id", id);
     if (user !== undefined && user !== null) {
-      checkName("the user", user);
+      checkName("user", user);
       this.#caller = { principal: user, tenant };
     }
     if (tenant !== undefined) {
-      checkName("the tenant", tenant);
-      if (!this.#caller) throw new Invalid("a tenant needs a user; without one, both are those of the token");
+      checkName("tenant", tenant);
+      if (!this.#caller) throw new Invalid("tenant requires user; without a user, both come from the token");
     }
     if (!(waitMs >= 0)) throw new Invalid("waitMs must be zero or more");
     signal?.throwIfAborted();
@@ -148,7 +148,7 @@ export class Request {
   async withdraw(why: string | undefined): Promise<void> {
     const { server } = this.#session;
     if (!(await this.#fetchReview())) {
-      throw new Invalid(`this user has no request of the kind ${this.#kind.name} with this ID`);
+      throw new Invalid(`this user has no approval request of kind ${this.#kind.name} with this ID`);
     }
     try {
       const withdrawal = { id: this.#id, why, caller: this.#caller };
@@ -233,7 +233,7 @@ export class Request {
       cause = asProblem(error);
       if (!cause.mayHaveWritten) throw cause;
     }
-    const text = "the server didn't confirm the action, and it can still run; repeat the call with the same ID";
+    const text = "the server didn't confirm the action, which may still run; retry the call with the same ID";
     this.#reject(new Unavailable(`${text}: ${cause.message}`));
     this.#session.holdRecovery(this, 0); // immediately, because the retries have already taken seconds
     return this.#reclaim(request, headers, cause);

@@ -42,7 +42,7 @@ export function fromOperation(operation: Operation): Result {
   }
   if (status === "failed" || status === "revoked") return refused(reason || status, operationId);
   if (wasReleased(operation)) return waiting(reason ?? "", operationId);
-  let state = "The outcome isn't known, and an operator must find it out.";
+  let state = "The outcome isn't known, and an operator must determine it.";
   if (status === "admitted") state = "The action is running.";
   if (status === "unknown") state = "The outcome isn't known yet.";
   return { status: "unknown", text: `${state} Ask again with the same ID, never with a new one.`, operationId };

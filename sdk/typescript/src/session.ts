@@ -34,7 +34,7 @@ export class Session {
   /** Registers background work, so that close waits for it and its errors are logged. */
   track(work: Promise<unknown>): void {
     const tracked: Promise<void> = work
-      .catch((error) => this.warn(`an internal error: ${formatRedacted(error)}`))
+      .catch((error) => this.warn(`internal error: ${formatRedacted(error)}`))
       .then(() => void this.#running.delete(tracked));
     this.#running.add(tracked);
   }
@@ -92,7 +92,7 @@ export class Session {
     while (this.#running.size > 0 && stopwatch.elapsed() < timeoutMs) {
       await waitWithTimeout(timeoutMs - stopwatch.elapsed(), Promise.all(this.#running));
     }
-    if (this.#running.size > 0) this.warn(`${this.#running.size} calls still run; recovery ends them`);
+    if (this.#running.size > 0) this.warn(`${this.#running.size} calls are still running; recovery will take over`);
     else this.server.close();
   }
 }

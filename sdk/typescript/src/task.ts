@@ -91,7 +91,7 @@ function successOutcome(session: Session, task: Task, value: unknown): Outcome {
   try {
     return { status: "succeeded", result: encodeResult(value) };
   } catch {
-    session.warn(`operation ${task.id} succeeded, and its result isn't recorded, because it isn't JSON`);
+    session.warn(`operation ${task.id} succeeded, but its result wasn't saved because it isn't JSON`);
     return { status: "succeeded" };
   }
 }
