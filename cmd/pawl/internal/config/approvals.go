@@ -10,7 +10,7 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// Rule says who must approve an action. See package approvals.
+// Rule specifies who must approve a kind of action. See package approvals.
 type Rule struct {
 	Kind         string        `yaml:"kind" help:"The kind of action."`
 	UpTo         string        `yaml:"up_to,omitempty" help:"The maximum amount, such as 500.00 USD, or 50000 USD if amounts are in cents. The default is any amount."`
@@ -42,19 +42,22 @@ func (c Config) Policy() (access.Policy, error) {
 	}, nil
 }
 
-// Rules returns the rules for approvals.
+// Rules converts the configured approval rules to the approval engine's type.
 func (c Config) Rules() (rules []desk.Rule) {
 	for _, r := range c.Approvals {
 		rules = append(rules, desk.Rule{
-			Kind: r.Kind, UpTo: r.UpTo, Amount: r.Amount, Currency: r.Currency, Free: r.Free, People: int(r.People), Role: r.Role,
-			SelfApproval: r.SelfApproval, AnswerWithin: r.AnswerWithin, StartWithin: r.StartWithin, MaxWaiting: int(r.MaxWaiting),
-			PerDay: int(r.PerDay), OnlyAsker: r.OnlyAsker,
+			Kind: r.Kind, UpTo: r.UpTo, Amount: r.Amount, Currency: r.Currency,
+			Free: r.Free, People: int(r.People), Role: r.Role,
+			SelfApproval: r.SelfApproval, AnswerWithin: r.AnswerWithin, StartWithin: r.StartWithin,
+			MaxWaiting: int(r.MaxWaiting),
+			PerDay:     int(r.PerDay), OnlyAsker: r.OnlyAsker,
 		})
 	}
 	return rules
 }
 
-// AllowedKinds returns the only kinds that can run, or nil for all.
+// AllowedKinds returns the kinds that strict_kinds allows: those listed in kinds or in an approval rule. It returns
+// nil, which allows all kinds, only if strict_kinds is off.
 func (c Config) AllowedKinds() []string {
 	if !c.StrictKinds {
 		return nil
@@ -66,8 +69,9 @@ func (c Config) AllowedKinds() []string {
 	return kinds
 }
 
-// HasRules reports whether a file sets approvals or strict_kinds, even if Load would refuse it.
+// HasRules reports whether the file at path sets approvals or strict_kinds. It searches the text, so it also works on a
+// file that Load rejects. It returns false if the file can't be read.
 func HasRules(path string) bool {
 	data, _ := secret.ReadText(path)
-	return hasKeyIn(comment.ReplaceAll(data, nil), "approvals|strict_kinds")
+	return hasKeyIn(yamlComment.ReplaceAll(data, nil), "approvals|strict_kinds")
 }

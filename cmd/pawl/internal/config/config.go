@@ -1,8 +1,12 @@
-// Package config reads the configuration of pawl serve: one YAML file, and environment variables and flags
-// over it.
+// Package config loads and validates the configuration of pawl serve. Settings come from one YAML file. Environment
+// variables override the file, and flags override both.
 //
-// The tags of the structs are the only list of its keys. Errors, the JSON Schema, and the environment
-// variables follow from them.
+// Start with [Config] and [Load] in config.go. The struct tags are the only list of keys: error messages, the JSON
+// Schema, and the environment variable names are all derived from them. The tag reload:"yes" marks a top-level key that
+// a running server applies on SIGHUP.
+//
+// [Config.Salvage] determines who keeps access when a reloaded file is invalid. [LoadProvider] reads a provider file,
+// which describes how to call an external API for one kind of action.
 package config
 
 import (
@@ -26,7 +30,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// Config is the whole configuration.
+// Config is the complete server configuration. Each field's help tag documents it.
 type Config struct {
 	Store             string `yaml:"store,omitempty" help:"The store URL, without a password: sqlite:PATH, postgres://USER@HOST/DATABASE, or mongodb://USER@HOST/DATABASE."`
 	StorePasswordFile string `yaml:"store_password_file,omitempty" help:"The file containing the PostgreSQL or MongoDB password."`
@@ -64,17 +68,17 @@ type Config struct {
 
 	Console Console `yaml:"console,omitempty" help:"The web console at /console/. It is disabled by default."`
 
-	warnings []string
-	salvaged bool
+	warnings []string // collected while decoding
+	salvaged bool     // set by Salvage
 }
 
-// Warnings returns what Load accepted although it is probably a mistake.
+// Warnings describes the settings that Load accepted, but that are probably unintended.
 func (c Config) Warnings() []string { return slices.Concat(c.warnings, c.approvalWarnings()) }
 
-// Level is the importance of a message: debug, info, warn, or error.
+// Level is a log level: debug, info, warn, or error.
 type Level string
 
-// Credential is one program or person with a token.
+// Credential defines the bearer tokens, identity, and permissions of one service or user.
 type Credential struct {
 	TokenFile   string          `yaml:"token_file,omitempty" help:"The file containing the token. During rotation, it can contain both tokens, one per line."`
 	TokenHashes []Hash          `yaml:"token_hashes,omitempty" help:"Hexadecimal SHA-256 hashes of tokens, as an alternative to token_file."`
@@ -92,7 +96,7 @@ type Credential struct {
 	Limits `yaml:",inline"`
 }
 
-// Limits are what a credential can see.
+// Limits restricts the records that a credential can access. An omitted list means no restriction.
 type Limits struct {
 	Tenants []string `yaml:"tenants,omitempty" help:"Restricts access to these tenants. The default is all."`
 	Kinds   []string `yaml:"kinds,omitempty" help:"Restricts access to these kinds of action. The default is all."`
@@ -127,7 +131,7 @@ func (h *Hash) UnmarshalText(text []byte) error {
 // MarshalText implements encoding.TextMarshaler.
 func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:]), nil }
 
-// Kind is one kind of action.
+// Kind holds the settings for one kind of action, such as a refund.
 type Kind struct {
 	CallTimeout time.Duration `yaml:"call_timeout,omitempty" help:"The timeout for one provider call. The default is 10s."`
 	Provider    Provider      `yaml:"provider,omitempty" help:"The provider's documented idempotency support. Pawl retries a call that might have taken effect only if all four keys are set."`
@@ -135,7 +139,7 @@ type Kind struct {
 	ProviderFile string `yaml:"provider_file,omitempty" help:"The file that describes how to call the provider. If set, only the server performs this kind of action."`
 }
 
-// Provider is what a provider promises about idempotency keys.
+// Provider describes the idempotency support of the external system that performs an action.
 type Provider struct {
 	AtomicKeys      bool          `yaml:"atomic_keys" help:"The provider performs only one of several concurrent requests with the same key."`
 	SameParameters  bool          `yaml:"same_parameters" help:"A retry with the same key and parameters returns the original response."`
@@ -143,8 +147,8 @@ type Provider struct {
 	ClockDifference time.Duration `yaml:"clock_difference" help:"The maximum clock skew between the provider and the store."`
 }
 
-// Webhook says how one provider signs its webhooks, and where their JSON has what Pawl records. Places are names of
-// members, such as data.refund.id.
+// Webhook describes one provider's incoming webhooks: how they are signed, and where their JSON body holds the values
+// that Pawl records. A field path is a list of names separated by dots, such as data.refund.id.
 type Webhook struct {
 	SignatureHeader string            `yaml:"signature_header" help:"The signature header, such as webhook-signature, Stripe-Signature, or X-Hub-Signature-256."`
 	SecretFile      string            `yaml:"secret_file" help:"The file containing the provider's signing secret. During rotation, it can contain both secrets, one per line."`
@@ -160,7 +164,7 @@ type Webhook struct {
 	For             map[string]string `yaml:"for,omitempty" help:"The field paths of the caller attributes that the provider echoes: principal, tenant, identity_provider, scopes, or generation. A webhook for a different caller doesn't settle the operation."`
 }
 
-// Notify names a receiver of webhooks.
+// Notify configures outgoing notifications and their receiver.
 type Notify struct {
 	URL            string   `yaml:"url,omitempty" help:"The URL that receives notifications. It must be the same on all servers."`
 	URLFile        string   `yaml:"url_file,omitempty" help:"The file containing the URL, as an alternative to url. Use it for chat URLs, which are secret."`
@@ -172,29 +176,36 @@ type Notify struct {
 	Proxy          string   `yaml:"proxy,omitempty" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
 }
 
-// Chat reports whether the receiver is a chat.
+// Chat reports whether notifications are formatted as chat messages.
 func (n Notify) Chat() bool { return n.Format != "" && n.Format != "json" }
 
-// Format is the form of a webhook's body.
+// Format is the body format of notifications: json, slack, or mattermost.
 type Format string
 
-// Event is something that a receiver is told.
+// Event is a type of event that can trigger a notification.
 type Event string
 
-// Timings returns the timings of the kind, as package timings has them.
+// Timings returns the kind's call timeout and idempotency support as a [timings.Kind].
 func (k Kind) Timings() timings.Kind {
 	return timings.Kind{CallTimeout: k.CallTimeout, Provider: timings.Provider(k.Provider)}
 }
 
-// Load reads the file, and applies the environment and then flags, by the names of the keys. A flag that is
-// empty isn't set. The error names each mistake with its line, and is ErrMisconfigured.
+// Load reads the file at path, applies environment variables and then flags, and validates the result. The keys of
+// flags are configuration keys, and an empty value counts as unset.
+//
+// The error is ErrMisconfigured. It lists the problems, with line numbers where they are known.
 func Load(path string, flags map[string]string) (Config, error) {
-	c := Config{Listen: "127.0.0.1:7295", LogLevel: "info", ShutdownDelay: 5 * time.Second, ShutdownTimeout: 20 * time.Second}
+	c := Config{
+		Listen:          "127.0.0.1:7295",
+		LogLevel:        "info",
+		ShutdownDelay:   5 * time.Second,
+		ShutdownTimeout: 20 * time.Second,
+	}
 	data, err := secret.ReadText(path)
 	if err != nil {
 		return c, driver.Errorf(driver.ErrMisconfigured, "cannot read the configuration: %w; check --config", err)
 	}
-	if err := c.read(data, filepath.Dir(path), flags); err != nil {
+	if err := c.parse(data, filepath.Dir(path), flags); err != nil {
 		misspelled, _ := UnknownVariables(os.Environ())
 		causes := slices.Concat([]string{err.Error()}, c.warnings, misspelled) // a warning often explains the error
 		return c, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n%s", path, strings.Join(causes, "\n  "))
@@ -202,72 +213,79 @@ func Load(path string, flags map[string]string) (Config, error) {
 	return c, nil
 }
 
-func (c *Config) read(data []byte, folder string, flags map[string]string) error {
+// parse fills c from a configuration file that is located in dir. It checks for a store password and resolves paths
+// before it applies the overrides. An override can therefore include a password, and its paths stay relative to the
+// working directory.
+func (c *Config) parse(data []byte, dir string, flags map[string]string) error {
 	if err := c.decode(data, c, "store and credentials"); err != nil {
 		return err
 	}
-	if _, has := redacted(c.Store); has && storeName.MatchString(c.Store) {
-		return listed([]string{"store has a password, or isn't a valid URL; put a password into a file, and name that in store_password_file"})
+	if _, has := redactPasswords(c.Store); has && storeURLPrefix.MatchString(c.Store) {
+		return joinProblems([]string{"store has a password, or isn't a valid URL; put a password into a file, and name that in store_password_file"})
 	}
-	c.locate(folder)
-	if err := c.override(flags); err != nil {
+	c.resolvePaths(dir)
+	if err := c.applyOverrides(flags); err != nil {
 		return err
 	}
 	return c.validate()
 }
 
-// locate makes relative paths start at the folder of the file.
-func (c *Config) locate(folder string) {
-	in := func(path string) string {
+// resolvePaths makes all relative file paths relative to dir. It leaves URLs unchanged.
+func (c *Config) resolvePaths(dir string) {
+	resolve := func(path string) string {
 		if path == "" || filepath.IsAbs(path) || strings.Contains(path, "://") {
 			return path
 		}
-		return filepath.Join(folder, path)
+		return filepath.Join(dir, path)
 	}
 	if path, ok := strings.CutPrefix(c.Store, "sqlite:"); ok {
-		c.Store = "sqlite:" + in(path)
+		c.Store = "sqlite:" + resolve(path)
 	}
-	for _, path := range []*string{&c.StorePasswordFile, &c.TLSCertificate, &c.TLSKey, &c.TLSClientCA, &c.SigningKeys, &c.Notify.SecretFile, &c.Notify.URLFile} {
-		*path = in(*path)
+	for _, path := range []*string{
+		&c.StorePasswordFile, &c.TLSCertificate, &c.TLSKey, &c.TLSClientCA, &c.SigningKeys,
+		&c.Notify.SecretFile, &c.Notify.URLFile,
+	} {
+		*path = resolve(*path)
 	}
-	c.Console.OpenID.ClientSecretFile, c.Console.Proxy.SecretFile = in(c.Console.OpenID.ClientSecretFile), in(c.Console.Proxy.SecretFile)
-	c.Console.OpenID.CookieSecretFile = in(c.Console.OpenID.CookieSecretFile)
+	c.Console.OpenID.ClientSecretFile, c.Console.Proxy.SecretFile = resolve(c.Console.OpenID.ClientSecretFile), resolve(c.Console.Proxy.SecretFile)
+	c.Console.OpenID.CookieSecretFile = resolve(c.Console.OpenID.CookieSecretFile)
 	for name, keys := range c.GrantIssuers {
-		c.GrantIssuers[name] = in(keys)
+		c.GrantIssuers[name] = resolve(keys)
 	}
 	for name, credential := range c.Credentials {
-		credential.TokenFile = in(credential.TokenFile)
+		credential.TokenFile = resolve(credential.TokenFile)
 		c.Credentials[name] = credential
 	}
 	for issuer, provider := range c.IdentityProviders {
-		provider.Keys = in(provider.Keys)
+		provider.Keys = resolve(provider.Keys)
 		c.IdentityProviders[issuer] = provider
 	}
 	for name, kind := range c.Kinds {
-		kind.ProviderFile = in(kind.ProviderFile)
+		kind.ProviderFile = resolve(kind.ProviderFile)
 		c.Kinds[name] = kind
 	}
 	for name, webhook := range c.Webhooks {
-		webhook.SecretFile = in(webhook.SecretFile)
+		webhook.SecretFile = resolve(webhook.SecretFile)
 		c.Webhooks[name] = webhook
 	}
 }
 
-// override replaces the keys that have one value by the environment and by flags.
-func (c *Config) override(flags map[string]string) error {
+// applyOverrides overrides top-level scalar keys with flags or, failing that, environment variables. Their values go
+// through the same checks as values in the file.
+func (c *Config) applyOverrides(flags map[string]string) error {
 	for _, field := range fieldsOf(reflect.TypeFor[Config]()) {
 		key, value := keyOf(field), reflect.ValueOf(c).Elem().FieldByIndex(field.Index)
 		source, text := "--"+key, flags[key]
 		if text == "" {
-			source = variableOf(field)
+			source = envVariableOf(field)
 			text = os.Getenv(source)
 		}
 		if text == "" {
 			continue
 		}
 		node := &yaml.Node{Kind: yaml.ScalarNode, Value: text}
-		if wrong := c.mistakes(node, field.Type, source); wrong != nil {
-			return listed(wrong)
+		if problems := c.checkNode(node, field.Type, source); problems != nil {
+			return joinProblems(problems)
 		}
 		if err := node.Load(value.Addr().Interface()); err != nil {
 			return err
@@ -278,8 +296,8 @@ func (c *Config) override(flags map[string]string) error {
 
 // String returns the configuration as YAML, without secrets.
 func (c Config) String() string {
-	c.Store, _ = redacted(c.Store)
-	c.Notify.URL, _ = redacted(c.Notify.URL)
+	c.Store, _ = redactPasswords(c.Store)
+	c.Notify.URL, _ = redactPasswords(c.Notify.URL)
 	if before, _, query := strings.Cut(c.Notify.URL, "?"); query { // any parameter can be a secret
 		c.Notify.URL = before + "?xxxxx"
 	}
@@ -296,9 +314,10 @@ func (c Config) String() string {
 	return string(text)
 }
 
-// NeedRestart returns the keys that have another value in next, which only a restart applies.
+// NeedRestart returns the top-level keys that differ in next in a way that a reload can't apply.
 func (c Config) NeedRestart(next Config) (keys []string) {
-	c.Console = Console{URL: c.Console.URL, Sentences: c.Console.Sentences, Links: c.Console.Links} // a reload applies the rest
+	// Compare only these console settings, because a reload applies all the others.
+	c.Console = Console{URL: c.Console.URL, Sentences: c.Console.Sentences, Links: c.Console.Links}
 	next.Console = Console{URL: next.Console.URL, Sentences: next.Console.Sentences, Links: next.Console.Links}
 	for field, old := range reflect.ValueOf(c).Fields() {
 		now := reflect.ValueOf(next).FieldByIndex(field.Index)
@@ -309,9 +328,10 @@ func (c Config) NeedRestart(next Config) (keys []string) {
 	return keys
 }
 
-// StoreAddress returns the store with the password from StorePasswordFile, unless it has one of its own.
+// StoreAddress returns the store's address. It adds the password from StorePasswordFile, unless the URL already has a
+// password or the store is SQLite.
 func (c Config) StoreAddress(warn func(...string)) (storeurl.Address, error) {
-	if _, has := redacted(c.Store); has || c.StorePasswordFile == "" || strings.HasPrefix(c.Store, "sqlite:") {
+	if _, has := redactPasswords(c.Store); has || c.StorePasswordFile == "" || strings.HasPrefix(c.Store, "sqlite:") {
 		return storeurl.Parse(c.Store, c.Schema)
 	}
 	password, warnings, err := secret.Password(c.StorePasswordFile)

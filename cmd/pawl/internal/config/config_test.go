@@ -33,8 +33,8 @@ credentials:
     rights: [issue, execute, on_behalf]
 `
 
-// TestLoad_Mistakes: each mistake is named, with its line if it has one, and no error shows a value.
-func TestLoad_Mistakes(t *testing.T) {
+// Each problem is reported, with its line if it has one, and no error shows a value.
+func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 	for _, c := range []struct{ add, want string }{
 		{"", ""},
 		{"approvals: [{kind: a, free: true, per_day: 0}]", "line 6: per_day must be at least 1"},
@@ -111,8 +111,7 @@ func TestLoad_Mistakes(t *testing.T) {
 	}
 }
 
-// TestLoad_Precedence: a flag wins over the environment, which wins over the file.
-func TestLoad_Precedence(t *testing.T) {
+func TestLoad_FlagsOverrideEnvironmentAndFile(t *testing.T) {
 	path := write(t, good+"listen: 127.0.0.1:1\nschema: file\nlog_level: warn\n")
 	t.Setenv("PAWL_LISTEN", "127.0.0.1:2")
 	t.Setenv("PAWL_SCHEMA", "environment")
@@ -131,8 +130,8 @@ func TestLoad_Precedence(t *testing.T) {
 	}
 }
 
-// TestLoad_Paths: paths in the file start at its folder, and those of the environment at the present one.
-func TestLoad_Paths(t *testing.T) {
+// Paths in the file are relative to its directory, and paths in the environment to the working directory.
+func TestLoad_ResolvesRelativePaths(t *testing.T) {
 	path := write(t, good+"tls_certificate: tls/cert.pem\ntls_key: /key.pem\n")
 	c, err := Load(path, nil)
 	if err != nil {
@@ -155,8 +154,8 @@ func TestLoad_Paths(t *testing.T) {
 	}
 }
 
-// TestPasswords: a password comes from a file or the environment, and is never printed.
-func TestPasswords(t *testing.T) {
+// A password comes from a file or the environment.
+func TestPasswordsAreLoadedButNeverPrinted(t *testing.T) {
 	path := write(t, "store: postgres://pawl@db/pawl\nstore_password_file: password\n"+strings.SplitAfterN(good, "\n", 2)[1])
 	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "password"), []byte("s/cret\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -185,8 +184,8 @@ func TestPasswords(t *testing.T) {
 	}
 }
 
-// TestExample: the example has all keys, and also works with those that it only shows.
-func TestExample(t *testing.T) {
+// The example must also be valid with its commented-out keys enabled.
+func TestExampleIsValidAndHasEveryKey(t *testing.T) {
 	text, err := os.ReadFile("../../../../deploy/pawl.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -223,7 +222,7 @@ func TestExample(t *testing.T) {
 	}
 	keys(schema.(map[string]any))
 
-	// An editor finds the same mistakes.
+	// An editor that uses the schema finds the same errors.
 	compiler := jsonschema.NewCompiler()
 	if err := compiler.AddResource("pawl.schema.json", schema); err != nil {
 		t.Fatal(err)
@@ -240,7 +239,7 @@ func TestExample(t *testing.T) {
 	}
 }
 
-// TestInstalledConfigurations: each way to install Pawl has a valid configuration, in which no program approves its own actions.
+// Each installation method has a valid configuration, in which no credential can authorize its own actions.
 func TestInstalledConfigurations(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/operating/install.md")
 	paths := []string{"../../../../deploy/pawl.yaml", "../../../../deploy/compose/pawl.yaml"}
@@ -252,8 +251,8 @@ func TestInstalledConfigurations(t *testing.T) {
 	}
 	for _, path := range paths {
 		c, err := Load(path, nil)
-		if said(c, err) != "" {
-			t.Error(said(c, err))
+		if diagnostics(c, err) != "" {
+			t.Error(diagnostics(c, err))
 		}
 		for name, credential := range c.Credentials {
 			if slices.Contains(credential.Rights, service.Issue) && slices.Contains(credential.Rights, service.Execute) {
@@ -284,7 +283,7 @@ func TestRedacted_MongoPasswords(t *testing.T) { // [S2]
 		"pawl:hunter2@a:1,b/shop", "pawl:hunter2/x@a/shop", "pawl:1/hunter2@a/shop", "pawl:1?hunter2@a/shop", "pawl:1#hunter2@a/shop",
 		"pawl:x@hunter2/y@a/shop", "pawl:hunter2/shop", "a/shop?tls=true;tlsCertificateKeyFilePassword=hunter2",
 	} {
-		if shown, has := redacted("mongodb://" + rest); !has || strings.Contains(shown, "hunter2") {
+		if shown, has := redactPasswords("mongodb://" + rest); !has || strings.Contains(shown, "hunter2") {
 			t.Errorf("%s is shown as %s; has a password = %v", rest, shown, has)
 		}
 	}

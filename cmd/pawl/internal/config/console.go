@@ -7,7 +7,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// Console is the web console. It is off unless URL is set.
+// Console configures the web console, which is disabled unless URL is set.
 type Console struct {
 	URL       string            `yaml:"url" help:"The URL at which browsers reach this server's console, such as https://pawl.example/console/."`
 	Tokens    bool              `yaml:"tokens,omitempty" help:"Allow sign-in with an HTTP API token. The default is false."`
@@ -18,7 +18,7 @@ type Console struct {
 	Links     map[string]string `yaml:"links,omitempty" help:"URL templates that link an action to its ticket, by kind, such as https://tickets.example/browse/{$id}."`
 }
 
-// OpenID is the console's client at an identity provider.
+// OpenID configures the console as an OpenID Connect client.
 type OpenID struct {
 	Issuer           string   `yaml:"issuer" help:"An issuer from identity_providers. Its claims, permissions, and restrictions apply to the ID token."`
 	ClientID         string   `yaml:"client_id" help:"The console's client ID. Its redirect URI is the console's url followed by signed-in."`
@@ -29,7 +29,7 @@ type OpenID struct {
 	UserInfo         bool     `yaml:"userinfo,omitempty" help:"If the ID token lacks rights_claim, read that claim from the userinfo endpoint. Requires cookie_secret_file. The default is false."`
 }
 
-// Proxy is a proxy that signs people in, and names them in headers.
+// Proxy describes a reverse proxy that authenticates console users and passes their identity in headers.
 type Proxy struct {
 	SecretFile       string                     `yaml:"secret_file" help:"The file containing the secret that the proxy sends in the Pawl-Proxy-Secret header. During rotation, it can contain both secrets, one per line."`
 	UserHeader       string                     `yaml:"user_header" help:"The header containing the user ID, such as X-Forwarded-User."`
@@ -43,40 +43,41 @@ type Proxy struct {
 	Limits `yaml:",inline"`
 }
 
-// validateConsole leaves out each mistake that an operator can make by deleting lines, so that a reload still ends that access.
-// The server finds these with CheckOpenID and CheckProxy.
+// validateConsole deliberately accepts incomplete sign-in methods. An operator might remove access by deleting only
+// some of a method's lines, and a reload must still apply that. The server detects and disables incomplete methods with
+// CheckOpenID and CheckProxy.
 func (c Config) validateConsole(check func(ok bool, format string, args ...any)) {
 	check(c.Console.Lifetime == 0 || c.Console.Lifetime >= time.Minute, "the console's lifetime must be at least 1m")
 	check(len(c.Console.Proxy.GroupsSeparator) <= 8, "the groups_separator of the console's proxy must have at most 8 bytes")
 }
 
-// HasOpenID reports whether the console has keys for OpenID Connect, even if they are incomplete.
+// HasOpenID reports whether OpenID Connect is configured, even if incompletely.
 func (c Console) HasOpenID() bool { return c.OpenID.Issuer != "" || c.OpenID.ClientID != "" }
 
-// HasProxy reports whether the console has keys for a proxy, even if they are incomplete.
+// HasProxy reports whether proxy authentication is configured, even if incompletely.
 func (c Console) HasProxy() bool {
 	return c.Proxy.SecretFile != "" || c.Proxy.UserHeader != "" || c.Proxy.Rights != nil
 }
 
-// CheckOpenID returns what the console's OpenID Connect lacks.
+// CheckOpenID returns ErrMisconfigured if the console's OpenID Connect settings are incomplete.
 func (c Config) CheckOpenID() error {
 	o := c.Console.OpenID
 	provider, known := c.IdentityProviders[o.Issuer]
-	var lack string
+	var missing string
 	switch {
 	case !known || o.ClientID == "":
-		lack = "client_id, and an issuer that is one of identity_providers"
+		missing = "client_id, and an issuer that is one of identity_providers"
 	case o.RightsClaim == "" && provider.Scopes == "":
-		lack = "rights_claim, such as groups, because an ID token has no claim scope"
+		missing = "rights_claim, such as groups, because an ID token has no claim scope"
 	case o.UserInfo && o.CookieSecretFile == "":
-		lack = "cookie_secret_file for userinfo, because the provider doesn't sign these groups"
+		missing = "cookie_secret_file for userinfo, because the provider doesn't sign these groups"
 	default:
 		return nil
 	}
-	return driver.Errorf(driver.ErrMisconfigured, "the console's openid needs %s", lack)
+	return driver.Errorf(driver.ErrMisconfigured, "the console's openid needs %s", missing)
 }
 
-// CheckProxy returns what the console's proxy lacks.
+// CheckProxy returns ErrMisconfigured if the console's proxy settings are incomplete.
 func (c Config) CheckProxy() error {
 	p := c.Console.Proxy
 	if p.SecretFile == "" || p.UserHeader == "" || p.Rights == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// Person is one person who asks or answers. See package approvals.
+// Person describes one requester or approver. See package approvals.
 type Person struct {
 	DisplayName       string   `yaml:"display_name,omitempty" help:"The name to display. The default is the entry's name."`
 	OtherNames        []string `yaml:"other_names,omitempty" help:"Aliases that the user requests approval or signs in with, such as an email address or a sub claim."`
@@ -22,7 +22,7 @@ type Person struct {
 	AnswersFor        []string `yaml:"answers_for,omitempty" help:"Other tenants whose requests the user can approve or deny, at most 100."`
 }
 
-// ListOfPeople returns the people, and the roles of groups. The error is ErrMisconfigured.
+// ListOfPeople builds the user directory from the people and roles sections. The error is ErrMisconfigured.
 func (c Config) ListOfPeople() (*desk.People, error) {
 	var list []desk.Listed
 	for _, name := range slices.Sorted(maps.Keys(c.People)) {
@@ -40,29 +40,29 @@ func (c Config) ListOfPeople() (*desk.People, error) {
 	return desk.NewPeople(list, c.Roles)
 }
 
-// Caller returns who the credential's requests are from.
+// Caller returns the identity that the credential authenticates as.
 func (c Credential) Caller() driver.Caller {
 	return driver.Caller{Principal: c.Principal, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider, Scopes: c.Scopes}
 }
 
-// Answers reports whether the credential has the right approve.
+// Answers reports whether the credential has the approve permission.
 func (c Credential) Answers() bool { return slices.Contains(c.Rights, service.Approve) }
 
-// approvers is what a configuration says about those who can answer.
-type approvers struct {
-	people   *desk.People
-	tokens   []driver.Caller // of the personal credentials
-	programs []string        // the credentials that can name any person, with any role
-	signIns  []string        // the identity providers and the proxy
+// approverSources lists the ways in which a configuration lets approvers authenticate.
+type approverSources struct {
+	people       *desk.People
+	tokens       []driver.Caller // the holders of personal credentials
+	applications []string        // credentials with on_behalf, which can claim any user and any role
+	signIns      []string        // identity providers and the console's proxy
 }
 
-func (c Config) approvers(people *desk.People) approvers {
-	a := approvers{people: people}
+func (c Config) listApproverSources(people *desk.People) approverSources {
+	a := approverSources{people: people}
 	for _, name := range slices.Sorted(maps.Keys(c.Credentials)) {
 		switch who := c.Credentials[name]; {
 		case !who.Answers():
 		case slices.Contains(who.Rights, service.OnBehalf):
-			a.programs = append(a.programs, fmt.Sprintf("the credential %q", name))
+			a.applications = append(a.applications, fmt.Sprintf("the credential %q", name))
 		default:
 			a.tokens = append(a.tokens, who.Caller())
 		}
@@ -79,49 +79,52 @@ func (c Config) approvers(people *desk.People) approvers {
 	return a
 }
 
-// approvalWarnings names the mistakes that let an action run without its rule, or let one person count twice.
+// approvalWarnings reports settings that could let an action bypass its approval rule, or let one user count as two
+// approvers.
 func (c Config) approvalWarnings() []string {
 	people, err := c.ListOfPeople()
 	if err != nil || len(c.Approvals) == 0 {
 		return nil
 	}
-	a := c.approvers(people)
-	warnings := slices.Concat(c.kindsWithoutRules(), c.similarKinds(), c.unneededRoles())
+	a := c.listApproverSources(people)
+	warnings := slices.Concat(c.missingRuleWarnings(), c.similarKindWarnings(), c.unusedRoleWarnings())
 	if slices.ContainsFunc(c.Approvals, func(r Rule) bool { return !r.Free }) {
-		warnings = slices.Concat(warnings, c.unjoinedNames(a), a.similarNames(), c.namesakes(a))
+		warnings = slices.Concat(warnings, c.missingAliasWarnings(a), a.similarNameWarnings(), c.nameCollisionWarnings(a))
 	}
 	return warnings
 }
 
-// kindsWithoutRules warns if one kind has only a rule, and another one has none: they can be two spellings of one kind.
-func (c Config) kindsWithoutRules() (warnings []string) {
-	var ruled, onlyRuled []string
+// missingRuleWarnings warns if one kind appears only in a rule while another appears only in kinds. They might be two
+// spellings of the same kind, which could then run without approval.
+func (c Config) missingRuleWarnings() (warnings []string) {
+	var inRules, onlyInRules []string
 	for _, r := range c.Approvals {
-		ruled = append(ruled, r.Kind)
+		inRules = append(inRules, r.Kind)
 		if _, listed := c.Kinds[r.Kind]; !listed {
-			onlyRuled = append(onlyRuled, r.Kind)
+			onlyInRules = append(onlyInRules, r.Kind)
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(c.Kinds)) {
-		if onlyRuled != nil && !slices.Contains(ruled, kind) {
+		if onlyInRules != nil && !slices.Contains(inRules, kind) {
 			warnings = append(warnings, fmt.Sprintf("the kind %s has no rule, so it can run without an approval, and the rule for %s "+
 				"has no entry in kinds; if they are the same, correct the name; "+
-				"otherwise, add %[2]s: {} to kinds", kind, nearest(kind, onlyRuled)))
+				"otherwise, add %[2]s: {} to kinds", kind, nearestName(kind, onlyInRules)))
 		}
 	}
 	return warnings
 }
 
-// similarKinds warns if two rules have kinds that differ by a typing mistake. If kinds has both, they are meant so.
-func (c Config) similarKinds() (warnings []string) {
-	ruled := map[string]bool{}
+// similarKindWarnings warns if the kinds of two rules seem to differ only by a typo. Listing both in kinds confirms
+// that the difference is intended.
+func (c Config) similarKindWarnings() (warnings []string) {
+	inRules := map[string]bool{}
 	for _, r := range c.Approvals {
-		ruled[r.Kind] = true
+		inRules[r.Kind] = true
 	}
-	kinds := slices.Sorted(maps.Keys(ruled))
+	kinds := slices.Sorted(maps.Keys(inRules))
 	for i, kind := range kinds {
 		for _, other := range kinds[:i] {
-			if distance(kind, other) <= min(2, len(kind)/4) && !(hasKey(c.Kinds, kind) && hasKey(c.Kinds, other)) {
+			if editDistance(kind, other) <= min(2, len(kind)/4) && !(hasKey(c.Kinds, kind) && hasKey(c.Kinds, other)) {
 				warnings = append(warnings, fmt.Sprintf("rules name the kinds %s and %s; if they are the same, correct the name; "+
 					"otherwise, add both to kinds", other, kind))
 			}
@@ -130,8 +133,8 @@ func (c Config) similarKinds() (warnings []string) {
 	return warnings
 }
 
-// unneededRoles warns about each role of a person or a group that no rule needs.
-func (c Config) unneededRoles() (warnings []string) {
+// unusedRoleWarnings warns about each role that is assigned to a user or group, but that no rule requires.
+func (c Config) unusedRoleWarnings() (warnings []string) {
 	roles := slices.Collect(maps.Keys(c.Roles))
 	for _, person := range c.People {
 		roles = append(roles, person.Roles...)
@@ -145,8 +148,9 @@ func (c Config) unneededRoles() (warnings []string) {
 	return warnings
 }
 
-// similarNames warns if one approver has the address of another's name, and the list doesn't say who they are.
-func (a approvers) similarNames() (warnings []string) {
+// similarNameWarnings warns about pairs of approvers such as bob and bob@example.com, who are probably the same user,
+// unless both are listed in people.
+func (a approverSources) similarNameWarnings() (warnings []string) {
 	for _, address := range a.tokens {
 		user, _, isAddress := strings.Cut(address.Principal, "@")
 		for _, name := range a.tokens {
@@ -159,22 +163,23 @@ func (a approvers) similarNames() (warnings []string) {
 	return warnings
 }
 
-// unjoinedNames warns if one person can have two names, and Pawl doesn't know it [Q3].
-func (c Config) unjoinedNames(a approvers) (warnings []string) {
+// missingAliasWarnings warns if approvers can authenticate in several ways, and the people section doesn't link the
+// names that one user might have in each. That user would count as two approvers [Q3].
+func (c Config) missingAliasWarnings(a approverSources) (warnings []string) {
 	const advice = "list each person under people, with other_names"
-	ways := slices.Concat(a.signIns, a.programs)
+	methods := slices.Concat(a.signIns, a.applications)
 	if a.tokens != nil {
-		ways = append(ways, "personal tokens")
+		methods = append(methods, "personal tokens")
 	}
 	switch {
-	case len(ways) > 1 && len(c.People) == 0:
+	case len(methods) > 1 && len(c.People) == 0:
 		return []string{fmt.Sprintf("approvers have several ways in (%s), so one person can answer twice under two names; %s",
-			strings.Join(ways, ", "), advice)}
-	case len(ways) > 1:
+			strings.Join(methods, ", "), advice)}
+	case len(methods) > 1:
 		for _, who := range a.tokens {
 			if a.people.Find(who) == nil {
 				warnings = append(warnings, fmt.Sprintf("%q approves with a token, and can have another name at %s; %s",
-					who.Principal, ways[0], advice))
+					who.Principal, methods[0], advice))
 			}
 		}
 	}
@@ -200,8 +205,9 @@ func (c Config) HasApplications() bool {
 	return false
 }
 
-// namesakes warns if a user of one identity provider can get the roles of a person at another.
-func (c Config) namesakes(a approvers) []string {
+// nameCollisionWarnings warns if an account at one identity provider could get the roles and tenants of a listed user
+// who has the same name at another. It reports only the first such user.
+func (c Config) nameCollisionWarnings(a approverSources) []string {
 	for _, name := range slices.Sorted(maps.Keys(c.People)) {
 		p := c.People[name]
 		if len(a.signIns) > 1 && p.IdentityProviders == nil && len(p.Roles)+len(p.AnswersFor) > 0 {

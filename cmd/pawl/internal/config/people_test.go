@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestMistakesInRulesAreNamed(t *testing.T) {
+func TestRiskyApprovalSettingsCauseWarnings(t *testing.T) {
 	const (
 		bob      = "  bob: {token_file: b, principal: bob, rights: [approve], scopes: [lead]}\n"
 		phone    = "  phone: {token_file: p, principal: Bob, rights: [approve], scopes: [lead]}\n"
@@ -47,7 +47,7 @@ func TestMistakesInRulesAreNamed(t *testing.T) {
 	}
 }
 
-func TestSalvage(t *testing.T) {
+func TestSalvageKeepsOnlyRemainingAccess(t *testing.T) {
 	const people = "people: {bob: {other_names: [f3b1], roles: [lead]}}\n"
 	last, err := Load(write(t, good+people), nil)
 	if err != nil {
@@ -75,7 +75,7 @@ func TestSalvage(t *testing.T) {
 	}
 }
 
-func TestGuideOfPeople(t *testing.T) {
+func TestPeopleGuideExampleLoads(t *testing.T) {
 	guide, err := os.ReadFile("../../../../docs/guides/people.md")
 	if err != nil {
 		t.Fatal(err)

@@ -13,13 +13,14 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// ProviderFile says how a server performs one kind of action. docs/reference/provider-file.md explains each key.
+// ProviderFile describes the HTTP requests with which the server performs one kind of action at a provider (an external
+// API), and how to interpret the responses. docs/reference/provider-file.md explains each key.
 type ProviderFile struct {
 	Host        string            `yaml:"host"`
 	PlainHTTP   bool              `yaml:"plain_http"`
 	SecretFiles map[string]string `yaml:"secret_files"`
 	OAuth       ProviderOAuth     `yaml:"oauth"`
-	Headers     map[string]string `yaml:"headers"` // of the request, the check, and the lookups
+	Headers     map[string]string `yaml:"headers"` // sent with the call, the check, and the lookups
 	CallTimeout time.Duration     `yaml:"call_timeout"`
 	Provider    Provider          `yaml:"provider"`
 	Example     JSON              `yaml:"example"`
@@ -33,7 +34,7 @@ type ProviderFile struct {
 	Record      ProviderRecord    `yaml:"record"`
 }
 
-// ProviderOAuth says how to get an access token with OAuth's client credentials.
+// ProviderOAuth configures the OAuth 2.0 client credentials flow.
 type ProviderOAuth struct {
 	TokenURL         string            `yaml:"token_url"` // a URL, or a path on the file's host
 	ClientID         string            `yaml:"client_id"`
@@ -43,15 +44,15 @@ type ProviderOAuth struct {
 	Form             map[string]string `yaml:"form"`
 }
 
-// ProviderTryLater names the responses that mean that the call did nothing, and can be made again.
+// ProviderTryLater lists the responses that mean a call had no effect and can be retried.
 type ProviderTryLater struct {
 	Statuses []uint        `yaml:"statuses"`
 	Codes    []string      `yaml:"codes"`
 	For      time.Duration `yaml:"for"`
-	Pause    time.Duration `yaml:"pause"` // after a response that names no time
+	Pause    time.Duration `yaml:"pause"` // backoff if the response doesn't specify a delay
 }
 
-// ProviderCheck is the GET request that compares details with the provider's own, before each call.
+// ProviderCheck is a GET request that runs before each call, to compare the action's details with the provider's data.
 type ProviderCheck struct {
 	Endpoint `yaml:",inline"`
 	Details  map[string]string `yaml:"details"`
@@ -77,7 +78,7 @@ type ProviderRequest struct {
 	Refused   []uint            `yaml:"refused"`
 
 	RefusedCodes   []string `yaml:"refused_codes"`
-	IdempotencyKey string   `yaml:"idempotency_key"` // where the request has it, such as headers.Idempotency-Key
+	IdempotencyKey string   `yaml:"idempotency_key"` // the key's location, such as headers.Idempotency-Key
 }
 
 // ProviderLookup is the GET request that finds the record of an earlier call.
@@ -86,7 +87,8 @@ type ProviderLookup struct {
 	Absent   []uint `yaml:"absent"`
 }
 
-// ProviderRecord has the places in the provider's record of one action.
+// ProviderRecord describes the JSON object with which the provider represents one action. Succeeded, Pending, and
+// Failed list status values. The other fields hold field paths, such as refund.id.
 type ProviderRecord struct {
 	ID          string            `yaml:"id"`
 	Result      string            `yaml:"result"`
@@ -99,7 +101,7 @@ type ProviderRecord struct {
 	Details     map[string]string `yaml:"details"`
 }
 
-// Kind returns the file's timeout and promises.
+// Kind returns the file's call timeout and idempotency support.
 func (f ProviderFile) Kind() Kind { return Kind{CallTimeout: f.CallTimeout, Provider: f.Provider} }
 
 // KindsWithProviders returns the kinds that the server performs itself.
@@ -113,61 +115,63 @@ func (c Config) KindsWithProviders() (kinds []string) {
 	return kinds
 }
 
-// LoadProvider reads a provider file, and checks its keys, their types, and its timings. The error is ErrMisconfigured.
+// LoadProvider reads a provider file, and checks its keys, their types, and its timings. It resolves the paths of
+// secret files, but doesn't read them. The error is ErrMisconfigured.
 func LoadProvider(path string, warn func(...string)) (f ProviderFile, err error) {
 	data, err := secret.ReadText(path)
 	if err != nil {
 		return f, driver.Errorf(driver.ErrMisconfigured, "cannot read the provider file: %w", err)
 	}
-	var notes Config
-	if err = notes.decode(data, &f, "host, example, and request"); err == nil {
+	var decoder Config // only collects the warnings
+	if err = decoder.decode(data, &f, "host, example, and request"); err == nil {
 		err = f.Kind().validateTimings()
 	}
-	for _, w := range notes.warnings {
+	for _, w := range decoder.warnings {
 		warn(path + ": " + w)
 	}
 	if err != nil {
 		return f, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n%w", path, err)
 	}
 	for name, file := range f.SecretFiles {
-		f.SecretFiles[name] = nextTo(path, file)
+		f.SecretFiles[name] = resolveRelativeTo(path, file)
 	}
 	if f.OAuth.ClientSecretFile != "" {
-		f.OAuth.ClientSecretFile = nextTo(path, f.OAuth.ClientSecretFile)
+		f.OAuth.ClientSecretFile = resolveRelativeTo(path, f.OAuth.ClientSecretFile)
 	}
 	return f, nil
 }
 
-// nextTo returns the path of a file that a provider file names.
-func nextTo(providerFile, path string) string {
+// resolveRelativeTo resolves path relative to the directory of providerFile.
+func resolveRelativeTo(providerFile, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
 	return filepath.Join(filepath.Dir(providerFile), path)
 }
 
-// JSON is any value of JSON, written as YAML.
+// JSON is an arbitrary JSON value, written as YAML.
 type JSON struct {
 	Value any // a map[string]any, an []any, a string, or a json.RawMessage; nil if the key is missing
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (j *JSON) UnmarshalYAML(n *yaml.Node) (err error) {
-	j.Value, err = valueOf(n)
+	j.Value, err = toJSONValue(n)
 	return err
 }
 
-// valueOf keeps each value as it is written. The library would read 2024-01-31 as a time, and 0250 as 168.
-func valueOf(n *yaml.Node) (_ any, err error) {
+// toJSONValue converts a node to the form of JSON.Value, and keeps each scalar exactly as written. The YAML library
+// would read 2024-01-31 as a timestamp, and 0250 as the octal form of 168.
+func toJSONValue(n *yaml.Node) (_ any, err error) {
 	switch {
-	case unquoted(n):
-		return nil, errors.New(at(n.Line) + "a value that starts with {{ must be in quotes")
+	case isUnquotedPlaceholder(n):
+		return nil, errors.New(linePrefix(n.Line) + "a value that starts with {{ must be in quotes")
 	case n.Kind == yaml.AliasNode:
-		return nil, errors.New(at(n.Line) + "the value must be written out, without *" + n.Value)
+		return nil, errors.New(linePrefix(n.Line) + "the value must be written out, without *" + n.Value)
 	case n.Kind == yaml.SequenceNode:
 		list := make([]any, len(n.Content))
 		for i := 0; i < len(list) && err == nil; i++ {
-			list[i], err = valueOf(n.Content[i])
+			list[i], err = toJSONValue(n.Content[i])
 		}
 		return list, err
 	case n.Kind == yaml.MappingNode:
@@ -175,20 +179,21 @@ func valueOf(n *yaml.Node) (_ any, err error) {
 		for i := 0; i < len(n.Content) && err == nil; i += 2 {
 			key := n.Content[i]
 			if key.Kind != yaml.ScalarNode || object[key.Value] != nil {
-				return nil, errors.New(at(key.Line) + "each name must be text, and appear once")
+				return nil, errors.New(linePrefix(key.Line) + "each name must be text, and appear once")
 			}
-			object[key.Value], err = valueOf(n.Content[i+1])
+			object[key.Value], err = toJSONValue(n.Content[i+1])
 		}
 		return object, err
 	case !slices.Contains([]string{"!!int", "!!float", "!!bool", "!!null"}, n.ShortTag()):
 		return n.Value, nil
 	case !json.Valid([]byte(n.Value)):
-		return nil, errors.New(at(n.Line) + "write a number, true, false, or null as in JSON, or put text in quotes")
+		return nil, errors.New(linePrefix(n.Line) + "write a number, true, false, or null as in JSON, or put text in quotes")
 	}
 	return json.RawMessage(n.Value), nil
 }
 
-// unquoted reports whether a node is {{name}}, which YAML reads as a mapping whose key is a mapping.
-func unquoted(n *yaml.Node) bool {
+// isUnquotedPlaceholder reports whether n is {{name}} without quotes, which YAML reads as a mapping whose key is a
+// mapping.
+func isUnquotedPlaceholder(n *yaml.Node) bool {
 	return n.Kind == yaml.MappingNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.MappingNode
 }

@@ -49,7 +49,7 @@ func (s section) below(field reflect.StructField) (section, bool) {
 
 // formOf says what can be written for a type.
 func formOf(t reflect.Type) string {
-	if values := choices(t); values != nil {
+	if values := enumValues(t); values != nil {
 		return "`" + strings.Join(values, "`, `") + "`"
 	}
 	if t == reflect.TypeFor[time.Duration]() {

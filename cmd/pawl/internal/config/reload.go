@@ -14,12 +14,19 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// Salvage returns c with the access that a file gives, although Load refuses the file. So a mistake in one place keeps
-// no access that was taken away in another. Each credential, identity provider, way to sign in, person, and role is
-// read by itself, and one with a mistake gives no access.
+// Salvage applies the access settings of a file that Load has rejected to c, the running configuration, and returns the
+// result. If a reload ignored an invalid file, a typo in one entry would preserve access that the operator had removed
+// in another.
 //
-// If the file has an unknown key, that can be a mistyped section, so those that are missing stay as they are. If the file
-// is missing, empty, or not YAML, the error says how little has changed.
+// How much Salvage applies depends on the file:
+//   - If it is a YAML mapping, each credential, identity provider, console sign-in method, user, and role is decoded
+//     separately, and an invalid entry grants no access. A missing section counts as deleted, unless the file has an
+//     unknown top-level key, which might be that section misspelled.
+//   - If it can't be parsed as a mapping, Salvage removes only the credentials, identity providers, and users whose
+//     names no longer appear in the text.
+//   - If it is unreadable or empty, all access stays as it is.
+//
+// In the last two cases, the error describes the access that remains. The returned Config is always usable.
 func (c Config) Salvage(path string) (Config, error) {
 	c.salvaged = true
 	data, err := secret.ReadText(path)
@@ -33,13 +40,13 @@ func (c Config) Salvage(path string) (Config, error) {
 	}
 	sections := entriesOf(document.Content[0])
 	next := Config{
-		Credentials:       usable(sections["credentials"], func(who Credential) bool { return who.validate() == nil }),
-		IdentityProviders: usable(sections["identity_providers"], func(IdentityProvider) bool { return true }),
-		Roles:             usable(sections["roles"], func([]string) bool { return true }),
+		Credentials:       decodeValidEntries(sections["credentials"], func(who Credential) bool { return who.validate() == nil }),
+		IdentityProviders: decodeValidEntries(sections["identity_providers"], func(IdentityProvider) bool { return true }),
+		Roles:             decodeValidEntries(sections["roles"], func([]string) bool { return true }),
 		People:            c.salvagePeople(sections["people"]),
 		Console:           salvageConsole(sections["console"]),
 	}
-	next.locate(filepath.Dir(path))
+	next.resolvePaths(filepath.Dir(path))
 	mistyped := hasUnknownKey(sections)
 	applies := func(key string) bool { return sections[key] != nil || !mistyped }
 	if applies("credentials") {
@@ -62,7 +69,7 @@ func (c Config) Salvage(path string) (Config, error) {
 	if _, known := c.IdentityProviders[c.Console.OpenID.Issuer]; !known {
 		c.Console.OpenID = OpenID{}
 	}
-	if _, err := c.ListOfPeople(); err != nil { // the people are valid
+	if _, err := c.ListOfPeople(); err != nil { // salvagePeople returns a valid list, so the error is in the roles
 		c.Roles = nil
 	}
 	return c, nil
@@ -71,32 +78,34 @@ func (c Config) Salvage(path string) (Config, error) {
 // Salvaged reports whether c comes from Salvage, and so may lack entries that its file was meant to have.
 func (c Config) Salvaged() bool { return c.salvaged }
 
-// withoutDeleted returns c without the entries whose names aren't keys in a text any more.
+// withoutDeleted returns c without the credentials, identity providers, and users whose names don't appear as keys in
+// text. An entry that is commented out counts as deleted.
 func (c Config) withoutDeleted(text []byte) Config {
-	text = comment.ReplaceAll(text, nil)
-	c.Credentials = stillNamed(c.Credentials, text)
-	c.IdentityProviders = stillNamed(c.IdentityProviders, text)
-	c.People = stillNamed(c.People, text)
+	text = yamlComment.ReplaceAll(text, nil)
+	c.Credentials = keepMentioned(c.Credentials, text)
+	c.IdentityProviders = keepMentioned(c.IdentityProviders, text)
+	c.People = keepMentioned(c.People, text)
 	return c
 }
 
-func stillNamed[T any](entries map[string]T, text []byte) map[string]T {
+func keepMentioned[T any](entries map[string]T, text []byte) map[string]T {
 	named := maps.Clone(entries)
 	maps.DeleteFunc(named, func(name string, _ T) bool { return !hasKeyIn(text, regexp.QuoteMeta(name)) })
 	return named
 }
 
-// hasKeyIn reports whether a text that may not be YAML has a key that matches a pattern.
+// hasKeyIn reports whether text, which can be invalid YAML, has a key that matches the regular expression pattern.
 func hasKeyIn(text []byte, pattern string) bool {
 	key, err := regexp.Compile(`(^|[\s{,])["']?(` + pattern + `)["']?\s*:`)
 	return err == nil && key.Match(text)
 }
 
-// salvagePeople keeps the last names of a person with a mistake, without roles and tenants. Without the names, that
-// person could answer twice.
+// salvagePeople decodes the people section. A user whose entry is invalid keeps their previous entry, but loses its
+// roles and its additional tenants. Dropping the entry would also drop the aliases, and the user could then approve a
+// request twice under different names.
 func (c Config) salvagePeople(section *yaml.Node) map[string]Person {
-	people := usable(section, func(Person) bool { return true })
-	keepNames := func(name string) {
+	people := decodeValidEntries(section, func(Person) bool { return true })
+	keepOnlyIdentity := func(name string) {
 		delete(people, name)
 		if last, listed := c.People[name]; listed {
 			last.Roles = nil
@@ -106,54 +115,57 @@ func (c Config) salvagePeople(section *yaml.Node) map[string]Person {
 	}
 	for name := range entriesOf(section) {
 		if _, read := people[name]; !read {
-			keepNames(name)
+			keepOnlyIdentity(name)
 		}
 	}
 	if _, err := (Config{People: people}).ListOfPeople(); err == nil {
 		return people
 	}
-	for name := range entriesOf(section) { // the last list was valid, so the mistake is in one who has changed
+	// The list as a whole is invalid, for example because two users share a name. The previous list was valid, so the
+	// cause must be a new or changed entry.
+	for name := range entriesOf(section) {
 		if !reflect.DeepEqual(people[name], c.People[name]) || !hasKey(c.People, name) {
-			keepNames(name)
+			keepOnlyIdentity(name)
 		}
 	}
 	return people
 }
 
+// salvageConsole returns the sign-in methods in the console section that can be decoded.
 func salvageConsole(section *yaml.Node) (c Console) {
-	ways := entriesOf(section)
-	c.Tokens, _ = readAlone[bool](ways["tokens"])
-	if o, _ := readAlone[OpenID](ways["openid"]); o.ClientID != "" {
+	entries := entriesOf(section)
+	c.Tokens, _ = decodeNode[bool](entries["tokens"])
+	if o, _ := decodeNode[OpenID](entries["openid"]); o.ClientID != "" {
 		c.OpenID = o
 	}
-	if p, _ := readAlone[Proxy](ways["proxy"]); p.UserHeader != "" {
+	if p, _ := decodeNode[Proxy](entries["proxy"]); p.UserHeader != "" {
 		c.Proxy = p
 	}
 	return c
 }
 
-// usable returns the entries of a mapping that have no mistake.
-func usable[T any](section *yaml.Node, valid func(T) bool) map[string]T {
+// decodeValidEntries returns the entries of a mapping that can be decoded and that valid accepts.
+func decodeValidEntries[T any](section *yaml.Node, valid func(T) bool) map[string]T {
 	found := map[string]T{}
 	for name, node := range entriesOf(section) {
-		if value, ok := readAlone[T](node); ok && valid(value) {
+		if value, ok := decodeNode[T](node); ok && valid(value) {
 			found[name] = value
 		}
 	}
 	return found
 }
 
-// readAlone returns the zero value and false if a node is nil, or has a mistake.
-func readAlone[T any](node *yaml.Node) (T, bool) {
+// decodeNode decodes one node in isolation. It returns the zero value and false if the node is nil or invalid.
+func decodeNode[T any](node *yaml.Node) (T, bool) {
 	var value, none T
-	if node == nil || new(Config).mistakes(node, reflect.TypeFor[T](), "") != nil || node.Load(&value) != nil {
+	if node == nil || new(Config).checkNode(node, reflect.TypeFor[T](), "") != nil || node.Load(&value) != nil {
 		return none, false
 	}
 	return value, true
 }
 
-// entriesOf returns the values of a mapping by their keys, and nothing for another node. If a key is repeated, its value
-// is an empty node, which is a mistake.
+// entriesOf returns a mapping's values by key, or an empty map for any other node. A duplicate key gets a null value,
+// which decodeNode rejects, so that neither of its definitions grants access.
 func entriesOf(mapping *yaml.Node) map[string]*yaml.Node {
 	entries := map[string]*yaml.Node{}
 	if mapping == nil || mapping.Kind != yaml.MappingNode {

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Schema returns the JSON Schema of the file, for editors.
+// Schema returns the JSON Schema of the configuration file, for validation and completion in editors.
 func Schema() []byte {
 	schema := schemaOf(reflect.TypeFor[Config]())
 	schema["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	schema["title"] = "The configuration of pawl serve"
 	text, err := json.MarshalIndent(schema, "", "  ")
 	if err != nil {
-		panic(err) // the schema has only maps and text
+		panic(err) // unreachable: the schema holds only JSON types
 	}
 	return append(text, '\n')
 }
 
 func schemaOf(t reflect.Type) map[string]any {
-	if values := choices(t); values != nil {
+	if values := enumValues(t); values != nil {
 		return map[string]any{"enum": values}
 	}
 	if t == reflect.TypeFor[time.Duration]() {
@@ -42,7 +42,7 @@ func schemaOf(t reflect.Type) map[string]any {
 		return map[string]any{"type": "boolean"}
 	case reflect.Uint:
 		return map[string]any{"type": "integer", "minimum": 0}
-	case reflect.Array:
+	case reflect.Array: // Hash is the only array type
 		return map[string]any{"type": "string", "pattern": "^[0-9a-f]{64}$"}
 	default:
 		return map[string]any{"type": "string"}

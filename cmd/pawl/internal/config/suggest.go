@@ -27,8 +27,8 @@ func synonyms() map[string]string {
 	}
 }
 
-// Suggest returns the known name that the user probably meant, or "" if there is none. A synonym takes precedence over a
-// typo, because "rules" is only one letter away from the unrelated key "roles".
+// Suggest returns the known name that the user probably meant, or "" if there is none. A synonym takes precedence over
+// a typo, because "rules" is only one letter away from the unrelated key "roles".
 func Suggest(name string, known []string) string {
 	if synonym, ok := synonyms()[name]; ok && slices.Contains(known, synonym) {
 		return synonym
@@ -45,7 +45,7 @@ func Suggest(name string, known []string) string {
 	if candidates == nil {
 		return ""
 	}
-	return nearest(name, candidates)
+	return nearestName(name, candidates)
 }
 
 // isTypo reports whether name differs from known by two swapped letters or one edit. Long names allow two edits, which
@@ -56,6 +56,6 @@ func isTypo(name, known string) bool {
 			return true
 		}
 	}
-	edits := distance(name, known)
+	edits := editDistance(name, known)
 	return edits <= 1 || edits == 2 && len(known) >= 8
 }

@@ -17,22 +17,25 @@ import (
 )
 
 var (
-	mongoParts  = regexp.MustCompile(`^(mongodb(?:\+srv)?://(?:[^@/?#]*@)?)((?:(?:\[[\w:.%]+\]|[^@/?#:,]+)(?::\d+)?,?)+)([/?][^@#]*)?$`) // user, hosts, rest
-	mongoSecret = regexp.MustCompile(`(?i)^\w*password=|AWS_SESSION_TOKEN`)
-	storeName   = regexp.MustCompile(`^(sqlite:.|postgres(ql)?://|mongodb(\+srv)?://)`)
-	webhookName = regexp.MustCompile(`^[\w-]+$`)
+	// mongoParts splits a connection string into the scheme with the user, the hosts, and the rest.
+	mongoParts = regexp.MustCompile(`^(mongodb(?:\+srv)?://(?:[^@/?#]*@)?)` +
+		`((?:(?:\[[\w:.%]+\]|[^@/?#:,]+)(?::\d+)?,?)+)([/?][^@#]*)?$`)
+	mongoSecret    = regexp.MustCompile(`(?i)^\w*password=|AWS_SESSION_TOKEN`)
+	storeURLPrefix = regexp.MustCompile(`^(sqlite:.|postgres(ql)?://|mongodb(\+srv)?://)`)
+	webhookName    = regexp.MustCompile(`^[\w-]+$`)
 )
 
-// validate reports everything that doesn't fit together, without reading other files.
+// validate checks required keys and the constraints between keys, and returns all violations in one error. It reads no
+// other files.
 func (c Config) validate() error {
-	var wrong []string
+	var problems []string
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
-			wrong = append(wrong, fmt.Sprintf(format, args...))
+			problems = append(problems, fmt.Sprintf(format, args...))
 		}
 	}
 	check(c.Store != "", "store is missing; name it here, in PAWL_STORE, or with --store")
-	check(c.Store == "" || storeName.MatchString(c.Store), "store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE")
+	check(c.Store == "" || storeURLPrefix.MatchString(c.Store), "store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE")
 	check((c.TLSCertificate == "") == (c.TLSKey == ""), "tls_certificate and tls_key belong together; set both")
 	check(c.TLSClientCA == "" || c.TLSCertificate != "", "tls_client_ca needs tls_certificate and tls_key")
 	local, err := Loopback(c.Listen)
@@ -72,8 +75,8 @@ func (c Config) validate() error {
 	_, err = c.ListOfPeople()
 	check(err == nil, "%v", err)
 	c.validateConsole(check)
-	slices.Sort(wrong)
-	return listed(wrong)
+	slices.Sort(problems)
+	return joinProblems(problems)
 }
 
 // Loopback reports whether an address accepts only connections from this host.
@@ -99,7 +102,8 @@ func (c Credential) validate() error {
 	return nil
 }
 
-// validate uses the default timings. Those of the store can differ a little; then pawl check and the server say so.
+// validate checks a kind against the default timings, because the store isn't open yet. The store's timings can differ,
+// so pawl check and the server validate the kind again.
 func (k Kind) validate(name string) error {
 	if err := rules.CheckKind(name); err != nil {
 		return err
@@ -117,8 +121,8 @@ func (k Kind) validateTimings() error {
 	return timings.Timings{}.Filled().For(k.Timings()).Validate()
 }
 
-// parseStore also reads MongoDB's connection strings, which aren't URLs: they have a list of hosts, a password ends only at an @,
-// and a semicolon separates options.
+// parseStore parses a store URL or a MongoDB connection string. The latter isn't a valid URL: it can list several
+// hosts, its password ends only at an @, and semicolons can separate its options.
 func parseStore(store string) (*url.URL, error) {
 	if !strings.HasPrefix(store, "mongodb") {
 		return url.Parse(store)
@@ -134,23 +138,24 @@ func parseStore(store string) (*url.URL, error) {
 	return u, err
 }
 
-// redacted returns a store's name without its passwords, and whether there were any.
-func redacted(store string) (string, bool) {
+// redactPasswords masks the passwords in a URL, and reports whether there were any. A URL that can't be parsed might
+// contain a password, so it is hidden entirely and reported as having one.
+func redactPasswords(store string) (string, bool) {
 	if strings.HasPrefix(store, "sqlite:") {
 		return store, false
 	}
 	u, err := parseStore(store)
 	if err != nil {
-		return "(invalid)", true // it can hold a password
+		return "(invalid)", true
 	}
-	_, has := u.User.Password()
+	_, hasPassword := u.User.Password()
 	query := u.Query()
 	for name := range query {
 		if strings.Contains(name, "password") || strings.HasPrefix(store, "mongodb") && mongoSecret.MatchString(name+"="+query.Get(name)) {
 			query.Set(name, "xxxxx")
-			has = true
+			hasPassword = true
 		}
 	}
 	u.RawQuery = query.Encode()
-	return u.Redacted(), has
+	return u.Redacted(), hasPassword
 }

@@ -18,35 +18,35 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// decode reads YAML into a struct, and notes warnings in c. The error has a line for each mistake. It never shows a value, because
-// that can be a secret.
-func (c *Config) decode(data []byte, into any, needed string) error {
+// decode strictly decodes YAML into the struct that into points to, and adds warnings to c. requiredKeys is shown if
+// the file is empty. The error has one line per problem. It doesn't quote free-form values, which can be secrets.
+func (c *Config) decode(data []byte, into any, requiredKeys string) error {
 	if len(bytes.TrimSpace(data)) == 0 {
-		return listed([]string{"the file is empty; write at least " + needed})
+		return joinProblems([]string{"the file is empty; write at least " + requiredKeys})
 	}
 	var document yaml.Node
 	if err := yaml.Load(data, &document); err != nil {
-		if found := flaws(string(data)); found != nil {
-			return listed(append(found, "the reader of YAML says: "+strings.TrimSpace(readable(err).Error())))
+		if hints := syntaxHints(string(data)); hints != nil {
+			return joinProblems(append(hints, "the reader of YAML says: "+strings.TrimSpace(formatYAMLError(err).Error())))
 		}
-		return readable(err)
+		return formatYAMLError(err)
 	}
-	if wrong := c.mistakes(document.Content[0], reflect.TypeOf(into).Elem(), "the configuration"); wrong != nil {
-		return listed(append(flaws(string(data)), wrong...))
+	if problems := c.checkNode(document.Content[0], reflect.TypeOf(into).Elem(), "the configuration"); problems != nil {
+		return joinProblems(append(syntaxHints(string(data)), problems...))
 	}
-	return readable(document.Load(into)) // for what only the library finds, such as a repeated key
+	return formatYAMLError(document.Load(into)) // the library detects further errors, such as duplicate keys
 }
 
-// listed returns an error with a line for each text, or nil if there is none.
-func listed(texts []string) error {
+// joinProblems returns an error with one indented line per text, or nil if texts is nil.
+func joinProblems(texts []string) error {
 	if texts == nil {
 		return nil
 	}
 	return errors.New("  " + strings.Join(texts, "\n  "))
 }
 
-// readable returns the library's error with only lines and texts.
-func readable(err error) error {
+// formatYAMLError reduces an error from the YAML library to line numbers and messages.
+func formatYAMLError(err error) error {
 	var all *yaml.LoadErrors
 	var first *yaml.LoadError
 	switch {
@@ -55,66 +55,68 @@ func readable(err error) error {
 	case errors.As(err, &all):
 		var texts []string
 		for _, e := range all.Errors {
-			texts = append(texts, at(e.Mark.Line)+e.Message)
+			texts = append(texts, linePrefix(e.Mark.Line)+e.Message)
 		}
-		return listed(texts)
+		return joinProblems(texts)
 	case errors.As(err, &first):
-		return errors.New("  " + at(first.Mark.Line) + first.Message)
+		return errors.New("  " + linePrefix(first.Mark.Line) + first.Message)
 	}
 	return err
 }
 
-func at(line int) string {
+// linePrefix returns "line N: ", or "" for line 0, which a value from a flag or an environment variable has.
+func linePrefix(line int) string {
 	if line == 0 {
 		return ""
 	}
 	return fmt.Sprintf("line %d: ", line)
 }
 
-// mistakes returns what doesn't fit a type, each with its line. It also collects the warnings, and writes days as hours.
-func (c *Config) mistakes(n *yaml.Node, t reflect.Type, name string) (wrong []string) {
-	want := func(what string) []string { return []string{at(n.Line) + name + " must be " + what} }
-	c.noteStray(n, name)
+// checkNode recursively checks that n can be decoded into type t, and returns a message for each problem. name
+// identifies n in the messages. checkNode also adds warnings to c, and normalizes numbers and durations in place.
+func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems []string) {
+	mustBe := func(what string) []string { return []string{linePrefix(n.Line) + name + " must be " + what} }
+	c.warnOfStrayCharacter(n, name)
 	if t.Kind() == reflect.Uint {
-		c.noteNumber(n, name)
+		c.normalizeNumber(n, name)
 	}
 	switch {
-	case n.Kind == yaml.AliasNode: // one that contains itself has no end
-		return want("written out, without *" + n.Value)
+	case n.Kind == yaml.AliasNode: // an alias can refer to itself, which would recurse forever
+		return mustBe("written out, without *" + n.Value)
 	case n.ShortTag() == "!!null":
-		// Otherwise, a list of limits whose items are all comments would be no limit.
-		return []string{at(n.Line) + name + " has no value; write one, or delete the key"}
-	case t == reflect.TypeFor[JSON]() || unquoted(n):
-		if _, err := valueOf(n); err != nil {
+		// Otherwise, commenting out every item of a restriction, such as tenants, would remove the restriction.
+		return []string{linePrefix(n.Line) + name + " has no value; write one, or delete the key"}
+	case t == reflect.TypeFor[JSON]() || isUnquotedPlaceholder(n):
+		if _, err := toJSONValue(n); err != nil {
 			return []string{err.Error()}
 		}
-	case name == "per_day" && isZero(n): // it would be no limit
-		return want("at least 1; to stop free approvals, delete the free rule")
-	case choices(t) != nil:
-		if known := choices(t); !slices.Contains(known, n.Value) {
-			return []string{at(n.Line) + unknown(name, n.Value, known)}
+	case name == "per_day" && isZero(n): // a zero would mean an unlimited quota
+		return mustBe("at least 1; to stop free approvals, delete the free rule")
+	case enumValues(t) != nil:
+		if known := enumValues(t); !slices.Contains(known, n.Value) {
+			return []string{linePrefix(n.Line) + describeUnknown(name, n.Value, known)}
 		}
 	case t.Kind() == reflect.Struct || t.Kind() == reflect.Map:
 		if n.Kind != yaml.MappingNode {
-			return want("a mapping, with a key and a value in each line")
+			return mustBe("a mapping, with a key and a value in each line")
 		}
 		for i := 0; i < len(n.Content); i += 2 {
-			wrong = append(wrong, c.entryMistakes(n.Content[i], n.Content[i+1], t)...)
+			problems = append(problems, c.checkEntry(n.Content[i], n.Content[i+1], t)...)
 		}
 	case t.Kind() == reflect.Slice:
 		if n.Kind != yaml.SequenceNode {
-			return want("a list, such as [a, b]")
+			return mustBe("a list, such as [a, b]")
 		}
 		if len(n.Content) == 0 {
-			return want("a list with an item; for the default, delete the key")
+			return mustBe("a list with an item; for the default, delete the key")
 		}
 		for _, item := range n.Content {
-			wrong = append(wrong, c.mistakes(item, t.Elem(), "an item of "+name)...)
+			problems = append(problems, c.checkNode(item, t.Elem(), "an item of "+name)...)
 		}
 	case t == reflect.TypeFor[time.Duration]():
-		n.Value = inHours(n.Value) // the library knows no days
+		n.Value = daysToHours(n.Value) // time.ParseDuration has no unit for days
 		if d, err := time.ParseDuration(n.Value); err != nil || d < 0 {
-			return want("a duration, such as 10s, with the unit s, m, h, or d")
+			return mustBe("a duration, such as 10s, with the unit s, m, h, or d")
 		}
 	case n.Kind != yaml.ScalarNode || n.Load(reflect.New(t).Interface()) != nil:
 		what := map[reflect.Kind]string{
@@ -124,20 +126,20 @@ func (c *Config) mistakes(n *yaml.Node, t reflect.Type, name string) (wrong []st
 		if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 && t.Kind() != reflect.Array {
 			what += ", without quotes"
 		}
-		return want(what)
+		return mustBe(what)
 	}
-	return wrong
+	return problems
 }
 
-var days = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?)d(.*)$`)
+var leadingDays = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?)d(.*)$`)
 
-// inHours replaces the days at the start of a duration by hours. A day has 24 of them.
-func inHours(duration string) string {
-	parts := days.FindStringSubmatch(duration)
+// daysToHours rewrites a leading number of 24-hour days as hours. For example, 1d30m becomes 24h30m.
+func daysToHours(duration string) string {
+	parts := leadingDays.FindStringSubmatch(duration)
 	if parts == nil {
 		return duration
 	}
-	count, _ := strconv.ParseFloat(parts[1], 64) // it has only digits and a point
+	count, _ := strconv.ParseFloat(parts[1], 64) // leadingDays matches only valid numbers
 	return strconv.FormatFloat(24*count, 'f', -1, 64) + "h" + parts[2]
 }
 
@@ -146,39 +148,39 @@ func isZero(n *yaml.Node) bool {
 	return n.Load(&number) == nil && number == 0
 }
 
-// entryMistakes returns what is wrong with one key of a mapping and with its value.
-func (c *Config) entryMistakes(key, value *yaml.Node, t reflect.Type) []string {
+// checkEntry checks one key and value of a mapping that is decoded into t, which is a map or struct type.
+func (c *Config) checkEntry(key, value *yaml.Node, t reflect.Type) []string {
 	if t.Kind() == reflect.Map {
-		c.noteStray(key, "the name")
-		return c.mistakes(value, t.Elem(), key.Value)
+		c.warnOfStrayCharacter(key, "the name")
+		return c.checkNode(value, t.Elem(), key.Value)
 	}
 	var known []string
 	for _, field := range fieldsOf(t) {
 		if keyOf(field) == key.Value {
-			return c.mistakes(value, field.Type, key.Value)
+			return c.checkNode(value, field.Type, key.Value)
 		}
 		known = append(known, keyOf(field))
 	}
 	name := key.Value
-	if before, _, found := strings.Cut(name, ":"); found { // the rest is a value
+	if before, _, found := strings.Cut(name, ":"); found { // hide the rest, which might be a secret value
 		name = before + ":…"
 	}
-	return []string{at(key.Line) + unknown("the key", name, known)}
+	return []string{linePrefix(key.Line) + describeUnknown("the key", name, known)}
 }
 
-// fieldsOf returns the fields that have a key, with those of embedded structs.
+// fieldsOf returns the exported fields of a struct, including those promoted from embedded structs.
 func fieldsOf(t reflect.Type) []reflect.StructField {
 	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous || !f.IsExported() })
 }
 
-// keyOf returns the key that a field has in the file.
+// keyOf returns a field's YAML key.
 func keyOf(f reflect.StructField) string {
 	key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
 	return key
 }
 
-// choices returns the only values of a type, or nil if there are too many.
-func choices(t reflect.Type) (values []string) {
+// enumValues returns the valid values of an enumeration type, or nil for any other type.
+func enumValues(t reflect.Type) (values []string) {
 	switch t {
 	case reflect.TypeFor[service.Right]():
 		for _, r := range append(service.AllRights(), service.Approve) {
@@ -197,28 +199,28 @@ func choices(t reflect.Type) (values []string) {
 	return values
 }
 
-// unknown says that a name isn't among those that are known, and which one is meant.
-func unknown(what, name string, known []string) string {
+// describeUnknown returns the message for an unknown name, with a suggestion or else the list of known names.
+func describeUnknown(what, name string, known []string) string {
 	if meant := Suggest(name, known); meant != "" {
 		return fmt.Sprintf("%s %q is unknown; did you mean %q?", what, name, meant)
 	}
 	return fmt.Sprintf("%s %q is unknown; use one of %s", what, name, strings.Join(known, ", "))
 }
 
-// nearest returns the known name that is most like a name.
-func nearest(name string, known []string) string {
-	return slices.MinFunc(known, func(a, b string) int { return cmp.Compare(gap(name, a), gap(name, b)) })
+// nearestName returns the item of known that is most similar to name. known must not be empty.
+func nearestName(name string, known []string) string {
+	return slices.MinFunc(known, func(a, b string) int { return cmp.Compare(suggestionDistance(name, a), suggestionDistance(name, b)) })
 }
 
-func gap(name, known string) int {
+func suggestionDistance(name, known string) int {
 	if strings.HasPrefix(known, name) {
 		return 0 // such as tls for tls_certificate
 	}
-	return distance(name, known)
+	return editDistance(name, known)
 }
 
-// distance returns how many letters must be added, removed, or replaced to make b of a.
-func distance(a, b string) int {
+// editDistance returns the Levenshtein distance between a and b, in bytes.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -13,17 +13,17 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/secrettest"
 )
 
-// said returns the error or the warnings.
-func said(c Config, err error) string {
+// diagnostics returns the error or the warnings.
+func diagnostics(c Config, err error) string {
 	if err != nil {
 		return err.Error()
 	}
 	return strings.Join(c.Warnings(), "\n")
 }
 
-// TestConfigurationAsPeopleSaveIt changes one random line of the example with all its keys, and saves it in a random way.
-// The configuration stays the same, or a message names the line and the cause.
-func TestConfigurationAsPeopleSaveIt(t *testing.T) {
+// The test changes one random line of the full example, and saves it in a random encoding. Either the configuration
+// stays the same, or a message names the line and the cause.
+func TestEditorArtifactsAreToleratedOrExplained(t *testing.T) {
 	example, err := os.ReadFile("../../../../deploy/pawl.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -31,8 +31,8 @@ func TestConfigurationAsPeopleSaveIt(t *testing.T) {
 	text := regexp.MustCompile(`(?m)^#(\S| {2})`).ReplaceAllString(string(example), "$1")
 	path := write(t, text)
 	want, err := Load(path, nil)
-	if said(want, err) != "" {
-		t.Fatal(said(want, err))
+	if diagnostics(want, err) != "" {
+		t.Fatal(diagnostics(want, err))
 	}
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, change := range []struct{ from, to, cause string }{
@@ -66,23 +66,23 @@ func TestConfigurationAsPeopleSaveIt(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := Load(path, nil)
-			named := change.cause != "" && regexp.MustCompile(at(i+1)+".*"+change.cause).MatchString(said(got, err))
+			named := change.cause != "" && regexp.MustCompile(linePrefix(i+1)+".*"+change.cause).MatchString(diagnostics(got, err))
 			if !named && (err != nil || got.String() != want.String()) {
-				t.Errorf("line %d is %q; want the same configuration or %q, got: %s", i+1, changed[i], change.cause, said(got, err))
+				t.Errorf("line %d is %q; want the same configuration or %q, got: %s", i+1, changed[i], change.cause, diagnostics(got, err))
 			}
 		}
 	}
 }
 
-func TestNumbers(t *testing.T) {
+func TestAmbiguousNumbersCauseWarnings(t *testing.T) {
 	for _, c := range []struct {
 		text    string
 		rate    uint
 		warning string
 	}{{"0", 0, "the default of 1000"}, {"0250", 250, "reads as 250"}, {"089", 89, "reads as 89"}, {"1.000", 1, "reads as 1;"}} {
 		got, err := Load(write(t, good+"    principal: 0250\n    requests_per_second: "+c.text), nil)
-		if s := got.Credentials["support"]; err != nil || s.RequestsPerSecond != c.rate || s.Principal != "0250" || !strings.Contains(said(got, err), c.warning) {
-			t.Errorf("%s gives %+v: %s", c.text, s, said(got, err))
+		if s := got.Credentials["support"]; err != nil || s.RequestsPerSecond != c.rate || s.Principal != "0250" || !strings.Contains(diagnostics(got, err), c.warning) {
+			t.Errorf("%s gives %+v: %s", c.text, s, diagnostics(got, err))
 		}
 	}
 }

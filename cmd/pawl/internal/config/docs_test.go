@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestManual gives each piece of YAML in the manual to the parser, which refuses unknown keys and values of a wrong type.
-func TestManual(t *testing.T) {
+// The parser rejects unknown keys and values of the wrong type, so this test catches outdated examples.
+func TestYAMLInDocsParses(t *testing.T) {
 	manual := os.DirFS("../../../../docs")
 	block := regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```")
 	ofOtherProgram := regexp.MustCompile(`scrape_configs:|injectRequestHeaders:`)
