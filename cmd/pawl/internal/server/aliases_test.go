@@ -31,7 +31,7 @@ func deployBob(t *testing.T) *deployment {
 // failReload edits the configuration file and applies it like a SIGHUP, which must fail. An empty file is deleted.
 func (d *deployment) failReload(p *process, edit func(text string) string) {
 	d.Helper()
-	path := filepath.Join(d.folder, "pawl.yaml")
+	path := filepath.Join(d.dir, "pawl.yaml")
 	before, err := os.ReadFile(path)
 	d.must(err)
 	text := edit(string(before))
@@ -41,7 +41,7 @@ func (d *deployment) failReload(p *process, edit func(text string) string) {
 	}
 	next, loadErr := config.Load(path, nil)
 	if loadErr != nil {
-		next, _ = p.latest.Salvage(path) // the error only describes the result
+		next, _ = p.latestConfig.Salvage(path) // the error only describes the result
 	}
 	err = p.reload(d.Context(), next)
 	if err == nil && loadErr == nil {
@@ -64,7 +64,7 @@ func TestFailedReloadKeepsAliases(t *testing.T) { // [Q3]
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := deployBob(t)
-			d.assembled(bobsTokens+twoApprovers+bobListed, func(p *process) {
+			d.withServer(bobsTokens+twoApprovers+bobListed, func(p *process) {
 				approveTwice := func(id string) string {
 					post(p, appsToken, "/v1/approvals", askFor, id, "")
 					approve(p, bobsToken, id)
@@ -72,9 +72,9 @@ func TestFailedReloadKeepsAliases(t *testing.T) { // [Q3]
 				}
 				d.failReload(p, edit)
 				d.failReload(p, edit)
-				before := p.callers.Load().approvers
-				_ = p.reload(t.Context(), p.latest) // the periodic reload fails again if a token file is missing
-				if !p.callers.Load().approvers.equal(before) {
+				before := p.auth.Load().approvers
+				_ = p.reload(t.Context(), p.latestConfig) // the periodic reload fails again if a token file is missing
+				if !p.auth.Load().approvers.equal(before) {
 					t.Error("the periodic reload changed the approvers")
 				}
 				if status := approveTwice("t-1"); status != "waiting" {
@@ -93,7 +93,7 @@ func TestKeptAliasesGrantNothing(t *testing.T) { // [Q3] [Q11]
 	const rules = "approvals: [{kind: pay, people: 2, role: lead}, {kind: mail, only_asker: true}]\n"
 	const listed = bobListed + "    roles: [lead]\n"
 	d := deployBob(t)
-	d.assembled(bobsTokens+rules+listed, func(p *process) {
+	d.withServer(bobsTokens+rules+listed, func(p *process) {
 		post(p, appsToken, "/v1/approvals", askFor, "pay", "")
 		post(p, appsToken, "/v1/approvals", strings.NewReplacer("pay", "mail", "alice", "bob").Replace(askFor), "mail", "")
 		if r := approve(p, laptopToken, "pay"); len(r.Approved) != 1 {
@@ -142,7 +142,7 @@ func TestWarningOfUnlistedApprovers(t *testing.T) { // [Q3]
 		}
 		report, _ := Check(t.Context(), d.load(configuration)) // it has the warnings although the store is missing
 		check("in a check", report.Warnings)
-		d.assembled(configuration, func(p *process) {
+		d.withServer(configuration, func(p *process) {
 			check("at the start", p.warnings)
 			p.warnings = nil // as after SIGHUP
 			d.must(p.reload(t.Context(), d.load(configuration)))

@@ -11,43 +11,50 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// approvers are the people of whom a configuration itself says that they can answer. Who is in a group, only the
-// identity provider knows.
+// approvers holds the approvers that a configuration names directly. A reload compares the old and new values to find
+// approvals that must be invalidated. Group membership isn't included, because only the identity provider knows it.
 type approvers struct {
 	people      *desk.People
-	credentials map[string]config.Credential // by name: those with a principal, the right approve, and a token
+	credentials map[string]config.Credential // by name; each has a principal, a token, and the approve permission
 }
 
 func (a approvers) equal(other approvers) bool { return reflect.DeepEqual(a, other) }
 
-// grounds are the reasons that one configuration has to accept a yes.
-type grounds struct{ credential, listed, role, tenant bool }
+// eligibility records the ways in which one configuration supports an approval.
+type eligibility struct {
+	// In order: the approval's credential exists and can access the request, the approver is listed in people, has the
+	// required role, and can decide for the request's tenant.
+	credential, listed, role, tenant bool
+}
 
-func (a approvers) groundsOf(yes desk.Yes) (g grounds) {
-	q, e := yes.Request, yes.Entry
-	sender := desk.Sender(q, e)
-	if c, found := a.credentials[e.Credential]; found && c.Principal == e.Holder {
-		g.credential = rules.Limits(c.Limits).Allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer)
-		if c.Principal == e.By {
+// eligibilityFor evaluates a stored approval against this configuration.
+func (a approvers) eligibilityFor(approval desk.Yes) (result eligibility) {
+	request, entry := approval.Request, approval.Entry
+	sender := desk.Sender(request, entry)
+	if c, found := a.credentials[entry.Credential]; found && c.Principal == entry.Holder {
+		result.credential = rules.Limits(c.Limits).Allow(request.For.Tenant, request.Intent.Kind, request.Use.Issuer)
+		// If the holder approved personally, use the credential's scopes, which the stored entry lacks.
+		if c.Principal == entry.By {
 			sender = c.Caller()
 		}
 	}
-	g.listed = a.people.Find(sender) != nil
-	g.role = slices.Contains(a.people.Roles(sender, nil), yes.Role)
-	g.tenant = slices.Contains(a.people.Tenants(sender), q.For.Tenant)
-	return g
+	result.listed = a.people.Find(sender) != nil
+	result.role = slices.Contains(a.people.Roles(sender, nil), approval.Role)
+	result.tenant = slices.Contains(a.people.Tenants(sender), request.For.Tenant)
+	return result
 }
 
-// lose reports whether next lacks a ground that a has. So a name that neither knows loses nothing: another server, or
-// a command, can have accepted it.
-func (a approvers) lose(next approvers, yes desk.Yes) bool {
-	had, has := a.groundsOf(yes), next.groundsOf(yes)
+// losesEligibility reports whether any part of an approval's eligibility holds under a but not under next. It looks for
+// a loss instead of validating against next alone, because another server or a command may have accepted an approver
+// that neither configuration knows. Such an approval stays valid.
+func (a approvers) losesEligibility(next approvers, approval desk.Yes) bool {
+	had, has := a.eligibilityFor(approval), next.eligibilityFor(approval)
 	return had.credential && !has.credential || had.listed && !has.listed || had.role && !has.role || had.tenant && !has.tenant
 }
 
-// split returns a warning for each credential that still answers in next, although its person is no longer listed there.
-// That person's other names then count as other people.
-func (a approvers) split(next approvers) (warnings []string) {
+// delistedUserWarnings returns a warning for each credential that can still approve in next, although its user is no
+// longer listed in people. That user's aliases now count as separate approvers.
+func (a approvers) delistedUserWarnings(next approvers) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(next.credentials)) {
 		who := next.credentials[name].Caller()
 		if person := a.people.Find(who); person != nil && next.people.Find(who) == nil {

@@ -60,7 +60,7 @@ identity_providers:
 `
 )
 
-// approve reads a request with a token, and says yes.
+// approve reads an approval request with a token, and approves it.
 func approve(p *process, token, id string) approvals.Review {
 	r := reviewIn(get(p.handler, "/v1/approvals/"+id, token))
 	if r.Seen == "" {
@@ -76,7 +76,7 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 	lead := func(sub, email string, verified bool) string {
 		return sign(claims{"sub": sub, "email": email, "email_verified": verified, "org": "a", "groups": []string{"staff", "g-17"}})
 	}
-	d.assembled(signedIn+"roles: {lead: [g-17]}", func(p *process) {
+	d.withServer(signedIn+"roles: {lead: [g-17]}", func(p *process) {
 		post(p, appsToken, "/v1/approvals", askFor, "t-1", "a")
 		approve(p, lead("u-1", "bob@a", true), "t-1")
 		if r := approve(p, lead("u-1", "robert@a", true), "t-1"); r.Status != "waiting" || r.YourAnswer != "yes" {
@@ -115,7 +115,7 @@ identity_providers:
 	user := func(sub, username string) string {
 		return sign(claims{"sub": sub, "preferred_username": username, "scope": "staff"})
 	}
-	d.assembled(configuration, func(p *process) {
+	d.withServer(configuration, func(p *process) {
 		wantApprovals := func(token, id string, want int) {
 			t.Helper()
 			approve(p, token, id)
@@ -147,7 +147,7 @@ func TestSignIn_CentralTeam(t *testing.T) {
 	d := deploy(t)
 	d.write("app.token", appsToken)
 	nina := d.identityProvider()(claims{"sub": "u-1", "email": "nina@hq", "org": "hq", "groups": []string{"staff", "audit"}})
-	d.assembled(strings.Replace(signedIn, "approvals: [", "approvals: [{kind: other, role: director}, ", 1), func(p *process) {
+	d.withServer(strings.Replace(signedIn, "approvals: [", "approvals: [{kind: other, role: director}, ", 1), func(p *process) {
 		const key = `{"under": {"key": "k"}, "intent": {"kind": "mail", "details": {}}}`
 		first := post(p, nina, "/v1/tasks", key)
 		for _, tenant := range []string{"a", "b"} {
@@ -173,14 +173,14 @@ func TestSignIn_CentralTeam(t *testing.T) {
 	})
 }
 
-func TestCountOfTenants(t *testing.T) { // [Q12]
+func TestQuotaIsPerTenantOnlyForRestrictedCredentials(t *testing.T) { // [Q12]
 	d := deploy(t)
 	d.write("app.token", appsToken)
 	for credential, want := range map[string]string{
 		app: "200 403 403",
 		strings.Replace(app, "}", ", tenants: [a, b]}", 1): "200 403 200",
 	} {
-		d.assembled(credential+"approvals: [{kind: pay, free: true, per_day: 1}]", func(p *process) {
+		d.withServer(credential+"approvals: [{kind: pay, free: true, per_day: 1}]", func(p *process) {
 			var got []string
 			for i, tenant := range []string{"a", "a", "b"} {
 				got = append(got, fmt.Sprint(post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", i), tenant).Code))
@@ -192,10 +192,10 @@ func TestCountOfTenants(t *testing.T) { // [Q12]
 	}
 }
 
-func TestStrictKinds(t *testing.T) {
+func TestStrictKindsRejectsUnlistedKind(t *testing.T) {
 	d := deploy(t)
 	d.write("app.token", appsToken)
-	d.assembled(app+"strict_kinds: true\nkinds: {mail: {}}", func(p *process) {
+	d.withServer(app+"strict_kinds: true\nkinds: {mail: {}}", func(p *process) {
 		const task = `{"under": {"key": %[1]q}, "caller": {"principal": "alice"}, "intent": {"kind": %[1]q, "details": {}}}`
 		for kind, want := range map[string]int{"mail": 201, "mails": 403} {
 			if w := post(p, appsToken, "/v1/tasks", task, kind); w.Code != want {

@@ -26,30 +26,31 @@ import (
 	"github.com/pawl-go/pawl/webhook"
 )
 
-// assemble builds what the configuration describes on a store, calls do, and closes what it built.
-func (p *process) assemble(ctx context.Context, s driver.Store, do func() error) (err error) {
-	options := service.Options{Tasks: map[string]timings.Kind{}, Link: askersLink(p.started)}
-	for name, kind := range p.started.Kinds {
+// assemble builds the gate, the approvals API, the notification sender, and the HTTP handler on store s. It then calls
+// run, and stops the API and the gate when run returns.
+func (p *process) assemble(ctx context.Context, s driver.Store, run func() error) (err error) {
+	options := service.Options{Tasks: map[string]timings.Kind{}, Link: requesterLink(p.startConfig)}
+	for name, kind := range p.startConfig.Kinds {
 		options.Tasks[name] = kind.Timings()
 	}
-	if err := signedGrants(p.started, s.Identity().Realm, &options); err != nil {
+	if err := configureSignedGrants(p.startConfig, s.Identity().Realm, &options); err != nil {
 		return err
 	}
 	kinds := slices.Collect(maps.Keys(options.Tasks))
-	for _, r := range p.started.Approvals {
+	for _, r := range p.startConfig.Approvals {
 		kinds = append(kinds, r.Kind)
 	}
 	p.metrics = telemetry.New(s, kinds...)
 	options.OnEvent = p.metrics.OnEvent
-	handlers, err := providerfile.Handlers(p.started, p.warn)
+	handlers, err := providerfile.Handlers(p.startConfig, p.warn)
 	if err != nil {
 		return err
 	}
-	policy, err := p.started.Policy()
+	policy, err := p.startConfig.Policy()
 	if err != nil {
 		return err
 	}
-	gateConfig := pawl.Config{Passive: p.checking, Verifier: options.Verifier, OnEvent: options.OnEvent}
+	gateConfig := pawl.Config{Passive: p.checkOnly, Verifier: options.Verifier, OnEvent: options.OnEvent}
 	gate, desk, err := policy.Open(ctx, s, gateConfig, handlers...)
 	if err != nil {
 		return err
@@ -59,30 +60,32 @@ func (p *process) assemble(ctx context.Context, s driver.Store, do func() error)
 	if err := p.warnOfKindsWithoutRules(ctx); err != nil {
 		return err
 	}
-	if !p.checking {
+	if !p.checkOnly {
 		options.Approvals = desk
 	}
-	if p.sender, err = openSender(p.started, s, options.Approvals, p.warn); err != nil {
+	if p.sender, err = openSender(p.startConfig, s, options.Approvals, p.warn); err != nil {
 		return err
 	}
-	if !p.checking { // after the sender, because a first rule locks out older versions for good
+	// Guard makes the store reject unapproved actions of the kinds that have rules. The first rule permanently locks
+	// out versions that don't support rules, so do this only after the sender's settings have proved valid.
+	if !p.checkOnly {
 		if err := p.desk().Guard(ctx); err != nil {
 			return err
 		}
 	}
 	p.api, err = service.New(ctx, gate, func(ctx context.Context, token string) (service.Credential, error) {
-		return p.callers.Load().authenticate(ctx, token)
+		return p.auth.Load().authenticate(ctx, token)
 	}, &options)
 	if err != nil {
 		return err
 	}
 	defer p.api.Stop()
-	p.survey(s.Identity().Realm)
+	p.updateSurvey(s.Identity().Realm)
 	p.warnOfUnlistedApprovers()
-	if err := p.route(gate); err != nil {
+	if err := p.buildHandler(gate); err != nil {
 		return err
 	}
-	return do()
+	return run()
 }
 
 // warnOfKindsWithoutRules warns about each kind that requires approval in the store, but has no rule on this server.
@@ -98,15 +101,17 @@ func (p *process) warnOfKindsWithoutRules(ctx context.Context) error {
 	return nil
 }
 
-// route sets the handler, with the webhooks of providers beside the API.
-func (p *process) route(gate *pawl.Gate) error {
+// buildHandler sets p.handler. It routes to the providers' webhooks and the console, and passes all other requests to
+// the API.
+func (p *process) buildHandler(gate *pawl.Gate) error {
 	mux := http.NewServeMux()
-	for _, name := range slices.Sorted(maps.Keys(p.started.Webhooks)) {
-		w := p.started.Webhooks[name]
-		l, err := secretsIn(w.SecretFile, p.warn)
+	for _, name := range slices.Sorted(maps.Keys(p.startConfig.Webhooks)) {
+		w := p.startConfig.Webhooks[name]
+		l, err := readSecrets(w.SecretFile, p.warn)
 		if err != nil {
 			return err
 		}
+		// If the file has a byte order mark, accept the secret both without it and with it (l.Marked).
 		verify, err := webhook.Signature(w.SignatureHeader, slices.Concat(l.Secrets, l.Marked)...)
 		if err != nil { // a secret in base64 can't include a byte order mark
 			verify, err = webhook.Signature(w.SignatureHeader, l.Secrets...)
@@ -114,10 +119,11 @@ func (p *process) route(gate *pawl.Gate) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", w.SecretFile, err)
 		}
-		// Providers can send each event to all their receivers, also to those of other kinds.
+		// Restrict the webhook to its kind, because a provider can send every event to all of its endpoints.
 		gate := gate.Within(pawl.Limits{Kinds: []string{w.Kind}})
 		mux.Handle("POST /webhooks/"+name, webhook.New(gate, verify, webhook.Fields{
-			OperationID: w.OperationID, Kind: w.Kind, Details: w.Details, Optional: w.Optional, Nested: w.Nested, For: w.For,
+			OperationID: w.OperationID, Kind: w.Kind,
+			Details: w.Details, Optional: w.Optional, Nested: w.Nested, For: w.For,
 			Status: w.Status, Succeeded: w.Succeeded, Failed: w.Failed, Result: w.Result,
 		}.Read, nil))
 	}
@@ -134,11 +140,11 @@ func (p *process) route(gate *pawl.Gate) error {
 	return nil
 }
 
-// openSender returns nil if the configuration names no receiver.
+// openSender returns the notification sender, or nil if no receiver is configured.
 func openSender(c config.Config, s driver.Store, d *approvals.Desk, warn func(...string)) (*webhook.Sender, error) {
 	n := c.Notify
 	if n.URLFile != "" {
-		urls, err := secretsIn(n.URLFile, warn)
+		urls, err := readSecrets(n.URLFile, warn)
 		if err != nil || len(urls.Secrets) != 1 {
 			return nil, cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must have exactly one URL", n.URLFile))
 		}
@@ -147,7 +153,7 @@ func openSender(c config.Config, s driver.Store, d *approvals.Desk, warn func(..
 	var l secret.List
 	var err error
 	if n.SecretFile != "" {
-		l, err = secretsIn(n.SecretFile, warn)
+		l, err = readSecrets(n.SecretFile, warn)
 	}
 	if err != nil || n.URL == "" {
 		return nil, err
@@ -166,8 +172,8 @@ func openSender(c config.Config, s driver.Store, d *approvals.Desk, warn func(..
 	return webhook.NewSender(s, n.URL, l.Secrets, &o)
 }
 
-// secretsIn returns the secrets in a file.
-func secretsIn(path string, warn func(...string)) (secret.List, error) {
+// readSecrets reads a file with one secret per line. The error is ErrMisconfigured.
+func readSecrets(path string, warn func(...string)) (secret.List, error) {
 	l, err := secret.ReadList(path)
 	if err != nil {
 		return l, driver.Errorf(driver.ErrMisconfigured, "%w", err)
@@ -176,8 +182,9 @@ func secretsIn(path string, warn func(...string)) (secret.List, error) {
 	return l, nil
 }
 
-// signedGrants sets what signs and verifies grants.
-func signedGrants(c config.Config, realm string, o *service.Options) error {
+// configureSignedGrants sets o.Signer if the server has signing keys, and o.Verifier if it has signing keys or trusts
+// other grant issuers.
+func configureSignedGrants(c config.Config, realm string, o *service.Options) error {
 	var own *jwtgrant.Keys
 	var err error
 	if c.SigningKeys != "" {
@@ -197,7 +204,8 @@ func signedGrants(c config.Config, realm string, o *service.Options) error {
 	return err
 }
 
-// OpenKeys opens a key file that exists. Otherwise, a mistyped path would become a file with new keys.
+// OpenKeys opens an existing file of signing keys. Unlike jwtgrant.OpenKeys, it returns ErrMisconfigured if the file is
+// missing, so that a mistyped path doesn't silently create new keys.
 func OpenKeys(path string) (*jwtgrant.Keys, error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "the file %s doesn't exist%s; check the path, or create it with pawl keys create %s", path, spelling.Hint(path), path)

@@ -21,8 +21,9 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// Browse serves the console on this host until stop. It prints a link that signs a person in, and opens that link in a browser. The
-// link has a token that only this process knows.
+// Browse serves the console on a random loopback port until stop is called. It prints a link that signs the user in as
+// person, with the approve, operate, and revoke permissions, and tries to open the link in a browser. The link contains
+// a random token that only this process accepts.
 func Browse(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller) (stop func(), _ error) {
 	token, rights := rand.Text(), []service.Right{service.Approve, service.Operate, service.Revoke}
 	tokens := service.Tokens{service.HashToken(token): {Name: "browser", Caller: person, Rights: rights}}
@@ -45,7 +46,7 @@ func Browse(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person p
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 30 * time.Second}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
-	file := launch(origin + start)
+	file := openBrowser(origin + start)
 	fmt.Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n",
 		spelling.Reveal(person.Principal), link)
 	return func() {
@@ -56,11 +57,13 @@ func Browse(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person p
 	}, nil
 }
 
-// redirectOnce leads to a link once, and only while a browser starts. Its own address is in a file, which an agent's tool could read.
+// redirectOnce returns a handler that redirects to link at most once, and only within 20 seconds, which is enough for a
+// browser to start. The handler's own URL is written to a temporary file, where an AI agent's tools could read it and
+// use it to sign in.
 func redirectOnce(link string) http.HandlerFunc {
-	unused := time.AfterFunc(20*time.Second, func() {})
+	expiryTimer := time.AfterFunc(20*time.Second, func() {})
 	return func(w http.ResponseWriter, r *http.Request) {
-		if !unused.Stop() {
+		if !expiryTimer.Stop() { // Stop returns true only once, and only before the timer fires
 			http.Error(w, "This address has expired. Use the link in your terminal.", http.StatusGone)
 			return
 		}
@@ -68,9 +71,9 @@ func redirectOnce(link string) http.HandlerFunc {
 	}
 }
 
-// launch tries to start a browser, and returns the file that leads it to the link. All users of a host can read a command line, so
-// the link can't be an argument.
-func launch(link string) string {
+// openBrowser tries to open link in a browser. Command lines are visible to all users of a host, so it passes the
+// browser a temporary HTML file that redirects to link. It returns that file's path for cleanup, or "" on failure.
+func openBrowser(link string) string {
 	file, err := os.CreateTemp("", "pawl-*.html")
 	if err != nil {
 		return ""
@@ -82,6 +85,6 @@ func launch(link string) string {
 		_ = os.Remove(file.Name())
 		return ""
 	}
-	_ = c.Process.Release() // it can be the browser itself, which outlasts this process
+	_ = c.Process.Release() // don't wait: the child can be the browser itself, which outlives this process
 	return file.Name()
 }

@@ -16,19 +16,20 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// Report is what a check has found out.
+// Report is the result of [Check].
 type Report struct {
 	driver.Facts
 	Survey *Survey // nil without a configuration, or if no server can start with it
 }
 
-// Check does all that a server does before it takes its ports, but recovers and purges nothing. It returns the facts of the
-// store with the server's problems and warnings. After an error, the facts still have the warnings.
+// Check runs the server's startup steps without serving, recovering operations, or purging. It returns the store's
+// diagnostics, together with the server's problems and warnings. The report includes the warnings even if Check returns
+// an error.
 func Check(ctx context.Context, c config.Config) (facts Report, err error) {
-	p := process{started: c, checking: true}
+	p := process{startConfig: c, checkOnly: true}
 	defer func() {
 		facts.Warnings = append(facts.Warnings, p.warnings...)
-		facts.Survey = p.surveyed.Load()
+		facts.Survey = p.latestSurvey.Load()
 	}()
 	store, endTraces, err := p.prepare(ctx)
 	if err != nil {
@@ -37,19 +38,20 @@ func Check(ctx context.Context, c config.Config) (facts Report, err error) {
 	defer endTraces()
 	assemble := func(s driver.Store) error { return p.assemble(ctx, s, func() error { return nil }) }
 	if facts.Facts, err = store.Inspect(ctx); err == nil && len(facts.Problems) == 0 {
-		err = store.Open(ctx, assemble) // its realm, timings, and secret must fit too
+		err = store.Open(ctx, assemble) // also validates c against the store's realm, timings, and secret
 	} else {
-		err = cmp.Or(inMemory(assemble), err)
+		err = cmp.Or(withMemoryStore(assemble), err)
 	}
-	if problem := p.callers.Load().certificateProblem(); problem != "" && err == nil {
+	if problem := p.auth.Load().certificateProblem(); problem != "" && err == nil {
 		facts.Problems = append(facts.Problems, problem)
 		p.warnings = slices.DeleteFunc(p.warnings, func(w string) bool { return w == problem })
 	}
 	return facts, err
 }
 
-// inMemory calls do with an empty store, so that an operator can check a configuration before its store exists.
-func inMemory(do func(driver.Store) error) error {
+// withMemoryStore calls do with an empty in-memory store, so that an operator can check a configuration before the real
+// store exists.
+func withMemoryStore(do func(driver.Store) error) error {
 	s, err := memstore.New(nil)
 	if err != nil {
 		return err
@@ -57,12 +59,13 @@ func inMemory(do func(driver.Store) error) error {
 	return cmp.Or(do(s), s.Close())
 }
 
-// unreadableKeys returns a warning for each file of public keys that can't be used now. Another program may write it later.
-func unreadableKeys(ctx context.Context, c config.Config) (warnings []string) {
+// keyFileWarnings returns a warning for each public key file that is currently unusable. This isn't an error, because
+// another process might write the file later.
+func keyFileWarnings(ctx context.Context, c config.Config) (warnings []string) {
 	try := func(key, issuer, location string) {
 		find, err := keyset.Open(location)
 		if err != nil || strings.Contains(location, "://") {
-			return // the assembly refuses the first, and only requests read a URL
+			return // an invalid location is rejected elsewhere, and a URL is fetched only when a request needs it
 		}
 		if _, err := find(ctx, ""); err != nil {
 			warnings = append(warnings, fmt.Sprintf("the keys of %q in %s can't be read, so its tokens don't work yet: %v", issuer, key, err))
@@ -78,7 +81,9 @@ func unreadableKeys(ctx context.Context, c config.Config) (warnings []string) {
 	return warnings
 }
 
-// AskReady asks the running server with this configuration whether it can admit operations.
+// AskReady queries /readyz of the running server that uses c. It returns nil if the server can accept new operations,
+// ErrUnavailable if it can't or doesn't respond within five seconds, and ErrMisconfigured if c has no address without
+// TLS.
 func AskReady(ctx context.Context, c config.Config) error {
 	address := cmp.Or(c.MonitoringListen, c.Listen)
 	if c.MonitoringListen == "" && c.TLSCertificate != "" {

@@ -34,7 +34,7 @@ import (
 const carolsToken = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 
 func deploy(t *testing.T) *deployment {
-	d := &deployment{T: t, folder: t.TempDir()}
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("carol.token", carolsToken)
 	return d
 }
@@ -43,7 +43,7 @@ func deploy(t *testing.T) *deployment {
 func (d *deployment) load(more string) config.Config {
 	d.Helper()
 	d.write("pawl.yaml", "store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n"+more)
-	c, err := config.Load(filepath.Join(d.folder, "pawl.yaml"), nil)
+	c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
 	d.must(err)
 	return c
 }
@@ -57,17 +57,17 @@ func (d *deployment) must(err error) {
 
 func (d *deployment) createStore() {
 	d.Helper()
-	s, err := sqlitestore.Open(d.Context(), filepath.Join(d.folder, "pawl.db"), &sqlitestore.Options{Realm: "shop"})
+	s, err := sqlitestore.Open(d.Context(), filepath.Join(d.dir, "pawl.db"), &sqlitestore.Options{Realm: "shop"})
 	d.must(err)
 	d.must(s.Close())
 }
 
-// assembled calls do with a server that doesn't listen.
-func (d *deployment) assembled(more string, do func(*process)) {
+// withServer calls do with a server that doesn't listen.
+func (d *deployment) withServer(more string, do func(*process)) {
 	d.Helper()
-	p := &process{started: d.load(more)}
-	d.must(p.use(d.Context(), p.started))
-	d.must(inMemory(func(s driver.Store) error { return p.assemble(d.Context(), s, func() error { do(p); return nil }) }))
+	p := &process{startConfig: d.load(more)}
+	d.must(p.applyConfig(d.Context(), p.startConfig))
+	d.must(withMemoryStore(func(s driver.Store) error { return p.assemble(d.Context(), s, func() error { do(p); return nil }) }))
 }
 
 func get(h http.Handler, path, token string) *httptest.ResponseRecorder {
@@ -82,8 +82,8 @@ const (
 	day     = 24 * time.Hour
 )
 
-// certify writes a certificate and its key. The times count from now.
-func (d *deployment) certify(name string, from, until time.Duration) {
+// writeCertificate writes a certificate and its key. The times count from now.
+func (d *deployment) writeCertificate(name string, from, until time.Duration) {
 	d.Helper()
 	public, key, err := ed25519.GenerateKey(nil)
 	d.must(err)
@@ -96,7 +96,7 @@ func (d *deployment) certify(name string, from, until time.Duration) {
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
 }
 
-func TestCheck_Certificates(t *testing.T) {
+func TestCheck_ReportsCertificateExpiry(t *testing.T) {
 	d := deploy(t)
 	d.createStore()
 	for _, c := range []struct {
@@ -111,9 +111,9 @@ func TestCheck_Certificates(t *testing.T) {
 		{"tls.pem", day, 80 * day, `isn't valid before.* \[\]$`},
 		{"ca.pem", -80 * day, -day, `^\[\] .*tls_client_ca expired at`},
 	} {
-		d.certify("tls.pem", -day, 90*day)
-		d.certify("ca.pem", -day, 90*day)
-		d.certify(c.file, c.from, c.until)
+		d.writeCertificate("tls.pem", -day, 90*day)
+		d.writeCertificate("ca.pem", -day, 90*day)
+		d.writeCertificate(c.file, c.from, c.until)
 		f, err := Check(t.Context(), d.load(withTLS+"tls_client_ca: ca.pem"))
 		f.Warnings = slices.DeleteFunc(f.Warnings, func(w string) bool { return !strings.Contains(w, "certificate") })
 		if got := fmt.Sprint(f.Problems, f.Warnings); err != nil || !regexp.MustCompile(c.want).MatchString(got) {
@@ -122,26 +122,26 @@ func TestCheck_Certificates(t *testing.T) {
 	}
 }
 
-// TestCheck_TheStoreCounts: only the real store shows that an issuer has the name of its realm.
-func TestCheck_TheStoreCounts(t *testing.T) {
+// Only the real store reveals that an issuer has the same name as its realm.
+func TestCheck_UsesTheRealStore(t *testing.T) {
 	d := deploy(t)
 	d.createStore()
-	_, err := jwtgrant.OpenKeys(filepath.Join(d.folder, "keys"))
+	_, err := jwtgrant.OpenKeys(filepath.Join(d.dir, "keys"))
 	d.must(err)
 	if _, err := Check(t.Context(), d.load("signing_keys: keys\ngrant_issuers: {shop: shop.json}")); !strings.Contains(fmt.Sprint(err), "other than the realm") {
 		t.Errorf("the error is %v", err)
 	}
 }
 
-// TestMonitoring: a certificate expires while the server runs, and another program renews it.
-func TestMonitoring(t *testing.T) {
+// A certificate expires while the server runs, and an external tool renews it.
+func TestMonitoringTracksCertificateAndCredentialUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := deploy(t)
-		d.certify("tls.pem", -day, time.Minute)
-		d.assembled(withTLS, func(p *process) {
+		d.writeCertificate("tls.pem", -day, time.Minute)
+		d.withServer(withTLS, func(p *process) {
 			want := func(ready int, expires, used int64) {
 				t.Helper()
-				if own, api := get(p.monitoring(), "/readyz", ""), get(p.handler, "/readyz", ""); own.Code != ready || api.Code != 200 {
+				if own, api := get(p.monitoringHandler(), "/readyz", ""), get(p.handler, "/readyz", ""); own.Code != ready || api.Code != 200 {
 					t.Errorf("/readyz returns %d, and %d at the API's address; want %d and 200", own.Code, api.Code, ready)
 				}
 				for _, line := range []string{
@@ -149,7 +149,7 @@ func TestMonitoring(t *testing.T) {
 					fmt.Sprintln(`pawl_credential_last_used_timestamp_seconds{credential="carol"}`, float64(used)),
 					"pawl_store_up", "go_goroutines",
 				} {
-					if !strings.Contains(get(p.monitoring(), "/metrics", "").Body.String(), line) {
+					if !strings.Contains(get(p.monitoringHandler(), "/metrics", "").Body.String(), line) {
 						t.Errorf("/metrics lacks %s", line)
 					}
 				}
@@ -159,21 +159,20 @@ func TestMonitoring(t *testing.T) {
 			get(p.handler, "/v1/operations", carolsToken)
 			time.Sleep(61 * time.Second)
 			want(503, start+60, start)
-			d.certify("tls.pem", -day, time.Minute)
-			d.must(p.use(t.Context(), p.latest))
+			d.writeCertificate("tls.pem", -day, time.Minute)
+			d.must(p.applyConfig(t.Context(), p.latestConfig))
 			want(200, start+121, start)
 		})
 	})
 }
 
-// TestFilesAsPeopleSaveThem: each file of the configuration works in each encoding.
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+func TestSecretFilesWorkInEveryEncoding(t *testing.T) {
 	d, r := deploy(t), mathrand.New(mathrand.NewPCG(1, 2))
-	keys, err := jwtgrant.OpenKeys(filepath.Join(d.folder, "keys"))
+	keys, err := jwtgrant.OpenKeys(filepath.Join(d.dir, "keys"))
 	d.must(err)
 	public, err := keys.PublicSet()
 	d.must(err)
-	private, err := os.ReadFile(filepath.Join(d.folder, "keys"))
+	private, err := os.ReadFile(filepath.Join(d.dir, "keys"))
 	d.must(err)
 	const places = "secret_file: carol.token, operation_id: id, kind: k, status: s, succeeded: [ok]}\n"
 	for range 16 {
@@ -185,7 +184,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		if strings.HasPrefix(saved, "\ufeff") {
 			forms = append(forms, strings.TrimSpace(saved)) // as in $(cat carol.token)
 		}
-		d.assembled("signing_keys: keys\ngrant_issuers: {a: set}\nnotify: {url: https://receiver.invalid, secret_file: carol.token}\n"+
+		d.withServer("signing_keys: keys\ngrant_issuers: {a: set}\nnotify: {url: https://receiver.invalid, secret_file: carol.token}\n"+
 			"webhooks:\n  a: {signature_header: X-Signature, "+places+"  b: {signature_header: webhook-signature, "+places, func(p *process) {
 			for _, form := range forms {
 				signature := hmac.New(sha256.New, []byte(form))
@@ -201,8 +200,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestAlmostMatchingTokens: they stay refused, and the log names the cause without the token.
-func TestAlmostMatchingTokens(t *testing.T) {
+// The log must name the cause, but not the token.
+func TestAlmostMatchingTokensAreRejectedAndLogged(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	token := strings.Repeat("ab", 32)
 	hash := func(s string) string { return fmt.Sprintf("%x", service.HashToken(s)) }
@@ -216,7 +215,7 @@ func TestAlmostMatchingTokens(t *testing.T) {
 		var log bytes.Buffer
 		slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
 		status := 0
-		deploy(t).assembled("  dave: {rights: [audit], token_hashes: ["+c.configured+"]}", func(p *process) {
+		deploy(t).withServer("  dave: {rights: [audit], token_hashes: ["+c.configured+"]}", func(p *process) {
 			status = get(p.handler, "/v1/operations", c.sent).Code
 		})
 		if status != 401 || !regexp.MustCompile("credential=dave.*"+c.cause).Match(log.Bytes()) || strings.Contains(log.String(), token) {
@@ -225,7 +224,7 @@ func TestAlmostMatchingTokens(t *testing.T) {
 	}
 }
 
-func TestTracesWanted(t *testing.T) {
+func TestTracingFollowsOpenTelemetryVariables(t *testing.T) {
 	for _, c := range []struct {
 		endpoint, disabled, exporter string
 		want, warned                 bool
@@ -243,14 +242,14 @@ func TestTracesWanted(t *testing.T) {
 		t.Setenv("OTEL_SDK_DISABLED", c.disabled)
 		t.Setenv("OTEL_TRACES_EXPORTER", c.exporter)
 		warned := false
-		if got := tracesWanted(func(...string) { warned = true }); got != c.want || warned != c.warned {
+		if got := isTracingEnabled(func(...string) { warned = true }); got != c.want || warned != c.warned {
 			t.Errorf("%+v: got %v and %v", c, got, warned)
 		}
 	}
 }
 
 func TestIdleConnectionsOutlastProxies(t *testing.T) {
-	deploy(t).assembled("", func(p *process) {
+	deploy(t).withServer("", func(p *process) {
 		if idle := p.api.Server().IdleTimeout; idle <= 600*time.Second {
 			t.Errorf("the server closes an idle connection after %v, before Google's load balancer does", idle)
 		}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-	_ "time/tzdata" // for the zones of the console's readers; the container image has none
+	_ "time/tzdata" // the console shows users' local times, and the container image has no time zone data
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
@@ -23,13 +23,13 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// routeConsole adds the console, if the configuration has one. Who may sign in follows each reload.
+// routeConsole mounts the web console at /console/, if it is enabled. Each request uses the latest sign-in settings.
 func (p *process) routeConsole(mux *http.ServeMux) error {
-	c := p.started.Console
+	c := p.startConfig.Console
 	if c.URL == "" {
 		return nil
 	}
-	pages := &consoles{process: p}
+	pages := &consoleCache{process: p}
 	first, err := pages.current()
 	if err != nil {
 		return err
@@ -46,7 +46,8 @@ func (p *process) routeConsole(mux *http.ServeMux) error {
 			http.Error(w, "The console is off. The server's log says why.", http.StatusServiceUnavailable)
 			return
 		}
-		// The console gets the browser's path. Without it, a prefix such as /approvals/ would hide the page with that name.
+		// Restore the path that the browser used before a proxy rewrote it. Otherwise, the console couldn't distinguish
+		// a public prefix such as /approvals/ from its own page of that name.
 		r = r.Clone(r.Context())
 		r.URL.Path = public.Path + strings.TrimPrefix(r.URL.Path, "/console")
 		current.ServeHTTP(w, r)
@@ -54,48 +55,49 @@ func (p *process) routeConsole(mux *http.ServeMux) error {
 	return nil
 }
 
-// consoles creates a new console when a reload has changed the ways to sign in. A console keeps no sessions, so nothing is lost.
-type consoles struct {
+// A consoleCache holds the console handler, and rebuilds it when a reload has changed the sign-in settings. The handler
+// keeps no session state, so rebuilding loses nothing.
+type consoleCache struct {
 	process *process
 
-	mu   sync.Mutex
-	ways ways // of last
-	last *console.Console
+	mu       sync.Mutex
+	settings signInSettings // the settings that last was built with
+	last     *console.Console
 }
 
-func (c *consoles) current() (*console.Console, error) {
+func (c *consoleCache) current() (*console.Console, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.process
-	people := p.callers.Load().people
-	if c.last != nil && reflect.DeepEqual(c.ways, people.ways) {
+	auth := p.auth.Load().console
+	if c.last != nil && reflect.DeepEqual(c.settings, auth.signInSettings) {
 		return c.last, nil
 	}
 	o := console.Options{
-		URL:       p.started.Console.URL,
-		Sentences: p.started.Console.Sentences,
-		Links:     p.started.Console.Links,
-		Tokens:    people.tokens,
-		Lifetime:  people.lifetime,
+		URL:       p.startConfig.Console.URL,
+		Sentences: p.startConfig.Console.Sentences,
+		Links:     p.startConfig.Console.Links,
+		Tokens:    auth.tokens,
+		Lifetime:  auth.lifetime,
 	}
-	if people.byIDToken != nil {
-		o.OpenID = new(people.openID)
-		o.OpenID.Authenticate = people.byIDToken
+	if auth.verifyIDToken != nil {
+		o.OpenID = new(auth.openID)
+		o.OpenID.Authenticate = auth.verifyIDToken
 	}
-	// A console needs one way to sign in. If none is left, byProxy refuses all people.
-	if people.secrets != nil || !o.Tokens && o.OpenID == nil {
-		o.User = func(r *http.Request) (service.Credential, error) { return people.byProxy(r.Header) }
+	// console.New requires a sign-in method. If none is left, install authenticateByProxy, which then rejects everyone.
+	if auth.proxySecrets != nil || !o.Tokens && o.OpenID == nil {
+		o.User = func(r *http.Request) (service.Credential, error) { return auth.authenticateByProxy(r.Header) }
 	}
 	next, err := console.New(p.api, o)
 	if err != nil {
 		return nil, err
 	}
-	c.ways = people.ways
+	c.settings = auth.signInSettings
 	c.last = next
 	return next, nil
 }
 
-// consoleLink returns the console's URL for notices. It is empty unless that URL has a host.
+// consoleLink returns the console's URL for use in notifications, or "" if that URL isn't absolute.
 func consoleLink(c config.Console) string {
 	if !strings.HasPrefix(c.URL, "https://") && !strings.HasPrefix(c.URL, "http://") {
 		return ""
@@ -103,70 +105,74 @@ func consoleLink(c config.Console) string {
 	return c.URL
 }
 
-// askersLink returns the link for responses. Unlike one in a notice, it can be a path, because the asker knows the server.
-func askersLink(c config.Config) string {
+// requesterLink returns the URL template of an approval request's review page, for API responses. Unlike a link in a
+// notification, it can be a bare path, because the requester knows the server's address.
+func requesterLink(c config.Config) string {
 	if c.Notify.Link != "" || c.Console.URL == "" {
 		return c.Notify.Link
 	}
 	return strings.TrimSuffix(c.Console.URL, "/") + "/requests/{id}"
 }
 
-// checkConsole finds credentials that can do more in the console than their configuration suggests.
-func (a *callers) checkConsole(c config.Config, warn func(...string)) error {
-	for _, secret := range a.people.secrets {
+// checkConsole detects credentials that can do more in the console than their settings suggest. A token that equals the
+// proxy's secret is an error, because its holder could impersonate any user.
+func (a *authState) checkConsole(c config.Config, warn func(...string)) error {
+	for _, secret := range a.console.proxySecrets {
 		if holder, ok := a.tokens[secret]; ok {
 			return driver.Errorf(driver.ErrMisconfigured, "a token of the credential %q is also the secret of the console's proxy, so it can sign in as any person; create another secret", holder.Name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Credentials)) {
-		who := c.Credentials[name]
-		audits := slices.Contains(who.Rights, service.Audit) || slices.Contains(who.Rights, service.Operate)
-		if c.Console.Tokens && audits && who.Tenant != "" && who.Tenants == nil {
-			warn(fmt.Sprintf("the credential %q sees all tenants, although it has a tenant; to limit it, add tenants: [%q]", name, who.Tenant))
+		cred := c.Credentials[name]
+		audits := slices.Contains(cred.Rights, service.Audit) || slices.Contains(cred.Rights, service.Operate)
+		if c.Console.Tokens && audits && cred.Tenant != "" && cred.Tenants == nil {
+			warn(fmt.Sprintf("the credential %q sees all tenants, although it has a tenant; to limit it, add tenants: [%q]", name, cred.Tenant))
 		}
 	}
 	return nil
 }
 
-// people says who may use the console.
-type people struct {
-	ways
-	byIDToken service.Authenticator // nil without OpenID Connect
+// consoleAuth authenticates the console's users.
+type consoleAuth struct {
+	signInSettings
+	verifyIDToken service.Authenticator // nil without OpenID Connect
 }
 
-// ways are the ways to sign in. They hold no functions, so that they can be compared.
-type ways struct {
-	lifetime time.Duration
-	tokens   bool
-	openID   console.OpenID
-	proxy    config.Proxy
-	secrets  []service.TokenHash // of the proxy; nil without one
+// signInSettings describes the enabled sign-in methods. It must hold no functions, because reflect.DeepEqual is used to
+// detect changes.
+type signInSettings struct {
+	lifetime     time.Duration
+	tokens       bool
+	openID       console.OpenID
+	proxy        config.Proxy
+	proxySecrets []service.TokenHash // nil if proxy authentication is disabled
 }
 
-// openPeople returns a usable value even with an error. That value lacks only the ways to sign in that are wrong.
-func openPeople(c config.Config, last *callers, warn func(...string)) (people, error) {
-	var p people
-	hasWay := c.Console.Tokens || c.Console.HasOpenID() || c.Console.HasProxy()
+// loadConsoleAuth loads the console's sign-in methods. The result is usable even with an error: it omits only the
+// misconfigured methods.
+func loadConsoleAuth(c config.Config, last *authState, warn func(...string)) (consoleAuth, error) {
+	var p consoleAuth
+	hasSignIn := c.Console.Tokens || c.Console.HasOpenID() || c.Console.HasProxy()
 	switch {
-	case c.Console.URL == "" && hasWay:
+	case c.Console.URL == "" && hasSignIn:
 		return p, driver.Errorf(driver.ErrMisconfigured, "console needs url")
-	case c.Console.URL != "" && !hasWay:
+	case c.Console.URL != "" && !hasSignIn:
 		warn("nobody can sign in to the console; add one of tokens, openid, and proxy")
 	}
 	p.lifetime = c.Console.Lifetime
 	p.tokens = c.Console.Tokens
-	var wrongProxy, wrongOpenID error
+	var proxyErr, openIDErr error
 	if c.Console.HasProxy() {
-		wrongProxy = p.addProxy(c, warn)
+		proxyErr = p.addProxy(c, warn)
 	}
 	if c.Console.HasOpenID() {
-		wrongOpenID = p.addOpenID(c, last, warn)
+		openIDErr = p.addOpenID(c, last, warn)
 	}
-	return p, errors.Join(wrongProxy, wrongOpenID)
+	return p, errors.Join(proxyErr, openIDErr)
 }
 
-// addProxy changes nothing if it fails.
-func (p *people) addProxy(c config.Config, warn func(...string)) error {
+// addProxy enables proxy authentication. On error, it leaves p unchanged.
+func (p *consoleAuth) addProxy(c config.Config, warn func(...string)) error {
 	err := c.CheckProxy()
 	if err != nil {
 		return err
@@ -177,40 +183,41 @@ func (p *people) addProxy(c config.Config, warn func(...string)) error {
 	}
 	p.proxy = c.Console.Proxy
 	for _, s := range secrets {
-		p.secrets = append(p.secrets, service.HashToken(s))
+		p.proxySecrets = append(p.proxySecrets, service.HashToken(s))
 	}
 	return nil
 }
 
-// addOpenID changes nothing if it fails. It keeps the cached keys of last, if the provider is the same.
-func (p *people) addOpenID(c config.Config, last *callers, warn func(...string)) error {
+// addOpenID enables OpenID Connect. On error, it leaves p unchanged. If the identity provider's settings are the same
+// as in last, it reuses the previous verifier and its cached public keys.
+func (p *consoleAuth) addOpenID(c config.Config, last *authState, warn func(...string)) error {
 	err := c.CheckOpenID()
 	if err != nil {
 		return err
 	}
 	o := c.Console.OpenID
-	clientSecret, err := firstSecretIn(o.ClientSecretFile, warn)
+	clientSecret, err := readFirstSecret(o.ClientSecretFile, warn)
 	if err != nil {
 		return err
 	}
-	cookieSecret, err := firstSecretIn(o.CookieSecretFile, warn)
+	cookieSecret, err := readFirstSecret(o.CookieSecretFile, warn)
 	if err != nil {
 		return err
 	}
 	if cookieSecret != "" && len(cookieSecret) < 32 {
 		return driver.Errorf(driver.ErrMisconfigured, "the secret in %s is too short; use openssl rand -hex 32", o.CookieSecretFile)
 	}
-	provider := providerOf(o.Issuer, c.IdentityProviders[o.Issuer])
+	provider := toIdentityProvider(o.Issuer, c.IdentityProviders[o.Issuer])
 	provider.Audience = o.ClientID
 	provider.Scopes = cmp.Or(o.RightsClaim, provider.Scopes)
 	authenticate, err := jwtauth.New(provider)
 	if err != nil {
 		return err
 	}
-	if last != nil && reflect.DeepEqual(last.people.openID.Claims, &provider) {
-		authenticate = last.people.byIDToken
+	if last != nil && reflect.DeepEqual(last.console.openID.Claims, &provider) {
+		authenticate = last.console.verifyIDToken
 	}
-	p.byIDToken = authenticate
+	p.verifyIDToken = authenticate
 	p.openID = console.OpenID{
 		Issuer:       o.Issuer,
 		ClientID:     o.ClientID,
@@ -223,31 +230,34 @@ func (p *people) addOpenID(c config.Config, last *callers, warn func(...string))
 	return nil
 }
 
-// firstSecretIn returns no secret for an empty path.
-func firstSecretIn(path string, warn func(...string)) (string, error) {
+// readFirstSecret returns the first secret in a file, or "" if path is empty.
+func readFirstSecret(path string, warn func(...string)) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	l, err := secretsIn(path, warn)
+	l, err := readSecrets(path, warn)
 	if err != nil {
 		return "", err
 	}
 	return l.Secrets[0], nil
 }
 
-func (p people) byProxy(h http.Header) (c service.Credential, err error) {
-	if p.secrets == nil {
+// authenticateByProxy returns the credential of the user that the reverse proxy identifies in h. It trusts the identity
+// headers only if the request also carries the proxy's shared secret.
+func (p consoleAuth) authenticateByProxy(h http.Header) (c service.Credential, err error) {
+	if p.proxySecrets == nil {
 		return c, errors.New("the console has no way to sign in")
 	}
-	if !slices.Contains(p.secrets, service.HashToken(h.Get("Pawl-Proxy-Secret"))) {
+	if !slices.Contains(p.proxySecrets, service.HashToken(h.Get("Pawl-Proxy-Secret"))) {
 		return c, errors.New("the request lacks the proxy's secret in the header Pawl-Proxy-Secret")
 	}
-	// If a proxy adds its header in place of replacing the browser's, there are two.
-	once := []string{p.proxy.UserHeader, p.proxy.TenantHeader}
+	// Reject duplicate headers. If the proxy appends its value instead of replacing the browser's, one of the two could
+	// be forged.
+	singleValued := []string{p.proxy.UserHeader, p.proxy.TenantHeader}
 	if !p.proxy.RepeatedGroups {
-		once = append(once, p.proxy.GroupsHeader)
+		singleValued = append(singleValued, p.proxy.GroupsHeader)
 	}
-	for _, name := range once {
+	for _, name := range singleValued {
 		if name != "" && (len(h.Values(name)) != 1 || h.Get(name) == "") {
 			return c, fmt.Errorf("the proxy must send the header %s once", name)
 		}
@@ -255,13 +265,14 @@ func (p people) byProxy(h http.Header) (c service.Credential, err error) {
 	user := h.Get(p.proxy.UserHeader)
 	groups := []string{user}
 	if p.proxy.GroupsHeader != "" {
-		groups = p.groupsIn(h)
+		groups = p.parseGroups(h)
 	}
-	return p.behindProxy(user, h.Get(p.proxy.TenantHeader), groups)
+	return p.proxyUserCredential(user, h.Get(p.proxy.TenantHeader), groups)
 }
 
-// behindProxy returns the credential of a person whom the proxy has named.
-func (p people) behindProxy(user, tenant string, groups []string) (c service.Credential, _ error) {
+// proxyUserCredential builds the credential of a user that the proxy has authenticated. The user's groups determine the
+// permissions. If the proxy sends a tenant, the credential is restricted to it.
+func (p consoleAuth) proxyUserCredential(user, tenant string, groups []string) (c service.Credential, _ error) {
 	c.Caller = pawl.Caller{Principal: user, Tenant: tenant, IdentityProvider: p.proxy.IdentityProvider}
 	if c.Limits = pawl.Limits(p.proxy.Limits); p.proxy.TenantHeader != "" {
 		if c.Limits.Tenants != nil && !slices.Contains(c.Limits.Tenants, c.Caller.Tenant) {
@@ -282,8 +293,9 @@ func (p people) behindProxy(user, tenant string, groups []string) (c service.Cre
 	return c, nil
 }
 
-// groupsIn splits a repeated header only on request, because a group's name can have commas, as in LDAP.
-func (p people) groupsIn(h http.Header) (groups []string) {
+// parseGroups returns the user's groups. With repeated_groups, it splits values only if groups_separator is set,
+// because a group name can contain commas, as in LDAP.
+func (p consoleAuth) parseGroups(h http.Header) (groups []string) {
 	values := h.Values(p.proxy.GroupsHeader)
 	if p.proxy.RepeatedGroups && p.proxy.GroupsSeparator == "" {
 		return values

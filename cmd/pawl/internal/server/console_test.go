@@ -28,9 +28,9 @@ func TestConsole_ProxyTenants(t *testing.T) {
 		"tenant_header: Tenant, tenants: [globex]":       "isn't one of the proxy's tenants",
 		"tenants: [acme, globex]":                        "[acme globex] <nil>",
 	} {
-		p, err := openPeople(d.load(d.withProxy("/console/", limits)), nil, func(...string) {})
+		p, err := loadConsoleAuth(d.load(d.withProxy("/console/", limits)), nil, func(...string) {})
 		d.must(err)
-		c, err := p.byProxy(asBob("acme"))
+		c, err := p.authenticateByProxy(asBob("acme"))
 		if got := fmt.Sprint(c.Limits.Tenants, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", limits, got, want)
 		}
@@ -39,11 +39,11 @@ func TestConsole_ProxyTenants(t *testing.T) {
 
 func TestConsole_ProxyNamesAllGroups(t *testing.T) {
 	d := deploy(t)
-	p, err := openPeople(d.load(d.withProxy("/console/", "tenant_header: Tenant, groups_header: Groups")), nil, func(...string) {})
+	p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "tenant_header: Tenant, groups_header: Groups")), nil, func(...string) {})
 	d.must(err)
 	h := asBob("acme")
 	h.Set("Groups", "sales, bob,")
-	c, err := p.byProxy(h)
+	c, err := p.authenticateByProxy(h)
 	d.must(err)
 	if got, want := fmt.Sprint(c.Groups, c.Caller.Scopes, c.OwnTenant), "[sales bob] [bob] true"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -65,24 +65,23 @@ func TestConsole_ProxyGroups(t *testing.T) {
 		{"repeated_groups: true", nil, `[] <nil>`},
 		{"repeated_groups: true, groups_separator: ','", []string{"a,b", "c"}, `["a" "b" "c"] <nil>`},
 	} {
-		p, err := openPeople(d.load(d.withProxy("/console/", "groups_header: Groups, "+c.keys)), nil, func(...string) {})
+		p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "groups_header: Groups, "+c.keys)), nil, func(...string) {})
 		d.must(err)
 		h := asBob("")
 		h["Groups"] = c.headers
-		who, err := p.byProxy(h)
+		who, err := p.authenticateByProxy(h)
 		if got := fmt.Sprintf("%q %v", who.Groups, err); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
 		}
 		h.Add("User", "eve")
-		_, err = p.byProxy(h)
+		_, err = p.authenticateByProxy(h)
 		if err == nil {
 			t.Errorf("%+v: two users are accepted", c)
 		}
 	}
 }
 
-// TestConsole_Reload takes one way to sign in away, and checks that the others stay.
-func TestConsole_Reload(t *testing.T) {
+func TestConsole_ReloadRemovesOnlyAffectedSignIn(t *testing.T) {
 	const (
 		providers = "identity_providers: {'https://login.example': {audience: pawl, keys: 'https://login.example/keys'}}\n"
 		openID    = "openid: {issuer: 'https://login.example', client_id: c, rights_claim: groups, cookie_secret_file: cookie.secret}, "
@@ -114,15 +113,15 @@ func TestConsole_Reload(t *testing.T) {
 			d := deploy(t)
 			d.write("proxy.secret", proxysSecret)
 			d.write("cookie.secret", strings.Repeat("c", 32))
-			d.assembled(all, func(p *process) {
+			d.withServer(all, func(p *process) {
 				if c.file != "" {
 					d.write(c.file, c.content)
 				}
-				next := *p.callers.Load()
+				next := *p.auth.Load()
 				var err error
-				next.people, err = openPeople(d.load(c.lines), &next, func(...string) {})
-				p.callers.Store(&next)
-				if got := waysIn(p.handler); got != c.want || (err != nil) != c.fails {
+				next.console, err = loadConsoleAuth(d.load(c.lines), &next, func(...string) {})
+				p.auth.Store(&next)
+				if got := offeredSignIns(p.handler); got != c.want || (err != nil) != c.fails {
 					t.Errorf("got %q and the error %v", got, err)
 				}
 			})
@@ -130,8 +129,8 @@ func TestConsole_Reload(t *testing.T) {
 	}
 }
 
-// waysIn names the ways to sign in that a console offers.
-func waysIn(h http.Handler) string {
+// offeredSignIns names the ways to sign in that a console offers.
+func offeredSignIns(h http.Handler) string {
 	var ways []string
 	page := get(h, "/console/", "").Body.String()
 	if strings.Contains(page, "Your personal token") {
@@ -150,11 +149,11 @@ func waysIn(h http.Handler) string {
 	return strings.Join(ways, " ")
 }
 
-// TestConsole_AnotherPath: a proxy serves /console/ at a path that is also the name of a page.
-func TestConsole_AnotherPath(t *testing.T) {
+// A proxy serves /console/ at a path that is also the name of a page.
+func TestConsole_WorksUnderAnyPathPrefix(t *testing.T) {
 	d := deploy(t)
 	for _, path := range []string{"", "/approvals", "/approvals/", "/console/"} {
-		d.assembled(d.withProxy("https://pawl.example"+path, ""), func(p *process) {
+		d.withServer(d.withProxy("https://pawl.example"+path, ""), func(p *process) {
 			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/console/approvals", nil)
 			r.Header = asBob("")
 			if p.handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), "Unused grants") {
@@ -164,7 +163,7 @@ func TestConsole_AnotherPath(t *testing.T) {
 	}
 }
 
-func TestConsole_Mistakes(t *testing.T) {
+func TestConsole_ReportsOverprivilegedCredentials(t *testing.T) {
 	d := deploy(t)
 	d.createStore()
 	const (

@@ -18,12 +18,14 @@ import (
 // Dev describes a development server.
 type Dev struct {
 	Address string
-	Keys    string   // the file with the keys that sign grants; RunDev creates it
-	Token   string   // for programs; the default is derived from a secret of the store, so each start has the same
-	Ask     []string // the kinds that wait for one person's yes
+	Keys    string   // path of the grant signing keys, which RunDev creates if necessary
+	Token   string   // the application's token; by default, derived from the store's secret, so it survives restarts
+	Ask     []string // kinds of action that require one approval
 }
 
-// RunDev serves one token with all rights except approve. With Ask, the link signs a browser in as another person, who can approve.
+// RunDev runs a development server until ctx is done. The application's token has every permission except approve. Once
+// the server is listening, RunDev calls ready with its URL, that token, and a console sign-in link. If d.Ask is set,
+// the link signs in as a separate user who can approve.
 func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, signIn string) error) error {
 	if _, err := jwtgrant.OpenKeys(d.Keys); err != nil {
 		return err
@@ -44,22 +46,22 @@ func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, s
 	for _, kind := range d.Ask {
 		c.Approvals = append(c.Approvals, config.Rule{Kind: kind})
 	}
-	browser := token
-	if len(d.Ask) > 0 { // [Q3] the program never gets this token
-		browser, err = deriveToken(s, "pawl serve --dev --ask")
+	browserToken := token
+	if len(d.Ask) > 0 { // [Q3] use a separate token, so that the application can't approve its own requests
+		browserToken, err = deriveToken(s, "pawl serve --dev --ask")
 		if err != nil {
 			return err
 		}
 		const name = "dev-approver"
-		c.Credentials[name] = devCredential(name, browser, service.Approve, service.Operate, service.Revoke)
+		c.Credentials[name] = devCredential(name, browserToken, service.Approve, service.Operate, service.Revoke)
 	}
-	p := process{started: c}
+	p := process{startConfig: c}
 	p.warn(secret.Doubts("PAWL_DEV_TOKEN", token)...)
-	if err := p.use(ctx, c); err != nil {
+	if err := p.applyConfig(ctx, c); err != nil {
 		return err
 	}
 	return p.assemble(ctx, s, func() error {
-		return p.serve(ctx, "--listen", func(url string) error { return ready(url, token, url+p.console.SignInLink(browser)) })
+		return p.serve(ctx, "--listen", func(url string) error { return ready(url, token, url+p.console.SignInLink(browserToken)) })
 	})
 }
 

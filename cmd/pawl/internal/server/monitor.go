@@ -15,30 +15,31 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// monitor serves metrics and health at an address of their own, if there is one.
-func (p *process) monitor(ctx context.Context) (end func(), err error) {
-	if p.started.MonitoringListen == "" {
+// startMonitoring serves metrics and health checks on monitoring_listen, if it is set, until end is called.
+func (p *process) startMonitoring(ctx context.Context) (end func(), err error) {
+	if p.startConfig.MonitoringListen == "" {
 		return func() {}, nil
 	}
-	l, err := listen(ctx, "monitoring_listen", p.started.MonitoringListen)
+	l, err := listen(ctx, "monitoring_listen", p.startConfig.MonitoringListen)
 	if err != nil {
 		return nil, err
 	}
-	server := &http.Server{Handler: p.monitoring(), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
+	server := &http.Server{Handler: p.monitoringHandler(), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) })
 	return func() { _ = server.Close(); serving.Wait() }, nil
 }
 
-func (p *process) monitoring() http.Handler {
+func (p *process) monitoringHandler() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(p.metrics, p, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.Handle("GET /healthz", p.api)
-	// A probe of the API's address judges the certificate itself. A probe of this address doesn't see it.
+	// This listener has no TLS, so its probes wouldn't notice an expired certificate. Check it for them. A probe of the
+	// API's address sees the certificate in its own handshake.
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		if problem := p.callers.Load().certificateProblem(); problem != "" {
+		if problem := p.auth.Load().certificateProblem(); problem != "" {
 			service.Answer(w, pawl.Operation{}, api.Unavailable(problem))
 			return
 		}
@@ -61,10 +62,10 @@ func (p *process) Collect(metrics chan<- prometheus.Metric) {
 	}
 	send("pawl_config_reload_failed", "1 if the server couldn't apply all of its configuration, or read all of its files, the last time.",
 		nil, failed)
-	survey := p.surveyed.Load()
+	survey := p.latestSurvey.Load()
 	send("pawl_rules_info", "Always 1. The fingerprint is of the rules for approvals, the list of people, and who can answer.",
 		prometheus.Labels{"realm": survey.realm, "fingerprint": survey.Fingerprint}, 1)
-	a := p.callers.Load()
+	a := p.auth.Load()
 	if a.tls != nil {
 		send("pawl_certificate_expiry_timestamp_seconds", "When the server's certificate expires.", nil, a.tls.Certificates[0].Leaf.NotAfter.Unix())
 	}

@@ -15,41 +15,44 @@ import (
 )
 
 const (
-	// Other programs renew the files of tokens and certificates. If one was missing for a moment, its access soon returns.
-	rereadAfter        = time.Minute
-	rereadAfterFailure = 5 * time.Second
+	// External tools rotate token and certificate files without sending a signal, so the server polls them. It polls
+	// faster after a failure, so that access is restored soon if a file was only briefly missing.
+	rereadInterval      = time.Minute
+	rereadRetryInterval = 5 * time.Second
 )
 
-// reloadUntil reads the configuration again after each signal, and its files of tokens and certificates regularly.
+// reloadUntil runs the reload loop until ctx is done. On SIGHUP, it rereads the configuration file. If that file is
+// invalid, it still applies the access settings that it can salvage, so that removed access ends. Between signals, it
+// periodically rereads only the files that the configuration refers to, such as tokens and certificates.
 func (p *process) reloadUntil(ctx context.Context) {
-	var unloaded, failed error // unloaded lasts until the next signal
+	var loadErr, applyErr error // loadErr persists until the next signal
 	for {
-		pause := rereadAfter
-		if failed != nil {
-			pause = rereadAfterFailure
+		interval := rereadInterval
+		if applyErr != nil {
+			interval = rereadRetryInterval
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
-			before := failed
-			failed = p.reload(ctx, p.latest)
-			p.reloadFailed.Store(unloaded != nil || failed != nil)
-			if failed != nil && (before == nil || before.Error() != failed.Error()) {
-				logFailedReload(failed)
+		case <-time.After(interval):
+			lastErr := applyErr
+			applyErr = p.reload(ctx, p.latestConfig)
+			p.reloadFailed.Store(loadErr != nil || applyErr != nil)
+			if applyErr != nil && (lastErr == nil || lastErr.Error() != applyErr.Error()) {
+				logFailedReload(applyErr)
 			}
 		case <-p.hangups:
 			p.warnings = nil
 			var next config.Config
-			next, unloaded = p.load()
-			if unloaded != nil {
-				var unread error
-				next, unread = p.latest.Salvage(p.path)
-				unloaded = errors.Join(unloaded, unread)
+			next, loadErr = p.load()
+			if loadErr != nil {
+				var salvageErr error
+				next, salvageErr = p.latestConfig.Salvage(p.configPath)
+				loadErr = errors.Join(loadErr, salvageErr)
 			}
-			failed = p.reload(ctx, next)
-			p.reloadFailed.Store(unloaded != nil || failed != nil)
-			p.logReload(errors.Join(unloaded, failed))
+			applyErr = p.reload(ctx, next)
+			p.reloadFailed.Store(loadErr != nil || applyErr != nil)
+			p.logReload(errors.Join(loadErr, applyErr))
 		}
 	}
 }
@@ -60,7 +63,7 @@ func (p *process) logReload(err error) {
 	} else {
 		slog.Info("pawl: the configuration is reloaded")
 	}
-	if keys := p.started.NeedRestart(p.latest); keys != nil {
+	if keys := p.startConfig.NeedRestart(p.latestConfig); keys != nil {
 		slog.Warn("pawl: restart the server to apply all of the configuration", "keys", keys)
 	}
 }
@@ -69,50 +72,55 @@ func logFailedReload(err error) {
 	slog.Error("pawl: the configuration can't be reloaded completely; check who has access, and correct it", "error", err)
 }
 
-// reload applies as much of a configuration as it can, and voids the answers of those who may no longer give them.
+// reload applies as much of c as it can, and invalidates the pending approvals of users who have lost access.
 func (p *process) reload(ctx context.Context, c config.Config) error {
-	last := p.callers.Load()
+	last := p.auth.Load()
 	before := last.approvers
-	unusable := p.use(ctx, c)
-	after := p.callers.Load().approvers
+	applyErr := p.applyConfig(ctx, c)
+	after := p.auth.Load().approvers
 	if !after.equal(before) {
 		p.desk().SetPeople(after.people)
-		p.warn(before.split(after)...)
-		p.replaced = append(p.replaced, replacement{approvers: before, at: time.Now()})
+		p.warn(before.delistedUserWarnings(after)...)
+		p.replaced = append(p.replaced, replacedApprovers{approvers: before, at: time.Now()})
 	}
-	if surveyed := p.surveyed.Load(); surveyed != nil && !last.sameAccess(p.callers.Load()) {
-		p.survey(surveyed.realm)
+	if surveyed := p.latestSurvey.Load(); surveyed != nil && !last.hasSameAccess(p.auth.Load()) {
+		p.updateSurvey(surveyed.realm)
 	}
 	p.warnOfUnlistedApprovers()
-	return errors.Join(unusable, p.voidLostAnswers(ctx, after))
+	return errors.Join(applyErr, p.invalidateStaleApprovals(ctx, after))
 }
 
-// use replaces what a running server can replace. After an error, it has replaced the rest.
-func (p *process) use(ctx context.Context, c config.Config) error {
+// applyConfig replaces the authentication state and the log level. Even if it returns an error, it has applied the
+// valid parts of c.
+func (p *process) applyConfig(ctx context.Context, c config.Config) error {
 	p.warn(c.Warnings()...)
-	p.warn(unreadableKeys(ctx, c)...)
-	next, err := openCallers(c, p.callers.Load(), p.warn)
-	p.callers.Store(next)
-	p.latest = c
+	p.warn(keyFileWarnings(ctx, c)...)
+	next, err := loadAuthState(c, p.auth.Load(), p.warn)
+	p.auth.Store(next)
+	p.latestConfig = c
 	return errors.Join(err, p.level.UnmarshalText([]byte(c.LogLevel)))
 }
 
-// replacement is who could answer before a reload.
-type replacement struct {
+// replacedApprovers records who could approve before a reload, and when that reload happened.
+type replacedApprovers struct {
 	approvers approvers
 	at        time.Time
 }
 
-// voidLostAnswers voids each open yes that a replaced configuration allowed, and the present one doesn't [Q11]. It
-// forgets a replaced one only after no answer under it can still arrive.
-func (p *process) voidLostAnswers(ctx context.Context, present approvers) error {
+// invalidateStaleApprovals invalidates each approval on a pending request that a replaced configuration allowed but the
+// current one doesn't [Q11]. A request that is already fully approved is only logged, because stopping it requires
+// revoking its grant.
+//
+// An approval that was authenticated before the reload can be written after this scan. A replaced configuration
+// therefore stays in p.replaced, and later reloads scan again, until no such approval can still be in flight.
+func (p *process) invalidateStaleApprovals(ctx context.Context, current approvers) error {
 	if len(p.replaced) == 0 {
 		return nil
 	}
-	begun := time.Now()
+	scanStart := time.Now()
 	by := desk.Person{Caller: driver.Caller{Principal: "Pawl"}}
-	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away", func(yes desk.Yes) bool {
-		return slices.ContainsFunc(p.replaced, func(r replacement) bool { return r.approvers.lose(present, yes) })
+	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away", func(approval desk.Yes) bool {
+		return slices.ContainsFunc(p.replaced, func(r replacedApprovers) bool { return r.approvers.losesEligibility(current, approval) })
 	})
 	for _, r := range reviews {
 		if r.Status == rules.RequestApproved {
@@ -126,6 +134,6 @@ func (p *process) voidLostAnswers(ctx context.Context, present approvers) error 
 		return driver.Errorf(driver.ErrUnavailable, "the answers of people who lost access aren't void yet: %w", err)
 	}
 	// A decision can still be written for RequestTimeout after its token was accepted.
-	p.replaced = slices.DeleteFunc(p.replaced, func(r replacement) bool { return begun.Sub(r.at) > api.RequestTimeout })
+	p.replaced = slices.DeleteFunc(p.replaced, func(r replacedApprovers) bool { return scanStart.Sub(r.at) > api.RequestTimeout })
 	return nil
 }

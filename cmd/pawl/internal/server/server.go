@@ -1,4 +1,9 @@
-// Package server assembles pawl serve from a configuration. The development server and pawl check use the same assembly.
+// Package server builds and runs the server of pawl serve from a configuration. The development server ([RunDev]) and
+// pawl check ([Check]) use the same startup code.
+//
+// Start with [Run] in server.go. assemble.go wires up the gate (the component that runs operations), the HTTP API, and
+// webhooks. auth.go and console.go authenticate callers, and reload.go updates their access while the server runs.
+// survey.go computes the survey, a report of who can approve under each approval rule.
 package server
 
 import (
@@ -27,37 +32,38 @@ import (
 	"github.com/pawl-go/pawl/webhook"
 )
 
-// process is one server.
+// A process holds the state of one server. After startup, only the reload goroutine changes it. Request handlers read
+// the changing parts through the atomic fields.
 type process struct {
-	path     string // of the configuration
-	load     func() (config.Config, error)
-	hangups  <-chan os.Signal
-	started  config.Config // with what only a restart changes
-	latest   config.Config // with what reload changes
-	level    slog.LevelVar
-	callers  atomic.Pointer[callers]
-	surveyed atomic.Pointer[Survey] // of callers; nil before the assembly
+	configPath   string
+	load         func() (config.Config, error)
+	hangups      <-chan os.Signal // delivers SIGHUP
+	startConfig  config.Config    // source of the settings that require a restart
+	latestConfig config.Config    // source of the reloadable settings
+	level        slog.LevelVar
+	auth         atomic.Pointer[authState]
+	latestSurvey atomic.Pointer[Survey] // nil until assemble has computed it
 
-	replaced     []replacement // whose answers aren't certainly void yet
+	replaced     []replacedApprovers // earlier configurations whose approvals may still need invalidating
 	reloadFailed atomic.Bool
 
-	checking bool     // then it neither recovers nor purges
-	warnings []string // since the start or the last hangup
+	checkOnly bool     // set by Check: don't run recovery, purge, or enable approval rules in the store
+	warnings  []string // logged since startup or the last SIGHUP
 
 	approvals *approvals.Desk
 	api       *service.API
-	console   *console.Console // nil if it is off
+	console   *console.Console // nil if the console is disabled
 	metrics   *telemetry.Telemetry
-	handler   http.Handler    // the API and the webhooks of providers, with metrics
-	sender    *webhook.Sender // nil if the configuration names no receiver
+	handler   http.Handler    // serves the API, the console, and incoming webhooks, and records metrics
+	sender    *webhook.Sender // nil if notifications are disabled
 }
 
-// Run serves until ctx ends, and then finishes the running requests. It calls load at its start and after each hangup,
-// to read the configuration at path.
+// Run serves until ctx is done, and then shuts down gracefully. load must read the configuration file at path. Run
+// calls it at startup, and again for each signal from hangups.
 func Run(ctx context.Context, path string, load func() (config.Config, error), hangups <-chan os.Signal, version string) (err error) {
-	p := &process{path: path, load: load, hangups: hangups}
+	p := &process{configPath: path, load: load, hangups: hangups}
 	slog.SetDefault(slog.New(service.LogRequests(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: &p.level}))))
-	if p.started, err = load(); err != nil {
+	if p.startConfig, err = load(); err != nil {
 		return err
 	}
 	store, endTraces, err := p.prepare(ctx)
@@ -71,20 +77,21 @@ func Run(ctx context.Context, path string, load func() (config.Config, error), h
 	})
 }
 
-// prepare does all that a server does before it opens its store. end sends the last traces.
+// prepare runs the startup steps that don't need the store, and returns the store's address. The caller must call end
+// to flush traces.
 func (p *process) prepare(ctx context.Context) (store storeurl.Address, end func(), err error) {
 	p.warn(slices.Concat(config.UnknownVariables(os.Environ()))...)
-	if err := cmp.Or(p.use(ctx, p.started), checkAddresses(ctx, p.started)); err != nil {
+	if err := cmp.Or(p.applyConfig(ctx, p.startConfig), checkAddresses(ctx, p.startConfig)); err != nil {
 		return store, nil, err
 	}
-	if store, err = p.started.StoreAddress(p.warn); err != nil {
+	if store, err = p.startConfig.StoreAddress(p.warn); err != nil {
 		return store, nil, err
 	}
-	end, err = sendTraces(ctx, p.warn)
+	end, err = startTracing(ctx, p.warn)
 	return store, end, err
 }
 
-// warn logs each warning once, although the files are read each minute.
+// warn logs the warnings that haven't been logged yet. Otherwise, the periodic reload would repeat them every minute.
 func (p *process) warn(warnings ...string) {
 	for _, w := range warnings {
 		if !slices.Contains(p.warnings, w) {
@@ -94,21 +101,23 @@ func (p *process) warn(warnings ...string) {
 	}
 }
 
-// serve calls ready when it listens. Errors name setting as the source of the address.
+// serve starts the listeners and background goroutines, calls ready, and serves until ctx is done. setting is the key
+// or flag that supplied the listen address, for error messages.
 func (p *process) serve(ctx context.Context, setting string, ready func(url string) error) error {
-	l, err := listen(ctx, setting, p.started.Listen)
+	l, err := listen(ctx, setting, p.startConfig.Listen)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
 	url := "http://" + l.Addr().String()
-	if p.callers.Load().tls != nil {
+	if p.auth.Load().tls != nil {
 		url = "https://" + l.Addr().String()
+		// Look up the TLS configuration for each handshake, so that a reloaded certificate takes effect.
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return p.callers.Load().tls, nil
+			return p.auth.Load().tls, nil
 		}})
 	}
-	endMonitoring, err := p.monitor(ctx)
+	endMonitoring, err := p.startMonitoring(ctx)
 	if err != nil {
 		return err
 	}
@@ -127,15 +136,17 @@ func (p *process) serve(ctx context.Context, setting string, ready func(url stri
 	return p.serveUntil(ctx, l)
 }
 
-// serveUntil serves until ctx ends. Then it makes /readyz red and ends long polls, but still accepts
-// requests for the delay, so that proxies notice. After that, it waits for running requests, at most until the timeout.
+// serveUntil serves until ctx is done, and then shuts down in two phases. For ShutdownDelay, /readyz fails and long
+// polls end, but requests are still accepted, which gives proxies time to reroute traffic. The server then waits up to
+// ShutdownTimeout for in-flight requests.
 func (p *process) serveUntil(ctx context.Context, l net.Listener) error {
-	// With its small heap, a busy server would collect garbage dozens of times a second. This untouched block makes the collector
-	// wait for as much more garbage. A higher GOGC would also multiply the memory of a flood of large requests.
+	// Heap ballast. The live heap is so small that a busy server would collect garbage dozens of times per second. This
+	// untouched block raises the threshold by a fixed amount, whereas a higher GOGC would also multiply memory use
+	// during a flood of large requests.
 	defer runtime.KeepAlive(make([]byte, 16<<20))
 	server := p.api.Server()
 	server.Handler = p.handler
-	if p.started.Console.HasProxy() { // it sends all groups of a person, and again in its own cookies
+	if p.startConfig.Console.HasProxy() { // the proxy sends all of a user's groups, in headers and in its cookies
 		server.MaxHeaderBytes = 128 << 10
 	}
 	ended := make(chan error, 1)
@@ -145,13 +156,13 @@ func (p *process) serveUntil(ctx context.Context, l net.Listener) error {
 		return err
 	case <-ctx.Done():
 	}
-	slog.Info("pawl: stopping", "shutdown_delay", p.started.ShutdownDelay.String(), "shutdown_timeout", p.started.ShutdownTimeout.String())
+	slog.Info("pawl: stopping", "shutdown_delay", p.startConfig.ShutdownDelay.String(), "shutdown_timeout", p.startConfig.ShutdownTimeout.String())
 	p.api.Stop()
-	time.Sleep(p.started.ShutdownDelay)
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.started.ShutdownTimeout)
+	time.Sleep(p.startConfig.ShutdownDelay)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.startConfig.ShutdownTimeout)
 	defer cancel()
 	if err := server.Shutdown(grace); err != nil {
-		slog.Warn("pawl: some requests were still running when the server stopped", "waited", p.started.ShutdownTimeout.String())
+		slog.Warn("pawl: some requests were still running when the server stopped", "waited", p.startConfig.ShutdownTimeout.String())
 	}
 	_ = server.Close()
 	<-ended

@@ -13,15 +13,16 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// Survey says who can approve what. It has no logic of its own for that: each way to answer is tried at the server's desk.
+// Survey reports who can approve under each approval rule. It is computed by running simulated approvals through the
+// server's real authorization code, so it doesn't duplicate that logic.
 type Survey struct {
 	Rules       []SurveyedRule
-	Fingerprint string // of the rules, the list of people, and who can answer
+	Fingerprint string // hash of the rules, the listed users, and the eligible approvers
 
-	realm string
+	realm string // the store's name, for a metric label
 }
 
-// SurveyedRule is a rule, and those who can answer under it.
+// SurveyedRule is an approval rule together with its eligible approvers.
 type SurveyedRule struct {
 	Rule         string     `json:"rule"`
 	Kind         string     `json:"kind"`
@@ -36,59 +37,59 @@ type SurveyedRule struct {
 	Answerers    []Answerer `json:"answerers"`
 }
 
-// Answerer is one way to give a yes that counts.
+// Answerer describes a user, or a class of users, whose approval counts under a rule, and how they authenticate.
 type Answerer struct {
-	Person      string   `json:"person,omitempty"`     // empty for each member of the groups, or each name that a program sends
-	Credential  string   `json:"credential,omitempty"` // empty for a sign-in
-	SignIn      string   `json:"sign_in,omitempty"`    // an identity provider's issuer, or "proxy"
-	Groups      []string `json:"groups,omitempty"`     // the person must be in all of them
-	CountsAsOne bool     `json:"counts_as_one,omitempty"`
+	Person      string   `json:"person,omitempty"`        // empty for any group member, or any user of an application
+	Credential  string   `json:"credential,omitempty"`    // empty for a sign-in
+	SignIn      string   `json:"sign_in,omitempty"`       // an identity provider's issuer, or "proxy"
+	Groups      []string `json:"groups,omitempty"`        // the user must be in all of them
+	CountsAsOne bool     `json:"counts_as_one,omitempty"` // all of the application's users count as one
 	AnyTenant   bool     `json:"any_tenant,omitempty"`
-	Tenants     []string `json:"tenants,omitempty"` // of the requests; "" is for those without one
+	Tenants     []string `json:"tenants,omitempty"` // whose requests can be approved; "" means no tenant
 }
 
-// surveyor tries the ways to answer that one configuration has.
+// A surveyor simulates the approvals that one configuration makes possible.
 type surveyor struct {
-	desk    *desk.Desk
-	as      func(service.Credential) *access.Session
-	callers *callers
-	people  []desk.Listed
-	groups  map[string][]string // by role
-	tenants []string            // all that the configuration names, sorted
+	desk       *desk.Desk
+	newSession func(service.Credential) *access.Session
+	auth       *authState
+	people     []desk.Listed
+	groups     map[string][]string // the groups that have each role
+	tenants    []string            // all tenants in the configuration, sorted
 }
 
-// survey finds out who can approve what, and warns about each rule that can't be met.
-func (p *process) survey(realm string) {
-	entrance := core.Unseal(p.api)
-	gates := entrance.Gates.WithDesk(p.approvals) // during a check, the API has none
+// updateSurvey recomputes p.latestSurvey, and warns about each rule that has too few eligible approvers.
+func (p *process) updateSurvey(realm string) {
+	internalAPI := core.Unseal(p.api)
+	gates := internalAPI.Gates.WithDesk(p.approvals) // in pawl check, the API is built without approvals
 	s := surveyor{
-		desk:    p.desk(),
-		as:      func(c service.Credential) *access.Session { return gates.As(entrance.Convert(c)) },
-		callers: p.callers.Load(),
+		desk:       p.desk(),
+		newSession: func(c service.Credential) *access.Session { return gates.As(internalAPI.Convert(c)) },
+		auth:       p.auth.Load(),
 	}
 	s.people, s.groups = p.desk().People().Sorted()
 	s.tenants = s.namedTenants()
 	found := Survey{Rules: []SurveyedRule{}, realm: realm}
 	rulings := p.desk().Rulings()
 	for _, r := range rulings {
-		surveyed, most := s.rule(r)
+		surveyed, maxApprovals := s.surveyRule(r)
 		found.Rules = append(found.Rules, surveyed)
 		if !surveyed.CanBeMet {
-			p.warn(tooFew(r, most))
+			p.warn(unsatisfiableRuleWarning(r, maxApprovals))
 		}
 	}
-	found.Fingerprint = fingerprint(rulings, found.Rules, s.people, s.groups, p.started.StrictKinds)
-	p.surveyed.Store(&found)
+	found.Fingerprint = fingerprint(rulings, found.Rules, s.people, s.groups, p.startConfig.StrictKinds)
+	p.latestSurvey.Store(&found)
 }
 
-// warnOfUnlistedApprovers warns about each way in which a user who isn't in the list can approve an application's
-// requests. Pawl may not recognize that user under the name that the application sends [Q3].
+// warnOfUnlistedApprovers warns if users who aren't listed in people can approve requests that an application creates.
+// The application might know such a user under another name, so Pawl couldn't detect self-approval [Q3].
 func (p *process) warnOfUnlistedApprovers() {
-	surveyed := p.surveyed.Load()
-	if surveyed == nil || !p.latest.HasApplications() {
+	surveyed := p.latestSurvey.Load()
+	if surveyed == nil || !p.latestConfig.HasApplications() {
 		return
 	}
-	var ways []string
+	var sources []string
 	for _, r := range surveyed.Rules {
 		if r.OnlyAsker || r.SelfApproval && r.People == 1 { // the requester's own approval is enough anyway
 			continue
@@ -97,30 +98,32 @@ func (p *process) warnOfUnlistedApprovers() {
 			switch {
 			case p.desk().People().Lists(a.Person):
 			case a.Credential != "":
-				ways = append(ways, fmt.Sprintf("the credential %q", a.Credential))
+				sources = append(sources, fmt.Sprintf("the credential %q", a.Credential))
 			default:
-				ways = append(ways, fmt.Sprintf("sign-in at %q", a.SignIn))
+				sources = append(sources, fmt.Sprintf("sign-in at %q", a.SignIn))
 			}
 		}
 	}
-	if ways == nil {
+	if sources == nil {
 		return
 	}
-	slices.Sort(ways)
+	slices.Sort(sources)
 	p.warn(fmt.Sprintf("users who aren't listed in people can approve an application's requests (through %s), "+
 		"including their own if the application names them differently; list each approver with other_names, "+
-		"and require a role that only people assigns", strings.Join(slices.Compact(ways), ", ")))
+		"and require a role that only people assigns", strings.Join(slices.Compact(sources), ", ")))
 }
 
-// fingerprint must get no token and no hash of one, because a metric has its result.
+// fingerprint returns a short hash of parts. The result is published in a metric, so parts must never include a token
+// or a token's hash.
 func fingerprint(parts ...any) string {
 	text, _ := json.Marshal(parts) // they have only strings, numbers, and booleans
 	sum := sha256.Sum256(text)
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// rule also returns the most people who can approve one request together, up to as many as the rule needs.
-func (s surveyor) rule(r desk.Ruling) (_ SurveyedRule, most int) {
+// surveyRule finds the eligible approvers of r. maxApprovals is the largest number of approvals that one request can
+// collect in any tenant, capped at the number that r requires.
+func (s surveyor) surveyRule(r desk.Ruling) (_ SurveyedRule, maxApprovals int) {
 	surveyed := SurveyedRule{
 		Rule:         r.Text,
 		Kind:         r.Kind,
@@ -133,30 +136,31 @@ func (s surveyor) rule(r desk.Ruling) (_ SurveyedRule, most int) {
 		OnlyAsker:    r.OnlyAsker,
 		Answerers:    []Answerer{},
 	}
-	var ways []way
+	var paths []approvalPath
 	if !r.Free {
-		ways = s.ways(r)
+		paths = s.findPaths(r)
 	}
-	for _, w := range ways {
-		surveyed.Answerers = append(surveyed.Answerers, w.Answerer)
+	for _, path := range paths {
+		surveyed.Answerers = append(surveyed.Answerers, path.Answerer)
 	}
 	for _, tenant := range append([]string{anotherTenant}, s.tenants...) {
-		if most == r.People {
+		if maxApprovals == r.People {
 			break
 		}
 		trial := s.desk.Try(r, tenant)
-		for _, w := range ways {
-			for more := w.AnyTenant || slices.Contains(w.Tenants, tenant); more && trial.Yeses() < r.People; {
-				more = w.approve(trial, tenant)
+		for _, path := range paths {
+			// Keep using a path until its approvals stop counting, because it can represent many users.
+			for more := path.AnyTenant || slices.Contains(path.Tenants, tenant); more && trial.Yeses() < r.People; {
+				more = path.approve(trial, tenant)
 			}
 		}
-		most = max(most, trial.Yeses())
+		maxApprovals = max(maxApprovals, trial.Yeses())
 	}
-	surveyed.CanBeMet = most == r.People
-	return surveyed, most
+	surveyed.CanBeMet = maxApprovals == r.People
+	return surveyed, maxApprovals
 }
 
-func tooFew(r desk.Ruling, most int) string {
+func unsatisfiableRuleWarning(r desk.Ruling, maxApprovals int) string {
 	needs := "the right approve for that kind"
 	if r.Role != "" {
 		needs = fmt.Sprintf("the role %q and %s", r.Role, needs)
@@ -164,9 +168,9 @@ func tooFew(r desk.Ruling, most int) string {
 	if r.OnlyAsker {
 		needs += ", with a personal token or a sign-in"
 	}
-	if most == 0 {
+	if maxApprovals == 0 {
 		return fmt.Sprintf("the rule %q can never be met here: no one has %s; correct the rule, or add the people", r.Text, needs)
 	}
 	return fmt.Sprintf("the rule %q can never be met here: no tenant has more than %d of the %d people with %s; "+
-		"correct the rule, or add the people", r.Text, most, r.People, needs)
+		"correct the rule, or add the people", r.Text, maxApprovals, r.People, needs)
 }

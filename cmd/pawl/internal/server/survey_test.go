@@ -17,7 +17,7 @@ func (d *deployment) token(name, fields string) string {
 
 func tokenOf(name string) string { return "the-token-of-" + name + "-0123456789" }
 
-func TestSurvey(t *testing.T) {
+func TestSurveyListsEligibleApprovers(t *testing.T) {
 	d := deploy(t)
 	d.identityProvider()
 	d.write("proxy.secret", "the-secret-of-the-proxy")
@@ -55,8 +55,8 @@ func TestSurvey(t *testing.T) {
 		},
 		"proxy": {proxy + twoLeads + "people: {robert: {other_names: [bob], roles: [lead]}}", "person:bob sign_in:proxy tenants:[]", "more than 1 of"},
 	} {
-		d.assembled(c.lines, func(p *process) {
-			rule := p.surveyed.Load().Rules[0]
+		d.withServer(c.lines, func(p *process) {
+			rule := p.latestSurvey.Load().Rules[0]
 			var answerers []string
 			for _, a := range rule.Answerers {
 				text, err := json.Marshal(a)
@@ -77,8 +77,8 @@ func TestSurvey(t *testing.T) {
 	}
 }
 
-// TestSurveyAgreesWithAnswers lets each credential answer a real request of each tenant and rule.
-func TestSurveyAgreesWithAnswers(t *testing.T) {
+// Each credential tries to approve a real request for each tenant and rule.
+func TestSurveyAgreesWithRealApprovals(t *testing.T) {
 	d := deploy(t)
 	d.write("app.token", appsToken)
 	credentials := map[string]string{
@@ -97,9 +97,9 @@ func TestSurveyAgreesWithAnswers(t *testing.T) {
 roles: {lead: [g-17]}
 people: {nina: {tenant: hq, roles: [lead], answers_for: [a, b]}}`
 	const ask = `{"id": %q, "caller": {"principal": "alice", "tenant": %q}, "intent": {"kind": "pay", "details": {"amount": %d}}}`
-	d.assembled(lines, func(p *process) {
+	d.withServer(lines, func(p *process) {
 		counted := 0
-		for i, rule := range p.surveyed.Load().Rules {
+		for i, rule := range p.latestSurvey.Load().Rules {
 			for name := range credentials {
 				for _, tenant := range []string{"", "a", "b", "hq"} {
 					id := reviewIn(post(p, appsToken, "/v1/approvals", ask, fmt.Sprint(name, i), tenant, 5+100*i)).OperationID
@@ -120,7 +120,7 @@ people: {nina: {tenant: hq, roles: [lead], answers_for: [a, b]}}`
 	})
 }
 
-func TestFingerprint(t *testing.T) {
+func TestFingerprintChangesOnlyWithEffectivePolicy(t *testing.T) {
 	d := deploy(t)
 	base := d.token("bob", "rights: [approve], principal: bob") + `approvals:
   - {kind: pay, up_to: 5 USD, free: true}
@@ -138,14 +138,14 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
   {kind: pay, up_to: "5 EUR", free: true, amount: amount}, {kind: pay, up_to: 5 USD, free: true}]
 `
 	scrape := func(p *process) string {
-		found := regexp.MustCompile(`\npawl_rules_info\{fingerprint="(\w{16})",realm=".+"} 1\n`).FindStringSubmatch(get(p.monitoring(), "/metrics", "").Body.String())
+		found := regexp.MustCompile(`\npawl_rules_info\{fingerprint="(\w{16})",realm=".+"} 1\n`).FindStringSubmatch(get(p.monitoringHandler(), "/metrics", "").Body.String())
 		if found == nil {
 			t.Fatal("the metric is missing")
 		}
 		return found[1]
 	}
 	of := func(lines string) (fingerprint string) {
-		d.assembled(lines, func(p *process) { fingerprint = scrape(p) })
+		d.withServer(lines, func(p *process) { fingerprint = scrape(p) })
 		return fingerprint
 	}
 	first := of(base)
@@ -164,7 +164,7 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
 			t.Errorf("%q doesn't change the fingerprint", change[1])
 		}
 	}
-	d.assembled(base, func(p *process) {
+	d.withServer(base, func(p *process) {
 		for _, change := range [][2]string{{"[a, b]", "[a]"}, {"[x, y]", "[x]"}, {"[approve]", "[audit]"}, {"[approve]", "[approve], kinds: [pay]"}} {
 			next := strings.Replace(base, change[0], change[1], 1)
 			d.must(p.reload(t.Context(), d.load(next)))

@@ -19,9 +19,9 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// tracesWanted reads the usual variables of OpenTelemetry. As its specification says, a value that Pawl doesn't know counts
-// as not set.
-func tracesWanted(warn func(...string)) bool {
+// isTracingEnabled reports whether the standard OpenTelemetry environment variables enable tracing. As the
+// specification requires, an unrecognized value counts as unset.
+func isTracingEnabled(warn func(...string)) bool {
 	variable := func(name string) string { return strings.ToLower(strings.TrimSpace(os.Getenv(name))) }
 	switch disabled := variable("OTEL_SDK_DISABLED"); disabled {
 	case "true":
@@ -30,46 +30,46 @@ func tracesWanted(warn func(...string)) bool {
 	default:
 		warn(fmt.Sprintf("Pawl ignores %q in OTEL_SDK_DISABLED; write true or false", disabled))
 	}
-	wanted := cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), variable("OTEL_EXPORTER_OTLP_ENDPOINT")) != ""
+	enabled := cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), variable("OTEL_EXPORTER_OTLP_ENDPOINT")) != ""
 	for exporter := range strings.FieldsSeq(strings.ReplaceAll(variable("OTEL_TRACES_EXPORTER"), ",", " ")) {
 		switch exporter {
 		case "none":
 			return false
 		case "otlp":
-			wanted = true
+			enabled = true
 		default:
 			warn(fmt.Sprintf("Pawl ignores %q in OTEL_TRACES_EXPORTER; write otlp or none", exporter))
 		}
 	}
-	if wanted && cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL")) == "grpc" {
+	if enabled && cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL")) == "grpc" {
 		warn("Pawl sends traces only over HTTP, not grpc; name the collector's port for HTTP, usually 4318")
 	}
-	return wanted
+	return enabled
 }
 
-// sendTraces sends traces to a collector if they are wanted. end sends the last ones.
-func sendTraces(ctx context.Context, warn func(...string)) (end func(), err error) {
-	if !tracesWanted(warn) {
+// startTracing starts exporting traces, if tracing is enabled. end flushes the remaining spans, for up to two seconds.
+func startTracing(ctx context.Context, warn func(...string)) (end func(), err error) {
+	if !isTracingEnabled(warn) {
 		return func() {}, nil
 	}
-	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithHTTPClient(collectorClient()))
+	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithHTTPClient(newCollectorClient()))
 	if err != nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "cannot send traces: %w; check the variables OTEL_…", err)
 	}
-	this, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "pawl")), resource.WithFromEnv(), resource.WithTelemetrySDK())
+	attributes, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "pawl")), resource.WithFromEnv(), resource.WithTelemetrySDK())
 	if err != nil {
 		warn("Pawl ignores a part of OTEL_RESOURCE_ATTRIBUTES; write it as name=value,name=value")
 	}
-	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(this))
+	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(attributes))
 	otel.SetTracerProvider(provider)
 	otel.SetTextMapPropagator(propagation.TraceContext{})
-	lost := func(err error) { slog.Warn("pawl: traces are lost", "error", err) }
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(lost))
+	logLoss := func(err error) { slog.Warn("pawl: traces are lost", "error", err) }
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(logLoss))
 	return func() {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
+		flushCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()
-		if err := provider.Shutdown(last); err != nil {
-			lost(err)
+		if err := provider.Shutdown(flushCtx); err != nil {
+			logLoss(err)
 		}
 	}, nil
 }

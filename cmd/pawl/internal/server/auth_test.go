@@ -14,22 +14,22 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// deployment is the folder of a server.
+// deployment is a directory with a server's files.
 type deployment struct {
 	*testing.T
-	folder string
+	dir string
 }
 
 func (d *deployment) write(name, text string) {
 	d.Helper()
-	if err := os.WriteFile(filepath.Join(d.folder, name), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(d.dir, name), []byte(text), 0o600); err != nil {
 		d.Fatal(err)
 	}
 }
 
-// TestCallers: a token of an identity provider and one of a credential stand for what the configuration says.
-func TestCallers(t *testing.T) {
-	d := &deployment{T: t, folder: t.TempDir()}
+// The test covers an identity provider's token and a static token.
+func TestTokensAuthenticateAsConfigured(t *testing.T) {
+	d := &deployment{T: t, dir: t.TempDir()}
 	token := d.identityProvider()(claims{"email": "alice", "org": "acme", "sid": "s1", "groups": "agents"})
 	d.write("carol.token", "0123456789abcdef")
 	d.write("pawl.yaml", `store: sqlite:pawl.db
@@ -38,11 +38,11 @@ credentials:
 identity_providers:
   login: {audience: pawl, keys: keys.json, user: email, tenant: org, generation: sid, scopes: groups, rights: {agents: [execute]}, issuers: [b]}
 `)
-	c, err := config.Load(filepath.Join(d.folder, "pawl.yaml"), nil)
+	c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := openCallers(c, nil, new(process).warn)
+	a, err := loadAuthState(c, nil, new(process).warn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,25 +64,25 @@ identity_providers:
 	}
 }
 
-// TestServe_Renewal: another program renews a token's file, and the server needs no signal.
-func TestServe_Renewal(t *testing.T) {
-	d := &deployment{T: t, folder: t.TempDir()}
+// The server must pick up the new token without a signal.
+func TestServe_RereadsRotatedTokenFile(t *testing.T) {
+	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("carol.token", "the-first-token-1")
 	d.write("pawl.yaml", "store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n")
-	c, err := config.Load(filepath.Join(d.folder, "pawl.yaml"), nil)
+	c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var p process
-		if err := p.use(t.Context(), c); err != nil {
+		if err := p.applyConfig(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 		go p.reloadUntil(t.Context())
 		d.write("carol.token", "the-second-token-2")
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if _, err := p.callers.Load().authenticate(t.Context(), "the-second-token-2"); err != nil {
+		if _, err := p.auth.Load().authenticate(t.Context(), "the-second-token-2"); err != nil {
 			t.Error(err)
 		}
 	})

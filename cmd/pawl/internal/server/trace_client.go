@@ -13,10 +13,11 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// collectorClient returns the client that sends traces. An exporter that is given a client doesn't apply the variables for the
-// timeout and certificates, so this function does. The exporter still logs a value that can't be used.
-func collectorClient() *http.Client {
-	timeout, secure := 10*time.Second, &tls.Config{}
+// newCollectorClient returns the HTTP client that sends traces to the OpenTelemetry collector. With a custom client,
+// the exporter ignores the environment variables for the timeout and certificates, so this function applies them. It
+// skips invalid values, which the exporter still logs.
+func newCollectorClient() *http.Client {
+	timeout, tlsConfig := 10*time.Second, &tls.Config{}
 	for _, prefix := range []string{"OTEL_EXPORTER_OTLP_", "OTEL_EXPORTER_OTLP_TRACES_"} { // the later one wins
 		variable := func(name string) string { return strings.TrimSpace(os.Getenv(prefix + name)) }
 		if ms, err := strconv.ParseUint(variable("TIMEOUT"), 10, 32); err == nil {
@@ -24,14 +25,14 @@ func collectorClient() *http.Client {
 		}
 		authorities := x509.NewCertPool()
 		if pem, err := secret.ReadText(variable("CERTIFICATE")); err == nil && authorities.AppendCertsFromPEM(pem) {
-			secure.RootCAs = authorities
+			tlsConfig.RootCAs = authorities
 		}
 		if own, err := secret.KeyPair(variable("CLIENT_CERTIFICATE"), variable("CLIENT_KEY")); err == nil {
-			secure.Certificates = []tls.Certificate{own}
+			tlsConfig.Certificates = []tls.Certificate{own}
 		}
 	}
 	c := httpclient.With(&http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ForceAttemptHTTP2: true,
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ForceAttemptHTTP2: true,
 		TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second,
 	})
 	c.Timeout = timeout

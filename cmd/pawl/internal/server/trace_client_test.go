@@ -33,7 +33,7 @@ func TestCollectorClient(t *testing.T) {
 	} {
 		t.Setenv("OTEL_EXPORTER_OTLP_"+name, value)
 	}
-	c := collectorClient()
+	c := newCollectorClient()
 	defer c.CloseIdleConnections()
 	r, err := c.Get(collector.URL)
 	if err != nil {

@@ -1,0 +1,232 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/service"
+)
+
+// This file enumerates the paths by which an approval can reach the server: personal tokens, sign-ins, and applications
+// that act for users. It tests each path by approving a simulated request (desk.Trial), which runs the real
+// authorization code without using the store.
+
+// anotherTenant stands for all tenants that the configuration doesn't name.
+const anotherTenant = "(another tenant)"
+
+// An approvalPath is one way to submit an approval.
+type approvalPath struct {
+	Answerer
+	// approve submits an approval to a simulated request of the given tenant, and reports whether it counted. If the
+	// path is open to many users, each call acts as a user who hasn't approved yet.
+	approve func(t *desk.Trial, tenant string) bool
+}
+
+// newApproverName returns a made-up username that hasn't approved t yet.
+func newApproverName(t *desk.Trial) string { return fmt.Sprintf("(person %d)", t.Yeses()) }
+
+// findPaths returns the paths whose approvals count under rule r. Applications come last, because an approval sent
+// through an application can block the personal approval of that credential's holder.
+func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
+	credentials := map[string]service.Credential{}
+	for _, c := range s.auth.tokens {
+		credentials[c.Name] = c
+	}
+	var personal, signedIn, applications []approvalPath
+	for _, name := range slices.Sorted(maps.Keys(credentials)) {
+		c := credentials[name]
+		session := s.newSession(c)
+		own := approvalPath{
+			Answerer: Answerer{Person: c.Caller.Principal, Credential: name},
+			approve:  func(t *desk.Trial, _ string) bool { return session.TryYes(t, nil) },
+		}
+		if s.probeTenants(&own, r, s.desk.People().Tenants(driver.Caller(c.Caller))) {
+			personal = append(personal, own)
+		}
+		application := approvalPath{
+			Answerer: Answerer{Credential: name, CountsAsOne: !c.SignsPeopleIn},
+			approve: func(t *desk.Trial, tenant string) bool {
+				return session.TryYes(t, &api.Caller{Principal: newApproverName(t), Tenant: tenant, Scopes: []string{cmp.Or(r.Role, "any")}})
+			},
+		}
+		if s.probeTenants(&application, r, nil) {
+			applications = append(applications, application)
+		}
+	}
+	for _, method := range s.signInMethods() {
+		signedIn = append(signedIn, s.findSignInPaths(method, r)...)
+	}
+	return slices.Concat(personal, signedIn, applications)
+}
+
+// probeTenants records in path the tenants in which its approval counts under r, and reports whether there are any. It
+// tries the candidates, or all tenants if candidates is nil.
+func (s surveyor) probeTenants(path *approvalPath, r desk.Ruling, candidates []string) bool {
+	if candidates == nil {
+		candidates = s.tenants
+		path.AnyTenant = path.approve(s.desk.Try(r, anotherTenant), anotherTenant)
+	}
+	for _, tenant := range slices.Sorted(slices.Values(candidates)) {
+		if !path.AnyTenant && path.approve(s.desk.Try(r, tenant), tenant) {
+			path.Tenants = append(path.Tenants, tenant)
+		}
+	}
+	return path.AnyTenant || path.Tenants != nil
+}
+
+// A signInMethod is an identity provider or the console's proxy.
+type signInMethod struct {
+	name       string
+	groups     []string // the groups that have permissions, sorted
+	byName     bool     // permissions are assigned by username: a user's only group is their own name
+	credential func(user, tenant string, groups []string) (service.Credential, error)
+}
+
+func (s surveyor) signInMethods() (all []signInMethod) {
+	for _, p := range s.auth.providers {
+		userClaim, groupsClaim := cmp.Or(p.User, "sub"), cmp.Or(p.Scopes, "scope")
+		all = append(all, signInMethod{
+			name:   p.Issuer,
+			groups: slices.Sorted(maps.Keys(p.Rights)),
+			byName: userClaim == groupsClaim,
+			credential: func(user, tenant string, groups []string) (service.Credential, error) {
+				var list []any
+				for _, group := range groups {
+					list = append(list, group)
+				}
+				claims := map[string]any{groupsClaim: list, userClaim: user}
+				if p.Tenant != "" {
+					claims[p.Tenant] = tenant
+				}
+				return p.Credential(claims)
+			},
+		})
+	}
+	if auth := s.auth.console; auth.proxySecrets != nil {
+		all = append(all, signInMethod{
+			name:   "proxy",
+			groups: slices.Sorted(maps.Keys(auth.proxy.Rights)),
+			byName: auth.proxy.GroupsHeader == "",
+			credential: func(user, tenant string, groups []string) (service.Credential, error) {
+				if auth.proxy.TenantHeader == "" {
+					tenant = ""
+				}
+				return auth.proxyUserCredential(user, tenant, groups)
+			},
+		})
+	}
+	return all
+}
+
+// findSignInPaths returns the paths through one sign-in method: first the sets of groups whose members can all approve,
+// and then the users whose entry in people lets them approve more than their groups alone do.
+func (s surveyor) findSignInPaths(method signInMethod, r desk.Ruling) (found []approvalPath) {
+	if method.byName {
+		for _, name := range method.groups {
+			found = append(found, s.findUserPaths(method, r, name)...)
+		}
+		return found
+	}
+	// Try single groups and then pairs, because one group can grant the permission and another the role.
+	var sets [][]string
+	for _, group := range method.groups {
+		sets = append(sets, []string{group})
+	}
+	for _, group := range method.groups {
+		for _, other := range slices.Compact(slices.Sorted(slices.Values(append([]string{r.Role}, s.groups[r.Role]...)))) {
+			if other != "" && other != group {
+				sets = append(sets, []string{group, other})
+			}
+		}
+	}
+	for _, groups := range sets {
+		path := s.newSignInPath(method, nil, groups)
+		if !isCovered(found, groups) && s.probeTenants(&path, r, nil) {
+			found = append(found, path)
+		}
+	}
+	groupPaths := slices.Clone(found)
+	for _, person := range s.people {
+		var userPaths []approvalPath
+		for _, groups := range sets {
+			if isCovered(userPaths, groups) || person.AnswersFor == nil && isCovered(groupPaths, groups) {
+				continue
+			}
+			if path := s.newSignInPath(method, &person, groups); s.probeTenants(&path, r, append([]string{person.Tenant}, person.AnswersFor...)) {
+				userPaths = append(userPaths, path)
+			}
+		}
+		found = append(found, userPaths...)
+	}
+	return found
+}
+
+// findUserPaths returns the paths of a user who has permissions by name. If no entry in people yields a path, it tries
+// all tenants, because the user's tenant is known only at sign-in.
+func (s surveyor) findUserPaths(method signInMethod, r desk.Ruling, name string) (found []approvalPath) {
+	for _, person := range s.people {
+		if person.Name == name || slices.Contains(person.OtherNames, name) {
+			person.Name = name
+			path := s.newSignInPath(method, &person, []string{name})
+			path.Groups = nil
+			if s.probeTenants(&path, r, append([]string{person.Tenant}, person.AnswersFor...)) {
+				found = append(found, path)
+			}
+		}
+	}
+	path := approvalPath{Answerer: Answerer{Person: name, SignIn: method.name}}
+	path.approve = func(t *desk.Trial, tenant string) bool {
+		c, err := method.credential(name, tenant, []string{name})
+		return err == nil && s.newSession(c).TryYes(t, nil)
+	}
+	if found == nil && s.probeTenants(&path, r, nil) {
+		found = append(found, path)
+	}
+	return found
+}
+
+// newSignInPath returns the path of a listed user who signs in with the given groups. If person is nil, the path
+// represents any member of those groups in the request's tenant.
+func (s surveyor) newSignInPath(method signInMethod, person *desk.Listed, groups []string) approvalPath {
+	path := approvalPath{Answerer: Answerer{SignIn: method.name, Groups: groups}}
+	if person != nil {
+		path.Person = person.Name
+	}
+	path.approve = func(t *desk.Trial, tenant string) bool {
+		name := newApproverName(t)
+		if person != nil {
+			name, tenant = person.Name, person.Tenant
+		}
+		c, err := method.credential(name, tenant, groups)
+		return err == nil && c.Caller.Tenant == tenant && s.newSession(c).TryYes(t, nil)
+	}
+	return path
+}
+
+// isCovered reports whether one of the paths requires only a subset of groups, which makes another path redundant.
+func isCovered(paths []approvalPath, groups []string) bool {
+	return slices.ContainsFunc(paths, func(path approvalPath) bool {
+		return !slices.ContainsFunc(path.Groups, func(group string) bool { return !slices.Contains(groups, group) })
+	})
+}
+
+// namedTenants returns all tenants that the configuration mentions, sorted, including "" for no tenant.
+func (s surveyor) namedTenants() []string {
+	tenants := append([]string{""}, s.auth.console.proxy.Tenants...)
+	for _, c := range s.auth.tokens {
+		tenants = append(append(tenants, c.Caller.Tenant), c.Limits.Tenants...)
+	}
+	for _, p := range s.auth.providers {
+		tenants = append(tenants, p.Limits.Tenants...)
+	}
+	for _, person := range s.people {
+		tenants = append(append(tenants, person.Tenant), person.AnswersFor...)
+	}
+	slices.Sort(tenants)
+	return slices.Compact(tenants)
+}
