@@ -11,71 +11,76 @@ import (
 	"github.com/pawl-go/pawl/internal/place"
 )
 
-// This file says which details an action must have, and compares them with the provider's.
+// This file validates an action's details (its JSON parameters) against the provider file's example, and extracts the
+// corresponding values from the provider's records.
 
-// shape has the fields of an object in the file's example, by their keys.
-type shape map[string]field
+// A schema describes the fields of a JSON object, by key. It is inferred from the file's example.
+type schema map[string]field
 
-// field is one detail, or a part of one.
+// A field is one detail, which can be nested in another.
 type field struct {
-	name     string // as the file writes it, such as amount.value
-	typ      string
+	name     string // full dotted name, such as amount.value
+	typ      string // as returned by typeOf
 	optional bool
-	inside   shape // nil unless this is an object, and the file names one of its fields
+	children schema // nil unless this is an object, and the file names one of its fields
 }
 
-// newShape returns the shape of an object in the example. named has all details that the file mentions.
-func newShape(example map[string]json.RawMessage, prefix string, named, optional []string) shape {
-	s := shape{}
+// newSchema infers the schema of an object in the example. named lists all details that the file mentions. A nested
+// object gets its own schema only if the file mentions one of its fields. Otherwise, it can have any content.
+func newSchema(example map[string]json.RawMessage, prefix string, named, optional []string) schema {
+	s := schema{}
 	for key, value := range example {
 		f := field{name: prefix + key, typ: typeOf(value), optional: slices.Contains(optional, prefix+key)}
 		leadsInside := func(name string) bool {
-			// A key of the example can have a dot itself.
+			// A key can itself contain a dot. Such a key takes precedence over a nested field.
 			return strings.HasPrefix(name, f.name+".") && example[strings.TrimPrefix(name, prefix)] == nil
 		}
 		if value[0] == '{' && slices.ContainsFunc(named, leadsInside) {
-			f.inside = newShape(objectOf(value), f.name+".", named, optional)
+			f.children = newSchema(objectOf(value), f.name+".", named, optional)
 		}
 		s[key] = f
 	}
 	return s
 }
 
-// all returns the fields at each depth, an object before its parts.
-func (s shape) all() (fields []field) {
-	for _, key := range sorted(s) {
+// all returns the fields at every depth, with each parent before its children.
+func (s schema) all() (fields []field) {
+	for _, key := range sortedKeys(s) {
 		fields = append(fields, s[key])
-		fields = append(fields, s[key].inside.all()...)
+		fields = append(fields, s[key].children.all()...)
 	}
 	return fields
 }
 
-func (s shape) has(name string) bool {
+func (s schema) has(name string) bool {
 	return slices.ContainsFunc(s.all(), func(f field) bool { return f.name == name })
 }
 
-// read adds each detail of an action to values, by its name. A detail that is optional and missing gets nil. Without one of
-// its other details, or with one that isn't sent, the action wouldn't be the approved one. The error has no text of the action's.
-func (s shape) read(given map[string]json.RawMessage, of string, values map[string]json.RawMessage) error {
+// flatten validates given against s, and adds each detail to values under its dotted name. A missing optional detail
+// gets nil. An unknown field is an error, like a missing required one: it wouldn't be sent, so the provider would
+// perform a different action from the approved one.
+//
+// label names the object in errors, which never quote given.
+func (s schema) flatten(given map[string]json.RawMessage, label string, values map[string]json.RawMessage) error {
 	for key := range given {
 		if _, known := s[key]; !known {
-			return s.misfit(of)
+			return s.mismatchError(label)
 		}
 	}
-	for _, key := range sorted(s) {
+	for _, key := range sortedKeys(s) {
 		f, value := s[key], given[key]
 		values[f.name] = value
 		switch {
 		case value == nil && !f.optional:
-			return s.misfit(of)
+			return s.mismatchError(label)
 		case value == nil:
-			for _, part := range f.inside.all() {
+			for _, part := range f.children.all() {
 				values[part.name] = nil
 			}
 		case typeOf(value) != f.typ:
-			return fmt.Errorf("%s must be %s", ofDetails+f.name, f.typ)
-		case f.inside != nil:
-			if err := f.inside.read(objectOf(value), ofDetails+f.name, values); err != nil {
+			return fmt.Errorf("%s must be %s", detailsPrefix+f.name, f.typ)
+		case f.children != nil:
+			if err := f.children.flatten(objectOf(value), detailsPrefix+f.name, values); err != nil {
 				return err
 			}
 		}
@@ -83,9 +88,9 @@ func (s shape) read(given map[string]json.RawMessage, of string, values map[stri
 	return nil
 }
 
-func (s shape) misfit(of string) error {
+func (s schema) mismatchError(label string) error {
 	var required, optional []string
-	for _, key := range sorted(s) {
+	for _, key := range sortedKeys(s) {
 		if s[key].optional {
 			optional = append(optional, key)
 		} else {
@@ -93,33 +98,33 @@ func (s shape) misfit(of string) error {
 		}
 	}
 	if optional == nil {
-		return fmt.Errorf("%s must have exactly the fields %q", of, required)
+		return fmt.Errorf("%s must have exactly the fields %q", label, required)
 	}
-	return fmt.Errorf("%s must have the fields %q, and no others but %q", of, required, optional)
+	return fmt.Errorf("%s must have the fields %q, and no others but %q", label, required, optional)
 }
 
-// required returns an example without its optional details.
-func (s shape) required(example map[string]json.RawMessage) map[string]json.RawMessage {
-	least := map[string]json.RawMessage{}
+// withoutOptional returns an example without its optional details.
+func (s schema) withoutOptional(example map[string]json.RawMessage) map[string]json.RawMessage {
+	minimal := map[string]json.RawMessage{}
 	for key, f := range s {
 		switch {
 		case f.optional:
-		case f.inside != nil:
-			least[key] = encode(f.inside.required(objectOf(example[key])))
+		case f.children != nil:
+			minimal[key] = encode(f.children.withoutOptional(objectOf(example[key])))
 		default:
-			least[key] = example[key]
+			minimal[key] = example[key]
 		}
 	}
-	return least
+	return minimal
 }
 
-// unused returns the details that aren't among the used ones, neither by themselves nor with an object around them.
-func (s shape) unused(used func(name string) bool) (names []string) {
-	for _, key := range sorted(s) {
+// unused returns the details for which used is false, both for the detail and for every object that contains it.
+func (s schema) unused(used func(name string) bool) (names []string) {
+	for _, key := range sortedKeys(s) {
 		switch f := s[key]; {
 		case used(f.name):
-		case len(f.inside) > 0:
-			names = append(names, f.inside.unused(used)...)
+		case len(f.children) > 0:
+			names = append(names, f.children.unused(used)...)
 		default:
 			names = append(names, f.name)
 		}
@@ -127,42 +132,42 @@ func (s shape) unused(used func(name string) bool) (names []string) {
 	return names
 }
 
-// mayLack reports whether an action can be without this detail.
-func (p *Provider) mayLack(name string) bool {
+// isOptional reports whether a detail, or an object that contains it, is optional.
+func (p *Provider) isOptional(name string) bool {
 	return slices.ContainsFunc(p.file.Optional, func(optional string) bool {
 		return name == optional || strings.HasPrefix(name, optional+".")
 	})
 }
 
-// reported reads the details that a record of the provider's has.
-type reported struct {
+// A recordReader extracts an action's details from a provider's record.
+type recordReader struct {
 	record json.RawMessage
-	places map[string]string // by the name of the detail
-	// certain says that the record is about the approved action, so a detail without a place is the approved one. Otherwise,
-	// it is null, which neither confirms nor contradicts the approval.
-	certain bool
+	paths  map[string]string // field paths in record, by detail name
+	// If assumeApproved is set, the record is known to concern the approved action, so a detail without a field path
+	// takes its approved value. Otherwise, it becomes null, which neither confirms nor contradicts the approval.
+	assumeApproved bool
 }
 
-// details returns the provider's value for each of the approved details.
-func (r reported) details(s shape, approved map[string]json.RawMessage) (map[string]json.RawMessage, error) {
+// readDetails returns the provider's value for each of the approved details.
+func (r recordReader) readDetails(s schema, approved map[string]json.RawMessage) (map[string]json.RawMessage, error) {
 	theirs := map[string]json.RawMessage{}
-	for _, key := range sorted(approved) {
+	for _, key := range sortedKeys(approved) {
 		f := s[key]
-		at, placed := r.places[f.name]
+		at, hasPath := r.paths[f.name]
 		switch {
-		case placed:
+		case hasPath:
 			found := place.Find(r.record, at)
 			if found == nil {
-				return nil, unclear("the provider's record has no detail at %q", at)
+				return nil, providerErrorf("the provider's record has no detail at %q", at)
 			}
-			theirs[key] = inApprovedForm(f.name, approved[key], found)
-		case f.inside != nil:
-			parts, err := r.details(f.inside, objectOf(approved[key]))
+			theirs[key] = normalizeMoney(f.name, approved[key], found)
+		case f.children != nil:
+			parts, err := r.readDetails(f.children, objectOf(approved[key]))
 			if err != nil {
 				return nil, err
 			}
 			theirs[key] = encode(parts)
-		case r.certain:
+		case r.assumeApproved:
 			theirs[key] = approved[key]
 		default:
 			theirs[key] = nil
@@ -173,9 +178,10 @@ func (r reported) details(s shape, approved map[string]json.RawMessage) (map[str
 
 var plainDecimal = regexp.MustCompile(`^-?\d{1,30}(\.\d{1,30})?$`)
 
-// inApprovedForm returns the approved value if the provider has only written it in its own way, such as "10.50" for "10.5", or
-// "usd" for "USD". Only money is read so, because the versions "1.1" and "1.10" differ.
-func inApprovedForm(name string, approved, found json.RawMessage) json.RawMessage {
+// normalizeMoney returns approved if found is the same amount or currency in another notation, such as "10.50" for
+// "10.5", or "usd" for "USD". Otherwise, it returns found. Other details aren't normalized: for example, the versions
+// "1.1" and "1.10" differ.
+func normalizeMoney(name string, approved, found json.RawMessage) json.RawMessage {
 	ours, theirs := place.Text(approved), place.Text(found)
 	switch {
 	case isCurrency(name):

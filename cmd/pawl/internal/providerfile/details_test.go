@@ -29,7 +29,7 @@ func TestNestedDetailsMustFit(t *testing.T) {
 		amount + `, "private": "x"`:           "no others",
 		amount + `, "note": null`:             "details.note must be text",
 	} {
-		err := p.check(core.Call{Operation: withDetails(`{"capture": "C", ` + details + `}`)})
+		err := p.validateDetails(core.Call{Operation: withDetails(`{"capture": "C", ` + details + `}`)})
 		if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "private") {
 			t.Errorf("%s: got %v, want %q", details, err, want)
 		}
@@ -50,22 +50,22 @@ func TestOptionalDetails(t *testing.T) {
 		`{"to":{"name":"n"},"v":"x"}`:           `/credits  {"all":[],"name":"n","v":"x"}`,
 		`{"to":{"floor":0,"name":"n"},"v":"x"}`: `/credits  {"all":[],"floor":0,"name":"n","v":"x"}`,
 	} {
-		o := withDetails(details)
-		r := must(p.newFiller(o, noSecret).request(p.file.Request))
+		op := withDetails(details)
+		r := must(p.newRenderer(op, fakeSecret).buildRequest(p.file.Request))
 		if got := r.URL.RequestURI() + " " + r.Header.Get("Cc") + " " + string(must(io.ReadAll(r.Body))); got != want {
 			t.Errorf("%s is sent as %s, want %s", details, got, want)
 		}
-		record := reported{record: []byte(`{"v": "x", "copy": "b", "name": "n"}`), places: p.file.Record.Details}
-		if theirs := must(p.intentOf(record, o.Intent)); !rules.Agrees(o.Intent, theirs, rules.OutcomeSucceeded) {
+		record := recordReader{record: []byte(`{"v": "x", "copy": "b", "name": "n"}`), paths: p.file.Record.Details}
+		if theirs := must(p.intentOf(record, op.Intent)); !rules.Agrees(op.Intent, theirs, rules.OutcomeSucceeded) {
 			t.Errorf("%s is found as %s", details, theirs.Details)
 		}
 	}
 }
 
-// TestObjectsSentWhole: unless the file names a part of an object, the object can have any fields. A key can have a dot.
+// Unless the file names one of an object's fields, the object can have any fields. A key can contain a dot.
 func TestObjectsSentWhole(t *testing.T) {
 	p := must(Load(changed(t, "{v: x}", "{v: {a: 1}, v.a: x}", body, `json: {v: "{{details.v}}", w: "{{details.v.a}}"}`), ignore))
-	r := must(p.newFiller(withDetails(`{"v": {"b": 2}, "v.a": "y"}`), noSecret).request(p.file.Request))
+	r := must(p.newRenderer(withDetails(`{"v": {"b": 2}, "v.a": "y"}`), fakeSecret).buildRequest(p.file.Request))
 	if got := string(must(io.ReadAll(r.Body))); got != `{"v":{"b":2},"w":"y"}` {
 		t.Errorf("the body is %s", got)
 	}
@@ -116,7 +116,7 @@ func TestOnlyMoneyMayDifferInForm(t *testing.T) {
 		{"version", `"1.1"`, `"1.10"`, false},
 		{"account", `"a"`, `"A"`, false},
 	} {
-		if got := string(inApprovedForm(c.name, []byte(c.approved), []byte(c.found))); (got == c.approved) != c.same {
+		if got := string(normalizeMoney(c.name, []byte(c.approved), []byte(c.found))); (got == c.approved) != c.same {
 			t.Errorf("%s: %s is read as %s", c.name, c.found, got)
 		}
 	}

@@ -20,57 +20,59 @@ import (
 )
 
 const (
-	renewBefore = time.Minute // its expiry, so that a token doesn't expire on the way
-	newFor      = time.Minute // if the provider rejects a token this young, another one won't help
+	renewalMargin = time.Minute // renew this long before expiry, so that a token doesn't expire in flight
+	freshTokenAge = time.Minute // if the provider rejects a token younger than this, a new one won't help
 )
 
-// token is an access token of OAuth.
+// token is an OAuth access token.
 type token struct {
-	text     string
-	gotAt    time.Time
-	renewAt  time.Time // zero if the provider named no expiry
-	rejected atomic.Bool
+	text      string
+	fetchedAt time.Time
+	renewAt   time.Time // zero if the provider specified no expiry
+	rejected  atomic.Bool
 }
 
-func (t *token) usable() bool {
+func (t *token) isUsable() bool {
 	return t != nil && !t.rejected.Load() && (t.renewAt.IsZero() || time.Now().Before(t.renewAt))
 }
 
-// reject notes that the provider has responded to this token with 401. It reports whether the token is old enough to have ended
-// early. A new token mends that without an operator.
-func (t *token) reject() (ended bool) {
+// markRejected prevents reuse of a token that got a 401 response. It reports whether the token is old enough that it
+// probably just expired early. In that case, fetching a new token fixes the problem without an operator.
+func (t *token) markRejected() (expired bool) {
 	t.rejected.Store(true)
-	return time.Since(t.gotAt) >= newFor
+	return time.Since(t.fetchedAt) >= freshTokenAge
 }
 
-// tokenCache has the one token of a provider file. Providers limit how often a client may ask for one.
+// A tokenCache holds the access token that all requests of a provider file share, because providers rate-limit their
+// token endpoints.
 type tokenCache struct {
-	turn     chan struct{} // locks token and err; unlike a mutex, it lets a call leave at its timeout
-	attempts atomic.Int64  // that have ended
+	lock     chan struct{} // guards token and err; unlike a mutex, it lets a waiter give up at its deadline
+	attempts atomic.Int64  // number of completed fetches
 	token    *token
-	err      error // of the last attempt
+	err      error // error of the latest fetch
 }
 
-func newTokenCache() *tokenCache { return &tokenCache{turn: make(chan struct{}, 1)} }
+func newTokenCache() *tokenCache { return &tokenCache{lock: make(chan struct{}, 1)} }
 
-// accessToken returns a token for the next request, or nil if the file has no OAuth. Calls that need a new token at the same
-// time share one attempt to get it.
+// accessToken returns a cached or new access token, or nil if the file doesn't use OAuth. Concurrent callers share one
+// fetch.
 func (p *Provider) accessToken(ctx context.Context) (*token, error) {
 	if !p.hasOAuth() {
 		return nil, nil
 	}
 	cache := p.tokens
-	earlier := cache.attempts.Load()
+	attemptsBefore := cache.attempts.Load()
 	select {
-	case cache.turn <- struct{}{}:
-		defer func() { <-cache.turn }()
+	case cache.lock <- struct{}{}:
+		defer func() { <-cache.lock }()
 	case <-ctx.Done():
-		return nil, unclear("the provider gave no access token in time")
+		return nil, providerErrorf("the provider gave no access token in time")
 	}
-	if cache.token.usable() {
+	if cache.token.isUsable() {
 		return cache.token, nil
 	}
-	if cache.err == nil || cache.attempts.Load() == earlier {
+	// If a fetch failed while this caller waited for the lock, return its error instead of fetching again.
+	if cache.err == nil || cache.attempts.Load() == attemptsBefore {
 		cache.token, cache.err = p.fetchToken(ctx)
 		cache.attempts.Add(1)
 	}
@@ -86,9 +88,9 @@ func (p *Provider) tokenURL() string {
 
 func (p *Provider) fetchToken(ctx context.Context) (*token, error) {
 	settings := p.file.OAuth
-	clientSecret, err := p.secret(settings.ClientSecretFile)
+	clientSecret, err := p.loadSecret(settings.ClientSecretFile)
 	if err != nil {
-		return nil, trouble{text: "oauth.client_secret_file can't be used; run pawl check", credentials: true}
+		return nil, providerError{text: "oauth.client_secret_file can't be used; run pawl check", badCredentials: true}
 	}
 	client := clientcredentials.Config{
 		ClientID:       settings.ClientID,
@@ -108,21 +110,21 @@ func (p *Provider) fetchToken(ctx context.Context) (*token, error) {
 	tolerant.Transport = tokenTransport{p.client.Transport}
 	got, err := client.Token(context.WithValue(ctx, oauth2.HTTPClient, &tolerant))
 	if err != nil {
-		return nil, whyNoToken(err)
+		return nil, sanitizeTokenError(err)
 	}
 	text, err := secret.Token(got.AccessToken)
 	if err != nil {
-		return nil, unclear("the provider's access token isn't one line of printable ASCII")
+		return nil, providerErrorf("the provider's access token isn't one line of printable ASCII")
 	}
-	fresh := &token{text: text, gotAt: time.Now()}
+	fresh := &token{text: text, fetchedAt: time.Now()}
 	if !got.Expiry.IsZero() {
-		fresh.renewAt = got.Expiry.Add(-min(renewBefore, time.Until(got.Expiry)/2))
+		fresh.renewAt = got.Expiry.Add(-min(renewalMargin, time.Until(got.Expiry)/2))
 	}
 	return fresh, nil
 }
 
-// tokenTransport gives the library a response as Pawl reads all others. The library would fail on a byte order mark, and take
-// JSON with the type text/plain for a form.
+// tokenTransport normalizes token responses with readBody before package oauth2 parses them. That package would fail on
+// a byte order mark, and would parse JSON labeled text/plain as a form.
 type tokenTransport struct{ base http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -139,17 +141,17 @@ func (t tokenTransport) RoundTrip(request *http.Request) (*http.Response, error)
 	return r, nil
 }
 
-// whyNoToken replaces the library's error, which can have the whole response [S2].
-func whyNoToken(err error) error {
+// sanitizeTokenError replaces an error from package oauth2, which can contain the whole response body [S2].
+func sanitizeTokenError(err error) error {
 	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
 	if !ok {
-		return unclear("the provider gave no access token: oauth.token_url can't be reached, or its response has none")
+		return providerErrorf("the provider gave no access token: oauth.token_url can't be reached, or its response has none")
 	}
 	status := refusal.Response.StatusCode
-	return trouble{
-		text:        fmt.Sprintf("the provider gave no access token, but the HTTP status %d", status),
-		code:        asCode(refusal.ErrorCode),
-		retryAfter:  retryAfter(refusal.Response.Header),
-		credentials: status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden,
+	return providerError{
+		text:           fmt.Sprintf("the provider gave no access token, but the HTTP status %d", status),
+		code:           sanitizeCode(refusal.ErrorCode),
+		retryAfter:     retryAfter(refusal.Response.Header),
+		badCredentials: status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden,
 	}
 }

@@ -27,7 +27,7 @@ func TestCallsShareOneToken(t *testing.T) {
 	}
 	calls.Wait()
 	got := must(p.accessToken(t.Context()))
-	if n := tokens.requests.Load(); n != 1 || got.renewAt.IsZero() || time.Until(got.renewAt) > time.Hour-renewBefore {
+	if n := tokens.requests.Load(); n != 1 || got.renewAt.IsZero() || time.Until(got.renewAt) > time.Hour-renewalMargin {
 		t.Errorf("%d requests for a token, which is renewed at %v", n, got.renewAt)
 	}
 	got.renewAt = time.Now()
@@ -36,11 +36,11 @@ func TestCallsShareOneToken(t *testing.T) {
 	}
 }
 
-// TestTokenNearItsEnd: some providers return the same token until it expires. Pawl must not ask again for each call.
-func TestTokenNearItsEnd(t *testing.T) {
+// Some providers return the same token until it expires. Pawl must not fetch it again for each call.
+func TestNearlyExpiredTokenIsReused(t *testing.T) {
 	p := served(t, copied(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
 	got := must(p.accessToken(t.Context()))
-	if left := got.renewAt.Sub(got.gotAt); left <= 0 || left >= 50*time.Second {
+	if left := got.renewAt.Sub(got.fetchedAt); left <= 0 || left >= 50*time.Second {
 		t.Errorf("the token is renewed after %v", left)
 	}
 }
@@ -57,8 +57,8 @@ func TestSecretInForm(t *testing.T) {
 	must(p.accessToken(t.Context()))
 }
 
-// TestWithoutToken: no call leaves, so the outcome is never unknown.
-func TestWithoutToken(t *testing.T) {
+// Because nothing is sent, the outcome is never unknown.
+func TestNoCallIsSentWithoutToken(t *testing.T) {
 	for name, c := range map[string]struct {
 		h     http.HandlerFunc
 		alarm bool
@@ -85,7 +85,7 @@ func TestWithoutToken(t *testing.T) {
 func TestCallKeepsHalfOfItsTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
-	before, stop := firstHalf(ctx)
+	before, stop := withHalfTimeout(ctx)
 	defer stop()
 	if end, _ := before.Deadline(); time.Until(end).Round(30*time.Minute) != time.Hour {
 		t.Errorf("the token and the check have until %v", end)

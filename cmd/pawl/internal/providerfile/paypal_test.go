@@ -138,7 +138,7 @@ func refundOf(value string) string {
 	return `{"capture": "2GG279541U471931P", "amount": {"value": "` + value + `", "currency_code": "USD"}}`
 }
 
-func TestPayPal(t *testing.T) {
+func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 	const id = "1JU08902781691411"
 	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed, pawl.StatusUnknown, pawl.StatusAdmitted
 	for name, c := range map[string]struct {
@@ -217,7 +217,7 @@ func TestTokenEndsEarly(t *testing.T) {
 	r, m := startPayPal(t, payPalState{status: "COMPLETED"})
 	r.execute("first", "")
 	m.change(func(s *payPalState) { s.token = "" })
-	must(r.provider.accessToken(t.Context())).gotAt = time.Now().Add(-time.Hour)
+	must(r.provider.accessToken(t.Context())).fetchedAt = time.Now().Add(-time.Hour)
 	r.want(r.execute("second", ""), pawl.StatusAdmitted, "401")
 	r.want(r.after(time.Minute), pawl.StatusSucceeded)
 	if s := m.state(); s.tokens != 2 || len(s.refunds) != 2 || r.alarms() != 0 {

@@ -1,4 +1,17 @@
-// Package providerfile makes a handler of a provider file, so that pawl serve performs and recovers a kind of action by itself.
+// Package providerfile turns a provider file into a handler, so that pawl serve can perform and recover a kind of
+// action without application code. A provider file is YAML that describes the HTTP API of a provider, such as a payment
+// service.
+//
+// Start with [Provider] in provider.go. request.go renders requests, send.go sends them, and response.go maps responses
+// to outcomes. dryrun.go implements pawl provider test.
+//
+// The package uses these terms:
+//   - The details are the action's JSON parameters, which approvers have seen.
+//   - The call is the request that performs the action.
+//   - The check is an optional GET request before the call that verifies details.
+//   - A lookup is a GET request that determines the outcome of an earlier call.
+//   - A record is the provider's JSON representation of one action.
+//   - A field path, such as refunds.0.id, locates a value in JSON.
 package providerfile
 
 import (
@@ -20,44 +33,45 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// Provider calls one provider for one kind of action.
+// Provider performs one kind of action, as described by a validated provider file. Create it with [Load].
 type Provider struct {
-	file    config.ProviderFile
-	example map[string]json.RawMessage
-	details shape
-	client  *http.Client
-	tokens  *tokenCache
-	secret  func(path string) (string, error)
+	file       config.ProviderFile
+	example    map[string]json.RawMessage // the file's example details
+	details    schema                     // derived from example; every action's details must match it
+	client     *http.Client
+	tokens     *tokenCache
+	loadSecret func(path string) (string, error) // called for each use, so that rotated secrets take effect
 }
 
-// Handlers returns a handler for each kind with a provider file, after it has checked the files and their secrets.
+// Handlers returns a handler for each kind that has a provider file. It validates the files, and verifies that their
+// secrets are readable. The error is ErrMisconfigured.
 func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, err error) {
 	for _, kind := range c.KindsWithProviders() {
 		p, err := Load(c.Kinds[kind].ProviderFile, warn)
 		if err != nil {
 			return nil, err
 		}
-		if err := p.checkLimits(c, kind); err != nil {
+		if err := p.checkRuleFields(c, kind); err != nil {
 			return nil, err
 		}
-		warn(p.uselessLimits(c, kind)...)
+		warn(p.ineffectiveLimitWarnings(c, kind)...)
 		for _, path := range p.secretPaths() {
-			text, err := p.secret(path)
+			text, err := p.loadSecret(path)
 			if err != nil {
 				return nil, driver.Errorf(driver.ErrMisconfigured, "the secret in %s, for the kind %s, can't be used: %w", path, kind, err)
 			}
 			warn(secret.Doubts("the secret in "+path, text)...)
 		}
-		handlers = append(handlers, sealed(p.handler(kind)))
+		handlers = append(handlers, toPublicHandler(p.handler(kind)))
 	}
 	return handlers, nil
 }
 
-// checkLimits refuses a file that lets an action lack the amount or the currency that a rule for approvals reads.
-func (p *Provider) checkLimits(c config.Config, kind string) error {
+// checkRuleFields rejects a file that makes a detail optional if an approval rule reads it as the amount or currency.
+func (p *Provider) checkRuleFields(c config.Config, kind string) error {
 	for _, rule := range c.Approvals {
 		for _, name := range []string{rule.Amount, rule.Currency} {
-			if rule.Kind == kind && p.mayLack(name) {
+			if rule.Kind == kind && p.isOptional(name) {
 				const text = "a rule for the kind %s reads %s, which its provider file makes optional; delete it from optional"
 				return driver.Errorf(driver.ErrMisconfigured, text, kind, name)
 			}
@@ -66,9 +80,10 @@ func (p *Provider) checkLimits(c config.Config, kind string) error {
 	return nil
 }
 
-// uselessLimits warns of each limit with decimals whose amount is a JSON number in the file's example. Such a limit covers
-// only strings, because a number doesn't say whether it counts cents.
-func (p *Provider) uselessLimits(c config.Config, kind string) (warnings []string) {
+// ineffectiveLimitWarnings warns about each approval rule whose up_to has decimals although the amount in the file's
+// example is a JSON number. Such a limit applies only to strings, because a number might be in either cents or whole
+// units.
+func (p *Provider) ineffectiveLimitWarnings(c config.Config, kind string) (warnings []string) {
 	for _, rule := range c.Approvals {
 		limit, unit, _ := strings.Cut(rule.UpTo, " ")
 		whole, decimals, hasDecimals := strings.Cut(limit, ".")
@@ -89,7 +104,7 @@ func (p *Provider) uselessLimits(c config.Config, kind string) (warnings []strin
 }
 
 func (p *Provider) secretPaths() (paths []string) {
-	for _, name := range sorted(p.file.SecretFiles) {
+	for _, name := range sortedKeys(p.file.SecretFiles) {
 		paths = append(paths, p.file.SecretFiles[name])
 	}
 	if p.hasOAuth() {
@@ -98,18 +113,18 @@ func (p *Provider) secretPaths() (paths []string) {
 	return paths
 }
 
-// Load reads and checks a provider file. It reads no secret. The error is ErrMisconfigured.
+// Load reads and validates a provider file, without reading its secrets. The error is ErrMisconfigured.
 func Load(path string, warn func(...string)) (*Provider, error) {
 	file, err := config.LoadProvider(path, warn)
 	if err != nil {
 		return nil, err
 	}
 	file.Host = strings.TrimSuffix(file.Host, "/")
-	p := &Provider{file: file, client: newClient(), tokens: newTokenCache(), secret: readSecret}
-	if wrong := p.validate(); wrong != nil {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n  %s", path, strings.Join(wrong, "\n  "))
+	p := &Provider{file: file, client: newClient(), tokens: newTokenCache(), loadSecret: readSecret}
+	if invalid := p.validate(); invalid != nil {
+		return nil, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n  %s", path, strings.Join(invalid, "\n  "))
 	}
-	for _, text := range p.risks() {
+	for _, text := range p.riskWarnings() {
 		warn(path + ": " + text)
 	}
 	return p, nil
@@ -127,9 +142,10 @@ func readSecret(path string) (string, error) {
 	return token, err
 }
 
-func noSecret(string) (string, error) { return "SECRET", nil }
+// fakeSecret replaces readSecret for requests that never reach the real provider.
+func fakeSecret(string) (string, error) { return "SECRET", nil }
 
-func sealed(inner core.Handler) (h pawl.Handler) {
+func toPublicHandler(inner core.Handler) (h pawl.Handler) {
 	core.SealInto(&h, inner)
 	return h
 }
@@ -139,7 +155,7 @@ func (p *Provider) handler(kind string) core.Handler {
 		Kind:    kind,
 		Timings: p.file.Kind().Timings(),
 		CallFor: p.file.TryLater.For,
-		Check:   p.check,
+		Check:   p.validateDetails,
 		Perform: p.perform,
 		NoTasks: true,
 	}
@@ -150,44 +166,45 @@ func (p *Provider) handler(kind string) core.Handler {
 	return h
 }
 
-func (p *Provider) promises() bool      { return p.file.Kind().Timings().Provider.Complete() }
+func (p *Provider) isIdempotent() bool  { return p.file.Kind().Timings().Provider.Complete() }
 func (p *Provider) hasOAuth() bool      { return p.file.OAuth.TokenURL != "" }
 func (p *Provider) hasCheck() bool      { return p.file.Check.Path != "" }
 func (p *Provider) hasLookup() bool     { return p.file.Lookup.Path != "" }
 func (p *Provider) hasLookupByID() bool { return p.file.LookupByID.Path != "" }
 
-// get returns the request of a check or a lookup.
-func get(e config.Endpoint) config.ProviderRequest {
+// asGET returns the GET request for a check or lookup endpoint.
+func asGET(e config.Endpoint) config.ProviderRequest {
 	return config.ProviderRequest{Method: http.MethodGet, Endpoint: e}
 }
 
-// template is one of the file's requests, and the key that it has there.
-type template struct {
+// A requestTemplate is one of the file's requests, together with its top-level YAML key.
+type requestTemplate struct {
 	key string
 	config.ProviderRequest
 }
 
 const keyOfLookupByID = "lookup_by_id"
 
-// templates returns the requests that the file has. The first one is the call.
-func (p *Provider) templates() []template {
-	all := []template{{"request", p.file.Request}}
+// templates returns the requests that the file defines, starting with the call.
+func (p *Provider) templates() []requestTemplate {
+	all := []requestTemplate{{"request", p.file.Request}}
 	if p.hasCheck() {
-		all = append(all, template{"check", get(p.file.Check.Endpoint)})
+		all = append(all, requestTemplate{"check", asGET(p.file.Check.Endpoint)})
 	}
 	if p.hasLookup() {
-		all = append(all, template{"lookup", get(p.file.Lookup.Endpoint)})
+		all = append(all, requestTemplate{"lookup", asGET(p.file.Lookup.Endpoint)})
 	}
 	if p.hasLookupByID() {
-		all = append(all, template{keyOfLookupByID, get(p.file.LookupByID)})
+		all = append(all, requestTemplate{keyOfLookupByID, asGET(p.file.LookupByID)})
 	}
 	return all
 }
 
-// check refuses details that one of the requests can't carry, before the grant is used.
-func (p *Provider) check(c core.Call) error {
+// validateDetails renders every request without sending it, and returns ErrInvalid if the details don't fit one of
+// them. It runs before the operation is created, so invalid details don't consume the grant.
+func (p *Provider) validateDetails(c core.Call) error {
 	for _, t := range p.templates() {
-		if _, err := p.dryFiller(c.Operation, t).request(t.ProviderRequest); err != nil {
+		if _, err := p.newDryRenderer(c.Operation, t).buildRequest(t.ProviderRequest); err != nil {
 			const text = "the details don't fit the provider file of %s: %v"
 			return driver.Errorf(driver.ErrInvalid, text, c.Operation.Intent.Kind, err)
 		}
@@ -195,10 +212,10 @@ func (p *Provider) check(c core.Call) error {
 	return nil
 }
 
-// perform makes one call. The error is only for an outcome that is unknown because of a problem.
+// perform makes at most one call. It returns an error only if a problem left the outcome unknown.
 func (p *Provider) perform(ctx context.Context, c core.Call) (rules.Outcome, error) {
 	out := p.call(ctx, c.Operation)
-	if out.Type == rules.OutcomeNotSent && c.Operation.Standing > 1 {
+	if out.Type == rules.OutcomeNotSent && c.Operation.Standing > 1 { // an earlier call permit is still outstanding
 		out.Reason += "; an earlier call may have arrived"
 	}
 	if out.Type == rules.OutcomeUnknown {
@@ -207,35 +224,37 @@ func (p *Provider) perform(ctx context.Context, c core.Call) (rules.Outcome, err
 	return out, nil
 }
 
-func (p *Provider) call(ctx context.Context, o driver.Operation) rules.Outcome {
-	before, cancel := firstHalf(ctx)
+// call runs the check, gets an access token, sends the call, and classifies the result.
+func (p *Provider) call(ctx context.Context, op driver.Operation) rules.Outcome {
+	setupCtx, cancel := withHalfTimeout(ctx)
 	defer cancel()
 	if p.hasCheck() {
-		if out, passed := p.compare(before, o); !passed {
+		if out, passed := p.runPrecheck(setupCtx, op); !passed {
 			return out
 		}
 	}
-	token, err := p.accessToken(before)
+	token, err := p.accessToken(setupCtx)
 	if err != nil {
-		return outcomeAfter(rules.OutcomeNotSent, err)
+		return errorOutcome(rules.OutcomeNotSent, err)
 	}
-	r, sent, err := p.send(ctx, p.newFiller(o, p.secret), p.file.Request, token)
+	r, sent, err := p.send(ctx, p.newRenderer(op, p.loadSecret), p.file.Request, token)
 	switch {
 	case !sent:
-		return outcomeAfter(rules.OutcomeNotSent, err)
+		return errorOutcome(rules.OutcomeNotSent, err)
 	case err != nil:
-		return outcomeAfter(rules.OutcomeUnknown, err)
+		return errorOutcome(rules.OutcomeUnknown, err)
 	}
-	record, _ := r.record(p.file.Request.RecordAt) // readCall knows whether it needs one
-	if p.isOfAnother(record, o) {
+	record, _ := r.record(p.file.Request.RecordAt) // classifyResponse handles a missing record
+	if p.isForOtherOperation(record, op) {
 		const text = "the provider returned the record of another operation; check the idempotency key and record.operation_id"
-		return outcomeAfter(rules.OutcomeUnknown, unclear(text))
+		return errorOutcome(rules.OutcomeUnknown, providerErrorf(text))
 	}
-	return p.readCall(r)
+	return p.classifyResponse(r)
 }
 
-// firstHalf limits what comes before a call. A call that starts with no time left would leave its outcome unknown.
-func firstHalf(ctx context.Context) (context.Context, context.CancelFunc) {
+// withHalfTimeout returns a context with half of ctx's remaining time, for the steps before a call. If they used all of
+// it, the call would time out immediately and leave its outcome unknown.
+func withHalfTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	end, ok := ctx.Deadline()
 	if !ok {
 		return context.WithCancel(ctx)
@@ -243,15 +262,16 @@ func firstHalf(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(end)/2)
 }
 
-// find asks the provider for the outcome of an earlier call: by the provider's ID if it can.
+// find looks up the outcome of an earlier call, and returns it with the intent that the provider reports. It uses the
+// provider's own ID if one was saved and the file has lookup_by_id, and the operation ID otherwise.
 func (p *Provider) find(ctx context.Context, c core.Call) (driver.Intent, rules.Outcome, error) {
-	look := p.findByOperation
+	lookup := p.findByOperation
 	if p.hasLookupByID() && rules.ProviderID(c.Operation.Reason) != "" {
-		look = p.findByID
+		lookup = p.findByID
 	}
-	theirs, out, err := look(ctx, c.Operation)
+	theirs, out, err := lookup(ctx, c.Operation)
 	if err != nil {
-		out = outcomeAfter(rules.OutcomeUnknown, err)
+		out = errorOutcome(rules.OutcomeUnknown, err)
 		return driver.Intent{}, out, out.Problem
 	}
 	return theirs, out, nil

@@ -88,8 +88,8 @@ func callWith(v any) core.Call {
 	return core.Call{Operation: driver.Operation{Intent: must(rules.NewIntent("k", encode(map[string]any{"v": v})))}}
 }
 
-// TestOneSend: a provider that keeps connections alive reads the second request, and then drops its connection [E1].
-func TestOneSend(t *testing.T) {
+// A provider that keeps connections alive reads the second request, and then drops the connection [E1].
+func TestDroppedConnectionIsNotRetried(t *testing.T) {
 	for name, template := range map[string]string{"a body": body, "no body": `query: {v: "{{details.v}}"}`} {
 		var calls atomic.Int32
 		p := served(t, changed(t, body, template), func(w http.ResponseWriter, r *http.Request) {
@@ -105,7 +105,7 @@ func TestOneSend(t *testing.T) {
 	}
 }
 
-func TestTLS(t *testing.T) {
+func TestTLSVerifiesCertificateAndUsesHTTP1(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		respond(201, strings.Replace(paid, "cr_1", r.Proto, 1))(w, r)
 	}))
@@ -124,7 +124,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-func TestTimeout(t *testing.T) {
+func TestTimeoutErrorNamesCallTimeout(t *testing.T) {
 	ctx, expire := context.WithCancel(t.Context())
 	defer expire()
 	p := served(t, changed(t), func(http.ResponseWriter, *http.Request) { expire(); <-t.Context().Done() })
@@ -133,8 +133,8 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-// TestStatuses: only the named statuses mean something, and no status causes a second request.
-func TestStatuses(t *testing.T) {
+// The test also checks that no status causes a second request.
+func TestOnlyListedStatusesDetermineOutcome(t *testing.T) {
 	var status, calls atomic.Int32
 	p := served(t, changed(t), func(w http.ResponseWriter, r *http.Request) {
 		calls.Add(1)
@@ -151,7 +151,7 @@ func TestStatuses(t *testing.T) {
 	}
 }
 
-func TestSecrets(t *testing.T) {
+func TestSecretsAreRereadAndNeverShown(t *testing.T) {
 	path := changed(t)
 	p := served(t, path, func(w http.ResponseWriter, r *http.Request) {
 		respond(201, strings.Replace(paid, "cr_1", r.Header.Get("Authorization"), 1))(w, r)
@@ -182,8 +182,8 @@ func TestUnlistedCodeSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// TestReasons: the operation and the log say why an outcome is unknown, without details, secrets, or the provider's text [S2].
-func TestReasons(t *testing.T) {
+// The operation and the log explain an unknown outcome without details, secrets, or the provider's text [S2].
+func TestReasonsOmitSensitiveData(t *testing.T) {
 	for want, h := range map[string]http.HandlerFunc{
 		"HTTP status 500":          respond(500, "private"),
 		"no final status":          respond(201, `{"s":"private"}`),
@@ -191,7 +191,7 @@ func TestReasons(t *testing.T) {
 	} {
 		p := served(t, changed(t, body, `query: {v: "{{details.v}}", key: "{{secrets.key}}"}`), h)
 		var log bytes.Buffer
-		gate := must(pawl.New(t.Context(), must(memstore.New(nil)), &pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))}, sealed(p.handler("k"))))
+		gate := must(pawl.New(t.Context(), must(memstore.New(nil)), &pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))}, toPublicHandler(p.handler("k"))))
 		r := pawl.Request{Under: pawl.Key("1"), Caller: pawl.Caller{Principal: "alice"}, Intent: must(pawl.NewIntent("k", []byte(`{"v":"x","private":1}`)))}
 		if _, err := gate.Execute(t.Context(), r); !errors.Is(err, pawl.ErrInvalid) {
 			t.Errorf("with other details: %v", err)

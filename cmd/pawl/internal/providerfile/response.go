@@ -18,19 +18,19 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// response is a provider's response.
+// response holds the parts of a provider's HTTP response that determine the outcome.
 type response struct {
-	status     uint
-	body       []byte // nil if it was cut off or too large
-	retryAfter time.Duration
-	tokenEnded bool // the provider rejects an old access token, and may accept a new one
+	status       uint
+	body         []byte // nil if truncated or too large
+	retryAfter   time.Duration
+	tokenExpired bool // the provider rejected an old access token, and might accept a new one
 }
 
-// asJSON returns a body as JSON in UTF-8, if it can. Servers put a byte order mark before JSON, write it in Latin-1, give it
-// any content type, or respond with a form.
+// asJSON normalizes a body to UTF-8 JSON where possible. It tolerates what real servers send: a byte order mark,
+// Latin-1, an incorrect content type, or a URL-encoded form.
 func asJSON(body []byte, contentType string) []byte {
 	body = place.Unmarked(body)
-	media, parameters, _ := mime.ParseMediaType(contentType) // without a valid one, the body is all there is
+	media, parameters, _ := mime.ParseMediaType(contentType) // an invalid content type is ignored
 	if strings.EqualFold(parameters["charset"], "iso-8859-1") && !utf8.Valid(body) {
 		var text []byte
 		for _, b := range body {
@@ -52,187 +52,193 @@ func asJSON(body []byte, contentType string) []byte {
 	return encode(object)
 }
 
-// record returns the object or the list at a place, which can be empty.
+// record returns the JSON object or array at the field path at. An empty path selects the whole body.
 func (r response) record(at string) (record json.RawMessage, err error) {
 	if json.Unmarshal(r.body, &record) != nil {
-		return nil, unclear("the response isn't complete JSON of at most 8 MiB")
+		return nil, providerErrorf("the response isn't complete JSON of at most 8 MiB")
 	}
 	if at != "" {
 		record = place.Find(record, at)
 	}
 	if string(record) == "null" {
-		return nil, unclear("the response has null in place of a record or a list, which doesn't prove that nothing happened")
+		return nil, providerErrorf("the response has null in place of a record or a list, which doesn't prove that nothing happened")
 	}
 	if record == nil || record[0] != '{' && record[0] != '[' {
-		return nil, unclear("the response has no record; check record_at")
+		return nil, providerErrorf("the response has no record; check record_at")
 	}
 	return record, nil
 }
 
-var shortWord = regexp.MustCompile(`^[\w.-]{1,64}$`)
+var safeCode = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
-// asCode returns "" for all but a short word. Free text can quote details or secrets, or give orders to an AI agent [S2].
-func asCode(text string) string {
-	if !shortWord.MatchString(text) {
+// sanitizeCode returns text if it is a short identifier, and "" otherwise. Free text from a provider could leak details
+// or secrets, or carry a prompt injection to an AI agent [S2].
+func sanitizeCode(text string) string {
+	if !safeCode.MatchString(text) {
 		return ""
 	}
 	return text
 }
 
-// codeOf returns the provider's code in a response, or "".
+// codeOf returns the first valid error code at the file's code_at paths, or "".
 func (p *Provider) codeOf(r response) string {
 	for _, at := range p.file.CodeAt {
-		if code := asCode(textAt(r.body, at)); code != "" {
+		if code := sanitizeCode(textAt(r.body, at)); code != "" {
 			return code
 		}
 	}
 	return ""
 }
 
-// troubleWith describes a response that isn't a success. did says what the provider did, such as "refused".
-func (p *Provider) troubleWith(r response, did string) trouble {
-	t := trouble{
-		text:        fmt.Sprintf("the provider %s with the HTTP status %d", did, r.status),
-		code:        p.codeOf(r),
-		retryAfter:  r.retryAfter,
-		credentials: r.status == http.StatusUnauthorized && !r.tokenEnded,
+// responseError describes an unsuccessful response. verb completes "the provider ...", as in "responded".
+func (p *Provider) responseError(r response, verb string) providerError {
+	cause := providerError{
+		text:           fmt.Sprintf("the provider %s with the HTTP status %d", verb, r.status),
+		code:           p.codeOf(r),
+		retryAfter:     r.retryAfter,
+		badCredentials: r.status == http.StatusUnauthorized && !r.tokenExpired,
 	}
-	if p.turnsAway(r) && !r.tokenEnded {
-		t.retryAfter = cmp.Or(r.retryAfter, p.file.TryLater.Pause)
+	if p.isTryLater(r) && !r.tokenExpired {
+		cause.retryAfter = cmp.Or(r.retryAfter, p.file.TryLater.Pause)
 	}
-	return t
+	return cause
 }
 
-// turnsAway reports whether the file says that a response means "nothing happened, try later".
-func (p *Provider) turnsAway(r response) bool {
+// isTryLater reports whether the file classifies r as "nothing happened, retry later".
+func (p *Provider) isTryLater(r response) bool {
 	later := p.file.TryLater
 	if slices.Contains(later.Statuses, r.status) {
 		return true
 	}
-	return (p.isAccepting(r.status) || canTurnAway(r.status)) && slices.Contains(later.Codes, p.codeOf(r))
+	return (p.isAccepting(r.status) || canProveNoEffect(r.status)) && slices.Contains(later.Codes, p.codeOf(r))
 }
 
-// refuses reports whether the file says that a response means "nothing happened, and nothing will".
-func (p *Provider) refuses(r response) bool {
+// isDeclined reports whether the file classifies r as "nothing happened, and a retry won't help".
+func (p *Provider) isDeclined(r response) bool {
 	request := p.file.Request
 	if slices.Contains(request.Refused, r.status) {
 		return true
 	}
-	return (p.isAccepting(r.status) || canRefuse(r.status)) && slices.Contains(request.RefusedCodes, p.codeOf(r))
+	return (p.isAccepting(r.status) || canProveDecline(r.status)) && slices.Contains(request.RefusedCodes, p.codeOf(r))
 }
 
-// isAccepting reports whether a response with this status should have a record.
+// isAccepting reports whether the file lists an HTTP status as succeeded or pending.
 func (p *Provider) isAccepting(status uint) bool {
 	return slices.Contains(p.file.Request.Succeeded, status) || slices.Contains(p.file.Request.Pending, status)
 }
 
-// canTurnAway reports whether a status can prove that a call did nothing. 408 and the statuses from 500 on can come from a proxy
-// that has passed the call on. 409 can be about a copy of the call that is still running.
-func canTurnAway(status uint) bool {
+// canProveNoEffect reports whether an HTTP status can prove that a call had no effect. 408 and 5xx can't, because a
+// proxy can return them after forwarding the call. 409 can refer to a duplicate of the call that is still running.
+func canProveNoEffect(status uint) bool {
 	return status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusConflict
 }
 
-// canRefuse reports whether a status can also prove that another call would do nothing.
-func canRefuse(status uint) bool {
-	return canTurnAway(status) && status != http.StatusTooEarly && status != http.StatusTooManyRequests
+// canProveDecline reports whether an HTTP status can also prove that a retry would have no effect.
+func canProveDecline(status uint) bool {
+	return canProveNoEffect(status) && status != http.StatusTooEarly && status != http.StatusTooManyRequests
 }
 
-// readCall returns the outcome of a call. Whatever the file doesn't name is unknown.
-func (p *Provider) readCall(r response) rules.Outcome {
+// classifyResponse maps the response to a call to an outcome. A response that the file doesn't cover, or that
+// contradicts itself, is unknown, because the action might have happened.
+func (p *Provider) classifyResponse(r response) rules.Outcome {
 	if p.isAccepting(r.status) {
-		out, err := p.readAccepted(r)
-		named := p.turnsAway(r) || p.refuses(r)
+		out, err := p.classifyAccepted(r)
+		// Some providers report errors with a 2xx status and an error code in the body.
+		meansNoEffect := p.isTryLater(r) || p.isDeclined(r)
 		switch {
-		case err == nil && (!named || out.Type == rules.OutcomeFailed):
+		case err == nil && (!meansNoEffect || out.Type == rules.OutcomeFailed):
 			return out
-		case !named:
-			t := troubleOf(err)
-			t.code = p.codeOf(r)
-			unknown := outcomeAfter(rules.OutcomeUnknown, t)
-			if t.code != "" && !p.hasAction(r) {
+		case !meansNoEffect:
+			cause := asProviderError(err)
+			cause.code = p.codeOf(r)
+			unknown := errorOutcome(rules.OutcomeUnknown, cause)
+			if cause.code != "" && !p.hasAction(r) {
 				unknown.Reason += "; if this code means that nothing happened, list it in request.refused_codes"
 			}
 			return unknown
 		case p.hasAction(r): // such as a partial success
 			const text = "the response has the code of a call that did nothing, but also the record of an action"
-			return outcomeAfter(rules.OutcomeUnknown, trouble{text: text, code: p.codeOf(r)})
+			return errorOutcome(rules.OutcomeUnknown, providerError{text: text, code: p.codeOf(r)})
 		}
 	}
 	switch {
-	case p.turnsAway(r): // [G6]
-		return outcomeAfter(rules.OutcomeNotSent, p.troubleWith(r, "turned the call away"))
-	case p.refuses(r):
-		return outcomeAfter(rules.OutcomeFailed, p.troubleWith(r, "refused"))
+	case p.isTryLater(r): // [G6]
+		return errorOutcome(rules.OutcomeNotSent, p.responseError(r, "turned the call away"))
+	case p.isDeclined(r):
+		return errorOutcome(rules.OutcomeFailed, p.responseError(r, "refused"))
 	}
-	return outcomeAfter(rules.OutcomeUnknown, p.troubleWith(r, "responded"))
+	return errorOutcome(rules.OutcomeUnknown, p.responseError(r, "responded"))
 }
 
-// hasAction reports whether the response to a call shows any sign of an action.
+// hasAction reports whether the response to a call shows any sign that the action has started.
 func (p *Provider) hasAction(r response) bool {
 	record, err := r.record(p.file.Request.RecordAt)
 	if err != nil {
 		return false
 	}
-	places := p.file.Record
-	underWay := slices.Contains(slices.Concat(places.Succeeded, places.Pending), textAt(record, places.Status))
-	return underWay || textAt(record, places.Result) != "" || textAt(record, places.ID) != ""
+	paths := p.file.Record
+	started := slices.Contains(slices.Concat(paths.Succeeded, paths.Pending), textAt(record, paths.Status))
+	return started || textAt(record, paths.Result) != "" || textAt(record, paths.ID) != ""
 }
 
-// readAccepted returns what the record in the response to a call says.
-func (p *Provider) readAccepted(r response) (rules.Outcome, error) {
-	places := p.file.Record
-	later := slices.Contains(p.file.Request.Pending, r.status)
-	if !later && places.Result == "" && places.Status == "" {
+// classifyAccepted returns the outcome of a response whose HTTP status is listed as succeeded or pending. It returns an
+// error if the record lacks a value that the file requires.
+func (p *Provider) classifyAccepted(r response) (rules.Outcome, error) {
+	paths := p.file.Record
+	pendingStatus := slices.Contains(p.file.Request.Pending, r.status)
+	if !pendingStatus && paths.Result == "" && paths.Status == "" {
 		return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
 	}
 	record, err := r.record(p.file.Request.RecordAt)
 	if err != nil {
 		return rules.Outcome{}, err
 	}
-	if !later && !slices.Contains(places.Pending, textAt(record, places.Status)) {
+	if !pendingStatus && !slices.Contains(paths.Pending, textAt(record, paths.Status)) {
 		return p.finalOutcome(record)
 	}
 	out := p.pendingOutcome(record, r)
 	if out.ProviderID == "" {
-		return rules.Outcome{}, unclear("the action is pending, but the provider's record has no usable ID at %q", places.ID)
+		return rules.Outcome{}, providerErrorf("the action is pending, but the provider's record has no usable ID at %q", paths.ID)
 	}
 	return out, nil
 }
 
-// finalOutcome returns the success or the failure that a record shows.
+// finalOutcome returns the success or failure that a record shows, or an error if it shows neither.
 func (p *Provider) finalOutcome(record json.RawMessage) (rules.Outcome, error) {
-	places := p.file.Record
-	switch status := textAt(record, places.Status); {
-	case places.Status == "":
-	case slices.Contains(places.Failed, status):
-		reason := withCode("the provider's record has the status "+status, asCode(textAt(record, places.Code)))
-		return rules.Outcome{Type: rules.OutcomeFailed, Reason: reason, ProviderID: p.idOf(record)}, nil
-	case !slices.Contains(places.Succeeded, status):
-		return rules.Outcome{}, unclear("the provider's record has no final status at %q", places.Status)
+	paths := p.file.Record
+	switch status := textAt(record, paths.Status); {
+	case paths.Status == "":
+	case slices.Contains(paths.Failed, status):
+		reason := withCode("the provider's record has the status "+status, sanitizeCode(textAt(record, paths.Code)))
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: reason, ProviderID: p.providerIDOf(record)}, nil
+	case !slices.Contains(paths.Succeeded, status):
+		return rules.Outcome{}, providerErrorf("the provider's record has no final status at %q", paths.Status)
 	}
-	result := textAt(record, places.Result)
-	if result == "" && places.Result != "" { // such as an error with the status 200
-		return rules.Outcome{}, unclear("the provider's record has no result at %q", places.Result)
+	result := textAt(record, paths.Result)
+	if result == "" && paths.Result != "" { // such as an error with the status 200
+		return rules.Outcome{}, providerErrorf("the provider's record has no result at %q", paths.Result)
 	}
 	return rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}, nil
 }
 
-// pendingOutcome returns the outcome of an action that the provider has, and hasn't finished.
+// pendingOutcome returns the outcome of an action that the provider has accepted but not finished. Its type is unknown
+// (the zero value), and it carries the provider's ID for later lookups.
 func (p *Provider) pendingOutcome(record json.RawMessage, r response) rules.Outcome {
-	places := p.file.Record
+	paths := p.file.Record
 	note := "the action is pending"
-	if status := textAt(record, places.Status); slices.Contains(places.Pending, status) { // so it is the file's word
+	// Quote the status only if the file lists it, so that the provider can't insert arbitrary text.
+	if status := textAt(record, paths.Status); slices.Contains(paths.Pending, status) {
 		note += ", with the status " + status
 	}
 	return rules.Outcome{
-		Reason:     rules.Pending(withCode(note, asCode(textAt(record, places.Code)))),
-		ProviderID: p.idOf(record),
+		Reason:     rules.Pending(withCode(note, sanitizeCode(textAt(record, paths.Code)))),
+		ProviderID: p.providerIDOf(record),
 		RetryAfter: r.retryAfter,
 	}
 }
 
-// idOf returns the provider's ID in a record, or "" if it has none that an operation can keep.
-func (p *Provider) idOf(record json.RawMessage) string {
+// providerIDOf returns the provider's own ID in a record, or "" if it is missing or isn't safe to store.
+func (p *Provider) providerIDOf(record json.RawMessage) string {
 	id := textAt(record, p.file.Record.ID)
 	if !rules.IsProviderID(id) {
 		return ""
@@ -240,22 +246,24 @@ func (p *Provider) idOf(record json.RawMessage) string {
 	return id
 }
 
-var lastUUID = regexp.MustCompile(`[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$`)
+var trailingUUID = regexp.MustCompile(`[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$`)
 
-// ownerOf returns the ID of a record's operation, or "". Only the end of the text counts, because a detail before it could have the
-// ID of another operation. Some databases return a UUID in capitals, and some servers add a line end.
-func (p *Provider) ownerOf(record json.RawMessage) string {
+// operationIDOf returns the operation ID in a record, or "". Only a UUID at the end of the field counts, because a
+// detail earlier in the field could contain another operation's ID. Case and trailing whitespace are ignored: some
+// databases return uppercase UUIDs, and some servers append a newline.
+func (p *Provider) operationIDOf(record json.RawMessage) string {
 	text := strings.TrimSpace(textAt(record, p.file.Record.OperationID))
-	return lastUUID.FindString(strings.ToLower(text))
+	return trailingUUID.FindString(strings.ToLower(text))
 }
 
-// isOfAnother reports whether a record names another operation than o.
-func (p *Provider) isOfAnother(record json.RawMessage, o driver.Operation) bool {
-	owner := p.ownerOf(record)
-	return owner != "" && owner != o.ID.String()
+// isForOtherOperation reports whether a record carries the ID of an operation other than o.
+func (p *Provider) isForOtherOperation(record json.RawMessage, op driver.Operation) bool {
+	recordedID := p.operationIDOf(record)
+	return recordedID != "" && recordedID != op.ID.String()
 }
 
-// textAt returns the text at a place. The file's places that aren't set are empty, and have none.
+// textAt returns the value at a field path as text. It returns "" for an empty path, which means that the file doesn't
+// set that key.
 func textAt(record json.RawMessage, at string) string {
 	if at == "" {
 		return ""
@@ -263,27 +271,28 @@ func textAt(record json.RawMessage, at string) string {
 	return place.Text(place.Find(record, at))
 }
 
-// ReadSample reads a body that the real provider returned for a successful or pending call, and says what Pawl finds in it. If
-// the body lacks one of the file's places, or shows anything else, the error is ErrMisconfigured.
+// ReadSample checks the file against a saved response body from the real provider, and describes what Pawl extracts
+// from it. It returns ErrMisconfigured if the body lacks a field that the file requires, or shows neither a successful
+// nor a pending action.
 func (p *Provider) ReadSample(body []byte) (string, error) {
-	misfit := func(why string) (string, error) {
+	mismatch := func(why string) (string, error) {
 		return "", driver.Errorf(driver.ErrMisconfigured, "the saved response doesn't fit the provider file: %s", why)
 	}
 	r := response{status: p.acceptingStatus(), body: body}
-	out := p.readCall(r)
+	out := p.classifyResponse(r)
 	if out.Problem != nil || out.Type == rules.OutcomeFailed {
-		return misfit(out.Reason)
+		return mismatch(out.Reason)
 	}
-	record, _ := r.record(p.file.Request.RecordAt) // without a record, each place is missing
+	record, _ := r.record(p.file.Request.RecordAt) // without a record, the checks below find no fields
 	if at := p.file.Record.OperationID; at != "" && place.Find(record, at) == nil {
-		return misfit(fmt.Sprintf("the provider's record has no operation ID at %q", at))
+		return mismatch(fmt.Sprintf("the provider's record has no operation ID at %q", at))
 	}
-	if at := p.file.Record.ID; at != "" && p.idOf(record) == "" {
-		return misfit(fmt.Sprintf("the provider's record has no usable ID at %q", at))
+	if at := p.file.Record.ID; at != "" && p.providerIDOf(record) == "" {
+		return mismatch(fmt.Sprintf("the provider's record has no usable ID at %q", at))
 	}
-	theirs, err := p.intentOf(reported{record: record, places: p.file.Record.Details}, p.exampleIntent())
+	theirs, err := p.intentOf(recordReader{record: record, paths: p.file.Record.Details}, p.exampleIntent())
 	if err != nil {
-		return misfit(err.Error())
+		return mismatch(err.Error())
 	}
 	if out.Type == rules.OutcomeUnknown {
 		return fmt.Sprintf("pending, with the ID %q and the details %s", out.ProviderID, theirs.Details), nil
@@ -291,7 +300,7 @@ func (p *Provider) ReadSample(body []byte) (string, error) {
 	return fmt.Sprintf("succeeded, with the result %q and the details %s", out.Result, theirs.Details), nil
 }
 
-// acceptingStatus returns the first status of a response with a record.
+// acceptingStatus returns the first HTTP status that the file lists as succeeded or, failing that, as pending.
 func (p *Provider) acceptingStatus() uint {
 	return slices.Concat(p.file.Request.Succeeded, p.file.Request.Pending)[0]
 }

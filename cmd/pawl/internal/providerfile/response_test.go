@@ -13,7 +13,7 @@ import (
 
 func paidWith(old, now string) string { return strings.Replace(paid, old, now, 1) }
 
-func TestRecords(t *testing.T) {
+func TestRecordDeterminesOutcome(t *testing.T) {
 	for text, want := range map[string]rules.OutcomeType{
 		" " + paid: rules.OutcomeSucceeded, paidWith("paid", "declined"): rules.OutcomeFailed,
 		paidWith("paid", "pending"): 0, paidWith(`"cr_1"`, "null"): 0, "": 0, "null": 0, "<html>": 0, paid[:20]: 0,
@@ -58,14 +58,14 @@ func TestIDInCapitals(t *testing.T) {
 	}
 }
 
-func TestNullList(t *testing.T) {
+func TestNullListIsAnError(t *testing.T) {
 	_, _, err := served(t, changed(t), respond(200, `{"data":null}`)).find(t.Context(), callWith("x"))
 	if err == nil || !strings.Contains(err.Error(), "has null") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestLookup(t *testing.T) {
+func TestLookupClassifiesRecords(t *testing.T) {
 	list := func(records ...string) string { return "[" + strings.Join(records, ",") + "]" }
 	declined, pending, other := paidWith("paid", "declined"), paidWith("paid", "pending"), paidWith(id, "another")
 	for _, c := range []struct {
@@ -106,7 +106,7 @@ func TestLookup(t *testing.T) {
 	}
 }
 
-func TestAsServersWrite(t *testing.T) {
+func TestNonstandardResponsesAreParsed(t *testing.T) {
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
 	must(io.WriteString(packer, paid))

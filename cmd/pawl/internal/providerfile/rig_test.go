@@ -73,7 +73,7 @@ func newRig(t *testing.T, path string, h http.HandlerFunc) *rig {
 // restart replaces the gate, so that only what the store has is known.
 func (r *rig) restart() {
 	c := &pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&r.log, nil))}
-	gate := must(pawl.New(r.Context(), r.store, c, sealed(r.provider.handler(trialKind))))
+	gate := must(pawl.New(r.Context(), r.store, c, toPublicHandler(r.provider.handler(dryRunKind))))
 	r.Cleanup(func() { _ = gate.Close() })
 	r.gate = gate
 }
@@ -87,7 +87,7 @@ func (r *rig) execute(key, details string) pawl.Operation {
 	r.request = pawl.Request{
 		Under:  pawl.Key(key),
 		Caller: pawl.Caller{Principal: "alice"},
-		Intent: must(pawl.NewIntent(trialKind, []byte(details))),
+		Intent: must(pawl.NewIntent(dryRunKind, []byte(details))),
 	}
 	op, err := r.gate.Execute(r.Context(), r.request)
 	if op.ID == "" {

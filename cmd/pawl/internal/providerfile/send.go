@@ -17,20 +17,24 @@ import (
 )
 
 const (
-	maxBody    = 8 << 20 // of a response
+	maxBody    = 8 << 20 // bytes of a response body
 	maxHeaders = 64 << 10
 
-	connectWithin = 30 * time.Second
+	connectTimeout = 30 * time.Second
 )
 
-// newClient returns a client that sends each request once [E1]. net/http can repeat a request on a connection that was used
-// before, and in HTTP/2 on any connection.
+// newClient returns a client that sends each request at most once [E1]. net/http can transparently retry on a reused
+// connection, and on any HTTP/2 connection, so the client disables keep-alives and HTTP/2. It doesn't follow redirects.
 func newClient() *http.Client {
 	t := &http.Transport{
-		DisableKeepAlives: true, Protocols: new(http.Protocols), Proxy: http.ProxyFromEnvironment, MaxResponseHeaderBytes: maxHeaders,
-		TLSClientConfig: &tls.Config{ClientSessionCache: tls.NewLRUClientSessionCache(0)},
-		// net/http goes on connecting after a request has ended.
-		DialContext: (&net.Dialer{Timeout: connectWithin}).DialContext, TLSHandshakeTimeout: connectWithin,
+		DisableKeepAlives:      true,
+		Protocols:              new(http.Protocols),
+		Proxy:                  http.ProxyFromEnvironment,
+		MaxResponseHeaderBytes: maxHeaders,
+		TLSClientConfig:        &tls.Config{ClientSessionCache: tls.NewLRUClientSessionCache(0)},
+		// net/http keeps dialing after a request is canceled, so dialing needs its own timeouts.
+		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		TLSHandshakeTimeout: connectTimeout,
 	}
 	t.Protocols.SetHTTP1(true)
 	client := httpclient.With(t)
@@ -38,22 +42,24 @@ func newClient() *http.Client {
 	return client
 }
 
-// ask makes a request that changes nothing at the provider.
-func (p *Provider) ask(ctx context.Context, f *filler, e config.Endpoint) (response, error) {
+// query sends a read-only GET request, for a check or a lookup.
+func (p *Provider) query(ctx context.Context, f *renderer, e config.Endpoint) (response, error) {
 	token, err := p.accessToken(ctx)
 	if err != nil {
 		return response{}, err
 	}
-	r, _, err := p.send(ctx, f, get(e), token)
+	r, _, err := p.send(ctx, f, asGET(e), token)
 	return r, err
 }
 
-// send makes one request. token is nil without OAuth. If sent is false, no byte of the request has left. The errors of
-// net/http have the URL and parts of the response, so send never passes them on [S2].
-func (p *Provider) send(ctx context.Context, f *filler, t config.ProviderRequest, token *token) (_ response, sent bool, _ error) {
-	request, err := f.request(t)
+// send renders and sends one request. token is nil without OAuth. sent is false only if no connection was established,
+// which proves that the provider received nothing.
+//
+// Errors from net/http can contain the URL and parts of the response, so send replaces them with fixed text [S2].
+func (p *Provider) send(ctx context.Context, f *renderer, t config.ProviderRequest, token *token) (_ response, sent bool, _ error) {
+	request, err := f.buildRequest(t)
 	if err != nil {
-		return response{}, false, trouble{text: err.Error(), credentials: f.lacksSecret}
+		return response{}, false, providerError{text: err.Error(), badCredentials: f.lacksSecret}
 	}
 	if token != nil {
 		request.Header.Set("Authorization", "Bearer "+token.text)
@@ -64,20 +70,21 @@ func (p *Provider) send(ctx context.Context, f *filler, t config.ProviderRequest
 	switch {
 	case err == nil:
 	case !connected.Load():
-		return response{}, false, unclear("cannot connect to the provider: %s", whyUnconnected(err))
+		return response{}, false, providerErrorf("cannot connect to the provider: %s", describeConnectError(err))
 	case ctx.Err() != nil:
-		return response{}, true, unclear("the provider didn't respond within call_timeout")
+		return response{}, true, providerErrorf("the provider didn't respond within call_timeout")
 	default:
-		return response{}, true, unclear("the connection ended without a valid response")
+		return response{}, true, providerErrorf("the connection ended without a valid response")
 	}
 	got := response{status: uint(r.StatusCode), body: readBody(r), retryAfter: retryAfter(r.Header)}
 	if token != nil && r.StatusCode == http.StatusUnauthorized {
-		got.tokenEnded = token.reject()
+		got.tokenExpired = token.markRejected()
 	}
 	return got, true, nil
 }
 
-// readBody reads and closes a body. It returns nil if the body is cut off or too large, because the status can be enough.
+// readBody reads and closes a response body, and normalizes it with asJSON. A truncated or oversized body yields nil
+// instead of an error, because the status alone might determine the outcome.
 func readBody(r *http.Response) []byte {
 	defer r.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
@@ -87,7 +94,7 @@ func readBody(r *http.Response) []byte {
 	return asJSON(body, r.Header.Get("Content-Type"))
 }
 
-func whyUnconnected(err error) string {
+func describeConnectError(err error) string {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return "its certificate has expired, is for another host, or is from an unknown authority"
 	}
@@ -97,8 +104,8 @@ func whyUnconnected(err error) string {
 	return "the connection or its TLS handshake was refused, or took too long"
 }
 
-// retryAfter returns how long a response asks the client to wait, or zero. Without Retry-After, it reads the end of a rate
-// limit that is used up, as GitHub writes it: in seconds since 1970.
+// retryAfter returns the delay that a response requests, or zero. If there is no Retry-After header and the rate limit
+// is exhausted, it uses X-RateLimit-Reset, in Unix seconds as GitHub sends it.
 func retryAfter(h http.Header) time.Duration {
 	if h.Get("Retry-After") != "" || h.Get("X-RateLimit-Remaining") != "0" {
 		return httpclient.RetryAfter(h)

@@ -81,7 +81,7 @@ func (m *twilio) finish(status string) int {
 	return len(m.messages)
 }
 
-func TestTwilio(t *testing.T) {
+func TestTwilioMessagesReachExpectedOutcomes(t *testing.T) {
 	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed, pawl.StatusUnknown, pawl.StatusAdmitted
 	const invalid = `{"to": "123", "text": "Hello."}`
 	withoutReference := []string{

@@ -22,58 +22,63 @@ var (
 	fixedHost   = regexp.MustCompile(`^https?://([\w.-]+|\[[\da-fA-F:.]+\])(:\d+)?$`)
 	hostAndPath = regexp.MustCompile(`^(https?://[^/]*)?(/.*)$`)
 	// With any other character, net/url would encode the path again, and undo the escapes of the details.
-	escapedPath = regexp.MustCompile(`^/([\w.~!$&'()*+,;=:@/-]|%[\da-fA-F]{2})*$`)
-	ownHeader   = regexp.MustCompile(`(?i)^(Host|Content-Length|Transfer-Encoding|Accept-Encoding|Connection|Upgrade|Trailer)$`)
-	keyHeader   = regexp.MustCompile(`(?i)idempotency[-_]?key$`)
-	// The stand-in would take JSONPath, jq, or a placeholder for the names of members, so a trial would pass.
-	otherSyntax = regexp.MustCompile(`^\$?\.|^\$$|\[|\{\{`)
+	escapedPath    = regexp.MustCompile(`^/([\w.~!$&'()*+,;=:@/-]|%[\da-fA-F]{2})*$`)
+	reservedHeader = regexp.MustCompile(`(?i)^(Host|Content-Length|Transfer-Encoding|Accept-Encoding|Connection|Upgrade|Trailer)$`)
+	keyHeader      = regexp.MustCompile(`(?i)idempotency[-_]?key$`)
+	// foreignPathSyntax matches JSONPath, jq, and placeholders. The mock provider would treat them as literal field
+	// names, so a dry run would pass although the path never matches a real response.
+	foreignPathSyntax = regexp.MustCompile(`^\$?\.|^\$$|\[|\{\{`)
 )
 
-type mistakes []string
+// problems collects the validation errors of a provider file.
+type problems []string
 
-func (m *mistakes) check(ok bool, format string, args ...any) {
+// check adds a message unless ok is true.
+func (m *problems) check(ok bool, format string, args ...any) {
 	if !ok {
 		*m = append(*m, fmt.Sprintf(format, args...))
 	}
 }
 
-// validate returns everything that is wrong with the file, and sets p.example and p.details.
-func (p *Provider) validate() (m mistakes) {
+// validate returns the file's errors, and sets p.example and p.details. It works in stages, because the later checks
+// render requests and so rely on the earlier ones having passed.
+func (p *Provider) validate() (m problems) {
 	f := p.file
-	m.host("host", f.Host, f.PlainHTTP)
-	m.headers(f.Headers)
-	m.oauth(p)
-	m.request(f.Request)
-	m.tryLater(p)
-	m.codes(f)
-	m.precheck(f.Check)
+	m.checkHost("host", f.Host, f.PlainHTTP)
+	m.checkHeaders(f.Headers)
+	m.checkOAuth(p)
+	m.checkRequest(f.Request)
+	m.checkTryLater(p)
+	m.checkCodes(f)
+	m.checkPrecheck(f.Check)
 	if !reflect.ValueOf(f.Lookup).IsZero() {
-		m.endpoint("lookup", f.Lookup.Endpoint)
+		m.checkEndpoint("lookup", f.Lookup.Endpoint)
 		isEmpty := func(status uint) bool { return status == http.StatusNoContent }
-		m.definite("lookup.absent", slices.DeleteFunc(slices.Clone(f.Lookup.Absent), isEmpty))
+		m.checkDefiniteStatuses("lookup.absent", slices.DeleteFunc(slices.Clone(f.Lookup.Absent), isEmpty))
 	}
-	m.record(f.Record)
-	m.pending(p)
+	m.checkRecord(f.Record)
+	m.checkPending(p)
 	example, err := rules.NewIntent("example", encode(f.Example.Value))
 	m.check(err == nil, "example must have the details of one action, such as {amount: 2500}: %v", err)
 	if m == nil {
 		p.example = objectOf(json.RawMessage(example.Details))
-		p.details = newShape(p.example, "", p.namedDetails(), f.Optional)
-		m.names(p)
+		p.details = newSchema(p.example, "", p.namedDetails(), f.Optional)
+		m.checkDetailNames(p)
 	}
 	if m == nil {
-		m.placeholders(p)
-		m.optional(p)
+		m.checkPlaceholders(p)
+		m.checkOptional(p)
 	}
 	if m == nil {
-		m.idempotencyKey(p)
+		m.checkIdempotencyKey(p)
 	}
 	slices.Sort(m)
 	return slices.Compact(m)
 }
 
-// host checks the scheme, host, and port that secrets are sent to.
-func (m *mistakes) host(key, host string, plainHTTP bool) {
+// checkHost validates an origin that receives secrets. It must be constant, so that details can't redirect a request.
+// It must also use HTTPS, unless it is a loopback address or plainHTTP is set.
+func (m *problems) checkHost(key, host string, plainHTTP bool) {
 	u, err := url.Parse(host)
 	if err != nil || !fixedHost.MatchString(host) {
 		m.check(false, "%s must be a fixed URL without a path, a user, or a placeholder, such as https://api.example.com", key)
@@ -84,32 +89,32 @@ func (m *mistakes) host(key, host string, plainHTTP bool) {
 		"%s has http, so secrets and details would be readable on the network; use https, or set plain_http: true", key)
 }
 
-func (m *mistakes) oauth(p *Provider) {
-	o := p.file.OAuth
-	if reflect.ValueOf(o).IsZero() {
+func (m *problems) checkOAuth(p *Provider) {
+	oauth := p.file.OAuth
+	if reflect.ValueOf(oauth).IsZero() {
 		return
 	}
-	m.check(o.TokenURL != "" && o.ClientID != "" && o.ClientSecretFile != "", "oauth needs token_url, client_id, and client_secret_file")
-	parts := hostAndPath.FindStringSubmatch(o.TokenURL)
-	m.check(o.TokenURL == "" || parts != nil && escapedPath.MatchString(parts[2]),
+	m.check(oauth.TokenURL != "" && oauth.ClientID != "" && oauth.ClientSecretFile != "", "oauth needs token_url, client_id, and client_secret_file")
+	parts := hostAndPath.FindStringSubmatch(oauth.TokenURL)
+	m.check(oauth.TokenURL == "" || parts != nil && escapedPath.MatchString(parts[2]),
 		"oauth.token_url must be a fixed URL with a path, or a path on host, such as /v1/oauth2/token")
 	if parts != nil && parts[1] != "" {
-		m.host("the host of oauth.token_url", parts[1], p.file.PlainHTTP)
+		m.checkHost("the host of oauth.token_url", parts[1], p.file.PlainHTTP)
 	}
-	for _, text := range slices.AppendSeq(append([]string{o.ClientID}, o.Scopes...), maps.Values(o.Form)) {
+	for _, text := range slices.AppendSeq(append([]string{oauth.ClientID}, oauth.Scopes...), maps.Values(oauth.Form)) {
 		m.check(!strings.Contains(text, "{{"), "oauth can't have placeholders")
 	}
 	for _, name := range []string{"client_id", "client_secret", "grant_type", "scope"} {
-		_, has := o.Form[name]
+		_, has := oauth.Form[name]
 		m.check(!has, "Pawl sets %s itself; delete it from oauth.form", name)
 	}
-	for _, v := range p.values() {
+	for _, v := range p.templateStrings() {
 		m.check(!v.inHeader || !strings.EqualFold(v.name, "Authorization"), "with oauth, Pawl sets the header Authorization itself; delete it")
 	}
 }
 
-func (m *mistakes) request(r config.ProviderRequest) {
-	m.endpoint("request", r.Endpoint)
+func (m *problems) checkRequest(r config.ProviderRequest) {
+	m.checkEndpoint("request", r.Endpoint)
 	m.check(slices.Contains([]string{"", "POST", "PUT", "PATCH", "DELETE"}, r.Method), "request.method must be POST, PUT, PATCH, or DELETE")
 	m.check(r.JSON.Value == nil || r.Form == nil, "request has json and form; delete one")
 	_, text := r.JSON.Value.(string)
@@ -122,25 +127,25 @@ func (m *mistakes) request(r config.ProviderRequest) {
 		m.check(status/100 == 2, "request.pending has %d; it can have only 200 to 299", status)
 		m.check(!slices.Contains(r.Succeeded, status), "request.succeeded and request.pending both have %d; delete one", status)
 	}
-	m.definite("request.refused", r.Refused)
+	m.checkDefiniteStatuses("request.refused", r.Refused)
 }
 
-// definite checks statuses that are said to mean that nothing happened.
-func (m *mistakes) definite(key string, statuses []uint) {
+// checkDefiniteStatuses validates HTTP statuses that the file treats as proof that nothing happened.
+func (m *problems) checkDefiniteStatuses(key string, statuses []uint) {
 	for _, status := range statuses {
-		m.check(canRefuse(status),
+		m.check(canProveDecline(status),
 			"%s has %d, which doesn't prove that nothing happened; it can have 400 to 499, except 408, 409, 425, and 429", key, status)
 	}
 }
 
-func (m *mistakes) tryLater(p *Provider) {
+func (m *problems) checkTryLater(p *Provider) {
 	later := p.file.TryLater
 	if reflect.ValueOf(later).IsZero() {
 		return
 	}
 	m.check(later.Statuses != nil || later.Codes != nil, "try_later needs statuses or codes, such as statuses: [401, 429]")
 	for _, status := range later.Statuses {
-		m.check(canTurnAway(status), "try_later.statuses has %d, which a proxy or a copy of the call can cause after the action "+
+		m.check(canProveNoEffect(status), "try_later.statuses has %d, which a proxy or a copy of the call can cause after the action "+
 			"has happened; it can have 400 to 499, except 408 and 409", status)
 		for key, statuses := range map[string][]uint{
 			"request.refused": p.file.Request.Refused,
@@ -154,14 +159,14 @@ func (m *mistakes) tryLater(p *Provider) {
 		return
 	}
 	m.check(later.Pause <= time.Hour && later.Pause < later.For, "try_later.pause must be at most 1h, and less than try_later.for")
-	err := p.handler(trialKind).TimingsOn(timings.Timings{}.Filled()).Validate()
+	err := p.handler(dryRunKind).TimingsOn(timings.Timings{}.Filled()).Validate()
 	m.check(err == nil, "try_later.for is the call window, and must have room for a call and its recovery: %v", err)
 }
 
-func (m *mistakes) codes(f config.ProviderFile) {
+func (m *problems) checkCodes(f config.ProviderFile) {
 	for _, at := range f.CodeAt {
 		m.check(at != "", "code_at must not have an empty place")
-		m.place("code_at", at)
+		m.checkFieldPath("code_at", at)
 	}
 	codes := slices.Concat(f.Request.RefusedCodes, f.TryLater.Codes)
 	if len(codes) == 0 {
@@ -171,66 +176,66 @@ func (m *mistakes) codes(f config.ProviderFile) {
 	m.check(f.Record.Result != "" || f.Record.Status != "",
 		"codes need record.result or record.status; otherwise, a response with another error's code would be a success")
 	for _, code := range codes {
-		m.check(asCode(code) != "", "a code must have 1 to 64 letters, digits, dots, hyphens, and underscores")
+		m.check(sanitizeCode(code) != "", "a code must have 1 to 64 letters, digits, dots, hyphens, and underscores")
 	}
 	for _, code := range f.Request.RefusedCodes {
 		m.check(!slices.Contains(f.TryLater.Codes, code), "request.refused_codes and try_later.codes both have %q; delete one", code)
 	}
 }
 
-func (m *mistakes) precheck(c config.ProviderCheck) {
+func (m *problems) checkPrecheck(c config.ProviderCheck) {
 	if reflect.ValueOf(c).IsZero() {
 		return
 	}
-	m.endpoint("check", c.Endpoint)
-	m.definite("check.refused", c.Refused)
+	m.checkEndpoint("check", c.Endpoint)
+	m.checkDefiniteStatuses("check.refused", c.Refused)
 	m.check(len(c.Details) > 0, "check.details is missing; name each detail to compare and its place, such as {currency: currency}")
 	for name, at := range c.Details {
-		m.place("check.details."+name, at)
+		m.checkFieldPath("check.details."+name, at)
 	}
 }
 
-// pending checks the keys about actions that the provider finishes later.
-func (m *mistakes) pending(p *Provider) {
+// checkPending validates the keys for actions that the provider completes asynchronously.
+func (m *problems) checkPending(p *Provider) {
 	f := p.file
 	canPend := f.Record.Pending != nil || f.Request.Pending != nil
 	m.check(canPend == (f.Record.ID != ""), "record.id and pending belong together; set record.id, and record.pending or request.pending")
 	m.check(f.Request.Pending == nil || f.Record.Status != "" || !p.hasLookup() && !p.hasLookupByID(),
 		"request.pending and a lookup need record.status; otherwise, a pending record would be a success")
 	if !reflect.ValueOf(f.LookupByID).IsZero() {
-		m.endpoint(keyOfLookupByID, f.LookupByID)
+		m.checkEndpoint(keyOfLookupByID, f.LookupByID)
 		m.check(f.Record.ID != "", "lookup_by_id needs record.id, the place of the provider's ID")
 	}
 }
 
-func (m *mistakes) endpoint(key string, e config.Endpoint) {
+func (m *problems) checkEndpoint(key string, e config.Endpoint) {
 	m.check(escapedPath.MatchString(placeholder.ReplaceAllString(e.Path, "x")),
 		"%s.path must start with /, and have only placeholders and the characters of a URL's path; write parameters under query", key)
-	m.headers(e.Headers)
-	m.place(key+".record_at", e.RecordAt)
+	m.checkHeaders(e.Headers)
+	m.checkFieldPath(key+".record_at", e.RecordAt)
 }
 
-func (m *mistakes) place(key, at string) {
-	m.check(!otherSyntax.MatchString(at), "%s must be a place in the provider's JSON: names and numbers with dots between them, such as refunds.0.id", key)
+func (m *problems) checkFieldPath(key, at string) {
+	m.check(!foreignPathSyntax.MatchString(at), "%s must be a place in the provider's JSON: names and numbers with dots between them, such as refunds.0.id", key)
 }
 
-func (m *mistakes) headers(headers map[string]string) {
+func (m *problems) checkHeaders(headers map[string]string) {
 	for name, template := range headers {
-		m.check(word.MatchString(name), "the header %q must have a name of letters, digits, and hyphens", name)
-		m.check(!ownHeader.MatchString(name), "Pawl sets the header %s itself; delete it", name)
-		m.check(!strings.EqualFold(name, "Authorization") || strings.Contains(placeholder.FindString(template), ofSecrets),
+		m.check(headerWord.MatchString(name), "the header %q must have a name of letters, digits, and hyphens", name)
+		m.check(!reservedHeader.MatchString(name), "Pawl sets the header %s itself; delete it", name)
+		m.check(!strings.EqualFold(name, "Authorization") || strings.Contains(placeholder.FindString(template), secretsPrefix),
 			"the header %s must use {{secrets.NAME}}; put the secret into a file, and name that in secret_files", name)
 	}
 }
 
-func (m *mistakes) record(r config.ProviderRecord) {
-	m.place("record.id", r.ID)
-	m.place("record.result", r.Result)
-	m.place("record.status", r.Status)
-	m.place("record.code", r.Code)
-	m.place("record.operation_id", r.OperationID)
+func (m *problems) checkRecord(r config.ProviderRecord) {
+	m.checkFieldPath("record.id", r.ID)
+	m.checkFieldPath("record.result", r.Result)
+	m.checkFieldPath("record.status", r.Status)
+	m.checkFieldPath("record.code", r.Code)
+	m.checkFieldPath("record.operation_id", r.OperationID)
 	for name, at := range r.Details {
-		m.place("record.details."+name, at)
+		m.checkFieldPath("record.details."+name, at)
 	}
 	m.check((r.Status == "") == (r.Succeeded == nil) && (r.Status != "" || r.Failed == nil && r.Pending == nil),
 		"record.status and record.succeeded belong together, and record.failed and record.pending need both")

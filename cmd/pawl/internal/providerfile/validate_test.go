@@ -10,8 +10,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// TestMistakes only loads files. It sends nothing.
-func TestMistakes(t *testing.T) {
+// TestLoadRejectsInvalidFiles only loads files. It sends nothing.
+func TestLoadRejectsInvalidFiles(t *testing.T) {
 	cases := [][3]string{
 		{"127.0.0.1", "{{details.v}}.invalid", "host must be a fixed URL"},
 		{"127.0.0.1", "user:sk_1@127.0.0.1", "host must be a fixed URL"},
@@ -68,7 +68,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-func TestMistakesInPayPalFile(t *testing.T) {
+func TestLoadRejectsInvalidPayPalFiles(t *testing.T) {
 	const note, key = "optional: [note]", "idempotency_key: headers.PayPal-Request-Id"
 	cases := [][3]string{
 		{"    PayPal-Request-Id:", "    Paypal-RequestId:", "doesn't send {{operation_id}} in headers.PayPal-Request-Id"},
@@ -127,7 +127,7 @@ func warningsOf(path string) (texts []string) {
 	return append(texts, p.Advice()...)
 }
 
-func TestWarnings(t *testing.T) {
+func TestRiskySettingsCauseWarnings(t *testing.T) {
 	for _, path := range append(must(filepath.Glob(ready+"*.yaml")), payPalFile, twilioFile) {
 		if got := warningsOf(path); got != nil {
 			t.Errorf("%s: %q", path, got)

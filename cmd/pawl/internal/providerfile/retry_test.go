@@ -18,8 +18,8 @@ const (
 	gitHubFile = ready + "github-issue.yaml"
 )
 
-// TestTryLaterKeepsEarlierDoubt: the first call can have sent the email, whatever the provider says to later ones [G6].
-func TestTryLaterKeepsEarlierDoubt(t *testing.T) {
+// The first call might have sent the email, regardless of the responses to later calls [G6].
+func TestTryLaterKeepsEarlierUnknownOutcome(t *testing.T) {
 	r := newRig(t, copied(t, resendFile), play(hangUp, respond(429, "{}"), respond(422, "{}")).ServeHTTP)
 	r.execute("k", "")
 	r.want(r.after(time.Minute), pawl.StatusUnknown, "429", "an earlier call may have arrived")
@@ -55,8 +55,7 @@ func TestTryLaterWaits(t *testing.T) { // [G6]
 	}
 }
 
-// TestRetryAfterOfOthers: the header also counts if the outcome is unknown, and for lookups.
-func TestRetryAfterOfOthers(t *testing.T) {
+func TestRetryAfterAppliesToUnknownOutcomesAndLookups(t *testing.T) {
 	provider := play(with(respond(503, ""), "Retry-After", "600"))
 	r := newRig(t, copied(t, gitHubFile), provider.ServeHTTP)
 	r.execute("k", "")
@@ -96,7 +95,7 @@ func TestCallWindow(t *testing.T) { // [E5]
 	}
 }
 
-// TestExpiredToken: an operator is told immediately, and the approval isn't used up [G6].
+// An expired token is logged for the operator immediately, and doesn't consume the approval [G6].
 func TestExpiredToken(t *testing.T) {
 	r := newRig(t, copied(t, gitHubFile), func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer renewed" {
@@ -114,8 +113,8 @@ func TestExpiredToken(t *testing.T) {
 	r.want(r.after(2*time.Minute), pawl.StatusSucceeded)
 }
 
-// TestEach401IsTold: whatever the file makes of it, and for lookups too.
-func TestEach401IsTold(t *testing.T) {
+// A 401 is logged however the file classifies it, and for lookups too.
+func TestEach401IsLogged(t *testing.T) {
 	for refused, want := range map[string]int{"[422]": 2, "[401]": 1} {
 		r := newRig(t, changed(t, "[422]", refused), respond(401, ""))
 		r.execute("k", "")
@@ -125,7 +124,7 @@ func TestEach401IsTold(t *testing.T) {
 	}
 }
 
-func TestCodes(t *testing.T) {
+func TestErrorCodesDetermineOutcome(t *testing.T) {
 	const unknown, failed, notSent = rules.OutcomeUnknown, rules.OutcomeFailed, rules.OutcomeNotSent
 	p := must(Load(changed(t,
 		"example:", "code_at: [error.code, error]\ntry_later: {codes: [busy], for: 1h}\nexample:",
@@ -157,7 +156,7 @@ func TestCodes(t *testing.T) {
 		{422, `{"error": {"code": null}}`, failed, ""},
 		{422, `<html>`, failed, ""},
 	} {
-		out := p.readCall(response{status: c.status, body: []byte(c.body)})
+		out := p.classifyResponse(response{status: c.status, body: []byte(c.body)})
 		_, code, _ := strings.Cut(out.Reason, "(code ")
 		code, _, _ = strings.Cut(code, ")")
 		if out.Type != c.want || code != c.code {
@@ -237,7 +236,7 @@ func TestLookupByID(t *testing.T) {
 func TestUnusableID(t *testing.T) {
 	p := must(Load(payPalFile, ignore))
 	for _, id := range []string{`null`, `""`, `"../private"`, `"private text"`, `{"private": 1}`} {
-		out := p.readCall(response{status: 201, body: []byte(`{"status": "PENDING", "id": ` + id + `}`)})
+		out := p.classifyResponse(response{status: 201, body: []byte(`{"status": "PENDING", "id": ` + id + `}`)})
 		if out.Type != rules.OutcomeUnknown || out.ProviderID != "" || out.Problem == nil || strings.Contains(out.Reason, "private") {
 			t.Errorf("with the ID %s: %+v", id, out)
 		}

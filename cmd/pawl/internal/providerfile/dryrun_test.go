@@ -14,8 +14,8 @@ import (
 
 const ready = "../../../../deploy/providers/"
 
-// TestTry compares the calls, the status, and the number of actions in each situation.
-func TestTry(t *testing.T) {
+// The test compares the calls, the status, and the number of actions in each scenario.
+func TestDryRunReportsEachScenario(t *testing.T) {
 	const (
 		start   = "call succeeded 1; call failed 0; "
 		lookups = "; call lookup succeeded 1; call lookup lookup succeeded 1; call lookup conflict 1"
@@ -42,7 +42,7 @@ func TestTry(t *testing.T) {
 	} {
 		p := served(t, path, func(http.ResponseWriter, *http.Request) { t.Error("the trial called the file's host") })
 		var got []string
-		for _, s := range must(p.Try(t.Context()))[len(p.requests()):] {
+		for _, s := range must(p.Try(t.Context()))[len(p.describeRequests()):] {
 			for i, line := range s.Lines {
 				s.Lines[i] = step.ReplaceAllString(line, "$1")
 			}
@@ -54,17 +54,17 @@ func TestTry(t *testing.T) {
 	}
 }
 
-func TestTrialSaysThatARefusalIsntListed(t *testing.T) {
+func TestDryRunReportsUnlistedDeclineStatus(t *testing.T) {
 	p := must(Load(changed(t, "refused: [422]", ""), ignore))
-	refusal := must(p.Try(t.Context()))[len(p.requests())+1]
+	refusal := must(p.Try(t.Context()))[len(p.describeRequests())+1]
 	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so Pawl goes on") {
 		t.Errorf("the section is %+v", refusal)
 	}
 }
 
-// TestReadyFiles has requests and responses in the form of the providers' documentation. Unlike those of a trial, they don't
-// follow from the files.
-func TestReadyFiles(t *testing.T) {
+// These requests and responses follow the providers' documentation. Unlike those of a dry run, they aren't derived from
+// the provider files.
+func TestBundledFilesMatchProviderDocs(t *testing.T) {
 	const (
 		refund = `{"id":"R","object":"refund","amount":2500,"payment_intent":"pi_123","status":"succeeded","metadata":{"operation":"` + id + `"}}`
 		text   = `"body":"It stops after 100 rows.\n\nOperation ` + id + `","title":"The export fails"`
@@ -92,7 +92,7 @@ func TestReadyFiles(t *testing.T) {
 			}
 			routes[got](w, r)
 		})
-		p.secret = noSecret
+		p.loadSecret = fakeSecret
 		c := core.Call{Operation: driver.Operation{Intent: p.exampleIntent()}}
 		if out, err := p.perform(t.Context(), c); string(out.Result) != "R" {
 			t.Errorf("%s: the call is %+v, %v", name, out, err)

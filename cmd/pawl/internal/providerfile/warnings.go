@@ -8,8 +8,9 @@ import (
 	"unicode"
 )
 
-// risks returns what a valid file says that will do harm one day. A server warns about each when it starts.
-func (p *Provider) risks() (texts []string) {
+// riskWarnings reports settings that are valid, but that cause harm once a key or token expires. The server logs them
+// at startup.
+func (p *Provider) riskWarnings() (texts []string) {
 	f := p.file
 	if slices.Contains(slices.Concat(f.Request.Refused, f.Check.Refused), http.StatusUnauthorized) {
 		texts = append(texts, "refused has 401, so each action fails and uses up its approval after a key has expired; move 401 to try_later.statuses")
@@ -22,15 +23,16 @@ func (p *Provider) risks() (texts []string) {
 	return texts
 }
 
-// Advice returns warnings for the author of a file. They never show a value, because it can be a secret.
+// Advice returns the additional warnings of pawl provider test: an undeclared idempotency key, and values that look
+// like hard-coded secrets. The warnings never include the values.
 func (p *Provider) Advice() (texts []string) {
 	if p.file.Request.IdempotencyKey == "" {
 		texts = append(texts, "the file doesn't say where the provider reads its idempotency key, so this test can't check that the key is sent; "+
 			"set request.idempotency_key, such as headers.Idempotency-Key, or none")
 	}
-	values := p.values()
-	for _, name := range sorted(p.file.OAuth.Form) {
-		values = append(values, value{key: "oauth.form." + name, name: name, text: p.file.OAuth.Form[name]})
+	values := p.templateStrings()
+	for _, name := range sortedKeys(p.file.OAuth.Form) {
+		values = append(values, templateString{key: "oauth.form." + name, name: name, text: p.file.OAuth.Form[name]})
 	}
 	for _, v := range values {
 		if v.seemsSecret() {
@@ -46,8 +48,9 @@ var (
 	longWord     = regexp.MustCompile(`[A-Za-z\d]{24,}`)
 )
 
-// seemsSecret guesses by the name of a value, by the beginnings that providers give their keys, and by text that looks random.
-func (v value) seemsSecret() bool {
+// seemsSecret reports whether v looks like a hard-coded secret, judging by its field name, well-known API key prefixes,
+// and random-looking text.
+func (v templateString) seemsSecret() bool {
 	fixed := placeholder.ReplaceAllString(v.text, " ")
 	if secretName.MatchString(v.name) && fixed == v.text && len(fixed) >= 6 {
 		return true
@@ -55,7 +58,8 @@ func (v value) seemsSecret() bool {
 	return secretPrefix.MatchString(fixed) || slices.ContainsFunc(longWord.FindAllString(fixed, -1), looksRandom)
 }
 
-// looksRandom is false for IDs that have a short prefix and hexadecimal digits, and for long names.
+// looksRandom reports whether word mixes uppercase letters, lowercase letters, and digits. The thresholds exclude long
+// names, and hexadecimal IDs with a short prefix.
 func looksRandom(word string) bool {
 	count := func(is func(rune) bool) int { return len(word) - len(strings.Join(strings.FieldsFunc(word, is), "")) }
 	return count(unicode.IsUpper) >= 4 && count(unicode.IsLower) >= 4 && count(unicode.IsDigit) >= 2

@@ -1,0 +1,234 @@
+package providerfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+const (
+	dryRunKind   = "example"
+	dryRunPasses = 8 // recovery passes; more than any scenario needs
+)
+
+// Section is one part of a dry run's report.
+type Section struct {
+	Title string   `json:"title"`
+	Lines []string `json:"lines"`
+}
+
+// A scenario specifies how the mock provider handles the first call and the first lookup. Unless persists is set, later
+// calls succeed.
+type scenario struct {
+	title string
+
+	status   uint   // if not zero, respond with this HTTP status without performing the action
+	code     string // error code in that response
+	note     string // description of that response in the report
+	persists bool   // send that response to every call
+
+	hangs         bool // neither respond nor perform the action
+	dropsResponse bool // perform the action, and then close the connection
+	finishesLater bool // report the action as pending at first
+	failsCheck    bool // return different details to the check
+	lookupFails   bool // respond to the first lookup with 503
+	otherDetails  bool // return different details in the record
+}
+
+// anyCode is the error code in a response whose status alone determines the outcome.
+const anyCode = "CODE"
+
+// scenarios returns the scenarios that apply to the features that the file uses.
+func (p *Provider) scenarios() []scenario {
+	refusal := scenario{
+		title:  "Refusal: the file names no status for it",
+		status: http.StatusBadRequest,
+		code:   anyCode,
+		note:   "refused, but request.refused doesn't list this status, so Pawl goes on",
+	}
+	if named := p.file.Request.Refused; named != nil {
+		refusal = scenario{title: "Refusal", status: named[0], code: anyCode, note: "refused"}
+	}
+	all := []scenario{
+		{title: "Success"},
+		refusal,
+		{title: "Timeout: the provider did nothing", hangs: true},
+		{title: "Lost response: the provider performed the action", dropsResponse: true},
+	}
+	if p.hasLookup() {
+		all = append(all, scenario{title: "Lookup: the provider is unavailable at first", dropsResponse: true, lookupFails: true})
+		if len(p.file.Record.Details) > 0 {
+			all = append(all, scenario{title: "Lookup: the provider has other details", dropsResponse: true, otherDetails: true})
+		}
+	}
+	if codes := p.file.Request.RefusedCodes; codes != nil {
+		all = append(all, scenario{title: "Refusal by its code", status: p.acceptingStatus(), code: codes[0], note: "refused"})
+	}
+	if p.file.TryLater.For != 0 {
+		once := p.tryLaterScenario()
+		always := once
+		always.title, always.persists = "Try later: the provider turns each call away", true
+		all = append(all, once, always)
+	}
+	if p.file.Record.ID != "" {
+		all = append(all, scenario{title: "Pending: the provider finishes the action later", finishesLater: true})
+	}
+	if p.hasCheck() {
+		all = append(all, scenario{title: "Check: the provider has other details", failsCheck: true})
+	}
+	return all
+}
+
+// tryLaterScenario returns the scenario in which the first call gets a "try later" response.
+func (p *Provider) tryLaterScenario() scenario {
+	s := scenario{title: "Try later: the provider turns the first call away", code: anyCode, note: "try later"}
+	if later := p.file.TryLater; later.Statuses != nil {
+		s.status = slices.Max(later.Statuses) // usually 429
+	} else {
+		s.status, s.code = p.acceptingStatus(), later.Codes[0]
+	}
+	return s
+}
+
+// Try performs a dry run. It runs the file's example through a real gate in each scenario, such as a timeout or a lost
+// response, and reports what happens. The provider is a mock on a loopback port that behaves as the file describes. Try
+// reads no secrets, and sends nothing to the file's host.
+func (p *Provider) Try(ctx context.Context) ([]Section, error) {
+	report := p.describeRequests()
+	for _, s := range p.scenarios() {
+		lines, err := (&mockProvider{Provider: *p, scenario: s}).runScenario(ctx)
+		report = append(report, Section{Title: s.title, Lines: lines})
+		if err != nil {
+			return report, err
+		}
+	}
+	return report, nil
+}
+
+// describeRequests shows what Pawl sends for the example. The call and the lookup are always the first two sections.
+func (p *Provider) describeRequests() []Section {
+	shown := map[string][]string{"lookup": {"none"}}
+	for _, t := range p.templates() {
+		shown[t.key] = p.formatRequest(t)
+	}
+	if p.hasOAuth() {
+		shown["oauth"] = []string{"POST " + p.tokenURL()}
+	}
+	all := []Section{
+		{Title: "The call", Lines: shown["request"]},
+		{Title: "The lookup", Lines: shown["lookup"]},
+		{Title: "The lookup by ID", Lines: shown[keyOfLookupByID]},
+		{Title: "The check before each call", Lines: shown["check"]},
+		{Title: "The request for an access token", Lines: shown["oauth"]},
+	}
+	return slices.DeleteFunc(all, func(s Section) bool { return s.Lines == nil })
+}
+
+// sampleOperationID replaces the operation ID in a request that isn't sent.
+const sampleOperationID = "OPERATION-ID"
+
+// formatRequest renders t with the example, and returns its request line, headers, and body.
+func (p *Provider) formatRequest(t requestTemplate) []string {
+	f := p.newDryRenderer(driver.Operation{Intent: p.exampleIntent()}, t)
+	f.values[operationID] = encode(sampleOperationID)
+	r, _ := f.buildRequest(t.ProviderRequest) // Load has checked it
+	if p.hasOAuth() {
+		r.Header.Set("Authorization", "Bearer TOKEN")
+	}
+	lines := []string{r.Method + " " + r.URL.String()}
+	for _, name := range sortedKeys(r.Header) {
+		lines = append(lines, name+": "+r.Header.Get(name))
+	}
+	if body, _ := io.ReadAll(r.Body); len(body) > 0 {
+		lines = append(lines, string(body))
+	}
+	return lines
+}
+
+func (p *Provider) exampleIntent() driver.Intent {
+	intent, _ := rules.NewIntent(dryRunKind, encode(p.example)) // Load has checked it
+	return intent
+}
+
+// runScenario starts the mock, runs one operation against it, and returns the lines of the report.
+func (s *mockProvider) runScenario(ctx context.Context) ([]string, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, driver.Errorf(driver.ErrUnavailable, "cannot start the stand-in: %w", err)
+	}
+	s.redirectTo("http://" + l.Addr().String())
+	server, ended := &http.Server{Handler: s}, make(chan error)
+	go func() { ended <- server.Serve(l) }()
+	defer func() { _ = server.Close(); <-ended }()
+
+	op, err := s.execute(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	outcome := string(op.Status)
+	if op.Status == pawl.StatusNeedsReconciliation || op.Status == pawl.StatusConflict {
+		outcome += ", so a person must decide"
+	} else if op.Status != pawl.StatusSucceeded && op.Status != pawl.StatusFailed {
+		err = driver.Errorf(driver.ErrMisconfigured, "the outcome stays unknown; check that the places under record don't overlap")
+	}
+	if op.Reason != "" {
+		outcome += ": " + op.Reason
+	}
+	if s.needsWebhook() && s.actions > 0 {
+		s.lines = append(s.lines, "webhook  none in this test; the file has no lookup, so only a webhook can tell the outcome")
+	}
+	return append(s.lines, "status   "+outcome, fmt.Sprintf("actions  %d", s.actions)), err
+}
+
+// needsWebhook reports whether the action becomes pending while the file has no lookup to determine its outcome.
+func (s *mockProvider) needsWebhook() bool {
+	return (s.finishesLater || s.file.Request.Succeeded == nil) && !s.hasLookup() && !s.hasLookupByID()
+}
+
+// execute runs the example on an in-memory store, and returns the resulting operation. It advances the store's clock
+// past the lease before each recovery pass, so that the dry run doesn't wait in real time.
+func (s *mockProvider) execute(ctx context.Context) (op pawl.Operation, err error) {
+	var elapsed atomic.Int64
+	store, err := memstore.New(&memstore.Options{Now: func() time.Time { return time.Unix(1<<30, elapsed.Load()) }})
+	if err != nil {
+		return op, err
+	}
+	defer store.Close()
+	h := s.handler(dryRunKind)
+	h.Perform = s.performOnce
+	gate, err := pawl.New(ctx, store, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}, toPublicHandler(h))
+	if err != nil {
+		return op, err
+	}
+	defer gate.Close()
+	r := pawl.Request{Under: pawl.Key("trial"), Caller: pawl.Caller{Principal: "trial"}, Intent: rules.RawIntent{Record: s.exampleIntent()}}
+	t := h.TimingsOn(store.Identity().Timings)
+	for pass := range dryRunPasses {
+		if op, err = gate.Execute(ctx, r); op.ID == "" { // after the first pass, this only reads the operation
+			return op, err
+		}
+		elapsed.Add(int64(t.ExecutionLease))
+		if pass == 1 && (s.persists || s.needsWebhook()) { // the rest of the call window would show nothing new
+			elapsed.Add(int64(t.CallWindow))
+		}
+		if err := cmp.Or(core.Unseal(gate).Recover(ctx), ctx.Err()); err != nil {
+			return op, err
+		}
+	}
+	return op, nil
+}
