@@ -221,7 +221,7 @@ func (c *Config) parse(data []byte, dir string, flags map[string]string) error {
 		return err
 	}
 	if _, has := redactPasswords(c.Store); has && storeURLPrefix.MatchString(c.Store) {
-		return joinProblems([]string{"store has a password, or isn't a valid URL; put a password into a file, and name that in store_password_file"})
+		return joinProblems([]string{"store has a password, or isn't a valid URL; put the password in a file, and set store_password_file"})
 	}
 	c.resolvePaths(dir)
 	if err := c.applyOverrides(flags); err != nil {

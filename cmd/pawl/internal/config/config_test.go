@@ -57,7 +57,7 @@ func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 		{"  b: {rights: [audit]}", `the credential "b" needs token_file or token_hashes`},
 		{"  b: {token_file: b}", `the credential "b" needs rights`},
 		{"  b: {token_file: b, rights: [audit]}", ""},
-		{"  b: {token_file: b, rights: [execute]}", "needs a principal, or the right on_behalf"},
+		{"  b: {token_file: b, rights: [execute]}", "needs a principal, or the on_behalf permission"},
 		{"  b: {token_file: b, rights: [execute, on_behalf], tenant: a}", "to limit it to tenants, use tenants"},
 		{"shutdown_timeout: 10", "line 6: shutdown_timeout must be a duration, such as 10s"},
 		{"shutdown_timeout: -10s", "line 6: shutdown_timeout must be a duration"},
@@ -80,7 +80,7 @@ func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 		{"notify: {url: a}", "notify needs url and secret_file"},
 		{"notify: {events: [waitng]}", `did you mean "waiting"?`},
 		{"kinds: {A: {call_timeout: 1s}}", `the kind "A" can't be used`},
-		{"kinds: {a: {provider: {atomic_keys: true}}}", "all four promises"},
+		{"kinds: {a: {provider: {atomic_keys: true}}}", "provider is incomplete"},
 		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 1s, clock_difference: 1s}}}", "CallWindow"},
 		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}}", ""},
 	} {

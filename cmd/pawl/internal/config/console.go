@@ -68,7 +68,7 @@ func (c Config) CheckOpenID() error {
 	case !known || o.ClientID == "":
 		missing = "client_id, and an issuer that is one of identity_providers"
 	case o.RightsClaim == "" && provider.Scopes == "":
-		missing = "rights_claim, such as groups, because an ID token has no claim scope"
+		missing = "rights_claim, such as groups, because an ID token has no scope claim"
 	case o.UserInfo && o.CookieSecretFile == "":
 		missing = "cookie_secret_file for userinfo, because the provider doesn't sign these groups"
 	default:

@@ -42,7 +42,7 @@ func syntaxHintFor(line string) string {
 		return "the line is indented with a tab; use spaces"
 	}
 	if strings.HasPrefix(strings.TrimSpace(line), "```") {
-		return "the line is a code fence of Markdown; delete it"
+		return "the line is a code fence from Markdown; delete it"
 	}
 	line = yamlComment.ReplaceAllString(line, "")
 	for _, r := range line {
@@ -57,7 +57,7 @@ func syntaxHintFor(line string) string {
 		}
 	}
 	if quotedBackslash.MatchString(line) {
-		return "a backslash in double quotes starts an escape; separate folders with /, also on Windows"
+		return "a backslash in double quotes starts an escape; separate directories with /, even on Windows"
 	}
 	return ""
 }

@@ -155,8 +155,8 @@ func (a approverSources) similarNameWarnings() (warnings []string) {
 		user, _, isAddress := strings.Cut(address.Principal, "@")
 		for _, name := range a.tokens {
 			if isAddress && spelling.Alike(user, name.Principal) && (a.people.Find(name) == nil || a.people.Find(address) == nil) {
-				warnings = append(warnings, fmt.Sprintf("%q and %q can both answer, and count as two people; "+
-					"list them under people, as one person or as two", name.Principal, address.Principal))
+				warnings = append(warnings, fmt.Sprintf("%q and %q can both approve, and count as two approvers; "+
+					"list them under people, as one user or as two", name.Principal, address.Principal))
 			}
 		}
 	}
@@ -166,14 +166,14 @@ func (a approverSources) similarNameWarnings() (warnings []string) {
 // missingAliasWarnings warns if approvers can authenticate in several ways, and the people section doesn't link the
 // names that one user might have in each. That user would count as two approvers [Q3].
 func (c Config) missingAliasWarnings(a approverSources) (warnings []string) {
-	const advice = "list each person under people, with other_names"
+	const advice = "list each user under people, with other_names"
 	methods := slices.Concat(a.signIns, a.applications)
 	if a.tokens != nil {
 		methods = append(methods, "personal tokens")
 	}
 	switch {
 	case len(methods) > 1 && len(c.People) == 0:
-		return []string{fmt.Sprintf("approvers have several ways in (%s), so one person can answer twice under two names; %s",
+		return []string{fmt.Sprintf("approvers can authenticate in several ways (%s), so one user can approve twice under two names; %s",
 			strings.Join(methods, ", "), advice)}
 	case len(methods) > 1:
 		for _, who := range a.tokens {
@@ -211,8 +211,8 @@ func (c Config) nameCollisionWarnings(a approverSources) []string {
 	for _, name := range slices.Sorted(maps.Keys(c.People)) {
 		p := c.People[name]
 		if len(a.signIns) > 1 && p.IdentityProviders == nil && len(p.Roles)+len(p.AnswersFor) > 0 {
-			return []string{fmt.Sprintf("a user who has a name of %q at any of %s gets that person's roles and tenants; "+
-				"set identity_providers for each person", name, strings.Join(a.signIns, ", "))}
+			return []string{fmt.Sprintf("an account that shares a name with %q at any of %s gets that user's roles and tenants; "+
+				"set identity_providers for each user", name, strings.Join(a.signIns, ", "))}
 		}
 	}
 	return nil

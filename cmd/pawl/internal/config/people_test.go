@@ -31,13 +31,13 @@ func TestRiskyApprovalSettingsCauseWarnings(t *testing.T) {
 		bob + "approvals: [{kind: credit.create}, {kind: credit.craete}]":                        "^rules name the kinds credit.craete and credit.create",
 		bob + "approvals: [{kind: send.eu}, {kind: send.es}]\nkinds: {send.eu: {}, send.es: {}}": "^$",
 		bob + anyone + "people: {bob: {roles: [laed]}}":                                          `^people or roles has the role "laed"`,
-		bob + strings.Replace(phone, "Bob", "bob@example.com", 1) + anyone:                       `^"bob" and "bob@example.com" can both answer`,
+		bob + strings.Replace(phone, "Bob", "bob@example.com", 1) + anyone:                       `^"bob" and "bob@example.com" can both approve`,
 
-		bob + byEmail + anyone: `^approvers have several ways in \(a, personal tokens\)`,
-		bob + office + anyone:  "^approvers have several ways in",
+		bob + byEmail + anyone: `^approvers can authenticate in several ways \(a, personal tokens\)`,
+		bob + office + anyone:  "^approvers can authenticate in several ways",
 		bob + byEmail + anyone + "people: {bob: {other_names: [b@c]}}":                       "^$",
 		bob + byEmail + anyone + "people: {carol: {}}":                                       `^"bob" approves with a token`,
-		twoProviders + anyone + "people: {bob: {answers_for: [x]}}":                          "set identity_providers for each person$",
+		twoProviders + anyone + "people: {bob: {answers_for: [x]}}":                          "set identity_providers for each user$",
 		twoProviders + anyone + "people: {bob: {answers_for: [x], identity_providers: [a]}}": "^$",
 	} {
 		c, err := Load(write(t, good+lines), nil)

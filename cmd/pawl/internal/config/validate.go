@@ -41,10 +41,10 @@ func (c Config) validate() error {
 	local, err := Loopback(c.Listen)
 	check(err == nil, "listen must be an address with a port, such as 0.0.0.0:7295")
 	check(err != nil || local || c.TLSCertificate != "" || c.PlainHTTP,
-		"listen is %s, so tokens from other hosts would be readable on the network; set tls_certificate and tls_key, or plain_http: true if a proxy before Pawl ends TLS", c.Listen)
+		"listen is %s, so tokens from other hosts would be readable on the network; set tls_certificate and tls_key, or plain_http: true if a proxy in front of Pawl terminates TLS", c.Listen)
 	_, err = Loopback(c.MonitoringListen)
 	check(err == nil || c.MonitoringListen == "", "monitoring_listen must be an address with a port, such as 127.0.0.1:9464")
-	check(len(c.Credentials)+len(c.IdentityProviders) > 0, "credentials is missing; without it or identity_providers, no program can call the API")
+	check(len(c.Credentials)+len(c.IdentityProviders) > 0, "credentials is missing; without it or identity_providers, no client can call the API")
 	for name, credential := range c.Credentials {
 		if err := credential.validate(); err != nil {
 			check(false, "the credential %q %v", name, err)
@@ -64,7 +64,7 @@ func (c Config) validate() error {
 		}
 		for part, at := range w.For {
 			check(slices.Contains(rules.CallerParts(), part) && at != "",
-				"the webhook %q has %q under for; it must be one of %s, with a place", name, part, strings.Join(rules.CallerParts(), ", "))
+				"the webhook %q has %q under for; it must be one of %s, with a field path", name, part, strings.Join(rules.CallerParts(), ", "))
 		}
 	}
 	n := c.Notify
@@ -97,7 +97,7 @@ func (c Credential) validate() error {
 	case c.Principal == "" && c.Scopes != nil:
 		return errors.New("has scopes, but no principal; a credential with on_behalf names the scopes of each user in the request")
 	case c.Principal == "" && !onBehalf && !slices.Equal(c.Rights, []service.Right{service.Audit}):
-		return errors.New("needs a principal, or the right on_behalf if it names a user in each request")
+		return errors.New("needs a principal, or the on_behalf permission if it names a user in each request")
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (k Kind) validate(name string) error {
 
 func (k Kind) validateTimings() error {
 	if p := k.Timings().Provider; p != (timings.Provider{}) && !p.Complete() {
-		return errors.New("provider must have all four promises; if the provider doesn't make one of them, delete provider")
+		return errors.New("provider is incomplete: set atomic_keys, same_parameters, keeps_keys_for, and clock_difference, or remove the section if any of them doesn't apply")
 	}
 	return timings.Timings{}.Filled().For(k.Timings()).Validate()
 }

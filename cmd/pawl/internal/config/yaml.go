@@ -27,7 +27,7 @@ func (c *Config) decode(data []byte, into any, requiredKeys string) error {
 	var document yaml.Node
 	if err := yaml.Load(data, &document); err != nil {
 		if hints := syntaxHints(string(data)); hints != nil {
-			return joinProblems(append(hints, "the reader of YAML says: "+strings.TrimSpace(formatYAMLError(err).Error())))
+			return joinProblems(append(hints, "the YAML parser reports: "+strings.TrimSpace(formatYAMLError(err).Error())))
 		}
 		return formatYAMLError(err)
 	}
@@ -91,7 +91,7 @@ func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems 
 			return []string{err.Error()}
 		}
 	case name == "per_day" && isZero(n): // a zero would mean an unlimited quota
-		return mustBe("at least 1; to stop free approvals, delete the free rule")
+		return mustBe("at least 1; to stop auto-approval, delete the rule with free: true")
 	case enumValues(t) != nil:
 		if known := enumValues(t); !slices.Contains(known, n.Value) {
 			return []string{linePrefix(n.Line) + describeUnknown(name, n.Value, known)}
