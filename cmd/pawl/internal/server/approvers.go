@@ -58,8 +58,8 @@ func (a approvers) delistedUserWarnings(next approvers) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(next.credentials)) {
 		who := next.credentials[name].Caller()
 		if person := a.people.Find(who); person != nil && next.people.Find(who) == nil {
-			warnings = append(warnings, fmt.Sprintf("%q is no longer listed as %q, and the credential %q can still answer; "+
-				"if that person has left, delete the credential too", who.Principal, person.Name, name))
+			warnings = append(warnings, fmt.Sprintf("%q is no longer listed as %q, and the credential %q can still approve; "+
+				"if that user has left, delete the credential too", who.Principal, person.Name, name))
 		}
 	}
 	return warnings

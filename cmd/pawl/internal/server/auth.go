@@ -196,7 +196,7 @@ func (a *authState) authenticate(ctx context.Context, token string) (service.Cre
 func (a *authState) logNearMatch(ctx context.Context, token string) {
 	logIfKnown := func(hash service.TokenHash, cause string) {
 		if c, found := a.tokens[hash]; found {
-			slog.WarnContext(ctx, "pawl: a refused token almost matches a credential", "credential", c.Name, "cause", cause)
+			slog.WarnContext(ctx, "pawl: a rejected token almost matches a credential", "credential", c.Name, "cause", cause)
 		}
 	}
 	var tokenAsHash config.Hash

@@ -103,7 +103,7 @@ func AskReady(ctx context.Context, c config.Config) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return driver.Errorf(driver.ErrUnavailable, "the server can't admit operations now; its log says why")
+		return driver.Errorf(driver.ErrUnavailable, "the server can't accept new operations now; check its log")
 	}
 	return nil
 }

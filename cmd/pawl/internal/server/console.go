@@ -119,7 +119,7 @@ func requesterLink(c config.Config) string {
 func (a *authState) checkConsole(c config.Config, warn func(...string)) error {
 	for _, secret := range a.console.proxySecrets {
 		if holder, ok := a.tokens[secret]; ok {
-			return driver.Errorf(driver.ErrMisconfigured, "a token of the credential %q is also the secret of the console's proxy, so it can sign in as any person; create another secret", holder.Name)
+			return driver.Errorf(driver.ErrMisconfigured, "a token of the credential %q is also the secret of the console's proxy, so it can sign in as any user; create another secret", holder.Name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Credentials)) {
@@ -246,7 +246,7 @@ func readFirstSecret(path string, warn func(...string)) (string, error) {
 // headers only if the request also carries the proxy's shared secret.
 func (p consoleAuth) authenticateByProxy(h http.Header) (c service.Credential, err error) {
 	if p.proxySecrets == nil {
-		return c, errors.New("the console has no way to sign in")
+		return c, errors.New("the console has no sign-in method")
 	}
 	if !slices.Contains(p.proxySecrets, service.HashToken(h.Get("Pawl-Proxy-Secret"))) {
 		return c, errors.New("the request lacks the proxy's secret in the header Pawl-Proxy-Secret")

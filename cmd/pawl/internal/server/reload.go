@@ -124,14 +124,14 @@ func (p *process) invalidateStaleApprovals(ctx context.Context, current approver
 	})
 	for _, r := range reviews {
 		if r.Status == rules.RequestApproved {
-			slog.Warn("pawl: a person who lost access has approved an action that hasn't started; to stop it, revoke its grant",
+			slog.Warn("pawl: a user who lost access has approved an action that hasn't started; to stop it, revoke its grant",
 				"operation", r.OperationID)
 			continue
 		}
-		slog.Info("pawl: the yes of a person who lost access is void", "operation", r.OperationID)
+		slog.Info("pawl: invalidated the approval of a user who lost access", "operation", r.OperationID)
 	}
 	if err != nil {
-		return driver.Errorf(driver.ErrUnavailable, "the answers of people who lost access aren't void yet: %w", err)
+		return driver.Errorf(driver.ErrUnavailable, "cannot yet invalidate the approvals of users who lost access: %w", err)
 	}
 	// A decision can still be written for RequestTimeout after its token was accepted.
 	p.replaced = slices.DeleteFunc(p.replaced, func(r replacedApprovers) bool { return scanStart.Sub(r.at) > api.RequestTimeout })

@@ -161,7 +161,7 @@ func (s surveyor) surveyRule(r desk.Ruling) (_ SurveyedRule, maxApprovals int) {
 }
 
 func unsatisfiableRuleWarning(r desk.Ruling, maxApprovals int) string {
-	needs := "the right approve for that kind"
+	needs := "the approve permission for that kind"
 	if r.Role != "" {
 		needs = fmt.Sprintf("the role %q and %s", r.Role, needs)
 	}
@@ -169,8 +169,8 @@ func unsatisfiableRuleWarning(r desk.Ruling, maxApprovals int) string {
 		needs += ", with a personal token or a sign-in"
 	}
 	if maxApprovals == 0 {
-		return fmt.Sprintf("the rule %q can never be met here: no one has %s; correct the rule, or add the people", r.Text, needs)
+		return fmt.Sprintf("the rule %q can never be met here: no one has %s; correct the rule, or add approvers", r.Text, needs)
 	}
-	return fmt.Sprintf("the rule %q can never be met here: no tenant has more than %d of the %d people with %s; "+
-		"correct the rule, or add the people", r.Text, maxApprovals, r.People, needs)
+	return fmt.Sprintf("the rule %q can never be met here: no tenant has more than %d of the %d approvers with %s; "+
+		"correct the rule, or add approvers", r.Text, maxApprovals, r.People, needs)
 }
