@@ -167,7 +167,7 @@ func (p *Provider) exampleIntent() driver.Intent {
 func (s *mockProvider) runScenario(ctx context.Context) ([]string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, driver.Errorf(driver.ErrUnavailable, "cannot start the stand-in: %w", err)
+		return nil, driver.Errorf(driver.ErrUnavailable, "cannot start the mock provider: %w", err)
 	}
 	s.redirectTo("http://" + l.Addr().String())
 	server, ended := &http.Server{Handler: s}, make(chan error)
@@ -184,7 +184,7 @@ func (s *mockProvider) runScenario(ctx context.Context) ([]string, error) {
 	if op.Status == pawl.StatusNeedsReconciliation || op.Status == pawl.StatusConflict {
 		outcome += ", so a person must decide"
 	} else if op.Status != pawl.StatusSucceeded && op.Status != pawl.StatusFailed {
-		err = driver.Errorf(driver.ErrMisconfigured, "the outcome stays unknown; check that the places under record don't overlap")
+		err = driver.Errorf(driver.ErrMisconfigured, "the outcome stays unknown; check that the field paths under record don't overlap")
 	}
 	if op.Reason != "" {
 		outcome += ": " + op.Reason

@@ -145,7 +145,7 @@ func (m *problems) checkTryLater(p *Provider) {
 	}
 	m.check(later.Statuses != nil || later.Codes != nil, "try_later needs statuses or codes, such as statuses: [401, 429]")
 	for _, status := range later.Statuses {
-		m.check(canProveNoEffect(status), "try_later.statuses has %d, which a proxy or a copy of the call can cause after the action "+
+		m.check(canProveNoEffect(status), "try_later.statuses has %d, which a proxy or a duplicate call can cause after the action "+
 			"has happened; it can have 400 to 499, except 408 and 409", status)
 		for key, statuses := range map[string][]uint{
 			"request.refused": p.file.Request.Refused,
@@ -165,14 +165,14 @@ func (m *problems) checkTryLater(p *Provider) {
 
 func (m *problems) checkCodes(f config.ProviderFile) {
 	for _, at := range f.CodeAt {
-		m.check(at != "", "code_at must not have an empty place")
+		m.check(at != "", "code_at must not have an empty field path")
 		m.checkFieldPath("code_at", at)
 	}
 	codes := slices.Concat(f.Request.RefusedCodes, f.TryLater.Codes)
 	if len(codes) == 0 {
 		return
 	}
-	m.check(f.CodeAt != nil, "request.refused_codes and try_later.codes need code_at, the place of the provider's code")
+	m.check(f.CodeAt != nil, "request.refused_codes and try_later.codes need code_at, the field path of the provider's code")
 	m.check(f.Record.Result != "" || f.Record.Status != "",
 		"codes need record.result or record.status; otherwise, a response with another error's code would be a success")
 	for _, code := range codes {
@@ -189,7 +189,7 @@ func (m *problems) checkPrecheck(c config.ProviderCheck) {
 	}
 	m.checkEndpoint("check", c.Endpoint)
 	m.checkDefiniteStatuses("check.refused", c.Refused)
-	m.check(len(c.Details) > 0, "check.details is missing; name each detail to compare and its place, such as {currency: currency}")
+	m.check(len(c.Details) > 0, "check.details is missing; name each detail to compare and its field path, such as {currency: currency}")
 	for name, at := range c.Details {
 		m.checkFieldPath("check.details."+name, at)
 	}
@@ -204,7 +204,7 @@ func (m *problems) checkPending(p *Provider) {
 		"request.pending and a lookup need record.status; otherwise, a pending record would be a success")
 	if !reflect.ValueOf(f.LookupByID).IsZero() {
 		m.checkEndpoint(keyOfLookupByID, f.LookupByID)
-		m.check(f.Record.ID != "", "lookup_by_id needs record.id, the place of the provider's ID")
+		m.check(f.Record.ID != "", "lookup_by_id needs record.id, the field path of the provider's ID")
 	}
 }
 
@@ -216,7 +216,7 @@ func (m *problems) checkEndpoint(key string, e config.Endpoint) {
 }
 
 func (m *problems) checkFieldPath(key, at string) {
-	m.check(!foreignPathSyntax.MatchString(at), "%s must be a place in the provider's JSON: names and numbers with dots between them, such as refunds.0.id", key)
+	m.check(!foreignPathSyntax.MatchString(at), "%s must be a field path in the provider's JSON: names and indexes separated by dots, such as refunds.0.id", key)
 }
 
 func (m *problems) checkHeaders(headers map[string]string) {

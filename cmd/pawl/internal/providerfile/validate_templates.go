@@ -111,11 +111,11 @@ func (m *problems) checkPlaceholders(p *Provider) {
 		m.check(false, "request doesn't send {{details.%s}}, so the action wouldn't be the approved one; send it, or delete it from example", name)
 	}
 	m.check(sent[operationID] || !p.isIdempotent() && !p.hasLookup(),
-		"request must send {{operation_id}}; otherwise, the provider can't recognize a repeated call, and a lookup finds nothing")
+		"request must send {{operation_id}}; otherwise, the provider can't deduplicate a retry, and a lookup finds nothing")
 	for _, headers := range []map[string]string{p.file.Headers, p.file.Request.Headers} {
 		for name, template := range headers {
 			m.check(!keyHeader.MatchString(name) || hasOperationID(template),
-				"the header %s must have {{operation_id}}; otherwise, the provider takes a new action for a repeated one", name)
+				"the header %s must have {{operation_id}}; otherwise, the provider treats a new action as a retry", name)
 		}
 	}
 	// A provider might ignore a query parameter and return other operations' records, so a filter in the query isn't
@@ -138,7 +138,7 @@ func (m *problems) checkOptional(p *Provider) {
 	if p.file.Optional == nil {
 		return
 	}
-	const why = "an action without its amount or its currency can be another than the approved one"
+	const why = "an action without its amount or its currency can differ from the approved one"
 	for _, f := range p.details.all() {
 		m.check(!p.isOptional(f.name) || !isAmount(f.name) && !isCurrency(f.name), "%s can't be optional: %s", detailsPrefix+f.name, why)
 	}
@@ -160,16 +160,16 @@ const noKey = "none"
 func (m *problems) checkIdempotencyKey(p *Provider) {
 	at := p.file.Request.IdempotencyKey
 	if at == "" || at == noKey {
-		m.check(at == "" || !p.isIdempotent(), "request.idempotency_key is none, so the promises under provider are about no key; delete them")
+		m.check(at == "" || !p.isIdempotent(), "request.idempotency_key is none, so the idempotency settings under provider don't apply; delete them")
 		return
 	}
 	f := p.newRenderer(driver.Operation{Intent: p.exampleIntent()}, fakeSecret)
 	f.values[operationID] = encode(sampleOperationID)
 	call, _ := f.buildRequest(p.file.Request) // checkPlaceholders has already rendered it without error
 	sent, valid := requestValueAt(call, at)
-	m.check(valid, "request.idempotency_key must be headers.NAME, query.NAME, form.NAME, json.PLACE, path, or none")
+	m.check(valid, "request.idempotency_key must be headers.NAME, query.NAME, form.NAME, json.FIELD_PATH, path, or none")
 	m.check(!valid || strings.Contains(sent, sampleOperationID),
-		"request doesn't send {{operation_id}} in %s, where the provider reads its idempotency key; a repeated call would act twice", at)
+		"request doesn't send {{operation_id}} in %s, where the provider reads its idempotency key; a retry would perform the action twice", at)
 }
 
 // requestValueAt returns the value that r has at a location such as headers.Idempotency-Key, and whether the location's

@@ -15,7 +15,7 @@ func (p *Provider) riskWarnings() (texts []string) {
 	if slices.Contains(slices.Concat(f.Request.Refused, f.Check.Refused), http.StatusUnauthorized) {
 		texts = append(texts, "refused has 401, so each action fails and uses up its approval after a key has expired; move 401 to try_later.statuses")
 	} else if p.hasOAuth() && !slices.Contains(f.TryLater.Statuses, http.StatusUnauthorized) {
-		texts = append(texts, "an access token that ends early leaves an outcome unknown; add 401 to try_later.statuses")
+		texts = append(texts, "an access token that expires early leaves an outcome unknown; add 401 to try_later.statuses")
 	}
 	if slices.Contains(f.Lookup.Absent, http.StatusUnauthorized) || slices.Contains(f.Lookup.Absent, http.StatusForbidden) {
 		texts = append(texts, "lookup.absent has 401 or 403, so each action looks absent after a key has expired; delete them")
