@@ -49,8 +49,7 @@ func (c Config) Rules() (rules []desk.Rule) {
 			Kind: r.Kind, UpTo: r.UpTo, Amount: r.Amount, Currency: r.Currency,
 			Free: r.Free, People: int(r.People), Role: r.Role,
 			SelfApproval: r.SelfApproval, AnswerWithin: r.AnswerWithin, StartWithin: r.StartWithin,
-			MaxWaiting: int(r.MaxWaiting),
-			PerDay:     int(r.PerDay), OnlyAsker: r.OnlyAsker,
+			MaxWaiting: int(r.MaxWaiting), PerDay: int(r.PerDay), OnlyAsker: r.OnlyAsker,
 		})
 	}
 	return rules

@@ -221,7 +221,9 @@ func (c *Config) parse(data []byte, dir string, flags map[string]string) error {
 		return err
 	}
 	if _, has := redactPasswords(c.Store); has && storeURLPrefix.MatchString(c.Store) {
-		return joinProblems([]string{"store has a password, or isn't a valid URL; put the password in a file, and set store_password_file"})
+		return joinProblems([]string{
+			"store has a password, or isn't a valid URL; put the password in a file, and set store_password_file",
+		})
 	}
 	c.resolvePaths(dir)
 	if err := c.applyOverrides(flags); err != nil {
@@ -247,7 +249,8 @@ func (c *Config) resolvePaths(dir string) {
 	} {
 		*path = resolve(*path)
 	}
-	c.Console.OpenID.ClientSecretFile, c.Console.Proxy.SecretFile = resolve(c.Console.OpenID.ClientSecretFile), resolve(c.Console.Proxy.SecretFile)
+	c.Console.OpenID.ClientSecretFile, c.Console.Proxy.SecretFile = resolve(c.Console.OpenID.ClientSecretFile),
+		resolve(c.Console.Proxy.SecretFile)
 	c.Console.OpenID.CookieSecretFile = resolve(c.Console.OpenID.CookieSecretFile)
 	for name, keys := range c.GrantIssuers {
 		c.GrantIssuers[name] = resolve(keys)
@@ -337,7 +340,8 @@ func (c Config) StoreAddress(warn func(...string)) (storeurl.Address, error) {
 	password, warnings, err := secret.Password(c.StorePasswordFile)
 	warn(warnings...)
 	if err != nil {
-		return storeurl.Address{}, driver.Errorf(driver.ErrMisconfigured, "the password of the store can't be used: %w", err)
+		return storeurl.Address{}, driver.Errorf(driver.ErrMisconfigured,
+			"the password of the store can't be used: %w", err)
 	}
 	u, err := parseStore(c.Store)
 	if err != nil {

@@ -105,7 +105,8 @@ func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 		"store: \"postgres://a:%hunter2@b/c\"":   "store_password_file",
 		"store: sqlite:pawl.db":                  "credentials is missing",
 	} {
-		if _, err := Load(write(t, text), nil); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := Load(write(t, text), nil); err == nil || !strings.Contains(err.Error(), want) ||
+			strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: the error is %v; want %s", text, err, want)
 		}
 	}
@@ -125,7 +126,8 @@ func TestLoad_FlagsOverrideEnvironmentAndFile(t *testing.T) {
 		t.Errorf("the configuration is\n%s", c)
 	}
 	t.Setenv("PAWL_SHUTDOWN_TIMEOUT", "soon")
-	if _, err := Load(path, nil); err == nil || !strings.Contains(err.Error(), "PAWL_SHUTDOWN_TIMEOUT must be a duration") {
+	if _, err := Load(path, nil); err == nil ||
+		!strings.Contains(err.Error(), "PAWL_SHUTDOWN_TIMEOUT must be a duration") {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -156,7 +158,8 @@ func TestLoad_ResolvesRelativePaths(t *testing.T) {
 
 // A password comes from a file or the environment.
 func TestPasswordsAreLoadedButNeverPrinted(t *testing.T) {
-	path := write(t, "store: postgres://pawl@db/pawl\nstore_password_file: password\n"+strings.SplitAfterN(good, "\n", 2)[1])
+	path := write(t, "store: postgres://pawl@db/pawl\nstore_password_file: password\n"+
+		strings.SplitAfterN(good, "\n", 2)[1])
 	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "password"), []byte("s/cret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +170,9 @@ func TestPasswordsAreLoadedButNeverPrinted(t *testing.T) {
 	if a, err := c.StoreAddress(func(...string) {}); err != nil || a.URL != "postgres://pawl:s%2Fcret@db/pawl" {
 		t.Errorf("the store is %s, %v", a.URL, err)
 	}
-	for _, store := range []string{"postgres://pawl:cret@db/pawl", "postgres://db/pawl?user=a&password=cret", "postgres://pawl:%cret@db/pawl"} {
+	for _, store := range []string{
+		"postgres://pawl:cret@db/pawl", "postgres://db/pawl?user=a&password=cret", "postgres://pawl:%cret@db/pawl",
+	} {
 		t.Setenv("PAWL_STORE", store)
 		c, err := Load(path, nil)
 		if err != nil || strings.Contains(c.String(), "cret") {
@@ -228,7 +233,9 @@ func TestExampleIsValidAndHasEveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	editor := compiler.MustCompile("pawl.schema.json")
-	for text, good := range map[string]bool{all: true, all + "listn: a": false, strings.Replace(all, "5s", "5", 1): false} {
+	for text, good := range map[string]bool{
+		all: true, all + "listn: a": false, strings.Replace(all, "5s", "5", 1): false,
+	} {
 		var value any
 		if err := yaml.Load([]byte(text), &value); err != nil {
 			t.Fatal(err)
@@ -255,7 +262,8 @@ func TestInstalledConfigurations(t *testing.T) {
 			t.Error(diagnostics(c, err))
 		}
 		for name, credential := range c.Credentials {
-			if slices.Contains(credential.Rights, service.Issue) && slices.Contains(credential.Rights, service.Execute) {
+			if slices.Contains(credential.Rights, service.Issue) &&
+				slices.Contains(credential.Rights, service.Execute) {
 				t.Errorf("%s: %s can issue and execute", path, name)
 			}
 		}
@@ -267,7 +275,8 @@ func TestLoad_MongoHosts(t *testing.T) {
 	password := write(t, "p@ss")
 	for _, hosts := range []string{"a:1,b:2", "a:27018,b", "[::1]:1,[::1]:2", "a:1,[::1]:2", "%2Frun%2Fmongo.sock"} {
 		as := func(user string) string { return "mongodb://" + user + "@" + hosts + "/shop?authSource=admin" }
-		c, err := Load(write(t, strings.Replace(good, "sqlite:pawl.db", as("pawl")+"\nstore_password_file: "+password, 1)), nil)
+		c, err := Load(write(t,
+			strings.Replace(good, "sqlite:pawl.db", as("pawl")+"\nstore_password_file: "+password, 1)), nil)
 		if err != nil {
 			t.Errorf("%s: %v", hosts, err)
 			continue

@@ -48,7 +48,8 @@ type Proxy struct {
 // CheckOpenID and CheckProxy.
 func (c Config) validateConsole(check func(ok bool, format string, args ...any)) {
 	check(c.Console.Lifetime == 0 || c.Console.Lifetime >= time.Minute, "the console's lifetime must be at least 1m")
-	check(len(c.Console.Proxy.GroupsSeparator) <= 8, "the groups_separator of the console's proxy must have at most 8 bytes")
+	check(len(c.Console.Proxy.GroupsSeparator) <= 8,
+		"the groups_separator of the console's proxy must have at most 8 bytes")
 }
 
 // HasOpenID reports whether OpenID Connect is configured, even if incompletely.

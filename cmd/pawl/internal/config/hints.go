@@ -80,8 +80,11 @@ func (c *Config) normalizeNumber(n *yaml.Node, name string) {
 	switch err := n.Load(&number); {
 	case err != nil:
 	case number == 0 && name == "requests_per_second":
-		c.warnings = append(c.warnings, linePrefix(n.Line)+name+" is 0, which means the default of 1000; to block a credential, delete it")
+		c.warnings = append(c.warnings,
+			linePrefix(n.Line)+name+" is 0, which means the default of 1000; to block a credential, delete it")
 	case fmt.Sprint(number) != written:
-		c.warnings = append(c.warnings, fmt.Sprintf("%s%s is %s, which Pawl reads as %d; write only digits, without a leading zero", linePrefix(n.Line), name, written, number))
+		c.warnings = append(c.warnings, fmt.Sprintf(
+			"%s%s is %s, which Pawl reads as %d; write only digits, without a leading zero",
+			linePrefix(n.Line), name, written, number))
 	}
 }

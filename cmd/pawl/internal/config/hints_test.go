@@ -66,9 +66,11 @@ func TestEditorArtifactsAreToleratedOrExplained(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := Load(path, nil)
-			named := change.cause != "" && regexp.MustCompile(linePrefix(i+1)+".*"+change.cause).MatchString(diagnostics(got, err))
+			named := change.cause != "" &&
+				regexp.MustCompile(linePrefix(i+1)+".*"+change.cause).MatchString(diagnostics(got, err))
 			if !named && (err != nil || got.String() != want.String()) {
-				t.Errorf("line %d is %q; want the same configuration or %q, got: %s", i+1, changed[i], change.cause, diagnostics(got, err))
+				t.Errorf("line %d is %q; want the same configuration or %q, got: %s",
+					i+1, changed[i], change.cause, diagnostics(got, err))
 			}
 		}
 	}
@@ -79,9 +81,15 @@ func TestAmbiguousNumbersCauseWarnings(t *testing.T) {
 		text    string
 		rate    uint
 		warning string
-	}{{"0", 0, "the default of 1000"}, {"0250", 250, "reads as 250"}, {"089", 89, "reads as 89"}, {"1.000", 1, "reads as 1;"}} {
+	}{
+		{"0", 0, "the default of 1000"},
+		{"0250", 250, "reads as 250"},
+		{"089", 89, "reads as 89"},
+		{"1.000", 1, "reads as 1;"},
+	} {
 		got, err := Load(write(t, good+"    principal: 0250\n    requests_per_second: "+c.text), nil)
-		if s := got.Credentials["support"]; err != nil || s.RequestsPerSecond != c.rate || s.Principal != "0250" || !strings.Contains(diagnostics(got, err), c.warning) {
+		if s := got.Credentials["support"]; err != nil || s.RequestsPerSecond != c.rate || s.Principal != "0250" ||
+			!strings.Contains(diagnostics(got, err), c.warning) {
 			t.Errorf("%s gives %+v: %s", c.text, s, diagnostics(got, err))
 		}
 	}
@@ -96,7 +104,8 @@ func TestUnknownVariables(t *testing.T) {
 		"PAWL_PORT=a", "PAWL_PORT_7295_TCP_ADDR=a", "PAWL_SERVICE_HOST=a", "PAWL_SERVICE_PORT_HTTP=1", "PAWL_DB_SERVICE_HOST=a", "PAWL_DB_PORT=a",
 	})
 	all := fmt.Sprint(misspelled, others)
-	if len(misspelled) != 4 || len(others) != 4 || !strings.Contains(all, "did you mean PAWL_LISTEN?") || strings.Contains(all, "hunter2") {
+	if len(misspelled) != 4 || len(others) != 4 ||
+		!strings.Contains(all, "did you mean PAWL_LISTEN?") || strings.Contains(all, "hunter2") {
 		t.Errorf("the warnings are %s", all)
 	}
 }

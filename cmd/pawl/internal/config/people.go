@@ -42,7 +42,9 @@ func (c Config) ListOfPeople() (*desk.People, error) {
 
 // Caller returns the identity that the credential authenticates as.
 func (c Credential) Caller() driver.Caller {
-	return driver.Caller{Principal: c.Principal, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider, Scopes: c.Scopes}
+	return driver.Caller{
+		Principal: c.Principal, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider, Scopes: c.Scopes,
+	}
 }
 
 // Answers reports whether the credential has the approve permission.
@@ -89,7 +91,8 @@ func (c Config) approvalWarnings() []string {
 	a := c.listApproverSources(people)
 	warnings := slices.Concat(c.missingRuleWarnings(), c.similarKindWarnings(), c.unusedRoleWarnings())
 	if slices.ContainsFunc(c.Approvals, func(r Rule) bool { return !r.Free }) {
-		warnings = slices.Concat(warnings, c.missingAliasWarnings(a), a.similarNameWarnings(), c.nameCollisionWarnings(a))
+		warnings = slices.Concat(warnings,
+			c.missingAliasWarnings(a), a.similarNameWarnings(), c.nameCollisionWarnings(a))
 	}
 	return warnings
 }
@@ -106,9 +109,10 @@ func (c Config) missingRuleWarnings() (warnings []string) {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(c.Kinds)) {
 		if onlyInRules != nil && !slices.Contains(inRules, kind) {
-			warnings = append(warnings, fmt.Sprintf("the kind %s has no rule, so it can run without an approval, and the rule for %s "+
-				"has no entry in kinds; if they are the same, correct the name; "+
-				"otherwise, add %[2]s: {} to kinds", kind, nearestName(kind, onlyInRules)))
+			warnings = append(warnings, fmt.Sprintf(
+				"the kind %s has no rule, so it can run without an approval, and the rule for %s "+
+					"has no entry in kinds; if they are the same, correct the name; "+
+					"otherwise, add %[2]s: {} to kinds", kind, nearestName(kind, onlyInRules)))
 		}
 	}
 	return warnings
@@ -125,8 +129,9 @@ func (c Config) similarKindWarnings() (warnings []string) {
 	for i, kind := range kinds {
 		for _, other := range kinds[:i] {
 			if editDistance(kind, other) <= min(2, len(kind)/4) && !(hasKey(c.Kinds, kind) && hasKey(c.Kinds, other)) {
-				warnings = append(warnings, fmt.Sprintf("rules name the kinds %s and %s; if they are the same, correct the name; "+
-					"otherwise, add both to kinds", other, kind))
+				warnings = append(warnings, fmt.Sprintf(
+					"rules name the kinds %s and %s; if they are the same, correct the name; "+
+						"otherwise, add both to kinds", other, kind))
 			}
 		}
 	}
@@ -142,7 +147,8 @@ func (c Config) unusedRoleWarnings() (warnings []string) {
 	slices.Sort(roles)
 	for _, role := range slices.Compact(roles) {
 		if !slices.ContainsFunc(c.Approvals, func(r Rule) bool { return r.Role == role }) {
-			warnings = append(warnings, fmt.Sprintf("people or roles has the role %q, which no rule needs; check its spelling", role))
+			warnings = append(warnings,
+				fmt.Sprintf("people or roles has the role %q, which no rule needs; check its spelling", role))
 		}
 	}
 	return warnings
@@ -154,7 +160,8 @@ func (a approverSources) similarNameWarnings() (warnings []string) {
 	for _, address := range a.tokens {
 		user, _, isAddress := strings.Cut(address.Principal, "@")
 		for _, name := range a.tokens {
-			if isAddress && spelling.Alike(user, name.Principal) && (a.people.Find(name) == nil || a.people.Find(address) == nil) {
+			if isAddress && spelling.Alike(user, name.Principal) &&
+				(a.people.Find(name) == nil || a.people.Find(address) == nil) {
 				warnings = append(warnings, fmt.Sprintf("%q and %q can both approve, and count as two approvers; "+
 					"list them under people, as one user or as two", name.Principal, address.Principal))
 			}
@@ -173,7 +180,8 @@ func (c Config) missingAliasWarnings(a approverSources) (warnings []string) {
 	}
 	switch {
 	case len(methods) > 1 && len(c.People) == 0:
-		return []string{fmt.Sprintf("approvers can authenticate in several ways (%s), so one user can approve twice under two names; %s",
+		return []string{fmt.Sprintf("approvers can authenticate in several ways (%s), "+
+			"so one user can approve twice under two names; %s",
 			strings.Join(methods, ", "), advice)}
 	case len(methods) > 1:
 		for _, who := range a.tokens {
@@ -211,8 +219,9 @@ func (c Config) nameCollisionWarnings(a approverSources) []string {
 	for _, name := range slices.Sorted(maps.Keys(c.People)) {
 		p := c.People[name]
 		if len(a.signIns) > 1 && p.IdentityProviders == nil && len(p.Roles)+len(p.AnswersFor) > 0 {
-			return []string{fmt.Sprintf("an account that shares a name with %q at any of %s gets that user's roles and tenants; "+
-				"set identity_providers for each user", name, strings.Join(a.signIns, ", "))}
+			return []string{fmt.Sprintf(
+				"an account that shares a name with %q at any of %s gets that user's roles and tenants; "+
+					"set identity_providers for each user", name, strings.Join(a.signIns, ", "))}
 		}
 	}
 	return nil

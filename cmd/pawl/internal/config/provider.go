@@ -187,7 +187,8 @@ func toJSONValue(n *yaml.Node) (_ any, err error) {
 	case !slices.Contains([]string{"!!int", "!!float", "!!bool", "!!null"}, n.ShortTag()):
 		return n.Value, nil
 	case !json.Valid([]byte(n.Value)):
-		return nil, errors.New(linePrefix(n.Line) + "write a number, true, false, or null as in JSON, or put text in quotes")
+		return nil, errors.New(linePrefix(n.Line) +
+			"write a number, true, false, or null as in JSON, or put text in quotes")
 	}
 	return json.RawMessage(n.Value), nil
 }

@@ -26,7 +26,8 @@ import (
 //     names no longer appear in the text.
 //   - If it is unreadable or empty, all access stays as it is.
 //
-// In the last two cases, the error describes the access that remains. The returned Config is always usable.
+// In the last two cases, the error describes the access that remains. The returned Config is always usable. All other
+// settings, including those for TLS, keep their values from c.
 func (c Config) Salvage(path string) (Config, error) {
 	c.salvaged = true
 	data, err := secret.ReadText(path)
@@ -35,16 +36,19 @@ func (c Config) Salvage(path string) (Config, error) {
 	}
 	var document yaml.Node
 	if yaml.Load(data, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
-		return c.withoutDeleted(data), errors.New("only the credentials, identity providers, and people whose names are gone " +
-			"have lost their access; all other access of the last configuration still works")
+		return c.withoutDeleted(data), errors.New(
+			"only the credentials, identity providers, and people whose names are gone " +
+				"have lost their access; all other access of the last configuration still works")
 	}
 	sections := entriesOf(document.Content[0])
 	next := Config{
-		Credentials:       decodeValidEntries(sections["credentials"], func(who Credential) bool { return who.validate() == nil }),
-		IdentityProviders: decodeValidEntries(sections["identity_providers"], func(IdentityProvider) bool { return true }),
-		Roles:             decodeValidEntries(sections["roles"], func([]string) bool { return true }),
-		People:            c.salvagePeople(sections["people"]),
-		Console:           salvageConsole(sections["console"]),
+		Credentials: decodeValidEntries(sections["credentials"],
+			func(who Credential) bool { return who.validate() == nil }),
+		IdentityProviders: decodeValidEntries(sections["identity_providers"],
+			func(IdentityProvider) bool { return true }),
+		Roles:   decodeValidEntries(sections["roles"], func([]string) bool { return true }),
+		People:  c.salvagePeople(sections["people"]),
+		Console: salvageConsole(sections["console"]),
 	}
 	next.resolvePaths(filepath.Dir(path))
 	mistyped := hasUnknownKey(sections)

@@ -35,16 +35,20 @@ func (c Config) validate() error {
 		}
 	}
 	check(c.Store != "", "store is missing; name it here, in PAWL_STORE, or with --store")
-	check(c.Store == "" || storeURLPrefix.MatchString(c.Store), "store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE")
+	check(c.Store == "" || storeURLPrefix.MatchString(c.Store),
+		"store must be sqlite:PATH or postgres://USER@HOST/DATABASE or mongodb://USER@HOST/DATABASE")
 	check((c.TLSCertificate == "") == (c.TLSKey == ""), "tls_certificate and tls_key belong together; set both")
 	check(c.TLSClientCA == "" || c.TLSCertificate != "", "tls_client_ca needs tls_certificate and tls_key")
 	local, err := Loopback(c.Listen)
 	check(err == nil, "listen must be an address with a port, such as 0.0.0.0:7295")
 	check(err != nil || local || c.TLSCertificate != "" || c.PlainHTTP,
-		"listen is %s, so tokens from other hosts would be readable on the network; set tls_certificate and tls_key, or plain_http: true if a proxy in front of Pawl terminates TLS", c.Listen)
+		"listen is %s, so tokens from other hosts would be readable on the network; "+
+			"set tls_certificate and tls_key, or plain_http: true if a proxy in front of Pawl terminates TLS", c.Listen)
 	_, err = Loopback(c.MonitoringListen)
-	check(err == nil || c.MonitoringListen == "", "monitoring_listen must be an address with a port, such as 127.0.0.1:9464")
-	check(len(c.Credentials)+len(c.IdentityProviders) > 0, "credentials is missing; without it or identity_providers, no client can call the API")
+	check(err == nil || c.MonitoringListen == "",
+		"monitoring_listen must be an address with a port, such as 127.0.0.1:9464")
+	check(len(c.Credentials)+len(c.IdentityProviders) > 0,
+		"credentials is missing; without it or identity_providers, no client can call the API")
 	for name, credential := range c.Credentials {
 		if err := credential.validate(); err != nil {
 			check(false, "the credential %q %v", name, err)
@@ -56,19 +60,23 @@ func (c Config) validate() error {
 		}
 	}
 	for name, w := range c.Webhooks {
-		check(webhookName.MatchString(name), "the webhook %q must have a name of letters, digits, and -, because it is a part of the URL", name)
-		check(w.SignatureHeader != "" && w.SecretFile != "" && w.OperationID != "" && w.Kind != "" && w.Status != "" && w.Succeeded != nil,
+		check(webhookName.MatchString(name),
+			"the webhook %q must have a name of letters, digits, and -, because it is a part of the URL", name)
+		check(w.SignatureHeader != "" && w.SecretFile != "" && w.OperationID != "" &&
+			w.Kind != "" && w.Status != "" && w.Succeeded != nil,
 			"the webhook %q needs signature_header, secret_file, operation_id, kind, status, and succeeded", name)
 		for _, detail := range w.Optional {
 			check(w.Details[detail] != "", "the webhook %q has %q under optional, but not under details", name, detail)
 		}
 		for part, at := range w.For {
 			check(slices.Contains(rules.CallerParts(), part) && at != "",
-				"the webhook %q has %q under for; it must be one of %s, with a field path", name, part, strings.Join(rules.CallerParts(), ", "))
+				"the webhook %q has %q under for; it must be one of %s, with a field path",
+				name, part, strings.Join(rules.CallerParts(), ", "))
 		}
 	}
 	n := c.Notify
-	check((n.URL+n.URLFile != "") == (n.SecretFile != "" || n.Chat()), "notify needs url and secret_file, or for a chat, url_file and format")
+	check((n.URL+n.URLFile != "") == (n.SecretFile != "" || n.Chat()),
+		"notify needs url and secret_file, or for a chat, url_file and format")
 	check(n.URL == "" || n.URLFile == "", "notify has url and url_file; keep one")
 	err = desk.CheckRules(c.Rules(), math.MaxInt64) // only the store knows how long a grant can last
 	check(err == nil, "%v", err)
@@ -95,7 +103,8 @@ func (c Credential) validate() error {
 	case c.Principal == "" && (c.Tenant != "" || c.IdentityProvider != ""):
 		return errors.New("has a tenant or an identity_provider, but no principal; to limit it to tenants, use tenants")
 	case c.Principal == "" && c.Scopes != nil:
-		return errors.New("has scopes, but no principal; a credential with on_behalf names the scopes of each user in the request")
+		return errors.New("has scopes, but no principal; " +
+			"a credential with on_behalf names the scopes of each user in the request")
 	case c.Principal == "" && !onBehalf && !slices.Equal(c.Rights, []service.Right{service.Audit}):
 		return errors.New("needs a principal, or the on_behalf permission if it names a user in each request")
 	}
@@ -116,7 +125,9 @@ func (k Kind) validate(name string) error {
 
 func (k Kind) validateTimings() error {
 	if p := k.Timings().Provider; p != (timings.Provider{}) && !p.Complete() {
-		return errors.New("provider is incomplete: set atomic_keys, same_parameters, keeps_keys_for, and clock_difference, or remove the section if any of them doesn't apply")
+		return errors.New("provider is incomplete: " +
+			"set atomic_keys, same_parameters, keeps_keys_for, and clock_difference, " +
+			"or remove the section if any of them doesn't apply")
 	}
 	return timings.Timings{}.Filled().For(k.Timings()).Validate()
 }
@@ -151,7 +162,8 @@ func redactPasswords(store string) (string, bool) {
 	_, hasPassword := u.User.Password()
 	query := u.Query()
 	for name := range query {
-		if strings.Contains(name, "password") || strings.HasPrefix(store, "mongodb") && mongoSecret.MatchString(name+"="+query.Get(name)) {
+		if strings.Contains(name, "password") ||
+			strings.HasPrefix(store, "mongodb") && mongoSecret.MatchString(name+"="+query.Get(name)) {
 			query.Set(name, "xxxxx")
 			hasPassword = true
 		}

@@ -27,7 +27,8 @@ func (c *Config) decode(data []byte, into any, requiredKeys string) error {
 	var document yaml.Node
 	if err := yaml.Load(data, &document); err != nil {
 		if hints := syntaxHints(string(data)); hints != nil {
-			return joinProblems(append(hints, "the YAML parser reports: "+strings.TrimSpace(formatYAMLError(err).Error())))
+			return joinProblems(append(hints,
+				"the YAML parser reports: "+strings.TrimSpace(formatYAMLError(err).Error())))
 		}
 		return formatYAMLError(err)
 	}
@@ -121,7 +122,8 @@ func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems 
 	case n.Kind != yaml.ScalarNode || n.Load(reflect.New(t).Interface()) != nil:
 		what := map[reflect.Kind]string{
 			reflect.Bool: "true or false", reflect.String: "text", reflect.Uint: "a whole number",
-			reflect.Array: "a SHA-256 hash, with 64 hexadecimal digits and nothing else; a token itself belongs in token_file",
+			reflect.Array: "a SHA-256 hash, with 64 hexadecimal digits and nothing else; " +
+				"a token itself belongs in token_file",
 		}[t.Kind()]
 		if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 && t.Kind() != reflect.Array {
 			what += ", without quotes"
@@ -170,7 +172,9 @@ func (c *Config) checkEntry(key, value *yaml.Node, t reflect.Type) []string {
 
 // fieldsOf returns the exported fields of a struct, including those promoted from embedded structs.
 func fieldsOf(t reflect.Type) []reflect.StructField {
-	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous || !f.IsExported() })
+	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
+		return f.Anonymous || !f.IsExported()
+	})
 }
 
 // keyOf returns a field's YAML key.
@@ -193,7 +197,8 @@ func enumValues(t reflect.Type) (values []string) {
 	case reflect.TypeFor[Event]():
 		return []string{
 			driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled,
-			driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpiring, driver.EventRequestExpired,
+			driver.EventRequestWaiting, driver.EventRequestAnswered,
+			driver.EventRequestExpiring, driver.EventRequestExpired,
 		}
 	}
 	return values
@@ -209,7 +214,9 @@ func describeUnknown(what, name string, known []string) string {
 
 // nearestName returns the item of known that is most similar to name. known must not be empty.
 func nearestName(name string, known []string) string {
-	return slices.MinFunc(known, func(a, b string) int { return cmp.Compare(suggestionDistance(name, a), suggestionDistance(name, b)) })
+	return slices.MinFunc(known, func(a, b string) int {
+		return cmp.Compare(suggestionDistance(name, a), suggestionDistance(name, b))
+	})
 }
 
 func suggestionDistance(name, known string) int {
