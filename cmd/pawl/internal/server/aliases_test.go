@@ -95,7 +95,8 @@ func TestKeptAliasesGrantNothing(t *testing.T) { // [Q3] [Q11]
 	d := deployBob(t)
 	d.withServer(bobsTokens+rules+listed, func(p *process) {
 		post(p, appsToken, "/v1/approvals", askFor, "pay", "")
-		post(p, appsToken, "/v1/approvals", strings.NewReplacer("pay", "mail", "alice", "bob").Replace(askFor), "mail", "")
+		post(p, appsToken, "/v1/approvals",
+			strings.NewReplacer("pay", "mail", "alice", "bob").Replace(askFor), "mail", "")
 		if r := approve(p, laptopToken, "pay"); len(r.Approved) != 1 {
 			t.Fatalf("before the reload: %+v", r)
 		}

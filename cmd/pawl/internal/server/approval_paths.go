@@ -51,7 +51,9 @@ func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
 		application := approvalPath{
 			Answerer: Answerer{Credential: name, CountsAsOne: !c.SignsPeopleIn},
 			approve: func(t *desk.Trial, tenant string) bool {
-				return session.TryYes(t, &api.Caller{Principal: newApproverName(t), Tenant: tenant, Scopes: []string{cmp.Or(r.Role, "any")}})
+				return session.TryYes(t, &api.Caller{
+					Principal: newApproverName(t), Tenant: tenant, Scopes: []string{cmp.Or(r.Role, "any")},
+				})
 			},
 		}
 		if s.probeTenants(&application, r, nil) {
@@ -138,7 +140,9 @@ func (s surveyor) findSignInPaths(method signInMethod, r desk.Ruling) (found []a
 		sets = append(sets, []string{group})
 	}
 	for _, group := range method.groups {
-		for _, other := range slices.Compact(slices.Sorted(slices.Values(append([]string{r.Role}, s.groups[r.Role]...)))) {
+		for _, other := range slices.Compact(slices.Sorted(slices.Values(
+			append([]string{r.Role}, s.groups[r.Role]...),
+		))) {
 			if other != "" && other != group {
 				sets = append(sets, []string{group, other})
 			}
@@ -157,7 +161,8 @@ func (s surveyor) findSignInPaths(method signInMethod, r desk.Ruling) (found []a
 			if isCovered(userPaths, groups) || person.AnswersFor == nil && isCovered(groupPaths, groups) {
 				continue
 			}
-			if path := s.newSignInPath(method, &person, groups); s.probeTenants(&path, r, append([]string{person.Tenant}, person.AnswersFor...)) {
+			if path := s.newSignInPath(method, &person, groups); s.probeTenants(&path, r,
+				append([]string{person.Tenant}, person.AnswersFor...)) {
 				userPaths = append(userPaths, path)
 			}
 		}

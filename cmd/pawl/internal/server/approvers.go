@@ -33,7 +33,7 @@ func (a approvers) eligibilityFor(approval desk.Yes) (result eligibility) {
 	sender := desk.Sender(request, entry)
 	if c, found := a.credentials[entry.Credential]; found && c.Principal == entry.Holder {
 		result.credential = rules.Limits(c.Limits).Allow(request.For.Tenant, request.Intent.Kind, request.Use.Issuer)
-		// If the holder approved personally, use the credential's scopes, which the stored entry lacks.
+		// If the holder approved personally, use the credential's scopes, which desk.Sender omits.
 		if c.Principal == entry.By {
 			sender = c.Caller()
 		}
@@ -49,7 +49,10 @@ func (a approvers) eligibilityFor(approval desk.Yes) (result eligibility) {
 // that neither configuration knows. Such an approval stays valid.
 func (a approvers) losesEligibility(next approvers, approval desk.Yes) bool {
 	had, has := a.eligibilityFor(approval), next.eligibilityFor(approval)
-	return had.credential && !has.credential || had.listed && !has.listed || had.role && !has.role || had.tenant && !has.tenant
+	return had.credential && !has.credential ||
+		had.listed && !has.listed ||
+		had.role && !has.role ||
+		had.tenant && !has.tenant
 }
 
 // delistedUserWarnings returns a warning for each credential that can still approve in next, although its user is no
@@ -58,8 +61,9 @@ func (a approvers) delistedUserWarnings(next approvers) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(next.credentials)) {
 		who := next.credentials[name].Caller()
 		if person := a.people.Find(who); person != nil && next.people.Find(who) == nil {
-			warnings = append(warnings, fmt.Sprintf("%q is no longer listed as %q, and the credential %q can still approve; "+
-				"if that user has left, delete the credential too", who.Principal, person.Name, name))
+			warnings = append(warnings, fmt.Sprintf(
+				"%q is no longer listed as %q, and the credential %q can still approve; "+
+					"if that user has left, delete the credential too", who.Principal, person.Name, name))
 		}
 	}
 	return warnings

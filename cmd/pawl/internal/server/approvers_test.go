@@ -74,7 +74,9 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 	d.write("app.token", appsToken)
 	sign := d.identityProvider()
 	lead := func(sub, email string, verified bool) string {
-		return sign(claims{"sub": sub, "email": email, "email_verified": verified, "org": "a", "groups": []string{"staff", "g-17"}})
+		return sign(claims{
+			"sub": sub, "email": email, "email_verified": verified, "org": "a", "groups": []string{"staff", "g-17"},
+		})
 	}
 	d.withServer(signedIn+"roles: {lead: [g-17]}", func(p *process) {
 		post(p, appsToken, "/v1/approvals", askFor, "t-1", "a")
@@ -82,7 +84,8 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 		if r := approve(p, lead("u-1", "robert@a", true), "t-1"); r.Status != "waiting" || r.YourAnswer != "yes" {
 			t.Errorf("under a new address: %+v", r)
 		}
-		if r := approve(p, lead("u-2", "carol@a", false), "t-1"); r.Status != "waiting" || !strings.Contains(r.Note, "verified") {
+		if r := approve(p, lead("u-2", "carol@a", false), "t-1"); r.Status != "waiting" ||
+			!strings.Contains(r.Note, "verified") {
 			t.Errorf("under an unverified address: %+v", r)
 		}
 		r := approve(p, lead("u-2", "carol@a", true), "t-1")
@@ -92,9 +95,12 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 
 		post(p, appsToken, "/v1/approvals", askFor, "t-2", "a")
 		seen := reviewIn(get(p.handler, "/v1/approvals/t-2", lead("u-1", "bob@a", true))).Seen
-		for _, after := range []string{signedIn, strings.Replace(signedIn, "approve, ", "", 1) + "roles: {lead: [g-17]}", app} {
+		for _, after := range []string{
+			signedIn, strings.Replace(signedIn, "approve, ", "", 1) + "roles: {lead: [g-17]}", app,
+		} {
 			d.must(p.reload(t.Context(), d.load(after)))
-			if w := post(p, lead("u-1", "bob@a", true), "/v1/answers", `{"seen": %q, "approve": true}`, seen); w.Code/100 != 4 {
+			if w := post(p, lead("u-1", "bob@a", true), "/v1/answers",
+				`{"seen": %q, "approve": true}`, seen); w.Code/100 != 4 {
 				t.Errorf("%s\nafter this reload, the yes gets %d", after, w.Code)
 			}
 		}
@@ -146,8 +152,11 @@ identity_providers:
 func TestSignIn_CentralTeam(t *testing.T) {
 	d := deploy(t)
 	d.write("app.token", appsToken)
-	nina := d.identityProvider()(claims{"sub": "u-1", "email": "nina@hq", "org": "hq", "groups": []string{"staff", "audit"}})
-	d.withServer(strings.Replace(signedIn, "approvals: [", "approvals: [{kind: other, role: director}, ", 1), func(p *process) {
+	nina := d.identityProvider()(claims{
+		"sub": "u-1", "email": "nina@hq", "org": "hq", "groups": []string{"staff", "audit"},
+	})
+	d.withServer(strings.Replace(signedIn,
+		"approvals: [", "approvals: [{kind: other, role: director}, ", 1), func(p *process) {
 		const key = `{"under": {"key": "k"}, "intent": {"kind": "mail", "details": {}}}`
 		first := post(p, nina, "/v1/tasks", key)
 		for _, tenant := range []string{"a", "b"} {
@@ -156,7 +165,8 @@ func TestSignIn_CentralTeam(t *testing.T) {
 		post(p, appsToken, "/v1/approvals", strings.Replace(askFor, "pay", "other", 1), "not hers", "a")
 		post(p, appsToken, "/v1/tasks", `{"caller": {"principal": "alice", "tenant": "a"}, %s`, key[1:])
 
-		d.must(p.reload(t.Context(), d.load(signedIn+"people: {nina: {other_names: [nina@hq], tenant: hq, roles: [lead], answers_for: [a]}}")))
+		d.must(p.reload(t.Context(), d.load(signedIn+
+			"people: {nina: {other_names: [nina@hq], tenant: hq, roles: [lead], answers_for: [a]}}")))
 		if r := approve(p, nina, "t-a"); len(r.Approved) != 1 {
 			t.Errorf("in a tenant that she answers for: %+v", r)
 		}
@@ -167,7 +177,8 @@ func TestSignIn_CentralTeam(t *testing.T) {
 		}
 		var task struct{ Operation struct{ ID string } }
 		d.must(json.Unmarshal(first.Body.Bytes(), &task))
-		if again := post(p, nina, "/v1/tasks", key); again.Code != 409 || !strings.Contains(again.Body.String(), task.Operation.ID) {
+		if again := post(p, nina, "/v1/tasks", key); again.Code != 409 ||
+			!strings.Contains(again.Body.String(), task.Operation.ID) {
 			t.Errorf("with the list, her key gets %d %s; it got %s", again.Code, again.Body, first.Body)
 		}
 	})
@@ -183,7 +194,8 @@ func TestQuotaIsPerTenantOnlyForRestrictedCredentials(t *testing.T) { // [Q12]
 		d.withServer(credential+"approvals: [{kind: pay, free: true, per_day: 1}]", func(p *process) {
 			var got []string
 			for i, tenant := range []string{"a", "a", "b"} {
-				got = append(got, fmt.Sprint(post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", i), tenant).Code))
+				got = append(got,
+					fmt.Sprint(post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", i), tenant).Code))
 			}
 			if strings.Join(got, " ") != want {
 				t.Errorf("%sgot %s, want %s", credential, got, want)
@@ -196,7 +208,8 @@ func TestStrictKindsRejectsUnlistedKind(t *testing.T) {
 	d := deploy(t)
 	d.write("app.token", appsToken)
 	d.withServer(app+"strict_kinds: true\nkinds: {mail: {}}", func(p *process) {
-		const task = `{"under": {"key": %[1]q}, "caller": {"principal": "alice"}, "intent": {"kind": %[1]q, "details": {}}}`
+		const task = `{"under": {"key": %[1]q}, "caller": {"principal": "alice"}, ` +
+			`"intent": {"kind": %[1]q, "details": {}}}`
 		for kind, want := range map[string]int{"mail": 201, "mails": 403} {
 			if w := post(p, appsToken, "/v1/tasks", task, kind); w.Code != want {
 				t.Errorf("%s gets %d %s", kind, w.Code, w.Body)

@@ -107,14 +107,14 @@ func (p *process) buildHandler(gate *pawl.Gate) error {
 	mux := http.NewServeMux()
 	for _, name := range slices.Sorted(maps.Keys(p.startConfig.Webhooks)) {
 		w := p.startConfig.Webhooks[name]
-		l, err := readSecrets(w.SecretFile, p.warn)
+		secrets, err := readSecrets(w.SecretFile, p.warn)
 		if err != nil {
 			return err
 		}
-		// If the file has a byte order mark, accept the secret both without it and with it (l.Marked).
-		verify, err := webhook.Signature(w.SignatureHeader, slices.Concat(l.Secrets, l.Marked)...)
+		// If the file has a byte order mark, accept the secret both without it and with it (secrets.Marked).
+		verify, err := webhook.Signature(w.SignatureHeader, slices.Concat(secrets.Secrets, secrets.Marked)...)
 		if err != nil { // a secret in base64 can't include a byte order mark
-			verify, err = webhook.Signature(w.SignatureHeader, l.Secrets...)
+			verify, err = webhook.Signature(w.SignatureHeader, secrets.Secrets...)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", w.SecretFile, err)
@@ -142,34 +142,38 @@ func (p *process) buildHandler(gate *pawl.Gate) error {
 
 // openSender returns the notification sender, or nil if no receiver is configured.
 func openSender(c config.Config, s driver.Store, d *approvals.Desk, warn func(...string)) (*webhook.Sender, error) {
-	n := c.Notify
-	if n.URLFile != "" {
-		urls, err := readSecrets(n.URLFile, warn)
+	notify := c.Notify
+	if notify.URLFile != "" {
+		urls, err := readSecrets(notify.URLFile, warn)
 		if err != nil || len(urls.Secrets) != 1 {
-			return nil, cmp.Or(err, driver.Errorf(driver.ErrMisconfigured, "%s must have exactly one URL", n.URLFile))
+			return nil, cmp.Or(err,
+				driver.Errorf(driver.ErrMisconfigured, "%s must have exactly one URL", notify.URLFile))
 		}
-		n.URL = urls.Secrets[0]
+		notify.URL = urls.Secrets[0]
 	}
-	var l secret.List
+	var secrets secret.List
 	var err error
-	if n.SecretFile != "" {
-		l, err = readSecrets(n.SecretFile, warn)
+	if notify.SecretFile != "" {
+		secrets, err = readSecrets(notify.SecretFile, warn)
 	}
-	if err != nil || n.URL == "" {
+	if err != nil || notify.URL == "" {
 		return nil, err
 	}
-	o := webhook.SenderOptions{Chat: n.Chat(), Link: n.Link, Console: consoleLink(c.Console), Approvals: d, Proxy: n.Proxy}
-	for _, e := range n.Events {
-		o.Events = append(o.Events, string(e))
+	options := webhook.SenderOptions{
+		Chat: notify.Chat(), Link: notify.Link, Console: consoleLink(c.Console), Approvals: d, Proxy: notify.Proxy,
 	}
-	for _, text := range n.AllowAddresses {
+	for _, e := range notify.Events {
+		options.Events = append(options.Events, string(e))
+	}
+	for _, text := range notify.AllowAddresses {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "allow_addresses has %q; it must be a range, such as 10.0.0.0/8", text)
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"allow_addresses has %q; it must be a range, such as 10.0.0.0/8", text)
 		}
-		o.AllowAddresses = append(o.AllowAddresses, prefix)
+		options.AllowAddresses = append(options.AllowAddresses, prefix)
 	}
-	return webhook.NewSender(s, n.URL, l.Secrets, &o)
+	return webhook.NewSender(s, notify.URL, secrets.Secrets, &options)
 }
 
 // readSecrets reads a file with one secret per line. The error is ErrMisconfigured.
@@ -208,7 +212,9 @@ func configureSignedGrants(c config.Config, realm string, o *service.Options) er
 // missing, so that a mistyped path doesn't silently create new keys.
 func OpenKeys(path string) (*jwtgrant.Keys, error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "the file %s doesn't exist%s; check the path, or create it with pawl keys create %s", path, spelling.Hint(path), path)
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"the file %s doesn't exist%s; check the path, or create it with pawl keys create %s",
+			path, spelling.Hint(path), path)
 	}
 	return jwtgrant.OpenKeys(path)
 }

@@ -64,7 +64,8 @@ func loadAuthState(c config.Config, last *authState, warn func(...string)) (*aut
 // hasSameAccess reports whether both snapshots accept the same callers, with the same permissions and roles.
 func (a *authState) hasSameAccess(other *authState) bool {
 	return a.approvers.equal(other.approvers) && reflect.DeepEqual(a.tokens, other.tokens) &&
-		reflect.DeepEqual(a.providers, other.providers) && reflect.DeepEqual(a.console.signInSettings, other.console.signInSettings)
+		reflect.DeepEqual(a.providers, other.providers) &&
+		reflect.DeepEqual(a.console.signInSettings, other.console.signInSettings)
 }
 
 // loadCredentials registers the tokens of all credentials, and records which credentials can approve. A token that two
@@ -158,8 +159,8 @@ func loadTokenHashes(c config.Credential, warn func(...string)) (hashes []servic
 }
 
 // TokensIn returns the tokens in a file. A token that follows a byte order mark is returned both with and without the
-// mark, because a client that reads the same file might send either form. Forms shorter than 16 bytes are never
-// returned, and a token that has no longer form causes ErrMisconfigured.
+// mark, because a client that reads the same file might send either form. A form shorter than 16 bytes is
+// omitted. If that leaves a token with no form at all, the error is ErrMisconfigured.
 func TokensIn(path string, warn func(...string)) ([]string, error) {
 	const minLength = 16
 	l, err := readSecrets(path, warn)
@@ -168,7 +169,8 @@ func TokensIn(path string, warn func(...string)) ([]string, error) {
 		if len(token) >= minLength {
 			tokens = append(tokens, token)
 		} else if marked := "\ufeff" + token; len(marked) < minLength || !slices.Contains(l.Marked, marked) {
-			return nil, driver.Errorf(driver.ErrMisconfigured, "a token in %s is too short; use a random one, such as from openssl rand -hex 32", path)
+			return nil, driver.Errorf(driver.ErrMisconfigured,
+				"a token in %s is too short; use a random one, such as from openssl rand -hex 32", path)
 		}
 	}
 	return tokens, err
@@ -196,17 +198,22 @@ func (a *authState) authenticate(ctx context.Context, token string) (service.Cre
 func (a *authState) logNearMatch(ctx context.Context, token string) {
 	logIfKnown := func(hash service.TokenHash, cause string) {
 		if c, found := a.tokens[hash]; found {
-			slog.WarnContext(ctx, "pawl: a rejected token almost matches a credential", "credential", c.Name, "cause", cause)
+			slog.WarnContext(ctx, "pawl: a rejected token almost matches a credential",
+				"credential", c.Name, "cause", cause)
 		}
 	}
 	var tokenAsHash config.Hash
 	if tokenAsHash.UnmarshalText([]byte(token)) == nil {
-		logIfKnown(service.TokenHash(tokenAsHash), "token_hashes has the same text that the client sent; it needs the SHA-256 hash of the client's token")
+		logIfKnown(service.TokenHash(tokenAsHash),
+			"token_hashes has the same text that the client sent; it needs the SHA-256 hash of the client's token")
 	}
-	logIfKnown(service.HashToken(fmt.Sprintf("%x", service.HashToken(token))), "token_file has the token's hash, which belongs in token_hashes")
+	logIfKnown(service.HashToken(fmt.Sprintf("%x", service.HashToken(token))),
+		"token_file has the token's hash, which belongs in token_hashes")
 	for _, end := range []string{"\n", "\r\n", "\r"} {
-		logIfKnown(service.HashToken(token+end), "the hash in token_hashes includes a line break; compute it from the token alone")
+		logIfKnown(service.HashToken(token+end),
+			"the hash in token_hashes includes a line break; compute it from the token alone")
 	}
-	logIfKnown(service.HashToken("\ufeff"+token), "the hash in token_hashes includes a byte order mark; compute it from the token alone")
+	logIfKnown(service.HashToken("\ufeff"+token),
+		"the hash in token_hashes includes a byte order mark; compute it from the token alone")
 	logIfKnown(service.HashToken(strings.Trim(token, `"'`)), "the client sent quotes around the token")
 }

@@ -48,8 +48,12 @@ identity_providers:
 	}
 	for token, want := range map[string]service.Credential{
 		token: {
-			Caller: pawl.Caller{Principal: "alice", Tenant: "acme", IdentityProvider: "login", Scopes: []string{"agents"}, Generation: "s1"},
-			Rights: []service.Right{service.Execute}, Limits: pawl.Limits{Tenants: []string{"acme"}, Issuers: []string{"b"}},
+			Caller: pawl.Caller{
+				Principal: "alice", Tenant: "acme", IdentityProvider: "login",
+				Scopes: []string{"agents"}, Generation: "s1",
+			},
+			Rights: []service.Right{service.Execute},
+			Limits: pawl.Limits{Tenants: []string{"acme"}, Issuers: []string{"b"}},
 			Groups: []string{"agents"}, OwnTenant: true,
 		},
 		"0123456789abcdef": {

@@ -79,7 +79,8 @@ func openBrowser(link string) string {
 		return ""
 	}
 	fmt.Fprintf(file, `<!doctype html><meta http-equiv="refresh" content="0;url=%s">`, html.EscapeString(link))
-	opener := cmp.Or(os.Getenv("BROWSER"), map[string]string{"darwin": "open", "windows": "explorer"}[runtime.GOOS], "xdg-open")
+	opener := cmp.Or(os.Getenv("BROWSER"),
+		map[string]string{"darwin": "open", "windows": "explorer"}[runtime.GOOS], "xdg-open")
 	c := exec.Command(opener, file.Name())
 	if file.Close() != nil || c.Start() != nil {
 		_ = os.Remove(file.Name())

@@ -20,7 +20,8 @@ import (
 // is rejected.
 func loadTLSConfig(c config.Config, last *authState, warn func(...string)) (*tls.Config, error) {
 	if last != nil && (last.tls == nil) != (c.TLSCertificate == "") {
-		return last.tls, driver.Errorf(driver.ErrMisconfigured, "tls_certificate was added or deleted; restart the server for that")
+		return last.tls, driver.Errorf(driver.ErrMisconfigured,
+			"tls_certificate was added or deleted; restart the server for that")
 	}
 	if c.TLSCertificate == "" {
 		return nil, nil
@@ -32,7 +33,11 @@ func loadTLSConfig(c config.Config, last *authState, warn func(...string)) (*tls
 	case pairErr != nil:
 		pair = last.tls.Certificates[0]
 	}
-	t := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"}, MinVersion: tls.VersionTLS12}
+	t := &tls.Config{
+		Certificates: []tls.Certificate{pair},
+		NextProtos:   []string{"h2", "http/1.1"},
+		MinVersion:   tls.VersionTLS12,
+	}
 	if c.TLSClientCA == "" {
 		return t, pairErr
 	}
@@ -71,7 +76,8 @@ func loadCertificate(c config.Config, warn func(...string)) (tls.Certificate, er
 // that refers to c.
 func expiryWarnings(key string, c *x509.Certificate) []string {
 	warning := func(what string, t time.Time, advice string) []string {
-		return []string{fmt.Sprintf("the certificate %q in %s %s %s; %s", c.Subject, key, what, t.UTC().Format(time.RFC3339), advice)}
+		return []string{fmt.Sprintf("the certificate %q in %s %s %s; %s",
+			c.Subject, key, what, t.UTC().Format(time.RFC3339), advice)}
 	}
 	// Automatic renewal usually happens with a third of the lifetime left, so don't warn before the last quarter.
 	soon := min(14*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4)

@@ -68,7 +68,8 @@ func keyFileWarnings(ctx context.Context, c config.Config) (warnings []string) {
 			return // an invalid location is rejected elsewhere, and a URL is fetched only when a request needs it
 		}
 		if _, err := find(ctx, ""); err != nil {
-			warnings = append(warnings, fmt.Sprintf("the keys of %q in %s can't be read, so its tokens don't work yet: %v", issuer, key, err))
+			warnings = append(warnings,
+				fmt.Sprintf("the keys of %q in %s can't be read, so its tokens don't work yet: %v", issuer, key, err))
 		}
 	}
 	for issuer, location := range c.GrantIssuers {

@@ -42,7 +42,8 @@ func deploy(t *testing.T) *deployment {
 // load returns a configuration with the credential carol, and more lines.
 func (d *deployment) load(more string) config.Config {
 	d.Helper()
-	d.write("pawl.yaml", "store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n"+more)
+	d.write("pawl.yaml",
+		"store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n"+more)
 	c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
 	d.must(err)
 	return c
@@ -67,7 +68,9 @@ func (d *deployment) withServer(more string, do func(*process)) {
 	d.Helper()
 	p := &process{startConfig: d.load(more)}
 	d.must(p.applyConfig(d.Context(), p.startConfig))
-	d.must(withMemoryStore(func(s driver.Store) error { return p.assemble(d.Context(), s, func() error { do(p); return nil }) }))
+	d.must(withMemoryStore(func(s driver.Store) error {
+		return p.assemble(d.Context(), s, func() error { do(p); return nil })
+	}))
 }
 
 func get(h http.Handler, path, token string) *httptest.ResponseRecorder {
@@ -93,7 +96,8 @@ func (d *deployment) writeCertificate(name string, from, until time.Duration) {
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	d.must(err)
 	d.write(name, fmt.Sprintf("\ufeff%s%s",
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
 }
 
 func TestCheck_ReportsCertificateExpiry(t *testing.T) {
@@ -128,7 +132,8 @@ func TestCheck_UsesTheRealStore(t *testing.T) {
 	d.createStore()
 	_, err := jwtgrant.OpenKeys(filepath.Join(d.dir, "keys"))
 	d.must(err)
-	if _, err := Check(t.Context(), d.load("signing_keys: keys\ngrant_issuers: {shop: shop.json}")); !strings.Contains(fmt.Sprint(err), "other than the realm") {
+	if _, err := Check(t.Context(), d.load("signing_keys: keys\ngrant_issuers: {shop: shop.json}")); !strings.Contains(
+		fmt.Sprint(err), "other than the realm") {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -141,8 +146,10 @@ func TestMonitoringTracksCertificateAndCredentialUse(t *testing.T) {
 		d.withServer(withTLS, func(p *process) {
 			want := func(ready int, expires, used int64) {
 				t.Helper()
-				if own, api := get(p.monitoringHandler(), "/readyz", ""), get(p.handler, "/readyz", ""); own.Code != ready || api.Code != 200 {
-					t.Errorf("/readyz returns %d, and %d at the API's address; want %d and 200", own.Code, api.Code, ready)
+				if own, api := get(p.monitoringHandler(), "/readyz", ""),
+					get(p.handler, "/readyz", ""); own.Code != ready || api.Code != 200 {
+					t.Errorf("/readyz returns %d, and %d at the API's address; want %d and 200",
+						own.Code, api.Code, ready)
 				}
 				for _, line := range []string{
 					fmt.Sprintln("pawl_certificate_expiry_timestamp_seconds", float64(expires)),
@@ -184,16 +191,20 @@ func TestSecretFilesWorkInEveryEncoding(t *testing.T) {
 		if strings.HasPrefix(saved, "\ufeff") {
 			forms = append(forms, strings.TrimSpace(saved)) // as in $(cat carol.token)
 		}
-		d.withServer("signing_keys: keys\ngrant_issuers: {a: set}\nnotify: {url: https://receiver.invalid, secret_file: carol.token}\n"+
-			"webhooks:\n  a: {signature_header: X-Signature, "+places+"  b: {signature_header: webhook-signature, "+places, func(p *process) {
+		d.withServer("signing_keys: keys\ngrant_issuers: {a: set}\n"+
+			"notify: {url: https://receiver.invalid, secret_file: carol.token}\n"+
+			"webhooks:\n  a: {signature_header: X-Signature, "+places+
+			"  b: {signature_header: webhook-signature, "+places, func(p *process) {
 			for _, form := range forms {
 				signature := hmac.New(sha256.New, []byte(form))
 				signature.Write([]byte("{}"))
 				w, hook := httptest.NewRecorder(), httptest.NewRequest("POST", "/webhooks/a", strings.NewReader("{}"))
 				hook.Header.Set("X-Signature", hex.EncodeToString(signature.Sum(nil)))
 				p.handler.ServeHTTP(w, hook)
-				if api := get(p.handler, "/v1/operations", form); api.Code != 200 || w.Code/100 != 2 || p.warnings != nil {
-					t.Errorf("%q saved as %q: the API returns %d, the webhook %d; %q", form, saved, api.Code, w.Code, p.warnings)
+				if api := get(p.handler, "/v1/operations", form); api.Code != 200 ||
+					w.Code/100 != 2 || p.warnings != nil {
+					t.Errorf("%q saved as %q: the API returns %d, the webhook %d; %q",
+						form, saved, api.Code, w.Code, p.warnings)
 				}
 			}
 		})
@@ -218,7 +229,8 @@ func TestAlmostMatchingTokensAreRejectedAndLogged(t *testing.T) {
 		deploy(t).withServer("  dave: {rights: [audit], token_hashes: ["+c.configured+"]}", func(p *process) {
 			status = get(p.handler, "/v1/operations", c.sent).Code
 		})
-		if status != 401 || !regexp.MustCompile("credential=dave.*"+c.cause).Match(log.Bytes()) || strings.Contains(log.String(), token) {
+		if status != 401 || !regexp.MustCompile("credential=dave.*"+c.cause).Match(log.Bytes()) ||
+			strings.Contains(log.String(), token) {
 			t.Errorf("%s: the status is %d, and the log has:\n%s", c.cause, status, &log)
 		}
 	}

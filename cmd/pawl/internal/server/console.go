@@ -42,7 +42,8 @@ func (p *process) routeConsole(mux *http.ServeMux) error {
 	mux.HandleFunc("/console/", func(w http.ResponseWriter, r *http.Request) {
 		current, err := pages.current()
 		if err != nil {
-			slog.ErrorContext(r.Context(), "pawl: the console is off until its configuration is corrected", "error", err)
+			slog.ErrorContext(r.Context(), "pawl: the console is off until its configuration is corrected",
+				"error", err)
 			http.Error(w, "The console is off. The server's log says why.", http.StatusServiceUnavailable)
 			return
 		}
@@ -119,14 +120,17 @@ func requesterLink(c config.Config) string {
 func (a *authState) checkConsole(c config.Config, warn func(...string)) error {
 	for _, secret := range a.console.proxySecrets {
 		if holder, ok := a.tokens[secret]; ok {
-			return driver.Errorf(driver.ErrMisconfigured, "a token of the credential %q is also the secret of the console's proxy, so it can sign in as any user; create another secret", holder.Name)
+			return driver.Errorf(driver.ErrMisconfigured,
+				"a token of the credential %q is also the secret of the console's proxy, "+
+					"so it can sign in as any user; create another secret", holder.Name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Credentials)) {
 		cred := c.Credentials[name]
 		audits := slices.Contains(cred.Rights, service.Audit) || slices.Contains(cred.Rights, service.Operate)
 		if c.Console.Tokens && audits && cred.Tenant != "" && cred.Tenants == nil {
-			warn(fmt.Sprintf("the credential %q sees all tenants, although it has a tenant; to limit it, add tenants: [%q]", name, cred.Tenant))
+			warn(fmt.Sprintf("the credential %q sees all tenants, although it has a tenant; "+
+				"to limit it, add tenants: [%q]", name, cred.Tenant))
 		}
 	}
 	return nil
@@ -151,28 +155,28 @@ type signInSettings struct {
 // loadConsoleAuth loads the console's sign-in methods. The result is usable even with an error: it omits only the
 // misconfigured methods.
 func loadConsoleAuth(c config.Config, last *authState, warn func(...string)) (consoleAuth, error) {
-	var p consoleAuth
+	var auth consoleAuth
 	hasSignIn := c.Console.Tokens || c.Console.HasOpenID() || c.Console.HasProxy()
 	switch {
 	case c.Console.URL == "" && hasSignIn:
-		return p, driver.Errorf(driver.ErrMisconfigured, "console needs url")
+		return auth, driver.Errorf(driver.ErrMisconfigured, "console needs url")
 	case c.Console.URL != "" && !hasSignIn:
 		warn("nobody can sign in to the console; add one of tokens, openid, and proxy")
 	}
-	p.lifetime = c.Console.Lifetime
-	p.tokens = c.Console.Tokens
+	auth.lifetime = c.Console.Lifetime
+	auth.tokens = c.Console.Tokens
 	var proxyErr, openIDErr error
 	if c.Console.HasProxy() {
-		proxyErr = p.addProxy(c, warn)
+		proxyErr = auth.addProxy(c, warn)
 	}
 	if c.Console.HasOpenID() {
-		openIDErr = p.addOpenID(c, last, warn)
+		openIDErr = auth.addOpenID(c, last, warn)
 	}
-	return p, errors.Join(proxyErr, openIDErr)
+	return auth, errors.Join(proxyErr, openIDErr)
 }
 
-// addProxy enables proxy authentication. On error, it leaves p unchanged.
-func (p *consoleAuth) addProxy(c config.Config, warn func(...string)) error {
+// addProxy enables proxy authentication. On error, it changes nothing.
+func (a *consoleAuth) addProxy(c config.Config, warn func(...string)) error {
 	err := c.CheckProxy()
 	if err != nil {
 		return err
@@ -181,16 +185,16 @@ func (p *consoleAuth) addProxy(c config.Config, warn func(...string)) error {
 	if err != nil {
 		return err
 	}
-	p.proxy = c.Console.Proxy
+	a.proxy = c.Console.Proxy
 	for _, s := range secrets {
-		p.proxySecrets = append(p.proxySecrets, service.HashToken(s))
+		a.proxySecrets = append(a.proxySecrets, service.HashToken(s))
 	}
 	return nil
 }
 
-// addOpenID enables OpenID Connect. On error, it leaves p unchanged. If the identity provider's settings are the same
+// addOpenID enables OpenID Connect. On error, it changes nothing. If the identity provider's settings are the same
 // as in last, it reuses the previous verifier and its cached public keys.
-func (p *consoleAuth) addOpenID(c config.Config, last *authState, warn func(...string)) error {
+func (a *consoleAuth) addOpenID(c config.Config, last *authState, warn func(...string)) error {
 	err := c.CheckOpenID()
 	if err != nil {
 		return err
@@ -205,7 +209,8 @@ func (p *consoleAuth) addOpenID(c config.Config, last *authState, warn func(...s
 		return err
 	}
 	if cookieSecret != "" && len(cookieSecret) < 32 {
-		return driver.Errorf(driver.ErrMisconfigured, "the secret in %s is too short; use openssl rand -hex 32", o.CookieSecretFile)
+		return driver.Errorf(driver.ErrMisconfigured,
+			"the secret in %s is too short; use openssl rand -hex 32", o.CookieSecretFile)
 	}
 	provider := toIdentityProvider(o.Issuer, c.IdentityProviders[o.Issuer])
 	provider.Audience = o.ClientID
@@ -217,8 +222,8 @@ func (p *consoleAuth) addOpenID(c config.Config, last *authState, warn func(...s
 	if last != nil && reflect.DeepEqual(last.console.openID.Claims, &provider) {
 		authenticate = last.console.verifyIDToken
 	}
-	p.verifyIDToken = authenticate
-	p.openID = console.OpenID{
+	a.verifyIDToken = authenticate
+	a.openID = console.OpenID{
 		Issuer:       o.Issuer,
 		ClientID:     o.ClientID,
 		ClientSecret: clientSecret,
@@ -244,39 +249,40 @@ func readFirstSecret(path string, warn func(...string)) (string, error) {
 
 // authenticateByProxy returns the credential of the user that the reverse proxy identifies in h. It trusts the identity
 // headers only if the request also carries the proxy's shared secret.
-func (p consoleAuth) authenticateByProxy(h http.Header) (c service.Credential, err error) {
-	if p.proxySecrets == nil {
+func (a consoleAuth) authenticateByProxy(h http.Header) (c service.Credential, err error) {
+	if a.proxySecrets == nil {
 		return c, errors.New("the console has no sign-in method")
 	}
-	if !slices.Contains(p.proxySecrets, service.HashToken(h.Get("Pawl-Proxy-Secret"))) {
+	if !slices.Contains(a.proxySecrets, service.HashToken(h.Get("Pawl-Proxy-Secret"))) {
 		return c, errors.New("the request lacks the proxy's secret in the header Pawl-Proxy-Secret")
 	}
 	// Reject duplicate headers. If the proxy appends its value instead of replacing the browser's, one of the two could
 	// be forged.
-	singleValued := []string{p.proxy.UserHeader, p.proxy.TenantHeader}
-	if !p.proxy.RepeatedGroups {
-		singleValued = append(singleValued, p.proxy.GroupsHeader)
+	singleValued := []string{a.proxy.UserHeader, a.proxy.TenantHeader}
+	if !a.proxy.RepeatedGroups {
+		singleValued = append(singleValued, a.proxy.GroupsHeader)
 	}
 	for _, name := range singleValued {
 		if name != "" && (len(h.Values(name)) != 1 || h.Get(name) == "") {
 			return c, fmt.Errorf("the proxy must send the header %s once", name)
 		}
 	}
-	user := h.Get(p.proxy.UserHeader)
+	user := h.Get(a.proxy.UserHeader)
 	groups := []string{user}
-	if p.proxy.GroupsHeader != "" {
-		groups = p.parseGroups(h)
+	if a.proxy.GroupsHeader != "" {
+		groups = a.parseGroups(h)
 	}
-	return p.proxyUserCredential(user, h.Get(p.proxy.TenantHeader), groups)
+	return a.proxyUserCredential(user, h.Get(a.proxy.TenantHeader), groups)
 }
 
 // proxyUserCredential builds the credential of a user that the proxy has authenticated. The user's groups determine the
 // permissions. If the proxy sends a tenant, the credential is restricted to it.
-func (p consoleAuth) proxyUserCredential(user, tenant string, groups []string) (c service.Credential, _ error) {
-	c.Caller = pawl.Caller{Principal: user, Tenant: tenant, IdentityProvider: p.proxy.IdentityProvider}
-	if c.Limits = pawl.Limits(p.proxy.Limits); p.proxy.TenantHeader != "" {
+func (a consoleAuth) proxyUserCredential(user, tenant string, groups []string) (c service.Credential, _ error) {
+	c.Caller = pawl.Caller{Principal: user, Tenant: tenant, IdentityProvider: a.proxy.IdentityProvider}
+	if c.Limits = pawl.Limits(a.proxy.Limits); a.proxy.TenantHeader != "" {
 		if c.Limits.Tenants != nil && !slices.Contains(c.Limits.Tenants, c.Caller.Tenant) {
-			return service.Credential{}, fmt.Errorf("the tenant %.255q isn't one of the proxy's tenants", c.Caller.Tenant)
+			return service.Credential{},
+				fmt.Errorf("the tenant %.255q isn't one of the proxy's tenants", c.Caller.Tenant)
 		}
 		c.Limits.Tenants = []string{c.Caller.Tenant}
 		c.OwnTenant = true
@@ -286,7 +292,7 @@ func (p consoleAuth) proxyUserCredential(user, tenant string, groups []string) (
 		if group != "" {
 			c.Groups = append(c.Groups, group)
 		}
-		if rights, ok := p.proxy.Rights[group]; ok {
+		if rights, ok := a.proxy.Rights[group]; ok {
 			c.Rights, c.Caller.Scopes = append(c.Rights, rights...), append(c.Caller.Scopes, group)
 		}
 	}
@@ -295,13 +301,13 @@ func (p consoleAuth) proxyUserCredential(user, tenant string, groups []string) (
 
 // parseGroups returns the user's groups. With repeated_groups, it splits values only if groups_separator is set,
 // because a group name can contain commas, as in LDAP.
-func (p consoleAuth) parseGroups(h http.Header) (groups []string) {
-	values := h.Values(p.proxy.GroupsHeader)
-	if p.proxy.RepeatedGroups && p.proxy.GroupsSeparator == "" {
+func (a consoleAuth) parseGroups(h http.Header) (groups []string) {
+	values := h.Values(a.proxy.GroupsHeader)
+	if a.proxy.RepeatedGroups && a.proxy.GroupsSeparator == "" {
 		return values
 	}
 	for _, value := range values {
-		groups = append(groups, strings.Split(value, cmp.Or(p.proxy.GroupsSeparator, ","))...)
+		groups = append(groups, strings.Split(value, cmp.Or(a.proxy.GroupsSeparator, ","))...)
 	}
 	return groups
 }

@@ -13,7 +13,8 @@ const proxysSecret = "ffeeddccbbaa99887766554433221100ffeeddccbbaa99887766554433
 // withProxy returns the lines of a console behind a proxy.
 func (d *deployment) withProxy(url, more string) string {
 	d.write("proxy.secret", proxysSecret)
-	return fmt.Sprintf("console: {url: %q, proxy: {secret_file: proxy.secret, user_header: User, rights: {bob: [audit]}, %s}}\n", url, more)
+	return fmt.Sprintf("console: {url: %q, "+
+		"proxy: {secret_file: proxy.secret, user_header: User, rights: {bob: [audit]}, %s}}\n", url, more)
 }
 
 func asBob(tenant string) http.Header {
@@ -39,7 +40,8 @@ func TestConsole_ProxyTenants(t *testing.T) {
 
 func TestConsole_ProxyNamesAllGroups(t *testing.T) {
 	d := deploy(t)
-	p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "tenant_header: Tenant, groups_header: Groups")), nil, func(...string) {})
+	p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "tenant_header: Tenant, groups_header: Groups")),
+		nil, func(...string) {})
 	d.must(err)
 	h := asBob("acme")
 	h.Set("Groups", "sales, bob,")
@@ -65,7 +67,8 @@ func TestConsole_ProxyGroups(t *testing.T) {
 		{"repeated_groups: true", nil, `[] <nil>`},
 		{"repeated_groups: true, groups_separator: ','", []string{"a,b", "c"}, `["a" "b" "c"] <nil>`},
 	} {
-		p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "groups_header: Groups, "+c.keys)), nil, func(...string) {})
+		p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "groups_header: Groups, "+c.keys)),
+			nil, func(...string) {})
 		d.must(err)
 		h := asBob("")
 		h["Groups"] = c.headers
@@ -83,11 +86,13 @@ func TestConsole_ProxyGroups(t *testing.T) {
 
 func TestConsole_ReloadRemovesOnlyAffectedSignIn(t *testing.T) {
 	const (
-		providers = "identity_providers: {'https://login.example': {audience: pawl, keys: 'https://login.example/keys'}}\n"
-		openID    = "openid: {issuer: 'https://login.example', client_id: c, rights_claim: groups, cookie_secret_file: cookie.secret}, "
-		proxy     = "proxy: {secret_file: proxy.secret, user_header: User, rights: {bob: [audit]}}, "
-		url       = "url: 'https://pawl.example/console/', "
-		all       = providers + "console: {" + url + openID + proxy + "tokens: true}\n"
+		providers = "identity_providers: {'https://login.example': " +
+			"{audience: pawl, keys: 'https://login.example/keys'}}\n"
+		openID = "openid: {issuer: 'https://login.example', client_id: c, " +
+			"rights_claim: groups, cookie_secret_file: cookie.secret}, "
+		proxy = "proxy: {secret_file: proxy.secret, user_header: User, rights: {bob: [audit]}}, "
+		url   = "url: 'https://pawl.example/console/', "
+		all   = providers + "console: {" + url + openID + proxy + "tokens: true}\n"
 	)
 	without := func(part string) string { return strings.Replace(all, part, "", 1) }
 	for name, c := range map[string]struct {

@@ -61,7 +61,9 @@ func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, s
 		return err
 	}
 	return p.assemble(ctx, s, func() error {
-		return p.serve(ctx, "--listen", func(url string) error { return ready(url, token, url+p.console.SignInLink(browserToken)) })
+		return p.serve(ctx, "--listen", func(url string) error {
+			return ready(url, token, url+p.console.SignInLink(browserToken))
+		})
 	})
 }
 

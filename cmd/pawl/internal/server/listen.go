@@ -20,7 +20,8 @@ func listen(ctx context.Context, setting, address string) (net.Listener, error) 
 }
 
 func listenError(setting, address string, err error) error {
-	return driver.Errorf(driver.ErrMisconfigured, "cannot serve: %w%s; choose another address with %s", err, spelling.Hint(address), setting)
+	return driver.Errorf(driver.ErrMisconfigured,
+		"cannot serve: %w%s; choose another address with %s", err, spelling.Hint(address), setting)
 }
 
 // checkAddresses returns an error if this host can't listen on the configured addresses, or if they conflict. It
@@ -38,8 +39,10 @@ func checkAddresses(ctx context.Context, c config.Config) error {
 	coversAll := func(ip net.IP) bool {
 		return runtime.GOOS == "linux" && (ip == nil || ip.IsUnspecified())
 	}
-	if api.Port != 0 && api.Port == monitoring.Port && (api.IP.Equal(monitoring.IP) || coversAll(api.IP) || coversAll(monitoring.IP)) {
-		return driver.Errorf(driver.ErrMisconfigured, "listen and monitoring_listen both have the port %d; change one of them", api.Port)
+	if api.Port != 0 && api.Port == monitoring.Port &&
+		(api.IP.Equal(monitoring.IP) || coversAll(api.IP) || coversAll(monitoring.IP)) {
+		return driver.Errorf(driver.ErrMisconfigured,
+			"listen and monitoring_listen both have the port %d; change one of them", api.Port)
 	}
 	return nil
 }

@@ -24,7 +24,11 @@ func (p *process) startMonitoring(ctx context.Context) (end func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	server := &http.Server{Handler: p.monitoringHandler(), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
+	server := &http.Server{
+		Handler:      p.monitoringHandler(),
+		ReadTimeout:  10 * time.Second,
+		WriteTimeout: 30 * time.Second,
+	}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) })
 	return func() { _ = server.Close(); serving.Wait() }, nil
@@ -32,7 +36,8 @@ func (p *process) startMonitoring(ctx context.Context) (end func(), err error) {
 
 func (p *process) monitoringHandler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(p.metrics, p, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(p.metrics, p,
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.Handle("GET /healthz", p.api)
@@ -54,23 +59,28 @@ func (*process) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (p *process) Collect(metrics chan<- prometheus.Metric) {
 	send := func(name, help string, labels prometheus.Labels, value int64) {
-		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.GaugeValue, float64(value))
+		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels),
+			prometheus.GaugeValue, float64(value))
 	}
 	var failed int64
 	if p.reloadFailed.Load() {
 		failed = 1
 	}
-	send("pawl_config_reload_failed", "1 if the server couldn't apply all of its configuration, or read all of its files, the last time.",
+	send("pawl_config_reload_failed",
+		"1 if the server couldn't apply all of its configuration, or read all of its files, the last time.",
 		nil, failed)
 	survey := p.latestSurvey.Load()
-	send("pawl_rules_info", "Always 1. The fingerprint is of the rules for approvals, the list of people, and who can answer.",
+	send("pawl_rules_info",
+		"Always 1. The fingerprint covers the approval rules, the listed users, and the eligible approvers.",
 		prometheus.Labels{"realm": survey.realm, "fingerprint": survey.Fingerprint}, 1)
 	a := p.auth.Load()
 	if a.tls != nil {
-		send("pawl_certificate_expiry_timestamp_seconds", "When the server's certificate expires.", nil, a.tls.Certificates[0].Leaf.NotAfter.Unix())
+		send("pawl_certificate_expiry_timestamp_seconds", "When the server's certificate expires.",
+			nil, a.tls.Certificates[0].Leaf.NotAfter.Unix())
 	}
 	for name, at := range a.lastUsed {
-		send("pawl_credential_last_used_timestamp_seconds", "When this server last accepted a token of the credential, or 0 if it hasn't since its start.",
+		send("pawl_credential_last_used_timestamp_seconds",
+			"When this server last accepted a token of the credential, or 0 if it hasn't since its start.",
 			prometheus.Labels{"credential": name}, at.Load())
 	}
 }

@@ -23,7 +23,7 @@ const (
 
 // reloadUntil runs the reload loop until ctx is done. On SIGHUP, it rereads the configuration file. If that file is
 // invalid, it still applies the access settings that it can salvage, so that removed access ends. Between signals, it
-// periodically rereads only the files that the configuration refers to, such as tokens and certificates.
+// periodically rereads only the files used for authentication, such as tokens and certificates.
 func (p *process) reloadUntil(ctx context.Context) {
 	var loadErr, applyErr error // loadErr persists until the next signal
 	for {
@@ -69,7 +69,8 @@ func (p *process) logReload(err error) {
 }
 
 func logFailedReload(err error) {
-	slog.Error("pawl: the configuration can't be reloaded completely; check who has access, and correct it", "error", err)
+	slog.Error("pawl: the configuration can't be reloaded completely; check who has access, and correct it",
+		"error", err)
 }
 
 // reload applies as much of c as it can, and invalidates the pending approvals of users who have lost access.
@@ -119,21 +120,28 @@ func (p *process) invalidateStaleApprovals(ctx context.Context, current approver
 	}
 	scanStart := time.Now()
 	by := desk.Person{Caller: driver.Caller{Principal: "Pawl"}}
-	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away", func(approval desk.Yes) bool {
-		return slices.ContainsFunc(p.replaced, func(r replacedApprovers) bool { return r.approvers.losesEligibility(current, approval) })
-	})
+	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away",
+		func(approval desk.Yes) bool {
+			return slices.ContainsFunc(p.replaced, func(r replacedApprovers) bool {
+				return r.approvers.losesEligibility(current, approval)
+			})
+		})
 	for _, r := range reviews {
 		if r.Status == rules.RequestApproved {
-			slog.Warn("pawl: a user who lost access has approved an action that hasn't started; to stop it, revoke its grant",
+			slog.Warn("pawl: a user who lost access has approved an action that hasn't started; "+
+				"to stop it, revoke its grant",
 				"operation", r.OperationID)
 			continue
 		}
 		slog.Info("pawl: invalidated the approval of a user who lost access", "operation", r.OperationID)
 	}
 	if err != nil {
-		return driver.Errorf(driver.ErrUnavailable, "cannot yet invalidate the approvals of users who lost access: %w", err)
+		return driver.Errorf(driver.ErrUnavailable,
+			"cannot yet invalidate the approvals of users who lost access: %w", err)
 	}
 	// A decision can still be written for RequestTimeout after its token was accepted.
-	p.replaced = slices.DeleteFunc(p.replaced, func(r replacedApprovers) bool { return scanStart.Sub(r.at) > api.RequestTimeout })
+	p.replaced = slices.DeleteFunc(p.replaced, func(r replacedApprovers) bool {
+		return scanStart.Sub(r.at) > api.RequestTimeout
+	})
 	return nil
 }

@@ -60,9 +60,12 @@ type process struct {
 
 // Run serves until ctx is done, and then shuts down gracefully. load must read the configuration file at path. Run
 // calls it at startup, and again for each signal from hangups.
-func Run(ctx context.Context, path string, load func() (config.Config, error), hangups <-chan os.Signal, version string) (err error) {
+func Run(
+	ctx context.Context, path string, load func() (config.Config, error), hangups <-chan os.Signal, version string,
+) (err error) {
 	p := &process{configPath: path, load: load, hangups: hangups}
-	slog.SetDefault(slog.New(service.LogRequests(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: &p.level}))))
+	slog.SetDefault(slog.New(service.LogRequests(
+		slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: &p.level}))))
 	if p.startConfig, err = load(); err != nil {
 		return err
 	}
@@ -156,13 +159,16 @@ func (p *process) serveUntil(ctx context.Context, l net.Listener) error {
 		return err
 	case <-ctx.Done():
 	}
-	slog.Info("pawl: stopping", "shutdown_delay", p.startConfig.ShutdownDelay.String(), "shutdown_timeout", p.startConfig.ShutdownTimeout.String())
+	slog.Info("pawl: stopping",
+		"shutdown_delay", p.startConfig.ShutdownDelay.String(),
+		"shutdown_timeout", p.startConfig.ShutdownTimeout.String())
 	p.api.Stop()
 	time.Sleep(p.startConfig.ShutdownDelay)
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.startConfig.ShutdownTimeout)
 	defer cancel()
 	if err := server.Shutdown(grace); err != nil {
-		slog.Warn("pawl: some requests were still running when the server stopped", "waited", p.startConfig.ShutdownTimeout.String())
+		slog.Warn("pawl: some requests were still running when the server stopped",
+			"waited", p.startConfig.ShutdownTimeout.String())
 	}
 	_ = server.Close()
 	<-ended

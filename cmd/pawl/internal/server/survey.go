@@ -169,7 +169,8 @@ func unsatisfiableRuleWarning(r desk.Ruling, maxApprovals int) string {
 		needs += ", with a personal token or a sign-in"
 	}
 	if maxApprovals == 0 {
-		return fmt.Sprintf("the rule %q can never be met here: no one has %s; correct the rule, or add approvers", r.Text, needs)
+		return fmt.Sprintf("the rule %q can never be met here: no one has %s; correct the rule, or add approvers",
+			r.Text, needs)
 	}
 	return fmt.Sprintf("the rule %q can never be met here: no tenant has more than %d of the %d approvers with %s; "+
 		"correct the rule, or add approvers", r.Text, maxApprovals, r.People, needs)

@@ -25,9 +25,12 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 		lead     = "rights: [approve], scopes: [lead], principal: "
 		twoLeads = "approvals: [{kind: pay, people: 2, role: lead}]\n"
 		asker    = "approvals: [{kind: pay, only_asker: true}]\n"
-		login    = "identity_providers: {login: {audience: p, keys: keys.json, scopes: groups, rights: {staff: [approve], lead: [audit]}}}\n"
-		staff    = "identity_providers: {login: {audience: p, keys: keys.json, tenant: org, rights: {staff: [approve]}}}\n"
-		proxy    = "console: {url: /console/, proxy: {secret_file: proxy.secret, user_header: U, rights: {bob: [approve], eve: [audit]}}}\n"
+		login    = "identity_providers: {login: {audience: p, keys: keys.json, scopes: groups, " +
+			"rights: {staff: [approve], lead: [audit]}}}\n"
+		staff = "identity_providers: {login: {audience: p, keys: keys.json, tenant: org, " +
+			"rights: {staff: [approve]}}}\n"
+		proxy = "console: {url: /console/, proxy: {secret_file: proxy.secret, user_header: U, " +
+			"rights: {bob: [approve], eve: [audit]}}}\n"
 	)
 	bob, dora := d.token("bob", lead+"bob"), d.token("dora", lead+"dora")
 	program := d.token("office", "rights: [approve, on_behalf]")
@@ -50,8 +53,10 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 		"no role":        {staff + twoLeads, "", `no one has the role "lead"`},
 		"role of group":  {staff + twoLeads + "roles: {lead: [staff, g-17]}", "sign_in:login groups:[staff] any_tenant:true", ""},
 		"central team": {
-			staff + twoLeads + "people: {nina: {tenant: hq, roles: [lead], answers_for: [a]}, al: {tenant: a, roles: [lead]}}",
-			"person:al sign_in:login groups:[staff] tenants:[a]; person:nina sign_in:login groups:[staff] tenants:[a hq]", "",
+			staff + twoLeads +
+				"people: {nina: {tenant: hq, roles: [lead], answers_for: [a]}, al: {tenant: a, roles: [lead]}}",
+			"person:al sign_in:login groups:[staff] tenants:[a]; " +
+				"person:nina sign_in:login groups:[staff] tenants:[a hq]", "",
 		},
 		"proxy": {proxy + twoLeads + "people: {robert: {other_names: [bob], roles: [lead]}}", "person:bob sign_in:proxy tenants:[]", "more than 1 of"},
 	} {
@@ -61,7 +66,8 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 			for _, a := range rule.Answerers {
 				text, err := json.Marshal(a)
 				d.must(err)
-				answerers = append(answerers, strings.NewReplacer(`"`, "", "{", "", "}", "", ",", " ").Replace(string(text)))
+				answerers = append(answerers,
+					strings.NewReplacer(`"`, "", "{", "", "}", "", ",", " ").Replace(string(text)))
 			}
 			want := "^" + strings.NewReplacer("[", `\[`, "]", `\]`).Replace(c.want) + "$"
 			if got := strings.Join(answerers, "; "); !regexp.MustCompile(want).MatchString(got) {
@@ -96,17 +102,22 @@ func TestSurveyAgreesWithRealApprovals(t *testing.T) {
 	lines += `approvals: [{kind: pay, up_to: "10"}, {kind: pay, people: 2, role: lead}]
 roles: {lead: [g-17]}
 people: {nina: {tenant: hq, roles: [lead], answers_for: [a, b]}}`
-	const ask = `{"id": %q, "caller": {"principal": "alice", "tenant": %q}, "intent": {"kind": "pay", "details": {"amount": %d}}}`
+	const ask = `{"id": %q, "caller": {"principal": "alice", "tenant": %q}, ` +
+		`"intent": {"kind": "pay", "details": {"amount": %d}}}`
 	d.withServer(lines, func(p *process) {
 		counted := 0
 		for i, rule := range p.latestSurvey.Load().Rules {
 			for name := range credentials {
 				for _, tenant := range []string{"", "a", "b", "hq"} {
-					id := reviewIn(post(p, appsToken, "/v1/approvals", ask, fmt.Sprint(name, i), tenant, 5+100*i)).OperationID
+					id := reviewIn(post(p, appsToken, "/v1/approvals",
+						ask, fmt.Sprint(name, i), tenant, 5+100*i)).OperationID
 					counts := slices.Contains(approve(p, tokenOf(name), id).Approved, name)
-					listed := slices.ContainsFunc(rule.Answerers, func(a Answerer) bool { return a.Person == name && slices.Contains(a.Tenants, tenant) })
+					listed := slices.ContainsFunc(rule.Answerers, func(a Answerer) bool {
+						return a.Person == name && slices.Contains(a.Tenants, tenant)
+					})
 					if counts != listed {
-						t.Errorf("%s, %s in the tenant %q: the yes counts: %v, but the survey says %v", rule.Rule, name, tenant, counts, listed)
+						t.Errorf("%s, %s in the tenant %q: the yes counts: %v, but the survey says %v",
+							rule.Rule, name, tenant, counts, listed)
 					}
 					if counts {
 						counted++
@@ -138,7 +149,8 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
   {kind: pay, up_to: "5 EUR", free: true, amount: amount}, {kind: pay, up_to: 5 USD, free: true}]
 `
 	scrape := func(p *process) string {
-		found := regexp.MustCompile(`\npawl_rules_info\{fingerprint="(\w{16})",realm=".+"} 1\n`).FindStringSubmatch(get(p.monitoringHandler(), "/metrics", "").Body.String())
+		found := regexp.MustCompile(`\npawl_rules_info\{fingerprint="(\w{16})",realm=".+"} 1\n`).
+			FindStringSubmatch(get(p.monitoringHandler(), "/metrics", "").Body.String())
 		if found == nil {
 			t.Fatal("the metric is missing")
 		}
@@ -165,7 +177,12 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
 		}
 	}
 	d.withServer(base, func(p *process) {
-		for _, change := range [][2]string{{"[a, b]", "[a]"}, {"[x, y]", "[x]"}, {"[approve]", "[audit]"}, {"[approve]", "[approve], kinds: [pay]"}} {
+		for _, change := range [][2]string{
+			{"[a, b]", "[a]"},
+			{"[x, y]", "[x]"},
+			{"[approve]", "[audit]"},
+			{"[approve]", "[approve], kinds: [pay]"},
+		} {
 			next := strings.Replace(base, change[0], change[1], 1)
 			d.must(p.reload(t.Context(), d.load(next)))
 			if got := scrape(p); got == first || got != of(next) {

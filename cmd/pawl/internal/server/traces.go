@@ -41,7 +41,8 @@ func isTracingEnabled(warn func(...string)) bool {
 			warn(fmt.Sprintf("Pawl ignores %q in OTEL_TRACES_EXPORTER; write otlp or none", exporter))
 		}
 	}
-	if enabled && cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL")) == "grpc" {
+	if enabled &&
+		cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL")) == "grpc" {
 		warn("Pawl sends traces only over HTTP, not grpc; name the collector's port for HTTP, usually 4318")
 	}
 	return enabled
@@ -56,7 +57,9 @@ func startTracing(ctx context.Context, warn func(...string)) (end func(), err er
 	if err != nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "cannot send traces: %w; check the variables OTEL_…", err)
 	}
-	attributes, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "pawl")), resource.WithFromEnv(), resource.WithTelemetrySDK())
+	attributes, err := resource.New(ctx,
+		resource.WithAttributes(attribute.String("service.name", "pawl")),
+		resource.WithFromEnv(), resource.WithTelemetrySDK())
 	if err != nil {
 		warn("Pawl ignores a part of OTEL_RESOURCE_ATTRIBUTES; write it as name=value,name=value")
 	}
