@@ -60,7 +60,7 @@ func (s schema) has(name string) bool {
 // gets nil. An unknown field is an error, like a missing required one: it wouldn't be sent, so the provider would
 // perform a different action from the approved one.
 //
-// label names the object in errors, which never quote given.
+// label names the object in errors, which never include names or values supplied by the caller.
 func (s schema) flatten(given map[string]json.RawMessage, label string, values map[string]json.RawMessage) error {
 	for key := range given {
 		if _, known := s[key]; !known {

@@ -30,7 +30,8 @@ func TestNestedDetailsMustFit(t *testing.T) {
 		amount + `, "note": null`:             "details.note must be text",
 	} {
 		err := p.validateDetails(core.Call{Operation: withDetails(`{"capture": "C", ` + details + `}`)})
-		if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "private") {
+		if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), want) ||
+			strings.Contains(err.Error(), "private") {
 			t.Errorf("%s: got %v, want %q", details, err, want)
 		}
 	}
@@ -42,7 +43,8 @@ func TestOptionalDetails(t *testing.T) {
 		"example: {v: x}", "example: {v: x, cc: a, to: {name: a, floor: 1}}\noptional: [cc, to, to.floor]",
 		"{Idem", `{Cc: "{{details.cc}}", Idem`,
 		"{v: v}", "{v: v, cc: copy, to.name: name}",
-		body, `json: {v: "{{details.v}}", all: ["{{details.cc}}"], name: "{{details.to.name}}", floor: "{{details.to.floor}}"}`+
+		body, `json: {v: "{{details.v}}", all: ["{{details.cc}}"], `+
+			`name: "{{details.to.name}}", floor: "{{details.to.floor}}"}`+
 			"\n  query: {cc: \"{{details.cc}}\"}"), ignore))
 	for details, want := range map[string]string{
 		`{"v":"x"}`:                             `/credits  {"all":[],"v":"x"}`,
@@ -64,7 +66,8 @@ func TestOptionalDetails(t *testing.T) {
 
 // Unless the file names one of an object's fields, the object can have any fields. A key can contain a dot.
 func TestObjectsSentWhole(t *testing.T) {
-	p := must(Load(changed(t, "{v: x}", "{v: {a: 1}, v.a: x}", body, `json: {v: "{{details.v}}", w: "{{details.v.a}}"}`), ignore))
+	p := must(Load(changed(t, "{v: x}", "{v: {a: 1}, v.a: x}",
+		body, `json: {v: "{{details.v}}", w: "{{details.v.a}}"}`), ignore))
 	r := must(p.newRenderer(withDetails(`{"v": {"b": 2}, "v.a": "y"}`), fakeSecret).buildRequest(p.file.Request))
 	if got := string(must(io.ReadAll(r.Body))); got != `{"v":{"b":2},"w":"y"}` {
 		t.Errorf("the body is %s", got)
@@ -72,8 +75,12 @@ func TestObjectsSentWhole(t *testing.T) {
 }
 
 func TestRulesNeedTheirAmount(t *testing.T) {
-	c := config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: changed(t, "example:", "optional: [v]\nexample:")}}}
-	for _, rule := range []config.Rule{{Kind: "k", Amount: "v"}, {Kind: "k", Currency: "v.unit"}, {Kind: "other", Amount: "v"}} {
+	c := config.Config{Kinds: map[string]config.Kind{
+		"k": {ProviderFile: changed(t, "example:", "optional: [v]\nexample:")},
+	}}
+	for _, rule := range []config.Rule{
+		{Kind: "k", Amount: "v"}, {Kind: "k", Currency: "v.unit"}, {Kind: "other", Amount: "v"},
+	} {
 		c.Approvals = []config.Rule{rule}
 		if _, err := Handlers(c, ignore); errors.Is(err, driver.ErrMisconfigured) != (rule.Kind == "k") {
 			t.Errorf("with %+v: %v", rule, err)

@@ -69,13 +69,19 @@ func (p *Provider) scenarios() []scenario {
 		{title: "Lost response: the provider performed the action", dropsResponse: true},
 	}
 	if p.hasLookup() {
-		all = append(all, scenario{title: "Lookup: the provider is unavailable at first", dropsResponse: true, lookupFails: true})
+		all = append(all, scenario{
+			title: "Lookup: the provider is unavailable at first", dropsResponse: true, lookupFails: true,
+		})
 		if len(p.file.Record.Details) > 0 {
-			all = append(all, scenario{title: "Lookup: the provider has other details", dropsResponse: true, otherDetails: true})
+			all = append(all, scenario{
+				title: "Lookup: the provider has other details", dropsResponse: true, otherDetails: true,
+			})
 		}
 	}
 	if codes := p.file.Request.RefusedCodes; codes != nil {
-		all = append(all, scenario{title: "Refusal by its code", status: p.acceptingStatus(), code: codes[0], note: "refused"})
+		all = append(all, scenario{
+			title: "Refusal by its code", status: p.acceptingStatus(), code: codes[0], note: "refused",
+		})
 	}
 	if p.file.TryLater.For != 0 {
 		once := p.tryLaterScenario()
@@ -184,13 +190,15 @@ func (s *mockProvider) runScenario(ctx context.Context) ([]string, error) {
 	if op.Status == pawl.StatusNeedsReconciliation || op.Status == pawl.StatusConflict {
 		outcome += ", so a person must decide"
 	} else if op.Status != pawl.StatusSucceeded && op.Status != pawl.StatusFailed {
-		err = driver.Errorf(driver.ErrMisconfigured, "the outcome stays unknown; check that the field paths under record don't overlap")
+		err = driver.Errorf(driver.ErrMisconfigured,
+			"the outcome stays unknown; check that the field paths under record don't overlap")
 	}
 	if op.Reason != "" {
 		outcome += ": " + op.Reason
 	}
 	if s.needsWebhook() && s.actions > 0 {
-		s.lines = append(s.lines, "webhook  none in this test; the file has no lookup, so only a webhook can tell the outcome")
+		s.lines = append(s.lines,
+			"webhook  none in this test; the file has no lookup, so only a webhook can tell the outcome")
 	}
 	return append(s.lines, "status   "+outcome, fmt.Sprintf("actions  %d", s.actions)), err
 }
@@ -211,12 +219,17 @@ func (s *mockProvider) execute(ctx context.Context) (op pawl.Operation, err erro
 	defer store.Close()
 	h := s.handler(dryRunKind)
 	h.Perform = s.performOnce
-	gate, err := pawl.New(ctx, store, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}, toPublicHandler(h))
+	gate, err := pawl.New(ctx, store, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)},
+		toPublicHandler(h))
 	if err != nil {
 		return op, err
 	}
 	defer gate.Close()
-	r := pawl.Request{Under: pawl.Key("trial"), Caller: pawl.Caller{Principal: "trial"}, Intent: rules.RawIntent{Record: s.exampleIntent()}}
+	r := pawl.Request{
+		Under:  pawl.Key("trial"),
+		Caller: pawl.Caller{Principal: "trial"},
+		Intent: rules.RawIntent{Record: s.exampleIntent()},
+	}
 	t := h.TimingsOn(store.Identity().Timings)
 	for pass := range dryRunPasses {
 		if op, err = gate.Execute(ctx, r); op.ID == "" { // after the first pass, this only reads the operation

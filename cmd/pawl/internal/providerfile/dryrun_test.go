@@ -66,26 +66,33 @@ func TestDryRunReportsUnlistedDeclineStatus(t *testing.T) {
 // the provider files.
 func TestBundledFilesMatchProviderDocs(t *testing.T) {
 	const (
-		refund = `{"id":"R","object":"refund","amount":2500,"payment_intent":"pi_123","status":"succeeded","metadata":{"operation":"` + id + `"}}`
-		text   = `"body":"It stops after 100 rows.\n\nOperation ` + id + `","title":"The export fails"`
-		issue  = `{"number":7,"html_url":"R",` + text + `}`
-		email  = `{"from":"Support <support@example.com>","subject":"Your refund","text":"We have refunded your order.","to":["alice@example.com"]}`
+		refund = `{"id":"R","object":"refund","amount":2500,"payment_intent":"pi_123","status":"succeeded",` +
+			`"metadata":{"operation":"` + id + `"}}`
+		text  = `"body":"It stops after 100 rows.\n\nOperation ` + id + `","title":"The export fails"`
+		issue = `{"number":7,"html_url":"R",` + text + `}`
+		email = `{"from":"Support <support@example.com>","subject":"Your refund",` +
+			`"text":"We have refunded your order.","to":["alice@example.com"]}`
 	)
 	for name, routes := range map[string]map[string]http.HandlerFunc{
 		"stripe-refund": {
-			"POST /v1/refunds " + id + " amount=2500&metadata%5Boperation%5D=" + id + "&payment_intent=pi_123": respond(200, refund),
+			"POST /v1/refunds " + id + " amount=2500&metadata%5Boperation%5D=" + id +
+				"&payment_intent=pi_123": respond(200, refund),
 
-			"GET /v1/refunds?limit=100&payment_intent=pi_123": respond(200, `{"object":"list","data":[{"id":"re_0","metadata":{}},`+refund+`]}`),
+			"GET /v1/refunds?limit=100&payment_intent=pi_123": respond(200,
+				`{"object":"list","data":[{"id":"re_0","metadata":{}},`+refund+`]}`),
 		},
 		"resend-email": {"POST /emails " + id + " " + email: respond(200, `{"id":"R"}`)},
 		"github-issue": {
 			"POST /repos/OWNER/REPOSITORY/issues  {" + text + "}": respond(201, issue),
 
-			"GET /repos/OWNER/REPOSITORY/issues?creator=LOGIN&direction=desc&per_page=100&sort=created&state=all": respond(200, `[{"body":null},`+issue+`]`),
+			"GET /repos/OWNER/REPOSITORY/issues?" +
+				"creator=LOGIN&direction=desc&per_page=100&sort=created&state=all": respond(200,
+				`[{"body":null},`+issue+`]`),
 		},
 	} {
 		p := served(t, ready+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
-			got := strings.TrimSpace(r.Method + " " + r.RequestURI + " " + r.Header.Get("Idempotency-Key") + " " + string(must(io.ReadAll(r.Body))))
+			got := strings.TrimSpace(r.Method + " " + r.RequestURI + " " + r.Header.Get("Idempotency-Key") + " " +
+				string(must(io.ReadAll(r.Body))))
 			if routes[got] == nil || r.Header.Get("Authorization") != "Bearer SECRET" {
 				t.Errorf("%s sent %s", name, got)
 				return
@@ -100,7 +107,8 @@ func TestBundledFilesMatchProviderDocs(t *testing.T) {
 		if len(routes) == 1 {
 			continue
 		}
-		if theirs, out, err := p.find(t.Context(), c); string(out.Result) != "R" || !rules.Agrees(c.Operation.Intent, theirs, out.Type) {
+		if theirs, out, err := p.find(t.Context(), c); string(out.Result) != "R" ||
+			!rules.Agrees(c.Operation.Intent, theirs, out.Type) {
 			t.Errorf("%s: the lookup is %v, %+v, %v", name, theirs, out, err)
 		}
 	}

@@ -53,13 +53,14 @@ func (p *Provider) findByID(ctx context.Context, op driver.Operation) (driver.In
 	}
 	i := slices.IndexFunc(records, func(record json.RawMessage) bool { return p.providerIDOf(record) == id })
 	if i < 0 || p.isForOtherOperation(records[i], op) {
-		return driver.Intent{}, rules.Outcome{}, providerErrorf("the response has no record of this operation with the provider's ID at %q", p.file.Record.ID)
+		return driver.Intent{}, rules.Outcome{}, providerErrorf(
+			"the response has no record of this operation with the provider's ID at %q", p.file.Record.ID)
 	}
 	return p.readRecords(records[i:i+1], r, op.Intent, true)
 }
 
 // recordsOf extracts the records of operation id from a lookup response. An empty result with a nil error means that
-// the provider has no such action.
+// the lookup found no such action.
 func (p *Provider) recordsOf(r response, id string) (records []json.RawMessage, err error) {
 	if slices.Contains(p.file.Lookup.Absent, r.status) {
 		return nil, nil
@@ -78,7 +79,8 @@ func (p *Provider) recordsOf(r response, id string) (records []json.RawMessage, 
 		// If the ID appears anywhere else in the list, reporting "absent" could mislead an operator into concluding
 		// that the action never happened.
 		if len(records) == 0 && strings.Contains(strings.ToLower(string(found)), id) {
-			return nil, providerErrorf("the provider's list has the operation's ID, but not at the end of %q; check record.operation_id", at)
+			return nil, providerErrorf(
+				"the provider's list has the operation's ID, but not at the end of %q; check record.operation_id", at)
 		}
 		return records, nil
 	case isUnrelated(found):
@@ -89,7 +91,9 @@ func (p *Provider) recordsOf(r response, id string) (records []json.RawMessage, 
 
 // readRecords combines the records of one operation into an intent and an outcome. A success overrides failures, but a
 // pending or unreadable record keeps the outcome open. For assumeApproved, see recordReader.
-func (p *Provider) readRecords(records []json.RawMessage, r response, approved driver.Intent, assumeApproved bool) (driver.Intent, rules.Outcome, error) {
+func (p *Provider) readRecords(
+	records []json.RawMessage, r response, approved driver.Intent, assumeApproved bool,
+) (driver.Intent, rules.Outcome, error) {
 	var out rules.Outcome
 	var decisive, pending json.RawMessage
 	var readErr error
@@ -118,19 +122,21 @@ func (p *Provider) readRecords(records []json.RawMessage, r response, approved d
 		}
 		return driver.Intent{}, out, nil
 	}
-	theirs, err := p.intentOf(recordReader{record: decisive, paths: p.file.Record.Details, assumeApproved: assumeApproved}, approved)
+	theirs, err := p.intentOf(recordReader{
+		record: decisive, paths: p.file.Record.Details, assumeApproved: assumeApproved,
+	}, approved)
 	return theirs, out, err
 }
 
 // isPending reports whether a record shows an action that is still in progress. If the file lists no pending statuses,
 // every status that isn't final counts. A record without a status is never pending.
 func (p *Provider) isPending(record json.RawMessage) bool {
-	paths := p.file.Record
-	status := textAt(record, paths.Status)
-	if paths.Pending != nil {
-		return slices.Contains(paths.Pending, status)
+	spec := p.file.Record
+	status := textAt(record, spec.Status)
+	if spec.Pending != nil {
+		return slices.Contains(spec.Pending, status)
 	}
-	return status != "" && !slices.Contains(paths.Failed, status) && !slices.Contains(paths.Succeeded, status)
+	return status != "" && !slices.Contains(spec.Failed, status) && !slices.Contains(spec.Succeeded, status)
 }
 
 // intentOf builds an intent of the approved kind from the details in the provider's record.

@@ -182,15 +182,15 @@ func (s *mockProvider) replyWithRecord(recordAt string) reply {
 
 // buildRecord returns a record of the action, with values at the file's field paths.
 func (s *mockProvider) buildRecord(pending bool) any {
-	paths, record := s.file.Record, map[string]any{}
-	putAtPath(record, paths.Result, mockResult)
-	putAtPath(record, paths.ID, mockProviderID)
-	s.putDetails(record, paths.Details, s.otherDetails)
-	putAtPath(record, paths.OperationID, s.id)
-	if pending && paths.Pending != nil {
-		putAtPath(record, paths.Status, paths.Pending[0])
-	} else if paths.Status != "" {
-		putAtPath(record, paths.Status, paths.Succeeded[0])
+	spec, record := s.file.Record, map[string]any{}
+	putAtPath(record, spec.Result, mockResult)
+	putAtPath(record, spec.ID, mockProviderID)
+	s.putDetails(record, spec.Details, s.otherDetails)
+	putAtPath(record, spec.OperationID, s.id)
+	if pending && spec.Pending != nil {
+		putAtPath(record, spec.Status, spec.Pending[0])
+	} else if spec.Status != "" {
+		putAtPath(record, spec.Status, spec.Succeeded[0])
 	}
 	return record
 }

@@ -98,7 +98,7 @@ func (p *Provider) fetchToken(ctx context.Context) (*token, error) {
 		TokenURL:       p.tokenURL(),
 		Scopes:         settings.Scopes,
 		EndpointParams: url.Values{},
-		AuthStyle:      oauth2.AuthStyleInHeader, // by default, the library tries both, and hides the first error
+		AuthStyle:      oauth2.AuthStyleInHeader, // the default tries both styles, and hides the first error
 	}
 	if settings.SecretInForm {
 		client.AuthStyle = oauth2.AuthStyleInParams
@@ -145,13 +145,15 @@ func (t tokenTransport) RoundTrip(request *http.Request) (*http.Response, error)
 func sanitizeTokenError(err error) error {
 	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
 	if !ok {
-		return providerErrorf("the provider gave no access token: oauth.token_url can't be reached, or its response has none")
+		return providerErrorf("the provider gave no access token: " +
+			"oauth.token_url can't be reached, or its response has none")
 	}
 	status := refusal.Response.StatusCode
 	return providerError{
-		text:           fmt.Sprintf("the provider gave no access token, but the HTTP status %d", status),
-		code:           sanitizeCode(refusal.ErrorCode),
-		retryAfter:     retryAfter(refusal.Response.Header),
-		badCredentials: status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden,
+		text:       fmt.Sprintf("the provider gave no access token, but the HTTP status %d", status),
+		code:       sanitizeCode(refusal.ErrorCode),
+		retryAfter: retryAfter(refusal.Response.Header),
+		badCredentials: status == http.StatusBadRequest || status == http.StatusUnauthorized ||
+			status == http.StatusForbidden,
 	}
 }

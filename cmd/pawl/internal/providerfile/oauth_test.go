@@ -27,7 +27,8 @@ func TestCallsShareOneToken(t *testing.T) {
 	}
 	calls.Wait()
 	got := must(p.accessToken(t.Context()))
-	if n := tokens.requests.Load(); n != 1 || got.renewAt.IsZero() || time.Until(got.renewAt) > time.Hour-renewalMargin {
+	if n := tokens.requests.Load(); n != 1 || got.renewAt.IsZero() ||
+		time.Until(got.renewAt) > time.Hour-renewalMargin {
 		t.Errorf("%d requests for a token, which is renewed at %v", n, got.renewAt)
 	}
 	got.renewAt = time.Now()

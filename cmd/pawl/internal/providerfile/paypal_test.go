@@ -140,7 +140,8 @@ func refundOf(value string) string {
 
 func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 	const id = "1JU08902781691411"
-	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed, pawl.StatusUnknown, pawl.StatusAdmitted
+	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed,
+		pawl.StatusUnknown, pawl.StatusAdmitted
 	for name, c := range map[string]struct {
 		mock    payPalState
 		details string
@@ -183,7 +184,9 @@ func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 			if s := m.state(); len(s.refunds) != c.refunds || s.tokens != 1 {
 				t.Errorf("PayPal made %d refunds and %d tokens, want %d and 1", len(s.refunds), s.tokens, c.refunds)
 			}
-			for _, private := range []string{"Free text", "A21-", "the-secret", id, "RATE_LIMIT", "level=ERROR"} { // [S2]
+			for _, private := range []string{ // [S2]
+				"Free text", "A21-", "the-secret", id, "RATE_LIMIT", "level=ERROR",
+			} {
 				if strings.Contains(r.log.String(), private) {
 					t.Errorf("the log has %q:\n%s", private, r.log.String())
 				}

@@ -31,13 +31,18 @@ func (p *Provider) runPrecheck(ctx context.Context, op driver.Operation) (out ru
 	}
 	for _, name := range sortedKeys(p.file.Check.Details) {
 		// Compare one detail at a time, so that the reason can name the one that differs.
-		reader := recordReader{record: record, paths: map[string]string{name: p.file.Check.Details[name]}, assumeApproved: true}
+		reader := recordReader{
+			record:         record,
+			paths:          map[string]string{name: p.file.Check.Details[name]},
+			assumeApproved: true,
+		}
 		theirs, err := p.intentOf(reader, op.Intent)
 		if err != nil {
 			return precheckOutcome(rules.OutcomeNotSent, err), false
 		}
 		if !rules.Agrees(op.Intent, theirs, rules.OutcomeFailed) { // with OutcomeFailed, null doesn't count as a match
-			return precheckOutcome(rules.OutcomeFailed, providerErrorf("the provider has another %s than the approved one", name)), false
+			return precheckOutcome(rules.OutcomeFailed,
+				providerErrorf("the provider has another %s than the approved one", name)), false
 		}
 	}
 	return rules.Outcome{}, true

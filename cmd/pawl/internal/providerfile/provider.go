@@ -6,7 +6,7 @@
 // to outcomes. dryrun.go implements pawl provider test.
 //
 // The package uses these terms:
-//   - The details are the action's JSON parameters, which approvers have seen.
+//   - The details are the action's JSON parameters. Together with the kind, they form its intent.
 //   - The call is the request that performs the action.
 //   - The check is an optional GET request before the call that verifies details.
 //   - A lookup is a GET request that determines the outcome of an earlier call.
@@ -58,7 +58,8 @@ func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, e
 		for _, path := range p.secretPaths() {
 			text, err := p.loadSecret(path)
 			if err != nil {
-				return nil, driver.Errorf(driver.ErrMisconfigured, "the secret in %s, for the kind %s, can't be used: %w", path, kind, err)
+				return nil, driver.Errorf(driver.ErrMisconfigured,
+					"the secret in %s, for the kind %s, can't be used: %w", path, kind, err)
 			}
 			warn(secret.Doubts("the secret in "+path, text)...)
 		}
@@ -72,7 +73,8 @@ func (p *Provider) checkRuleFields(c config.Config, kind string) error {
 	for _, rule := range c.Approvals {
 		for _, name := range []string{rule.Amount, rule.Currency} {
 			if rule.Kind == kind && p.isOptional(name) {
-				const text = "a rule for the kind %s reads %s, which its provider file makes optional; delete it from optional"
+				const text = "a rule for the kind %s reads %s, which its provider file makes optional; " +
+					"delete it from optional"
 				return driver.Errorf(driver.ErrMisconfigured, text, kind, name)
 			}
 		}
@@ -96,7 +98,8 @@ func (p *Provider) ineffectiveLimitWarnings(c config.Config, kind string) (warni
 			continue
 		}
 		inCents := cmp.Or(strings.TrimLeft(whole+decimals, "0"), "0")
-		const text = "the limit %q of the kind %s never applies, because %s is a JSON number in the provider file's example; " +
+		const text = "the limit %q of the kind %s never applies, " +
+			"because %s is a JSON number in the provider file's example; " +
 			"write a whole number, such as up_to: %s if the field counts cents"
 		warnings = append(warnings, fmt.Sprintf(text, rule.UpTo, kind, name, strings.TrimSpace(inCents+" "+unit)))
 	}
@@ -122,7 +125,8 @@ func Load(path string, warn func(...string)) (*Provider, error) {
 	file.Host = strings.TrimSuffix(file.Host, "/")
 	p := &Provider{file: file, client: newClient(), tokens: newTokenCache(), loadSecret: readSecret}
 	if invalid := p.validate(); invalid != nil {
-		return nil, driver.Errorf(driver.ErrMisconfigured, "%s can't be used:\n  %s", path, strings.Join(invalid, "\n  "))
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"%s can't be used:\n  %s", path, strings.Join(invalid, "\n  "))
 	}
 	for _, text := range p.riskWarnings() {
 		warn(path + ": " + text)
@@ -246,7 +250,8 @@ func (p *Provider) call(ctx context.Context, op driver.Operation) rules.Outcome 
 	}
 	record, _ := r.record(p.file.Request.RecordAt) // classifyResponse handles a missing record
 	if p.isForOtherOperation(record, op) {
-		const text = "the provider returned the record of another operation; check the idempotency key and record.operation_id"
+		const text = "the provider returned the record of another operation; " +
+			"check the idempotency key and record.operation_id"
 		return errorOutcome(rules.OutcomeUnknown, providerErrorf(text))
 	}
 	return p.classifyResponse(r)

@@ -113,7 +113,8 @@ func TestTLSVerifiesCertificateAndUsesHTTP1(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	p := must(Load(changed(t, "http://127.0.0.1", server.URL), ignore))
-	if out := must(p.perform(t.Context(), callWith("x"))); out.Type != rules.OutcomeNotSent || !strings.Contains(out.Reason, "certificate") {
+	if out := must(p.perform(t.Context(), callWith("x"))); out.Type != rules.OutcomeNotSent ||
+		!strings.Contains(out.Reason, "certificate") {
 		t.Errorf("with an unknown authority: %+v", out)
 	}
 	roots := x509.NewCertPool()
@@ -156,12 +157,15 @@ func TestSecretsAreRereadAndNeverShown(t *testing.T) {
 	p := served(t, path, func(w http.ResponseWriter, r *http.Request) {
 		respond(201, strings.Replace(paid, "cr_1", r.Header.Get("Authorization"), 1))(w, r)
 	})
-	for text, want := range map[string]string{"sk_1\n": "Bearer sk_1", "\ufeffsk_2\r\n": "Bearer sk_2", "": "", "sk_3\nsk_4": ""} {
+	for text, want := range map[string]string{
+		"sk_1\n": "Bearer sk_1", "\ufeffsk_2\r\n": "Bearer sk_2", "": "", "sk_3\nsk_4": "",
+	} {
 		write(t, p.file.SecretFiles["key"], text)
 		out := must(p.perform(t.Context(), callWith("x")))
 		_, err := Handlers(config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: path}}}, ignore)
 		unusable := want == ""
-		if string(out.Result) != want || unusable != (out.Type == rules.OutcomeNotSent) || unusable != errors.Is(err, pawl.ErrMisconfigured) ||
+		if string(out.Result) != want || unusable != (out.Type == rules.OutcomeNotSent) ||
+			unusable != errors.Is(err, pawl.ErrMisconfigured) ||
 			strings.Contains(fmt.Sprint(out.Reason, err), "sk_") {
 			t.Errorf("with %q, a call is %+v, and the start returns %v", text, out, err)
 		}
@@ -175,8 +179,10 @@ func TestUnlistedCodeSaysWhatToDo(t *testing.T) {
 		`{"error":"order_locked","id":"R"}`: false, // something has happened
 		`{}`:                                false,
 	} {
-		out, _ := served(t, path, respond(201, response)).perform(t.Context(), callWith("x")) // the error is for the log
-		if out.Type != rules.OutcomeUnknown || strings.Contains(out.Reason, "list it in request.refused_codes") != want {
+		// The error is only for the log.
+		out, _ := served(t, path, respond(201, response)).perform(t.Context(), callWith("x"))
+		if out.Type != rules.OutcomeUnknown ||
+			strings.Contains(out.Reason, "list it in request.refused_codes") != want {
 			t.Errorf("with %s, the outcome is %+v", response, out)
 		}
 	}
@@ -191,8 +197,14 @@ func TestReasonsOmitSensitiveData(t *testing.T) {
 	} {
 		p := served(t, changed(t, body, `query: {v: "{{details.v}}", key: "{{secrets.key}}"}`), h)
 		var log bytes.Buffer
-		gate := must(pawl.New(t.Context(), must(memstore.New(nil)), &pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))}, toPublicHandler(p.handler("k"))))
-		r := pawl.Request{Under: pawl.Key("1"), Caller: pawl.Caller{Principal: "alice"}, Intent: must(pawl.NewIntent("k", []byte(`{"v":"x","private":1}`)))}
+		gate := must(pawl.New(t.Context(), must(memstore.New(nil)),
+			&pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))},
+			toPublicHandler(p.handler("k"))))
+		r := pawl.Request{
+			Under:  pawl.Key("1"),
+			Caller: pawl.Caller{Principal: "alice"},
+			Intent: must(pawl.NewIntent("k", []byte(`{"v":"x","private":1}`))),
+		}
 		if _, err := gate.Execute(t.Context(), r); !errors.Is(err, pawl.ErrInvalid) {
 			t.Errorf("with other details: %v", err)
 		}

@@ -33,7 +33,7 @@ var (
 )
 
 // A renderer substitutes values for the placeholders of one request. Details are untrusted, so each position (path,
-// query, header, or body) either escapes a value or rejects it, and a value can't change the request's structure.
+// query, header, or body) either escapes a value or rejects it, so that the value can't alter anything around it.
 //
 // The methods record the first error and continue, and buildRequest returns it. Errors contain only names from the
 // provider file, never values.
@@ -165,8 +165,10 @@ func noEscape(_, value string) string { return value }
 // escapePathValue escapes a value for a URL path. It rejects values that could cause path traversal instead of escaping
 // them, because some proxies decode a path before they route it.
 func (f *renderer) escapePathValue(name, value string) string {
-	if value == "" || value == "." || strings.Contains(value, "..") || strings.ContainsAny(value, `/\`) || strings.ContainsFunc(value, unicode.IsControl) {
-		f.fail("%s is in a path, so it must not be empty or a dot, or have two dots in a row, a slash, a backslash, or a control character", name)
+	if value == "" || value == "." || strings.Contains(value, "..") ||
+		strings.ContainsAny(value, `/\`) || strings.ContainsFunc(value, unicode.IsControl) {
+		f.fail("%s is in a path, so it must not be empty or a dot, "+
+			"or have two dots in a row, a slash, a backslash, or a control character", name)
 	}
 	// url.PathEscape would keep colons, which select a method in some APIs, as in /orders/1:cancel.
 	return strings.ReplaceAll(url.QueryEscape(value), "+", "%20")
@@ -177,11 +179,13 @@ func (f *renderer) escapePathValue(name, value string) string {
 func (f *renderer) renderHeader(header, template string) string {
 	text := f.renderText(template, func(name, value string) string {
 		if strings.HasPrefix(name, detailsPrefix) && !isSinglePlaceholder(template) && !headerWord.MatchString(value) {
-			f.fail("%s is a part of the header %s, so it must have only letters, digits, dots, hyphens, and underscores", name, header)
+			f.fail("%s is a part of the header %s, "+
+				"so it must have only letters, digits, dots, hyphens, and underscores", name, header)
 		}
 		return value
 	})
-	if text == "" || text != strings.TrimSpace(text) || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+	if text == "" || text != strings.TrimSpace(text) ||
+		strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 		f.fail("the header %s must have a value of printable ASCII, without a space at an end", header)
 	}
 	return text

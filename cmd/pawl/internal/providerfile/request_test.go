@@ -60,7 +60,8 @@ func TestDetailsStayData(t *testing.T) {
 		for _, v := range values {
 			refused, err := slices.Contains(c.refused, v), p.validateDetails(callWith(v))
 			out, _ := p.perform(t.Context(), callWith(v)) // recovery doesn't check first
-			if refused != errors.Is(err, driver.ErrInvalid) || refused != (out.Type == rules.OutcomeNotSent) || refused != (len(arrived) == 0) {
+			if refused != errors.Is(err, driver.ErrInvalid) || refused != (out.Type == rules.OutcomeNotSent) ||
+				refused != (len(arrived) == 0) {
 				t.Fatalf("%s: %q is %v, %v; want refused = %v", name, v, out.Type, err, refused)
 			}
 			if refused {
@@ -79,16 +80,21 @@ func TestDetailsMustFit(t *testing.T) {
 		`{}`: "exactly", `{"v":"x","w":1}`: "exactly", `{"v":1}`: "must be text", `{"v":null}`: "must be text", `{"v":{"a":1}}`: "must be text",
 		`{"v":"../x"}`: "in a path", // of the lookup
 	} {
-		if err := p.validateDetails(core.Call{Operation: driver.Operation{Intent: driver.Intent{Details: details}}}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := p.validateDetails(core.Call{
+			Operation: driver.Operation{Intent: driver.Intent{Details: details}},
+		}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", details, err, want)
 		}
 	}
 }
 
 func TestJSONKeepsTypes(t *testing.T) {
-	p := must(Load(changed(t, "{v: x}", "{v: [1]}", body, `json: {v: "{{details.v}}", a: [2.50, "1", 2024-01-31, no, true, null, {}, []]}`), ignore))
-	r := must(p.newRenderer(callWith([]any{9007199254740991.0, "a"}).Operation, fakeSecret).buildRequest(p.file.Request))
-	if got := string(must(io.ReadAll(r.Body))); got != `{"a":[2.50,"1","2024-01-31","no",true,null,{},[]],"v":[9007199254740991,"a"]}` {
+	p := must(Load(changed(t, "{v: x}", "{v: [1]}",
+		body, `json: {v: "{{details.v}}", a: [2.50, "1", 2024-01-31, no, true, null, {}, []]}`), ignore))
+	r := must(p.newRenderer(callWith([]any{9007199254740991.0, "a"}).Operation, fakeSecret).
+		buildRequest(p.file.Request))
+	if got := string(must(io.ReadAll(r.Body))); got != `{"a":[2.50,"1","2024-01-31","no",true,null,{},[]],`+
+		`"v":[9007199254740991,"a"]}` {
 		t.Errorf("the body is %s", got)
 	}
 }

@@ -61,7 +61,8 @@ func (r response) record(at string) (record json.RawMessage, err error) {
 		record = place.Find(record, at)
 	}
 	if string(record) == "null" {
-		return nil, providerErrorf("the response has null in place of a record or a list, which doesn't prove that nothing happened")
+		return nil, providerErrorf(
+			"the response has null in place of a record or a list, which doesn't prove that nothing happened")
 	}
 	if record == nil || record[0] != '{' && record[0] != '[' {
 		return nil, providerErrorf("the response has no record; check record_at")
@@ -176,47 +177,48 @@ func (p *Provider) hasAction(r response) bool {
 	if err != nil {
 		return false
 	}
-	paths := p.file.Record
-	started := slices.Contains(slices.Concat(paths.Succeeded, paths.Pending), textAt(record, paths.Status))
-	return started || textAt(record, paths.Result) != "" || textAt(record, paths.ID) != ""
+	spec := p.file.Record
+	started := slices.Contains(slices.Concat(spec.Succeeded, spec.Pending), textAt(record, spec.Status))
+	return started || textAt(record, spec.Result) != "" || textAt(record, spec.ID) != ""
 }
 
 // classifyAccepted returns the outcome of a response whose HTTP status is listed as succeeded or pending. It returns an
 // error if the record lacks a value that the file requires.
 func (p *Provider) classifyAccepted(r response) (rules.Outcome, error) {
-	paths := p.file.Record
+	spec := p.file.Record
 	pendingStatus := slices.Contains(p.file.Request.Pending, r.status)
-	if !pendingStatus && paths.Result == "" && paths.Status == "" {
+	if !pendingStatus && spec.Result == "" && spec.Status == "" {
 		return rules.Outcome{Type: rules.OutcomeSucceeded}, nil
 	}
 	record, err := r.record(p.file.Request.RecordAt)
 	if err != nil {
 		return rules.Outcome{}, err
 	}
-	if !pendingStatus && !slices.Contains(paths.Pending, textAt(record, paths.Status)) {
+	if !pendingStatus && !slices.Contains(spec.Pending, textAt(record, spec.Status)) {
 		return p.finalOutcome(record)
 	}
 	out := p.pendingOutcome(record, r)
 	if out.ProviderID == "" {
-		return rules.Outcome{}, providerErrorf("the action is pending, but the provider's record has no usable ID at %q", paths.ID)
+		return rules.Outcome{}, providerErrorf(
+			"the action is pending, but the provider's record has no usable ID at %q", spec.ID)
 	}
 	return out, nil
 }
 
 // finalOutcome returns the success or failure that a record shows, or an error if it shows neither.
 func (p *Provider) finalOutcome(record json.RawMessage) (rules.Outcome, error) {
-	paths := p.file.Record
-	switch status := textAt(record, paths.Status); {
-	case paths.Status == "":
-	case slices.Contains(paths.Failed, status):
-		reason := withCode("the provider's record has the status "+status, sanitizeCode(textAt(record, paths.Code)))
+	spec := p.file.Record
+	switch status := textAt(record, spec.Status); {
+	case spec.Status == "":
+	case slices.Contains(spec.Failed, status):
+		reason := withCode("the provider's record has the status "+status, sanitizeCode(textAt(record, spec.Code)))
 		return rules.Outcome{Type: rules.OutcomeFailed, Reason: reason, ProviderID: p.providerIDOf(record)}, nil
-	case !slices.Contains(paths.Succeeded, status):
-		return rules.Outcome{}, providerErrorf("the provider's record has no final status at %q", paths.Status)
+	case !slices.Contains(spec.Succeeded, status):
+		return rules.Outcome{}, providerErrorf("the provider's record has no final status at %q", spec.Status)
 	}
-	result := textAt(record, paths.Result)
-	if result == "" && paths.Result != "" { // such as an error with the status 200
-		return rules.Outcome{}, providerErrorf("the provider's record has no result at %q", paths.Result)
+	result := textAt(record, spec.Result)
+	if result == "" && spec.Result != "" { // such as an error with the status 200
+		return rules.Outcome{}, providerErrorf("the provider's record has no result at %q", spec.Result)
 	}
 	return rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}, nil
 }
@@ -224,14 +226,14 @@ func (p *Provider) finalOutcome(record json.RawMessage) (rules.Outcome, error) {
 // pendingOutcome returns the outcome of an action that the provider has accepted but not finished. Its type is unknown
 // (the zero value), and it carries the provider's ID for later lookups.
 func (p *Provider) pendingOutcome(record json.RawMessage, r response) rules.Outcome {
-	paths := p.file.Record
+	spec := p.file.Record
 	note := "the action is pending"
 	// Quote the status only if the file lists it, so that the provider can't insert arbitrary text.
-	if status := textAt(record, paths.Status); slices.Contains(paths.Pending, status) {
+	if status := textAt(record, spec.Status); slices.Contains(spec.Pending, status) {
 		note += ", with the status " + status
 	}
 	return rules.Outcome{
-		Reason:     rules.Pending(withCode(note, sanitizeCode(textAt(record, paths.Code)))),
+		Reason:     rules.Pending(withCode(note, sanitizeCode(textAt(record, spec.Code)))),
 		ProviderID: p.providerIDOf(record),
 		RetryAfter: r.retryAfter,
 	}
@@ -256,7 +258,7 @@ func (p *Provider) operationIDOf(record json.RawMessage) string {
 	return trailingUUID.FindString(strings.ToLower(text))
 }
 
-// isForOtherOperation reports whether a record carries the ID of an operation other than o.
+// isForOtherOperation reports whether a record carries the ID of an operation other than op.
 func (p *Provider) isForOtherOperation(record json.RawMessage, op driver.Operation) bool {
 	recordedID := p.operationIDOf(record)
 	return recordedID != "" && recordedID != op.ID.String()

@@ -23,12 +23,14 @@ func TestRecordDeterminesOutcome(t *testing.T) {
 		if out, err := p.perform(t.Context(), callWith("x")); out.Type != want {
 			t.Errorf("%.100s is %v, %v; want %v", text, out.Type, err, want)
 		}
-		if _, err := p.ReadSample([]byte(text)); len(text) < maxBody && (err == nil) != (want == rules.OutcomeSucceeded) {
+		if _, err := p.ReadSample([]byte(text)); len(text) < maxBody &&
+			(err == nil) != (want == rules.OutcomeSucceeded) {
 			t.Errorf("%s as a sample: %v", text, err)
 		}
 	}
 	for _, name := range []string{`"op"`, `"v"`} {
-		if _, err := must(Load(changed(t), ignore)).ReadSample([]byte(paidWith(name, `"other"`))); err == nil || !strings.Contains(err.Error(), name) {
+		if _, err := must(Load(changed(t), ignore)).ReadSample([]byte(paidWith(name, `"other"`))); err == nil ||
+			!strings.Contains(err.Error(), name) {
 			t.Errorf("a sample without %s: %v", name, err)
 		}
 	}
@@ -93,7 +95,8 @@ func TestLookupClassifiesRecords(t *testing.T) {
 		{401, list(), "unknown"},
 		{500, paid, "unknown"},
 	} {
-		theirs, out, err := served(t, changed(t), respond(c.status, `{"data": `+c.data+`}`)).find(t.Context(), callWith("x"))
+		theirs, out, err := served(t, changed(t), respond(c.status, `{"data": `+c.data+`}`)).
+			find(t.Context(), callWith("x"))
 		got := out.Type.String()
 		if err != nil {
 			got = "unknown"
@@ -127,7 +130,8 @@ func TestNonstandardResponsesAreParsed(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", name, out, err)
 		}
 	}
-	dotted := served(t, changed(t, "result: id", `result: "a.@odata.id"`), respond(201, paidWith(`"id"`, `"a": {"@odata.id": 7}, "id"`)))
+	dotted := served(t, changed(t, "result: id", `result: "a.@odata.id"`),
+		respond(201, paidWith(`"id"`, `"a": {"@odata.id": 7}, "id"`)))
 	if out, err := dotted.perform(t.Context(), callWith("x")); string(out.Result) != "7" {
 		t.Errorf("a name with a dot: got %+v, %v", out, err)
 	}

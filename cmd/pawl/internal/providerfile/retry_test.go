@@ -172,18 +172,24 @@ func accepting(t *testing.T) (*rig, *script) {
 		"lookup:", "#lookup:",
 		"succeeded: [201]", "pending: [202]",
 		"{result: id,", "{id: id, result: id,",
-		"example:", "provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 1d, clock_difference: 1m}\nexample:")
+		"example:", "provider: {atomic_keys: true, same_parameters: true, "+
+			"keeps_keys_for: 1d, clock_difference: 1m}\nexample:")
 	return newRig(t, path, provider.ServeHTTP), provider
 }
 
 // TestPendingUntilWebhook: another call would only keep the webhook's failure from counting [G7, M3].
 func TestPendingUntilWebhook(t *testing.T) {
-	for waits, status := range map[time.Duration]pawl.Status{time.Hour: pawl.StatusUnknown, 24 * time.Hour: pawl.StatusNeedsReconciliation} {
+	for waits, status := range map[time.Duration]pawl.Status{
+		time.Hour:      pawl.StatusUnknown,
+		24 * time.Hour: pawl.StatusNeedsReconciliation,
+	} {
 		r, provider := accepting(t)
 		op := r.execute("k", "")
 		r.want(r.end(), pawl.StatusUnknown, "pending; the provider's ID is job_1")
 		r.want(r.after(waits), status, "the provider's ID is job_1")
-		seen := pawl.Observation{OperationID: op.ID, Intent: r.request.Intent, Outcome: pawl.Failed("declined"), Source: "webhook"}
+		seen := pawl.Observation{
+			OperationID: op.ID, Intent: r.request.Intent, Outcome: pawl.Failed("declined"), Source: "webhook",
+		}
 		if err := r.gate.Observe(t.Context(), seen); err != nil {
 			t.Fatal(err)
 		}
@@ -237,7 +243,8 @@ func TestUnusableID(t *testing.T) {
 	p := must(Load(payPalFile, ignore))
 	for _, id := range []string{`null`, `""`, `"../private"`, `"private text"`, `{"private": 1}`} {
 		out := p.classifyResponse(response{status: 201, body: []byte(`{"status": "PENDING", "id": ` + id + `}`)})
-		if out.Type != rules.OutcomeUnknown || out.ProviderID != "" || out.Problem == nil || strings.Contains(out.Reason, "private") {
+		if out.Type != rules.OutcomeUnknown || out.ProviderID != "" || out.Problem == nil ||
+			strings.Contains(out.Reason, "private") {
 			t.Errorf("with the ID %s: %+v", id, out)
 		}
 	}

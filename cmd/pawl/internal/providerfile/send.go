@@ -56,7 +56,9 @@ func (p *Provider) query(ctx context.Context, f *renderer, e config.Endpoint) (r
 // which proves that the provider received nothing.
 //
 // Errors from net/http can contain the URL and parts of the response, so send replaces them with fixed text [S2].
-func (p *Provider) send(ctx context.Context, f *renderer, t config.ProviderRequest, token *token) (_ response, sent bool, _ error) {
+func (p *Provider) send(
+	ctx context.Context, f *renderer, t config.ProviderRequest, token *token,
+) (_ response, sent bool, _ error) {
 	request, err := f.buildRequest(t)
 	if err != nil {
 		return response{}, false, providerError{text: err.Error(), badCredentials: f.lacksSecret}

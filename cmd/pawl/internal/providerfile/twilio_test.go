@@ -82,7 +82,8 @@ func (m *twilio) finish(status string) int {
 }
 
 func TestTwilioMessagesReachExpectedOutcomes(t *testing.T) {
-	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed, pawl.StatusUnknown, pawl.StatusAdmitted
+	const succeeded, failed, unknown, admitted = pawl.StatusSucceeded, pawl.StatusFailed,
+		pawl.StatusUnknown, pawl.StatusAdmitted
 	const invalid = `{"to": "123", "text": "Hello."}`
 	withoutReference := []string{
 		" Ref {{operation_id}}", "",

@@ -23,8 +23,9 @@ var (
 	hostAndPath = regexp.MustCompile(`^(https?://[^/]*)?(/.*)$`)
 	// With any other character, net/url would encode the path again, and undo the escapes of the details.
 	escapedPath    = regexp.MustCompile(`^/([\w.~!$&'()*+,;=:@/-]|%[\da-fA-F]{2})*$`)
-	reservedHeader = regexp.MustCompile(`(?i)^(Host|Content-Length|Transfer-Encoding|Accept-Encoding|Connection|Upgrade|Trailer)$`)
-	keyHeader      = regexp.MustCompile(`(?i)idempotency[-_]?key$`)
+	reservedHeader = regexp.MustCompile(
+		`(?i)^(Host|Content-Length|Transfer-Encoding|Accept-Encoding|Connection|Upgrade|Trailer)$`)
+	keyHeader = regexp.MustCompile(`(?i)idempotency[-_]?key$`)
 	// foreignPathSyntax matches JSONPath, jq, and placeholders. The mock provider would treat them as literal field
 	// names, so a dry run would pass although the path never matches a real response.
 	foreignPathSyntax = regexp.MustCompile(`^\$?\.|^\$$|\[|\{\{`)
@@ -81,7 +82,8 @@ func (p *Provider) validate() (m problems) {
 func (m *problems) checkHost(key, host string, plainHTTP bool) {
 	u, err := url.Parse(host)
 	if err != nil || !fixedHost.MatchString(host) {
-		m.check(false, "%s must be a fixed URL without a path, a user, or a placeholder, such as https://api.example.com", key)
+		m.check(false,
+			"%s must be a fixed URL without a path, a user, or a placeholder, such as https://api.example.com", key)
 		return
 	}
 	local, _ := config.Loopback(net.JoinHostPort(u.Hostname(), "0"))
@@ -94,7 +96,8 @@ func (m *problems) checkOAuth(p *Provider) {
 	if reflect.ValueOf(oauth).IsZero() {
 		return
 	}
-	m.check(oauth.TokenURL != "" && oauth.ClientID != "" && oauth.ClientSecretFile != "", "oauth needs token_url, client_id, and client_secret_file")
+	m.check(oauth.TokenURL != "" && oauth.ClientID != "" && oauth.ClientSecretFile != "",
+		"oauth needs token_url, client_id, and client_secret_file")
 	parts := hostAndPath.FindStringSubmatch(oauth.TokenURL)
 	m.check(oauth.TokenURL == "" || parts != nil && escapedPath.MatchString(parts[2]),
 		"oauth.token_url must be a fixed URL with a path, or a path on host, such as /v1/oauth2/token")
@@ -109,23 +112,27 @@ func (m *problems) checkOAuth(p *Provider) {
 		m.check(!has, "Pawl sets %s itself; delete it from oauth.form", name)
 	}
 	for _, v := range p.templateStrings() {
-		m.check(!v.inHeader || !strings.EqualFold(v.name, "Authorization"), "with oauth, Pawl sets the header Authorization itself; delete it")
+		m.check(!v.inHeader || !strings.EqualFold(v.name, "Authorization"),
+			"with oauth, Pawl sets the header Authorization itself; delete it")
 	}
 }
 
 func (m *problems) checkRequest(r config.ProviderRequest) {
 	m.checkEndpoint("request", r.Endpoint)
-	m.check(slices.Contains([]string{"", "POST", "PUT", "PATCH", "DELETE"}, r.Method), "request.method must be POST, PUT, PATCH, or DELETE")
+	m.check(slices.Contains([]string{"", "POST", "PUT", "PATCH", "DELETE"}, r.Method),
+		"request.method must be POST, PUT, PATCH, or DELETE")
 	m.check(r.JSON.Value == nil || r.Form == nil, "request has json and form; delete one")
 	_, text := r.JSON.Value.(string)
 	m.check(!text, "request.json must be a mapping or a list; write it without quotes around it")
-	m.check(r.Succeeded != nil || r.Pending != nil, "request.succeeded is missing; name the HTTP statuses of a success, such as [200, 201]")
+	m.check(r.Succeeded != nil || r.Pending != nil,
+		"request.succeeded is missing; name the HTTP statuses of a success, such as [200, 201]")
 	for _, status := range r.Succeeded {
 		m.check(status/100 == 2, "request.succeeded has %d; it can have only 200 to 299", status)
 	}
 	for _, status := range r.Pending {
 		m.check(status/100 == 2, "request.pending has %d; it can have only 200 to 299", status)
-		m.check(!slices.Contains(r.Succeeded, status), "request.succeeded and request.pending both have %d; delete one", status)
+		m.check(!slices.Contains(r.Succeeded, status),
+			"request.succeeded and request.pending both have %d; delete one", status)
 	}
 	m.checkDefiniteStatuses("request.refused", r.Refused)
 }
@@ -134,7 +141,8 @@ func (m *problems) checkRequest(r config.ProviderRequest) {
 func (m *problems) checkDefiniteStatuses(key string, statuses []uint) {
 	for _, status := range statuses {
 		m.check(canProveDecline(status),
-			"%s has %d, which doesn't prove that nothing happened; it can have 400 to 499, except 408, 409, 425, and 429", key, status)
+			"%s has %d, which doesn't prove that nothing happened; "+
+				"it can have 400 to 499, except 408, 409, 425, and 429", key, status)
 	}
 }
 
@@ -143,22 +151,27 @@ func (m *problems) checkTryLater(p *Provider) {
 	if reflect.ValueOf(later).IsZero() {
 		return
 	}
-	m.check(later.Statuses != nil || later.Codes != nil, "try_later needs statuses or codes, such as statuses: [401, 429]")
+	m.check(later.Statuses != nil || later.Codes != nil,
+		"try_later needs statuses or codes, such as statuses: [401, 429]")
 	for _, status := range later.Statuses {
-		m.check(canProveNoEffect(status), "try_later.statuses has %d, which a proxy or a duplicate call can cause after the action "+
-			"has happened; it can have 400 to 499, except 408 and 409", status)
+		m.check(canProveNoEffect(status),
+			"try_later.statuses has %d, which a proxy or a duplicate call can cause after the action "+
+				"has happened; it can have 400 to 499, except 408 and 409", status)
 		for key, statuses := range map[string][]uint{
 			"request.refused": p.file.Request.Refused,
 			"check.refused":   p.file.Check.Refused,
 		} {
-			m.check(!slices.Contains(statuses, status), "try_later.statuses and %s both have %d; delete one", key, status)
+			m.check(!slices.Contains(statuses, status),
+				"try_later.statuses and %s both have %d; delete one", key, status)
 		}
 	}
 	if later.For == 0 {
-		m.check(false, "try_later.for is missing; say how long after its start an operation may still be called, such as 1h")
+		m.check(false,
+			"try_later.for is missing; say how long after its start an operation may still be called, such as 1h")
 		return
 	}
-	m.check(later.Pause <= time.Hour && later.Pause < later.For, "try_later.pause must be at most 1h, and less than try_later.for")
+	m.check(later.Pause <= time.Hour && later.Pause < later.For,
+		"try_later.pause must be at most 1h, and less than try_later.for")
 	err := p.handler(dryRunKind).TimingsOn(timings.Timings{}.Filled()).Validate()
 	m.check(err == nil, "try_later.for is the call window, and must have room for a call and its recovery: %v", err)
 }
@@ -172,14 +185,16 @@ func (m *problems) checkCodes(f config.ProviderFile) {
 	if len(codes) == 0 {
 		return
 	}
-	m.check(f.CodeAt != nil, "request.refused_codes and try_later.codes need code_at, the field path of the provider's code")
+	m.check(f.CodeAt != nil,
+		"request.refused_codes and try_later.codes need code_at, the field path of the provider's code")
 	m.check(f.Record.Result != "" || f.Record.Status != "",
 		"codes need record.result or record.status; otherwise, a response with another error's code would be a success")
 	for _, code := range codes {
 		m.check(sanitizeCode(code) != "", "a code must have 1 to 64 letters, digits, dots, hyphens, and underscores")
 	}
 	for _, code := range f.Request.RefusedCodes {
-		m.check(!slices.Contains(f.TryLater.Codes, code), "request.refused_codes and try_later.codes both have %q; delete one", code)
+		m.check(!slices.Contains(f.TryLater.Codes, code),
+			"request.refused_codes and try_later.codes both have %q; delete one", code)
 	}
 }
 
@@ -189,7 +204,8 @@ func (m *problems) checkPrecheck(c config.ProviderCheck) {
 	}
 	m.checkEndpoint("check", c.Endpoint)
 	m.checkDefiniteStatuses("check.refused", c.Refused)
-	m.check(len(c.Details) > 0, "check.details is missing; name each detail to compare and its field path, such as {currency: currency}")
+	m.check(len(c.Details) > 0,
+		"check.details is missing; name each detail to compare and its field path, such as {currency: currency}")
 	for name, at := range c.Details {
 		m.checkFieldPath("check.details."+name, at)
 	}
@@ -199,7 +215,8 @@ func (m *problems) checkPrecheck(c config.ProviderCheck) {
 func (m *problems) checkPending(p *Provider) {
 	f := p.file
 	canPend := f.Record.Pending != nil || f.Request.Pending != nil
-	m.check(canPend == (f.Record.ID != ""), "record.id and pending belong together; set record.id, and record.pending or request.pending")
+	m.check(canPend == (f.Record.ID != ""),
+		"record.id and pending belong together; set record.id, and record.pending or request.pending")
 	m.check(f.Request.Pending == nil || f.Record.Status != "" || !p.hasLookup() && !p.hasLookupByID(),
 		"request.pending and a lookup need record.status; otherwise, a pending record would be a success")
 	if !reflect.ValueOf(f.LookupByID).IsZero() {
@@ -210,20 +227,23 @@ func (m *problems) checkPending(p *Provider) {
 
 func (m *problems) checkEndpoint(key string, e config.Endpoint) {
 	m.check(escapedPath.MatchString(placeholder.ReplaceAllString(e.Path, "x")),
-		"%s.path must start with /, and have only placeholders and the characters of a URL's path; write parameters under query", key)
+		"%s.path must start with /, and have only placeholders and the characters of a URL's path; "+
+			"write parameters under query", key)
 	m.checkHeaders(e.Headers)
 	m.checkFieldPath(key+".record_at", e.RecordAt)
 }
 
 func (m *problems) checkFieldPath(key, at string) {
-	m.check(!foreignPathSyntax.MatchString(at), "%s must be a field path in the provider's JSON: names and indexes separated by dots, such as refunds.0.id", key)
+	m.check(!foreignPathSyntax.MatchString(at), "%s must be a field path in the provider's JSON: "+
+		"names and indexes separated by dots, such as refunds.0.id", key)
 }
 
 func (m *problems) checkHeaders(headers map[string]string) {
 	for name, template := range headers {
 		m.check(headerWord.MatchString(name), "the header %q must have a name of letters, digits, and hyphens", name)
 		m.check(!reservedHeader.MatchString(name), "Pawl sets the header %s itself; delete it", name)
-		m.check(!strings.EqualFold(name, "Authorization") || strings.Contains(placeholder.FindString(template), secretsPrefix),
+		m.check(!strings.EqualFold(name, "Authorization") ||
+			strings.Contains(placeholder.FindString(template), secretsPrefix),
 			"the header %s must use {{secrets.NAME}}; put the secret into a file, and name that in secret_files", name)
 	}
 }
@@ -239,11 +259,14 @@ func (m *problems) checkRecord(r config.ProviderRecord) {
 	}
 	m.check((r.Status == "") == (r.Succeeded == nil) && (r.Status != "" || r.Failed == nil && r.Pending == nil),
 		"record.status and record.succeeded belong together, and record.failed and record.pending need both")
-	m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed, r.Pending), ""), "the lists under record must not have an empty status")
+	m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed, r.Pending), ""),
+		"the lists under record must not have an empty status")
 	for _, status := range r.Failed {
-		m.check(!slices.Contains(r.Succeeded, status), "record.succeeded and record.failed both have %q; delete one", status)
+		m.check(!slices.Contains(r.Succeeded, status),
+			"record.succeeded and record.failed both have %q; delete one", status)
 	}
 	for _, status := range r.Pending {
-		m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed), status), "record.pending has %q, which is also final; delete one", status)
+		m.check(!slices.Contains(slices.Concat(r.Succeeded, r.Failed), status),
+			"record.pending has %q, which is also final; delete one", status)
 	}
 }

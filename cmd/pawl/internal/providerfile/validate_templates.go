@@ -27,7 +27,9 @@ type templateString struct {
 func (p *Provider) templateStrings() (all []templateString) {
 	add := func(key string, texts map[string]string) {
 		for _, name := range sortedKeys(texts) {
-			all = append(all, templateString{key: key + "." + name, name: name, text: texts[name], inHeader: strings.HasSuffix(key, "headers")})
+			all = append(all, templateString{
+				key: key + "." + name, name: name, text: texts[name], inHeader: strings.HasSuffix(key, "headers"),
+			})
 		}
 	}
 	add("headers", p.file.Headers)
@@ -108,28 +110,35 @@ func (m *problems) checkPlaceholders(p *Provider) {
 		return checked || sent[detailsPrefix+name]
 	}
 	for _, name := range p.details.unused(sentOrChecked) {
-		m.check(false, "request doesn't send {{details.%s}}, so the action wouldn't be the approved one; send it, or delete it from example", name)
+		m.check(false, "request doesn't send {{details.%s}}, so the action wouldn't be the approved one; "+
+			"send it, or delete it from example", name)
 	}
 	m.check(sent[operationID] || !p.isIdempotent() && !p.hasLookup(),
-		"request must send {{operation_id}}; otherwise, the provider can't deduplicate a retry, and a lookup finds nothing")
+		"request must send {{operation_id}}; "+
+			"otherwise, the provider can't deduplicate a retry, and a lookup finds nothing")
 	for _, headers := range []map[string]string{p.file.Headers, p.file.Request.Headers} {
 		for name, template := range headers {
 			m.check(!keyHeader.MatchString(name) || hasOperationID(template),
-				"the header %s must have {{operation_id}}; otherwise, the provider treats a new action as a retry", name)
+				"the header %s must have {{operation_id}}; otherwise, the provider treats a new action as a retry",
+				name)
 		}
 	}
 	// A provider might ignore a query parameter and return other operations' records, so a filter in the query isn't
 	// enough to identify a record.
-	m.check(!p.hasLookup() || p.file.Record.OperationID != "" || hasOperationID(p.file.Lookup.Path) && p.file.Record.Result != "",
+	m.check(!p.hasLookup() || p.file.Record.OperationID != "" ||
+		hasOperationID(p.file.Lookup.Path) && p.file.Record.Result != "",
 		"lookup needs record.operation_id, or else both {{operation_id}} in its path and record.result")
 	m.check(!p.hasLookupByID() || used[keyOfLookupByID][providerID], "lookup_by_id must send {{provider_id}}")
 	for name := range p.file.SecretFiles {
-		m.check(anywhere[secretsPrefix+name], "nothing sends {{secrets.%s}}; use it, or delete it from secret_files", name)
+		m.check(anywhere[secretsPrefix+name],
+			"nothing sends {{secrets.%s}}; use it, or delete it from secret_files", name)
 	}
 }
 
 func hasOperationID(template string) bool {
-	return slices.ContainsFunc(placeholder.FindAllString(template, -1), func(match string) bool { return placeholderName(match) == operationID })
+	return slices.ContainsFunc(placeholder.FindAllString(template, -1), func(match string) bool {
+		return placeholderName(match) == operationID
+	})
 }
 
 // checkOptional verifies that each request can be rendered without the optional details, and that no amount or currency
@@ -140,9 +149,11 @@ func (m *problems) checkOptional(p *Provider) {
 	}
 	const why = "an action without its amount or its currency can differ from the approved one"
 	for _, f := range p.details.all() {
-		m.check(!p.isOptional(f.name) || !isAmount(f.name) && !isCurrency(f.name), "%s can't be optional: %s", detailsPrefix+f.name, why)
+		m.check(!p.isOptional(f.name) || !isAmount(f.name) && !isCurrency(f.name),
+			"%s can't be optional: %s", detailsPrefix+f.name, why)
 	}
-	minimal, _ := rules.NewIntent(dryRunKind, encode(p.details.withoutOptional(p.example))) // a subset of a valid intent
+	// This can't fail, because the details are a subset of the valid example.
+	minimal, _ := rules.NewIntent(dryRunKind, encode(p.details.withoutOptional(p.example)))
 	for _, t := range p.templates() {
 		f := p.newDryRenderer(driver.Operation{Intent: minimal}, t)
 		_, err := f.buildRequest(t.ProviderRequest)
@@ -160,16 +171,19 @@ const noKey = "none"
 func (m *problems) checkIdempotencyKey(p *Provider) {
 	at := p.file.Request.IdempotencyKey
 	if at == "" || at == noKey {
-		m.check(at == "" || !p.isIdempotent(), "request.idempotency_key is none, so the idempotency settings under provider don't apply; delete them")
+		m.check(at == "" || !p.isIdempotent(),
+			"request.idempotency_key is none, so the idempotency settings under provider don't apply; delete them")
 		return
 	}
 	f := p.newRenderer(driver.Operation{Intent: p.exampleIntent()}, fakeSecret)
 	f.values[operationID] = encode(sampleOperationID)
 	call, _ := f.buildRequest(p.file.Request) // checkPlaceholders has already rendered it without error
 	sent, valid := requestValueAt(call, at)
-	m.check(valid, "request.idempotency_key must be headers.NAME, query.NAME, form.NAME, json.FIELD_PATH, path, or none")
+	m.check(valid,
+		"request.idempotency_key must be headers.NAME, query.NAME, form.NAME, json.FIELD_PATH, path, or none")
 	m.check(!valid || strings.Contains(sent, sampleOperationID),
-		"request doesn't send {{operation_id}} in %s, where the provider reads its idempotency key; a retry would perform the action twice", at)
+		"request doesn't send {{operation_id}} in %s, where the provider reads its idempotency key; "+
+			"a retry would perform the action twice", at)
 }
 
 // requestValueAt returns the value that r has at a location such as headers.Idempotency-Key, and whether the location's

@@ -58,11 +58,14 @@ func TestLoadRejectsInvalidFiles(t *testing.T) {
 		{"{v: v}", "{w: v}", "record.details has w"},
 	}
 	for _, status := range []string{"200", "307", "408", "409", "425", "429", "500", "503"} {
-		cases = append(cases, [3]string{"422", status, "request.refused has " + status}, [3]string{"404", status, "lookup.absent has " + status})
+		cases = append(cases,
+			[3]string{"422", status, "request.refused has " + status},
+			[3]string{"404", status, "lookup.absent has " + status})
 	}
 	for _, c := range cases {
 		_, err := Load(changed(t, c[0], c[1]), ignore)
-		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "sk_1") {
+		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) ||
+			strings.Contains(err.Error(), "sk_1") {
 			t.Errorf("with %s: got %v, want %q", c[1], err, c[2])
 		}
 	}
@@ -116,7 +119,8 @@ func TestLoadRejectsInvalidPayPalFiles(t *testing.T) {
 	for _, c := range cases {
 		path := write(t, filepath.Join(t.TempDir(), "paypal.yaml"), strings.Replace(file, c[0], c[1], 1))
 		_, err := Load(path, ignore)
-		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "sk_1") {
+		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) ||
+			strings.Contains(err.Error(), "sk_1") {
 			t.Errorf("with %s: got %v, want %q", c[1], err, c[2])
 		}
 	}

@@ -13,12 +13,16 @@ import (
 func (p *Provider) riskWarnings() (texts []string) {
 	f := p.file
 	if slices.Contains(slices.Concat(f.Request.Refused, f.Check.Refused), http.StatusUnauthorized) {
-		texts = append(texts, "refused has 401, so each action fails and uses up its approval after a key has expired; move 401 to try_later.statuses")
+		texts = append(texts, "refused has 401, so each action fails and uses up its approval "+
+			"after a key has expired; move 401 to try_later.statuses")
 	} else if p.hasOAuth() && !slices.Contains(f.TryLater.Statuses, http.StatusUnauthorized) {
-		texts = append(texts, "an access token that expires early leaves an outcome unknown; add 401 to try_later.statuses")
+		texts = append(texts, "an access token that expires early leaves an outcome unknown; "+
+			"add 401 to try_later.statuses")
 	}
-	if slices.Contains(f.Lookup.Absent, http.StatusUnauthorized) || slices.Contains(f.Lookup.Absent, http.StatusForbidden) {
-		texts = append(texts, "lookup.absent has 401 or 403, so each action looks absent after a key has expired; delete them")
+	if slices.Contains(f.Lookup.Absent, http.StatusUnauthorized) ||
+		slices.Contains(f.Lookup.Absent, http.StatusForbidden) {
+		texts = append(texts,
+			"lookup.absent has 401 or 403, so each action looks absent after a key has expired; delete them")
 	}
 	return texts
 }
@@ -27,7 +31,8 @@ func (p *Provider) riskWarnings() (texts []string) {
 // like hard-coded secrets. The warnings never include the values.
 func (p *Provider) Advice() (texts []string) {
 	if p.file.Request.IdempotencyKey == "" {
-		texts = append(texts, "the file doesn't say where the provider reads its idempotency key, so this test can't check that the key is sent; "+
+		texts = append(texts, "the file doesn't say where the provider reads its idempotency key, "+
+			"so this test can't check that the key is sent; "+
 			"set request.idempotency_key, such as headers.Idempotency-Key, or none")
 	}
 	values := p.templateStrings()
@@ -36,15 +41,17 @@ func (p *Provider) Advice() (texts []string) {
 	}
 	for _, v := range values {
 		if v.seemsSecret() {
-			texts = append(texts, v.key+" seems to have a secret; put it into a file, name that in secret_files, and write {{secrets.NAME}}")
+			texts = append(texts, v.key+" seems to have a secret; "+
+				"put it into a file, name that in secret_files, and write {{secrets.NAME}}")
 		}
 	}
 	return texts
 }
 
 var (
-	secretName   = regexp.MustCompile(`(?i)(^key|(api|access|auth|private|subscription)[-_]?key|token|secret|passw(or)?d|cookie)\]?$`)
-	secretPrefix = regexp.MustCompile(`\b([sr]k_(live|test)|whsec|gh[pousr]|github_pat|xox[a-z])[_-]\w{8}`)
+	secretName = regexp.MustCompile(
+		`(?i)(^key|(api|access|auth|private|subscription)[-_]?key|token|secret|passw(or)?d|cookie)\]?$`)
+	apiKeyPrefix = regexp.MustCompile(`\b([sr]k_(live|test)|whsec|gh[pousr]|github_pat|xox[a-z])[_-]\w{8}`)
 	longWord     = regexp.MustCompile(`[A-Za-z\d]{24,}`)
 )
 
@@ -55,7 +62,7 @@ func (v templateString) seemsSecret() bool {
 	if secretName.MatchString(v.name) && fixed == v.text && len(fixed) >= 6 {
 		return true
 	}
-	return secretPrefix.MatchString(fixed) || slices.ContainsFunc(longWord.FindAllString(fixed, -1), looksRandom)
+	return apiKeyPrefix.MatchString(fixed) || slices.ContainsFunc(longWord.FindAllString(fixed, -1), looksRandom)
 }
 
 // looksRandom reports whether word mixes uppercase letters, lowercase letters, and digits. The thresholds exclude long
