@@ -66,7 +66,7 @@ func TestChangesSucceedWithoutAuditLog(t *testing.T) {
 		}
 	}
 	facts, err := admin.Check(ctx, s)
-	if err != nil || !strings.Contains(strings.Join(facts.Warnings, ""), "keeps no admin log") {
+	if err != nil || !strings.Contains(strings.Join(facts.Warnings, ""), "keeps no audit log") {
 		t.Errorf("Check returns the warnings %q, error = %v", facts.Warnings, err)
 	}
 	if _, _, err := admin.Log(ctx, s, admin.LogFilter{}); !errors.Is(err, driver.ErrMisconfigured) {

@@ -45,7 +45,7 @@ func TestOnePersonUnderSeveralNames(t *testing.T) { // [Q3]
 		early := w.seen(bySub, "t-1")
 		w.class("Bob", w.approve(pawl.Caller{Principal: "bob"}, "t-1"), nil)
 		w.class("Bob by his sub", second(w.desk.Approve(w.Context(), bySub, early, "")), nil)
-		if r := w.list(byAddress)["t-1"]; r.Seen != "" || !strings.Contains(r.Note, "asked for this") {
+		if r := w.list(byAddress)["t-1"]; r.Seen != "" || !strings.Contains(r.Note, "requested this, so") {
 			w.Errorf("Alice can answer under her address: %+v", r)
 		}
 		if r := w.wantStatus("t-1", "waiting", "bob"); r.DisplayNames["bob"] != "Bob from Support" {

@@ -52,7 +52,7 @@ func wrongDesks() []wrongDesk {
 		},
 		{
 			name: "an invalidation is only logged",
-			file: "invalidate.go", caughtBy: "TestVoid/memory",
+			file: "invalidate.go", caughtBy: "TestVoidInvalidatesPendingApprovals/memory",
 			old: `step.Request.Log[i].Rule = ""`,
 			new: `if !WRONG { step.Request.Log[i].Rule = "" }`,
 		},

@@ -304,6 +304,6 @@ func TestReloadWarnsOfRemovedUsersCredential(t *testing.T) {
 	d.write("pawl.yaml", fmt.Sprintf(companyConfig, bob, ""))
 	d.signal(syscall.SIGHUP)
 	for !strings.Contains(d.awaitLog("pawl: check the configuration")["warning"].(string),
-		`the credential "bob" can still answer`) {
+		`the credential "bob" can still approve`) {
 	}
 }

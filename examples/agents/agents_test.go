@@ -131,7 +131,7 @@ func runsOnce(c *conversation) {
 	c.expect(c.pawl, waits, 0, "alice")
 	state := read(c.t, c.folder, paused)
 	out, err := c.server.as(c.t, "alice", "approve", c.recorded("waiting", 1)[0].OperationID).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), `"alice" asked for this`) {
+	if err == nil || !strings.Contains(string(out), `"alice" requested this`) {
 		c.t.Fatalf("Alice's own yes must be refused, but got %v:\n%s", err, out)
 	}
 	c.answer("approve", 1)

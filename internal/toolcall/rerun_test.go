@@ -211,7 +211,7 @@ func TestCallStaysARetryIfNoRuleHasApprovers(t *testing.T) {
 		w.respond(toolError("locked"), nil)
 		id := w.call(open, "credit", smallCredit).id
 		r := w.call(open, "credit", again(id, smallCredit))
-		w.has(r.text, "no rule of the kind mcp.credit lets a person approve it")
+		w.has(r.text, "no rule of the kind mcp.credit allows that")
 		w.lacks(r.text, againArgument)
 
 		w.behave(nil)

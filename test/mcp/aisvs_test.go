@@ -99,7 +99,7 @@ func TestAISVS_C9_2_9_AgentHasNothingThatApproves(t *testing.T) {
 		_, err = must(client.Open(w.url, agentToken, nil)).Approve(w.Context(), pawl.Caller{}, seen, "")
 		w.equal("the proxy's token is refused", errors.Is(err, pawl.ErrRefused), true)
 		_, err = w.desk.Approve(w.Context(), pawl.Caller{Principal: "mcp-agent"}, seen, "")
-		w.has(fmt.Sprint(err), "another person must answer")
+		w.has(fmt.Sprint(err), "another approver must decide")
 	})
 }
 

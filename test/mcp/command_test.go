@@ -31,7 +31,7 @@ func (w *world) onLaptop() {
 func TestLaptopNeedsNoConfiguration(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.onLaptop()
-		w.has(w.runPawl(2, "approvals"), "name the store")
+		w.has(w.runPawl(2, "approvals"), "specify the store")
 		a := w.agent()
 		r := a.call("waiting", create, credit)
 		w.has(r.text, "`pawl approvals`")
@@ -43,7 +43,7 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 		w.await(&w.calls, r.operation)
 		a.until("succeeded", create, credit)
 		w.has(w.runPawl(0, "history", r.id), "bob", "cr_1")
-		w.has(w.runPawl(2, "issue", "t", "--for=a", "--kind=k", "--details={}"), "name the store")
+		w.has(w.runPawl(2, "issue", "t", "--for=a", "--kind=k", "--details={}"), "specify the store")
 
 		r = a.call("waiting", create, `{"fail":1}`)
 		w.runPawl(0, "approve", r.id)

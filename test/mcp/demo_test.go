@@ -18,7 +18,7 @@ func TestApprovalsDemoRunsInTerminalAndBrowser(t *testing.T) {
 		folder := w.TempDir()
 		w.env = append(w.env, "TMPDIR="+folder)
 		story := []string{
-			"another person must answer", "kill -9", "creates nothing", "succeeded, credit cr_8812",
+			"another approver must decide", "kill -9", "creates nothing", "succeeded, credit cr_8812",
 			"$2500.00: denied", "Approved: 1. Credits: 1.",
 		}
 		if w.is("terminal") {

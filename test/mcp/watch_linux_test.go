@@ -206,8 +206,8 @@ func TestOnlyALaptopNotifiesTheDesktop(t *testing.T) {
 		w.target = command
 		w.agent().call("waiting", create, credit)
 		w.await(&d.shown,
-			"Pawl | Pawl: a tool call waits for you | "+
-				"The agent calls create_credit. To answer, run: pawl approvals --watch")
+			"Pawl | Pawl: a tool call needs your approval | "+
+				"The agent calls create_credit. To review, run: pawl approvals --watch")
 		w.lacks(d.shown.String(), "close_account")
 	})
 }

@@ -31,7 +31,7 @@ func TestPageAboutStores(t *testing.T) {
 	}
 
 	suite := pagetest.Read(t, root+"memstore/suite_test.go")
-	if !strings.Contains(page, "```go\n"+suite[strings.Index(suite, "func TestSuite"):]+"```") {
+	if !strings.Contains(page, "```go\n"+suite[strings.Index(suite, "func TestStoreConformance"):]+"```") {
 		t.Error("the test on the page differs from memstore/suite_test.go")
 	}
 }

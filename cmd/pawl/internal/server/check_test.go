@@ -133,7 +133,7 @@ func TestCheck_UsesTheRealStore(t *testing.T) {
 	_, err := jwtgrant.OpenKeys(filepath.Join(d.dir, "keys"))
 	d.must(err)
 	if _, err := Check(t.Context(), d.load("signing_keys: keys\ngrant_issuers: {shop: shop.json}")); !strings.Contains(
-		fmt.Sprint(err), "other than the realm") {
+		fmt.Sprint(err), "differs from the realm") {
 		t.Errorf("the error is %v", err)
 	}
 }
