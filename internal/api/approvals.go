@@ -8,24 +8,26 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Ask asks people for an approval.
+// Ask is the body that creates an approval request.
 type Ask struct {
 	ID     string `json:"id"`
 	Intent Intent `json:"intent"`
 	Why    string `json:"why,omitempty"`
-	Wait   string `json:"wait,omitempty"` // such as "45s"
-	From          // who asks, and may then use the grant
+	Wait   string `json:"wait,omitempty"` // long poll timeout, such as "45s"
+	From          // the requester, who can use the resulting grant
 
-	// These are only for tool calls. A released server refuses them, and so never approves such a request by a free rule.
-	After    string `json:"after,omitempty"`   // the ID of an earlier request; only people can approve this one
-	Canceled bool   `json:"canceled,omitzero"` // the client has canceled its call; this asks nothing
+	// After and Canceled apply only to an AI agent's tool calls. An older server that doesn't know these fields rejects
+	// the request, so it can't auto-approve it.
+	After    string `json:"after,omitempty"`   // ID of an earlier request; disables auto-approval for this request
+	Canceled bool   `json:"canceled,omitzero"` // reports that the client canceled its call; creates no request
 
-	Delivered string `json:"delivered,omitzero"` // the status of the outcome that the client received; this requests nothing
+	// Delivered reports the status of the outcome that the client received. It creates no request.
+	Delivered string `json:"delivered,omitzero"`
 
-	Stop <-chan struct{} `json:"-"` // in a server: ends the wait early
+	Stop <-chan struct{} `json:"-"` // lets the server end the long poll early
 }
 
-// AskOf returns a request for approval.
+// AskOf converts an approval request to its request body.
 func AskOf(r approvals.Request) (body Ask, err error) {
 	body = Ask{ID: r.ID, Why: r.Why, From: By(r.For)}
 	if r.Wait > 0 {
@@ -35,52 +37,54 @@ func AskOf(r approvals.Request) (body Ask, err error) {
 	return body, err
 }
 
-// Waiting is a request that isn't approved yet. It comes along with ErrPending.
+// Waiting describes an approval request that is still pending. It is returned together with ErrPending.
 type Waiting struct {
 	ID          string `json:"id"`
 	OperationID string `json:"operation_id"`
 	Status      string `json:"status"`
 	Detail      string `json:"detail"`
-	Link        string `json:"link,omitempty"` // the page on which people answer; it can be relative to the server
+	Link        string `json:"link,omitempty"` // URL of the approval page, which may be relative to the server
 }
 
-// LinkedReview is a request, and the page on which people answer it.
+// LinkedReview is an approval request and the URL of the page on which approvers decide it.
 type LinkedReview struct {
 	approvals.Review
 	Link string `json:"link,omitempty"`
 }
 
-// ReviewList is one page of the requests that a person sees.
+// ReviewList is one page of the approval requests that a user can see.
 type ReviewList struct {
 	Approvals []approvals.Review `json:"approvals"`
-	Next      string             `json:"next,omitempty"`   // the cursor of the next page
-	Counts    *approvals.Counts  `json:"counts,omitempty"` // only in the order by expiry, until the last request that waits
+	Next      string             `json:"next,omitempty"` // the cursor of the next page
+	// Counts summarizes the pending requests on all pages. It is set only if the list is ordered by expiry, and is
+	// omitted from pages that start after the last pending request.
+	Counts *approvals.Counts `json:"counts,omitempty"`
 }
 
-// Answer answers a request.
+// Answer is an approver's decision to approve or deny a request.
 type Answer struct {
-	Seen    string `json:"seen"`
-	Approve *bool  `json:"approve"` // a missing one must not become a no
+	Seen    string `json:"seen"`    // hash of what the approver read, from approvals.Review
+	Approve *bool  `json:"approve"` // a pointer, so that a missing field isn't read as a denial
 	Why     string `json:"why,omitempty"`
-	From           // who answers
+	From           // the approver
 }
 
-// Withdrawal ends a request.
+// Withdrawal is the body with which a requester cancels an approval request.
 type Withdrawal struct {
 	ID   string `json:"id"`
 	Why  string `json:"why,omitempty"`
-	From        // who asked
+	From        // the requester
 }
 
-// Void ends the open answers of one person.
+// Void is a request to invalidate the approvals that one user (Person) gave on pending requests.
 type Void struct {
 	Person string `json:"person"`
-	Tenant string `json:"tenant,omitempty"` // only in the requests of this tenant
+	Tenant string `json:"tenant,omitempty"` // if set, only this tenant's requests are affected
 	Why    string `json:"why,omitempty"`
 	From          // the operator
 }
 
-// ResolvedBy reports whether the yes to a later request has recorded an earlier tool call as failed.
+// ResolvedBy reports whether the earlier tool call was recorded as failed because the later request was approved.
 func ResolvedBy(earlier, later approvals.Review) bool {
 	return earlier.Status == driver.Failed.String() && strings.HasPrefix(earlier.Reason, rules.ApprovedAgain(later.ID))
 }

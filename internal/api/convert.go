@@ -16,7 +16,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// By names a caller. An empty one stands for the credential's own.
+// By returns a From that names c. For the zero Caller, it returns an empty From, which selects the caller that the
+// credential belongs to.
 func By(c pawl.Caller) From {
 	if reflect.ValueOf(c).IsZero() {
 		return From{}
@@ -24,26 +25,35 @@ func By(c pawl.Caller) From {
 	return From{new(Caller(c))}
 }
 
-// Sender returns f, for any body that embeds it.
+// Sender returns f. It gives access to the From of any request body that embeds one.
 func (f *From) Sender() *From { return f }
 
-// Headers returns the fields of a caller by the headers that can name them. A GET has no body, and identity doesn't belong in a URL.
+// Headers maps the HTTP headers that identify a caller to the corresponding fields of c. The headers exist because a
+// GET request has no body, and identities shouldn't appear in URLs.
 func (c *Caller) Headers() map[string]*string {
-	return map[string]*string{"Pawl-Principal": &c.Principal, "Pawl-Tenant": &c.Tenant, "Pawl-Identity-Provider": &c.IdentityProvider}
+	return map[string]*string{
+		"Pawl-Principal":         &c.Principal,
+		"Pawl-Tenant":            &c.Tenant,
+		"Pawl-Identity-Provider": &c.IdentityProvider,
+	}
 }
 
-// IntentOf returns an intent as a gate writes it. It is empty for no intent.
+// IntentOf encodes an intent in the form in which Pawl stores it. For a nil intent, the result is empty.
 func IntentOf(i pawl.Intent) (Intent, error) {
 	stored, err := rules.Encode(i)
 	return Intent{stored.Kind, append([]byte(nil), stored.Details...)}, err
 }
 
-// UnderOf returns what a request of a caller runs under. Over HTTP, a grant is always one of the caller's tenant.
+// UnderOf converts a stored grant, signed grant, or idempotency key to its JSON form. It returns ErrRefused for a grant
+// of a tenant other than c's, because the server always looks up a grant ID in the caller's tenant.
 func UnderOf(u pawl.SingleUse, c pawl.Caller) (Under, error) {
 	switch u := u.(type) {
 	case pawl.Grant:
 		if u.Tenant != "" && u.Tenant != c.Tenant {
-			return nil, driver.Errorf(driver.ErrRefused, "the grant %q is one of the tenant %q, and the caller is one of %q; a caller can only use grants of its own tenant", u.ID, u.Tenant, c.Tenant)
+			return nil, driver.Errorf(driver.ErrRefused,
+				"the grant %q is one of the tenant %q, and the caller is one of %q; "+
+					"a caller can only use grants of its own tenant",
+				u.ID, u.Tenant, c.Tenant)
 		}
 		return Under{"grant": u.ID}, nil
 	case pawl.Token:
@@ -54,7 +64,7 @@ func UnderOf(u pawl.SingleUse, c pawl.Caller) (Under, error) {
 	return nil, driver.Errorf(driver.ErrInvalid, "Under is %T; it must be a pawl.Grant, a pawl.Token, or a pawl.Key", u)
 }
 
-// RequestOf returns a request.
+// RequestOf converts a request to run an operation to its request body.
 func RequestOf(r pawl.Request) (body Request, err error) {
 	if body.Under, err = UnderOf(r.Under, r.Caller); err != nil {
 		return body, err
@@ -67,30 +77,33 @@ func RequestOf(r pawl.Request) (body Request, err error) {
 	return body, err
 }
 
-// Read returns what a request of a tenant's caller runs under.
+// Read converts u to the engine's type, for a caller in the given tenant. It returns ErrInvalid unless u has exactly
+// one entry, named grant, token, or key.
 func (u Under) Read(tenant string) (core.Under, error) {
 	types := map[string]core.UnderType{"grant": core.UnderGrant, "token": core.UnderToken, "key": core.UnderKey}
-	for what, name := range u {
-		if len(u) == 1 && types[what] != 0 {
-			return core.Under{Type: types[what], Tenant: tenant, Name: name}, nil
+	for field, name := range u {
+		if len(u) == 1 && types[field] != 0 {
+			return core.Under{Type: types[field], Tenant: tenant, Name: name}, nil
 		}
 	}
 	return core.Under{}, driver.Errorf(driver.ErrInvalid, "under must have exactly one of grant, token, and key")
 }
 
-// The statuses of an outcome.
+// The values of Outcome.Status.
 const (
 	Succeeded           = "succeeded"
 	Failed              = "failed"
 	Unknown             = "unknown"
 	NotSent             = "not_sent"
-	NeedsReconciliation = "needs_reconciliation" // unknown, and only a person can find it out
+	NeedsReconciliation = "needs_reconciliation" // unknown, and only an operator can determine it
 )
 
-// Read returns the outcome if its status is one of those allowed. A missing status is an error, not unknown.
+// Read validates the outcome and converts it to the engine's type. It returns ErrInvalid if the status isn't in
+// allowed, or if the other fields don't fit the status. A missing status is an error instead of an unknown outcome.
 func (b Outcome) Read(allowed ...string) (rules.Outcome, error) {
 	if !slices.Contains(allowed, b.Status) {
-		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid, "the outcome's status %q must be one of %s", b.Status, strings.Join(allowed, ", "))
+		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid,
+			"the outcome's status %q must be one of %s", b.Status, strings.Join(allowed, ", "))
 	}
 	out := rules.Outcome{Result: append([]byte(b.Result), b.ResultBase64...), Reason: b.Reason}
 	switch b.Status {
@@ -101,22 +114,25 @@ func (b Outcome) Read(allowed ...string) (rules.Outcome, error) {
 	case NotSent:
 		out.Type = rules.OutcomeNotSent
 	}
-	if b.Status == Succeeded && (b.Reason != "" || b.Result != "" && b.ResultBase64 != nil) || b.Status != Succeeded && len(out.Result) > 0 {
-		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid, "a success can have result or result_base64, and any other outcome a reason")
+	if b.Status == Succeeded && (b.Reason != "" || b.Result != "" && b.ResultBase64 != nil) ||
+		b.Status != Succeeded && len(out.Result) > 0 {
+		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid,
+			"a success can have result or result_base64, and any other outcome a reason")
 	}
 	return out, nil
 }
 
-// OutcomeOf returns an outcome within the store's limits.
+// OutcomeOf converts an outcome to a body that a server accepts. It applies the store's size limits, uses base64 for a
+// result that isn't acceptable text, and replaces rejected characters in the reason with U+FFFD.
 func OutcomeOf(o rules.Outcome) Outcome {
 	o = o.Bounded()
 	body := Outcome{Status: strings.ReplaceAll(o.Type.String(), " ", "_"), Reason: o.Reason}
 	body.Result, body.ResultBase64 = splitResult(string(o.Result))
-	if strings.ContainsFunc(body.Result, isRefused) {
+	if strings.ContainsFunc(body.Result, isRejectedRune) {
 		body.Result, body.ResultBase64 = "", o.Result
 	}
 	body.Reason = strings.Map(func(r rune) rune {
-		if isRefused(r) {
+		if isRejectedRune(r) {
 			return unicode.ReplacementChar
 		}
 		return r
@@ -124,10 +140,11 @@ func OutcomeOf(o rules.Outcome) Outcome {
 	return body
 }
 
-// isRefused reports whether a server refuses a body with this character. It would then never record the outcome.
-func isRefused(r rune) bool { return r == 0 || unicode.Is(unicode.Noncharacter_Code_Point, r) }
+// isRejectedRune reports whether the server's strict JSON parser rejects a body that contains r. An outcome with such a
+// character would never be recorded.
+func isRejectedRune(r rune) bool { return r == 0 || unicode.Is(unicode.Noncharacter_Code_Point, r) }
 
-// ResolutionOf returns an operator's decision.
+// ResolutionOf converts an operator's resolution to its request body.
 func ResolutionOf(r admin.Resolution) Resolution {
 	out := rules.Outcome{Type: rules.OutcomeFailed}
 	if r.Succeeded {
@@ -136,10 +153,11 @@ func ResolutionOf(r admin.Resolution) Resolution {
 	return Resolution{OutcomeOf(out), r.Reason, r.MayStillRun, By(pawl.Caller{Principal: r.By})}
 }
 
-// ApprovalOf returns an approval.
+// ApprovalOf returns the request body that issues a grant for a. If signed is true, it requests a signed grant.
 func ApprovalOf(a pawl.Approval, signed bool) (body Approval, err error) {
 	body = Approval{ID: a.ID, Signed: signed, From: By(pawl.Caller{Principal: a.By})}
-	body.For.Principal, body.For.Tenant, body.For.IdentityProvider = a.For.Principal, a.For.Tenant, a.For.IdentityProvider
+	body.For.Principal, body.For.Tenant, body.For.IdentityProvider = a.For.Principal, a.For.Tenant,
+		a.For.IdentityProvider
 	if a.Lifetime != 0 {
 		body.Lifetime = Duration(a.Lifetime)
 	}
@@ -147,25 +165,26 @@ func ApprovalOf(a pawl.Approval, signed bool) (body Approval, err error) {
 	return body, err
 }
 
-// duration is the form of a duration in openapi.yaml. Go also reads other ones.
-var duration = regexp.MustCompile(`^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$`)
+// durationPattern is the duration syntax that openapi.yaml specifies. time.ParseDuration alone accepts more.
+var durationPattern = regexp.MustCompile(`^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$`)
 
-// ParseDuration reads the duration of a member or parameter. An empty one is zero.
+// ParseDuration parses a positive duration such as "30s", and returns zero for an empty string. Otherwise, it returns
+// an ErrInvalid that refers to the field or parameter by name.
 func ParseDuration(name, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
 	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 || !duration.MatchString(text) {
+	if err != nil || d <= 0 || !durationPattern.MatchString(text) {
 		return 0, driver.Errorf(driver.ErrInvalid, "%s is %q; it must be a duration such as 30s", name, text)
 	}
 	return d, nil
 }
 
-// Duration returns a duration as ParseDuration reads it.
+// Duration formats d for ParseDuration.
 func Duration(d time.Duration) string { return strings.Replace(d.String(), "µ", "u", 1) }
 
-// Time returns a time as ParsePeriod reads it, or "" for the zero value.
+// Time formats t for ParsePeriod. It returns "" for the zero time.
 func Time(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -173,15 +192,20 @@ func Time(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
-// ParsePeriod reads the ends of a period, which can be empty. A date is in UTC, and the period includes all of that day.
+// ParsePeriod parses the bounds of a time range. Each is an RFC 3339 time, a date, or empty for no bound. Dates are in
+// UTC, and the range includes the whole day. The error is ErrInvalid if a bound is malformed or before 1970, or if the
+// range is empty.
 func ParsePeriod(since, until string) (from, to time.Time, err error) {
-	parse := func(name, text string, day time.Duration) time.Time {
-		t, wrong := time.Parse(time.DateOnly, text)
-		if t = t.Add(day); wrong != nil {
-			t, wrong = time.Parse(time.RFC3339, text)
+	parse := func(name, text string, dateOffset time.Duration) time.Time {
+		t, parseErr := time.Parse(time.DateOnly, text)
+		if t = t.Add(dateOffset); parseErr != nil {
+			t, parseErr = time.Parse(time.RFC3339, text)
 		}
-		if text != "" && (wrong != nil || t.Year() < 1970) {
-			err = driver.Errorf(driver.ErrInvalid, "%s is %.40q; it must be a date such as 2026-03-31, or a time such as 2026-03-31T18:00:00Z, from 1970 on", name, text)
+		if text != "" && (parseErr != nil || t.Year() < 1970) {
+			err = driver.Errorf(driver.ErrInvalid,
+				"%s is %.40q; it must be a date such as 2026-03-31, "+
+					"or a time such as 2026-03-31T18:00:00Z, from 1970 on",
+				name, text)
 		}
 		return t
 	}
@@ -192,7 +216,8 @@ func ParsePeriod(since, until string) (from, to time.Time, err error) {
 	return from, to, err
 }
 
-// ObservedCallerOf returns the JSON of an observed caller. If no part is named, that is nil, which released servers accept.
+// ObservedCallerOf encodes c for Observation.For. It returns nil if no field of c is set, so that the body omits a
+// field that older servers would reject.
 func ObservedCallerOf(c pawl.ObservedCaller) (json.RawMessage, error) {
 	normal, err := rules.ObservedCaller(c).Normal()
 	if err != nil || normal == (rules.ObservedCaller{}) {
@@ -201,7 +226,8 @@ func ObservedCallerOf(c pawl.ObservedCaller) (json.RawMessage, error) {
 	return json.Marshal(normal)
 }
 
-// ObservedCaller returns the caller for whom the call ran.
+// ObservedCaller parses o.For, the caller that the provider call was made for. It returns the zero value if the field
+// is missing or null.
 func (o Observation) ObservedCaller() (rules.ObservedCaller, error) {
 	if o.For == nil || string(o.For) == "null" {
 		return rules.ObservedCaller{}, nil

@@ -19,64 +19,74 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// table writes CSV page by page. It writes nothing before it has the first page.
-type table struct {
-	to     *csv.Writer
+// A csvWriter writes CSV one page at a time. It delays the header until the first page, so that nothing is written if
+// the first query fails.
+type csvWriter struct {
+	out    *csv.Writer
 	header []string // nil after the first page
-	rows   int      // that were passed on, even if the writer then failed
+	rows   int      // number of rows passed to out, including those of a failed write
 }
 
-func newTable(w io.Writer, columns ...string) *table {
+func newCSVWriter(w io.Writer, columns ...string) *csvWriter {
 	columns[0] = "\ufeff" + columns[0] // without a byte order mark, Excel doesn't read UTF-8
-	return &table{to: csv.NewWriter(w), header: columns}
+	return &csvWriter{out: csv.NewWriter(w), header: columns}
 }
 
-func (t *table) addPage(rows [][]string) error {
+func (t *csvWriter) writePage(rows [][]string) error {
 	t.rows += len(rows)
 	if t.header != nil {
 		rows = slices.Insert(rows, 0, t.header)
 		t.header = nil
 	}
-	return t.to.WriteAll(rows)
+	return t.out.WriteAll(rows)
 }
 
-// WriteCSV writes all pages of a list of operations, for a spreadsheet, and returns the number of rows.
-func WriteCSV(ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (OperationList, error), f admin.Filter) (int, error) {
+// WriteCSV writes the operations that f selects as CSV that is safe to open in a spreadsheet. It calls list for each
+// page. It returns the number of data rows, even along with an error.
+func WriteCSV(
+	ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (OperationList, error), f admin.Filter,
+) (int, error) {
 	if f.Since.IsZero() {
-		f.Since = time.Unix(0, 0) // only the list of a period has the approvers
+		f.Since = time.Unix(0, 0) // list returns the approvers only if the filter has a time range
 	}
-	t := newTable(w,
-		"id", "status", "kind", "grant", "key", "issuer", "approved_by", "approved_at", "principal", "tenant", "identity_provider",
-		"created_at", "settled_at", "settled_by", "result", "result_base64", "reason", "duplicate_suspected", "erased", "details")
+	table := newCSVWriter(w,
+		"id", "status", "kind", "grant", "key", "issuer", "approved_by", "approved_at",
+		"principal", "tenant", "identity_provider",
+		"created_at", "settled_at", "settled_by", "result", "result_base64", "reason",
+		"duplicate_suspected", "erased", "details")
 	for {
 		page, err := list(ctx, f)
 		if err != nil {
-			return t.rows, err
+			return table.rows, err
 		}
 		var rows [][]string
 		for _, o := range page.Operations {
 			rows = append(rows, []string{
-				o.ID, o.Status, cell(o.Kind), cell(o.Grant), cell(o.Key), cell(o.Issuer), cell(o.ApprovedBy), Time(o.ApprovedAt),
-				cell(o.Principal), cell(o.Tenant), cell(o.IdentityProvider), Time(o.CreatedAt), Time(o.SettledAt), cell(o.SettledBy),
-				cell(o.Result), cell(base64.StdEncoding.EncodeToString(o.ResultBase64)), cell(o.Reason),
-				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), detailsCell(o.Details),
+				o.ID, o.Status, escapeCell(o.Kind), escapeCell(o.Grant), escapeCell(o.Key), escapeCell(o.Issuer),
+				escapeCell(o.ApprovedBy), Time(o.ApprovedAt),
+				escapeCell(o.Principal), escapeCell(o.Tenant), escapeCell(o.IdentityProvider),
+				Time(o.CreatedAt), Time(o.SettledAt), escapeCell(o.SettledBy),
+				escapeCell(o.Result), escapeCell(base64.StdEncoding.EncodeToString(o.ResultBase64)),
+				escapeCell(o.Reason),
+				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), formatDetailsCell(o.Details),
 			})
 		}
-		if err := t.addPage(rows); err != nil || page.Next == "" {
-			return t.rows, err
+		if err := table.writePage(rows); err != nil || page.Next == "" {
+			return table.rows, err
 		}
 		f.Cursor = page.Next
 	}
 }
 
-// EventFilter selects requests, and their events by the time of each. So adjacent periods share no event, and leave none out.
+// EventFilter selects approval requests and their events. The range [Since, Until) applies to each event's own time, so
+// exports of adjacent ranges contain every event exactly once.
 type EventFilter struct {
 	approvals.Filter
-	For          string // the asker's principal; empty selects all
+	For          string // the requester's principal; empty selects all
 	Since, Until time.Time
 }
 
-// EventsOf returns the selected events of a request.
+// EventsOf returns the events of r that match For, Since, and Until.
 func (f EventFilter) EventsOf(r approvals.Review) []admin.Event {
 	if f.For != "" && f.For != r.For {
 		return nil
@@ -86,17 +96,19 @@ func (f EventFilter) EventsOf(r approvals.Review) []admin.Event {
 	})
 }
 
-// WriteReviewsCSV is WriteCSV for requests for approval, with a row for each of their events.
+// WriteReviewsCSV is like WriteCSV, but exports approval requests, with one row per event.
 //
-// A request moves in the list when it stops waiting, and to its start when it is asked again. So WriteReviewsCSV skips the
-// requests that it has written, and finally reads the start again.
+// Requests can move in the list during the export. One that stops being pending can appear again on a later page, so
+// requests that were already written are skipped. One that is requested again moves to the start, so a second pass
+// rereads the first pages, unless f has a cursor.
 func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (ReviewList, error)) (int, error) {
-	t := newTable(w,
+	table := newCSVWriter(w,
 		"operation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
-		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details", "by_identity_provider", "by_subject")
+		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details",
+		"by_identity_provider", "by_subject")
 	written := map[string]bool{}
-	var begun time.Time // the export didn't begin earlier
-	read := func(until func(approvals.Review) bool) error {
+	var earliestStart time.Time // lower bound on the export's start: the latest AskedAt on the first page
+	writePages := func(shouldStop func(approvals.Review) bool) error {
 		next := f.Filter
 		next.Limit = 100
 		for {
@@ -106,85 +118,100 @@ func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (Re
 			}
 			var rows [][]string
 			for _, r := range page.Approvals {
-				if t.header != nil && r.AskedAt.After(begun) {
-					begun = r.AskedAt
+				if table.header != nil && r.AskedAt.After(earliestStart) {
+					earliestStart = r.AskedAt
 				}
 				if events := f.EventsOf(r); len(events) > 0 && !written[r.OperationID] {
 					written[r.OperationID] = true
-					rows = append(rows, eventRows(r, events)...)
+					rows = append(rows, formatEventRows(r, events)...)
 				}
 			}
-			if err := t.addPage(rows); err != nil || page.Next == "" || slices.ContainsFunc(page.Approvals, until) {
+			if err := table.writePage(rows); err != nil || page.Next == "" ||
+				slices.ContainsFunc(page.Approvals, shouldStop) {
 				return err
 			}
 			next.Cursor = page.Next
 		}
 	}
-	err := read(func(approvals.Review) bool { return false })
+	err := writePages(func(approvals.Review) bool { return false })
 	if err == nil && f.Cursor == "" {
-		err = read(func(r approvals.Review) bool { return r.Status != rules.RequestWaiting && r.AskedAt.Before(begun) })
+		err = writePages(func(r approvals.Review) bool {
+			return r.Status != rules.RequestWaiting && r.AskedAt.Before(earliestStart)
+		})
 	}
-	return t.rows, err
+	return table.rows, err
 }
 
-func eventRows(r approvals.Review, events []admin.Event) (rows [][]string) {
-	details := detailsCell(r.Details)
+func formatEventRows(r approvals.Review, events []admin.Event) (rows [][]string) {
+	details := formatDetailsCell(r.Details)
 	for _, e := range events {
 		rows = append(rows, []string{
-			r.OperationID, cell(r.ID), r.Status, cell(r.Kind), cell(r.For), cell(r.Tenant), cell(r.IdentityProvider),
-			Time(e.At), e.What, cell(e.Source), cell(e.Credential), e.Outcome, strconv.FormatBool(e.Own), e.Effect,
-			cell(e.Reason), cell(e.Rule), details, cell(e.IdentityProvider), cell(e.Subject),
+			r.OperationID, escapeCell(r.ID), r.Status, escapeCell(r.Kind),
+			escapeCell(r.For), escapeCell(r.Tenant), escapeCell(r.IdentityProvider),
+			Time(e.At), e.What, escapeCell(e.Source), escapeCell(e.Credential),
+			e.Outcome, strconv.FormatBool(e.Own), e.Effect,
+			escapeCell(e.Reason), escapeCell(e.Rule), details, escapeCell(e.IdentityProvider), escapeCell(e.Subject),
 		})
 	}
 	return rows
 }
 
-// WriteAdminLogCSV is WriteCSV for the admin log.
-func WriteAdminLogCSV(ctx context.Context, w io.Writer, list func(context.Context, admin.LogFilter) (AdminLog, error), f admin.LogFilter) (int, error) {
-	t := newTable(w, "at", "what", "by", "operation_id", "kind", "change")
+// WriteAdminLogCSV is like WriteCSV, but exports the audit log.
+func WriteAdminLogCSV(
+	ctx context.Context, w io.Writer, list func(context.Context, admin.LogFilter) (AdminLog, error), f admin.LogFilter,
+) (int, error) {
+	table := newCSVWriter(w, "at", "what", "by", "operation_id", "kind", "change")
 	for {
 		page, err := list(ctx, f)
 		if err != nil {
-			return t.rows, err
+			return table.rows, err
 		}
 		var rows [][]string
 		for _, e := range page.Entries {
-			rows = append(rows, []string{Time(e.At), e.What, cell(e.By), e.OperationID, cell(e.Kind), cell(e.Change)})
+			rows = append(rows, []string{
+				Time(e.At), e.What, escapeCell(e.By), e.OperationID, escapeCell(e.Kind), escapeCell(e.Change),
+			})
 		}
-		if err := t.addPage(rows); err != nil || page.Next == "" {
-			return t.rows, err
+		if err := table.writePage(rows); err != nil || page.Next == "" {
+			return table.rows, err
 		}
 		f.Cursor = page.Next
 	}
 }
 
 var (
-	// notText matches what a spreadsheet could read as a formula, a number, a date, or a boolean.
-	notText = regexp.MustCompile(`^[^\pL{]|(?i)^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[-/., ]*\d[-/., \d]*)\s*$`)
-	// innerFormula matches the start of a formula for a spreadsheet that separates cells by semicolons or tabs, as many in Europe do.
-	innerFormula = regexp.MustCompile(`([;\t\r\n][\s"]*)([-+=@])`)
-	// control matches what could control a terminal.
-	control = regexp.MustCompile(`[^\P{Cc}\t\n\r]`)
+	// nonTextPattern matches text that a spreadsheet could interpret as a formula, number, date, or boolean.
+	nonTextPattern = regexp.MustCompile(`^[^\pL{]|` +
+		`(?i)^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[-/., ]*\d[-/., \d]*)\s*$`)
+	// innerFormulaPattern matches a formula in the middle of a value. It would start a new cell in a spreadsheet that
+	// splits on semicolons or tabs, as is common in Europe.
+	innerFormulaPattern = regexp.MustCompile(`([;\t\r\n][\s"]*)([-+=@])`)
+	// controlPattern matches control characters other than tabs and line breaks. They could manipulate a terminal.
+	controlPattern = regexp.MustCompile(`[^\P{Cc}\t\n\r]`)
 )
 
-// cell returns text from users so that it stays text.
-func cell(text string) string {
-	if notText.MatchString(text) {
+// escapeCell protects untrusted text against CSV injection. It inserts an apostrophe before anything that a spreadsheet
+// would evaluate or convert, and replaces control characters with U+FFFD.
+func escapeCell(text string) string {
+	if nonTextPattern.MatchString(text) {
 		text = "'" + text
 	}
-	return innerFormula.ReplaceAllString(control.ReplaceAllString(text, "\ufffd"), "$1'$2")
+	return innerFormulaPattern.ReplaceAllString(controlPattern.ReplaceAllString(text, "\ufffd"), "$1'$2")
 }
 
-// detailsCell cuts the details of a large tool call, because a cell of Excel holds only 32,767 characters.
-func detailsCell(details []byte) string {
+// formatDetailsCell escapes an intent's JSON details. It truncates the details of a large tool call, because an Excel
+// cell holds only 32,767 characters.
+func formatDetailsCell(details []byte) string {
 	if len(details) <= rules.MaxDetails {
-		return cell(string(details))
+		return escapeCell(string(details))
 	}
-	// A server escapes more characters than the store, and that must not decide what is cut.
-	plain := jsontext.Value(slices.Clone(details))
-	if err := plain.Canonicalize(jsontext.ReorderRawObjects(false)); err == nil && len(plain) <= rules.MaxDetails {
-		return cell(string(details))
+	// Measure the size without optional escapes. A server's JSON has more of them than the store's, and exports from
+	// both must truncate the same details.
+	normalized := jsontext.Value(slices.Clone(details))
+	if err := normalized.Canonicalize(jsontext.ReorderRawObjects(false)); err == nil &&
+		len(normalized) <= rules.MaxDetails {
+		return escapeCell(string(details))
 	}
-	start := strings.ToValidUTF8(string(plain[:min(len(plain), rules.MaxDetails)]), "")
-	return cell(fmt.Sprintf("%s… (cut from %d bytes)", start, len(plain)))
+	start := strings.ToValidUTF8(string(normalized[:min(len(normalized), rules.MaxDetails)]), "")
+	return escapeCell(fmt.Sprintf("%s… (cut from %d bytes)", start, len(normalized)))
 }

@@ -8,22 +8,25 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Explain returns what a client or an agent may read of an error. An error that is about the request keeps its text.
-// Any other can come from a store, and can name hosts, files, and settings. The text is then our advice for the
-// error's class, and hidden is true: log the error.
+// Explain returns the error message that is safe to show to a client or an AI agent.
+//
+// An error about the request itself (an HTTP status below 500) keeps its message, as does an error from [Unavailable].
+// An overload gets a fixed message. Any other error may come from the store and reveal hosts, files, or settings, so
+// Explain returns generic advice for its class and sets hidden. The caller should then log the original error.
 func Explain(err error) (text string, hidden bool) {
 	if driver.HTTPStatus(err) < http.StatusInternalServerError {
 		return err.Error(), false
 	}
-	if own, ok := errors.AsType[unavailable](err); ok {
-		return own.Error(), false
+	if public, ok := errors.AsType[publicUnavailableError](err); ok {
+		return public.Error(), false
 	}
 	if driver.ClassOf(err) == driver.ErrNotConfirmed && driver.ReasonOf(err) == rules.ReasonOverloaded {
 		return rules.Overloaded().Error(), false
 	}
 	switch driver.ClassOf(err) {
 	case driver.ErrNotConfirmed:
-		return "the store didn't confirm the request; nothing has run yet, but it can still run; repeat the same request", true
+		return "the store didn't confirm the request; nothing has run yet, but it can still run; " +
+			"repeat the same request", true
 	case driver.ErrUnavailable:
 		return "Pawl, its store, or a service that it needs is unavailable; repeat the same request", true
 	case driver.ErrMisconfigured:
@@ -32,10 +35,10 @@ func Explain(err error) (text string, hidden bool) {
 	return "Pawl has an internal error; tell an operator", true
 }
 
-// Unavailable returns an ErrUnavailable whose text each client may read.
-func Unavailable(text string) error { return unavailable(text) }
+// Unavailable returns an ErrUnavailable whose message [Explain] doesn't hide. The text must be safe for any client.
+func Unavailable(text string) error { return publicUnavailableError(text) }
 
-type unavailable string
+type publicUnavailableError string
 
-func (u unavailable) Error() string { return string(u) }
-func (unavailable) Unwrap() error   { return driver.ErrUnavailable }
+func (u publicUnavailableError) Error() string { return string(u) }
+func (publicUnavailableError) Unwrap() error   { return driver.ErrUnavailable }

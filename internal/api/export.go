@@ -8,14 +8,14 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// The lists that can be exported.
+// The values of Export.Of: operations, approval requests, and the audit log.
 const (
 	OfOperations = "operations"
 	OfRequests   = "requests"
 	OfAdminLog   = "admin-log"
 )
 
-// Export says what an export selected and how it ended, for a line in the log.
+// Export describes the filter and the result of one export. Pawl logs it to record who exported which data.
 type Export struct {
 	Of       string   `json:"of"`
 	Since    string   `json:"since,omitempty"`
@@ -24,14 +24,16 @@ type Export struct {
 	Kinds    []string `json:"kinds,omitempty"`
 	Tenants  []string `json:"tenants,omitempty"`
 	For      string   `json:"for,omitempty"`
-	Narrowed bool     `json:"narrowed,omitempty"` // by a cursor, or by a search, whose text can be a part of details
+	// Narrowed is true if the filter had further conditions, such as a cursor or a search. The search text isn't
+	// logged, because it can contain intent details.
+	Narrowed bool `json:"narrowed,omitempty"`
 
 	Rows     int  `json:"rows"`
-	BrokeOff bool `json:"broke_off,omitempty"`
+	BrokeOff bool `json:"broke_off,omitempty"` // an error interrupted the export
 	From          // who exported, if that isn't the credential's own caller
 }
 
-// ExportOfOperations describes what WriteCSV writes.
+// ExportOfOperations describes an export by WriteCSV.
 func ExportOfOperations(f admin.Filter) Export {
 	e := Export{
 		Of:       OfOperations,
@@ -48,7 +50,7 @@ func ExportOfOperations(f admin.Filter) Export {
 	return e
 }
 
-// ExportOfRequests describes what WriteReviewsCSV writes. An empty tenant selects all.
+// ExportOfRequests describes an export by WriteReviewsCSV. An empty tenant selects all tenants.
 func ExportOfRequests(f EventFilter, tenant string) Export {
 	e := Export{Of: OfRequests, Since: Time(f.Since), Until: Time(f.Until), Kinds: f.Kinds, For: f.For}
 	e.Narrowed = f.Cursor != "" || f.Search != "" || f.Answerable
@@ -63,7 +65,8 @@ func ExportOfRequests(f EventFilter, tenant string) Export {
 	return e
 }
 
-// Ended returns the export with its result. It returns false if the request was refused, so that no export began.
+// Ended returns a copy of e with the export's result. began is false if the request was rejected before any row was
+// written, in which case there is no export to log.
 func (e Export) Ended(rows int, err error) (_ Export, began bool) {
 	e.Rows = rows
 	e.BrokeOff = err != nil
@@ -71,16 +74,18 @@ func (e Export) Ended(rows int, err error) (_ Export, began bool) {
 	return e, rows > 0 || class != driver.ErrInvalid && class != driver.ErrRefused
 }
 
-// Validate returns ErrInvalid unless a client's report of an export is fit for the log.
+// Validate checks a client's report of an export before the server logs it. It returns ErrInvalid if a field is
+// malformed or too large.
 func (e Export) Validate() error {
-	const mostValues = 100
+	const maxValues = 100
 	switch all := []string{OfOperations, OfRequests, OfAdminLog}; {
 	case !slices.Contains(all, e.Of):
 		return driver.Errorf(driver.ErrInvalid, "of is %.40q; it must be one of %v", e.Of, all)
 	case e.Rows < 0:
 		return driver.Errorf(driver.ErrInvalid, "rows must not be negative")
-	case max(len(e.Statuses), len(e.Kinds), len(e.Tenants)) > mostValues:
-		return driver.Errorf(driver.ErrInvalid, "statuses, kinds, and tenants can each have at most %d values", mostValues)
+	case max(len(e.Statuses), len(e.Kinds), len(e.Tenants)) > maxValues:
+		return driver.Errorf(driver.ErrInvalid,
+			"statuses, kinds, and tenants can each have at most %d values", maxValues)
 	}
 	for _, text := range slices.Concat([]string{e.Since, e.Until, e.For}, e.Statuses, e.Kinds, e.Tenants) {
 		if err := rules.CheckText("each value of the filter", text); err != nil {
@@ -90,13 +95,20 @@ func (e Export) Validate() error {
 	return nil
 }
 
-// AdminLog is one page of the admin log.
+// AdminLog is one page of the audit log.
 type AdminLog struct {
 	Entries []admin.LogEntry `json:"entries"`
 	Next    string           `json:"next,omitempty"` // the cursor of the next page
 }
 
-// ExportOfAdminLog describes what WriteAdminLogCSV writes.
+// ExportOfAdminLog describes an export by WriteAdminLogCSV.
 func ExportOfAdminLog(f admin.LogFilter) Export {
-	return Export{Of: OfAdminLog, Since: Time(f.Since), Until: Time(f.Until), Kinds: f.Kinds, Tenants: f.Tenants, Narrowed: f.Cursor != ""}
+	return Export{
+		Of:       OfAdminLog,
+		Since:    Time(f.Since),
+		Until:    Time(f.Until),
+		Kinds:    f.Kinds,
+		Tenants:  f.Tenants,
+		Narrowed: f.Cursor != "",
+	}
 }

@@ -33,7 +33,7 @@ func TestRequestsThatMoveAreExportedOnce(t *testing.T) {
 	var text strings.Builder
 	read := 0
 	n, err := WriteReviewsCSV(&text, EventFilter{}, func(approvals.Filter) (ReviewList, error) {
-		page := ReviewList{Approvals: pages[read], Next: strconv.Itoa(read)} // a further call would be needless, and panics
+		page := ReviewList{Approvals: pages[read], Next: strconv.Itoa(read)} // panics on an unnecessary extra call
 		read++
 		if read == 3 {
 			page.Next = ""

@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Grant is an approval that wasn't used or revoked.
+// Grant is a stored grant (a single-use authorization) that has been neither used nor revoked.
 type Grant struct {
 	ID               string          `json:"id"`
 	Status           string          `json:"status"` // see rules.GrantStatus
@@ -24,24 +24,27 @@ type Grant struct {
 
 // GrantFilter selects unused grants. Fields that are nil or zero select all.
 type GrantFilter struct {
-	ID                       string // only this grant, of the first tenant
+	ID                       string // if set, selects only this grant, in the first of Tenants
 	Statuses, Kinds, Tenants []string
 	Cursor                   string
 }
 
-// GrantList is one page of unused grants. A page can be empty although there is a next one.
+// GrantList is one page of unused grants. A page can be empty even if Next is set.
 type GrantList struct {
 	Grants []Grant `json:"grants"`
 	Next   string  `json:"next,omitempty"`
 }
 
-// Unused returns the error for a person who looks for the grant's operation.
+// Unused returns the ErrNotFound for a user who looks up this grant's operation. Its message explains that the grant
+// exists but hasn't been used, and whether it still can be.
 func (g Grant) Unused() error {
 	expiry := g.ExpiresAt.UTC().Format(time.DateTime + " UTC")
 	state := map[string]string{
-		rules.GrantOpen:        "wasn't used yet; unless you revoke it, it can be used until a few seconds after " + expiry,
+		rules.GrantOpen: "wasn't used yet; " +
+			"unless you revoke it, it can be used until a few seconds after " + expiry,
 		rules.GrantExpired:     "expired unused at " + expiry + "; revoke it before you approve the action again",
 		rules.GrantInvalidated: "was invalidated by an operator, and this store knows no use of it",
 	}[g.Status]
-	return driver.Errorf(driver.ErrNotFound, "%q approved %s for %q, and the grant %q %s", g.ApprovedBy, g.Kind, g.Principal, g.ID, state)
+	return driver.Errorf(driver.ErrNotFound, "%q approved %s for %q, and the grant %q %s",
+		g.ApprovedBy, g.Kind, g.Principal, g.ID, state)
 }

@@ -14,46 +14,47 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// Operation is an operation as its caller sees it.
+// Operation is the JSON form of an operation for the caller that it runs for.
 type Operation struct {
 	pawl.Operation
-	ResultBase64 []byte `json:"result_base64,omitempty"` // instead of Result, for one that isn't text
+	ResultBase64 []byte `json:"result_base64,omitempty"` // replaces Result if the result isn't valid UTF-8
 	Detail       string `json:"detail,omitempty"`        // what to do next
 }
 
-// OperatorOperation is an operation as operators see it.
+// OperatorOperation is the JSON form of an operation for operators, who see more fields than its caller.
 type OperatorOperation struct {
 	admin.Operation
 	ResultBase64 []byte `json:"result_base64,omitempty"`
 }
 
-// View returns an operation for its caller.
+// View converts an operation to its JSON form.
 func View(o pawl.Operation) Operation {
 	v := Operation{Operation: o}
 	v.Result, v.ResultBase64 = splitResult(o.Result)
 	return v
 }
 
-// ViewForOperator returns an operation for operators.
+// ViewForOperator converts an operation to its JSON form for operators.
 func ViewForOperator(o admin.Operation) OperatorOperation {
 	v := OperatorOperation{Operation: o}
 	v.Result, v.ResultBase64 = splitResult(o.Result)
 	return v
 }
 
-// Read returns the operation as a gate does.
+// Read is the inverse of [View].
 func (o Operation) Read() pawl.Operation {
 	o.Result += string(o.ResultBase64)
 	return o.Operation
 }
 
-// Read returns the operation as package admin does.
+// Read is the inverse of [ViewForOperator].
 func (o OperatorOperation) Read() admin.Operation {
 	o.Result += string(o.ResultBase64)
 	return o.Operation
 }
 
-// splitResult returns a result as text, or as bytes if JSON would change them.
+// splitResult returns a result as a string if it is valid UTF-8, and otherwise as bytes, because a JSON string would
+// corrupt it.
 func splitResult(result string) (string, []byte) {
 	if utf8.ValidString(result) {
 		return result, nil
@@ -61,21 +62,24 @@ func splitResult(result string) (string, []byte) {
 	return "", []byte(result)
 }
 
-// StatusError returns the error that stands for an operation's status, as a gate does: nil only if the action happened.
+// StatusError returns the error that pawl.Gate returns for an operation with o's status. It is nil only if the action
+// happened.
 func StatusError(o pawl.Operation) error {
 	id, _ := uuid.Parse(o.ID)
 	status, _ := rules.ParseStatus(string(o.Status))
 	return rules.StatusError(driver.Operation{ID: id, Status: status})
 }
 
-// Await reads an operation until its outcome is known, a read fails, the wait is over, or ctx ends. It is for a command,
-// which has no other waiter to share its reads with.
-func Await(ctx context.Context, patience time.Duration, read func() (Operation, error)) (Operation, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// Await polls read with backoff until the operation is no longer pending, a read fails, the timeout expires, or ctx is
+// done. It returns the result of the last read, so the operation may still be pending.
+//
+// Await is meant for commands, which wait for a single operation and so have no other waiters to share reads with.
+func Await(ctx context.Context, timeout time.Duration, read func() (Operation, error)) (Operation, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	pauses := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
+	backoff := wait.Backoff{First: 50 * time.Millisecond, Longest: time.Second}
 	o, err := read()
-	for err == nil && driver.ClassOf(StatusError(o.Operation)) == driver.ErrPending && pauses.Sleep(ctx, nil) {
+	for err == nil && driver.ClassOf(StatusError(o.Operation)) == driver.ErrPending && backoff.Sleep(ctx, nil) {
 		o, err = read()
 		err = rules.KeepUncertain(err) // [C2] the operation exists, and can still succeed
 	}

@@ -18,7 +18,7 @@ type parameter struct {
 	decode     func(url.Values) error // is called only if the query has the parameter
 }
 
-// valueIf returns the one value of a parameter, or none.
+// valueIf returns a slice that contains only value, or nil if isSet is false.
 func valueIf(isSet bool, value string) []string {
 	if !isSet {
 		return nil
@@ -110,8 +110,8 @@ func periodParameters(since, until *time.Time) Query {
 	}
 }
 
-// requestStatusParameter encodes both Status and Waiting, which is short for the status "waiting". If the two contradict
-// each other, it sends both statuses, and the server rejects the query.
+// requestStatusParameter encodes both Status and Waiting, which is short for the status "waiting". If the two
+// contradict each other, it sends both statuses, and the server rejects the query.
 func requestStatusParameter(f *approvals.Filter) parameter {
 	return parameter{
 		name: "status",

@@ -32,15 +32,18 @@ func TestEveryQueryKeepsOrRejectsEachValue(t *testing.T) {
 		Statuses: statuses, Kinds: kinds, Tenants: tenants, Since: since, Until: until,
 	})
 	checkQuery(t, func(l *lookup) api.Query { return api.GrantLookupQuery(&l.Grant, &l.Tenant) }, lookup{"g", "t"})
-	checkQuery(t, api.GrantQuery, api.GrantFilter{ID: "g", Statuses: statuses, Kinds: kinds, Tenants: tenants, Cursor: "c"})
+	checkQuery(t, api.GrantQuery,
+		api.GrantFilter{ID: "g", Statuses: statuses, Kinds: kinds, Tenants: tenants, Cursor: "c"})
 	checkQuery(t, api.ReviewQuery, approvals.Filter{
-		Status: "denied", Kinds: kinds, For: "al", Search: "a b", Answerable: true, Order: "expiry", Cursor: "c", Limit: 7,
+		Status: "denied", Kinds: kinds, For: "al", Search: "a b", Answerable: true,
+		Order: "expiry", Cursor: "c", Limit: 7,
 	})
 	checkQuery(t, func(e *export) api.Query { return api.ReviewExportQuery(&e.Filter, &e.Tenant) }, export{
 		Filter: api.EventFilter{Filter: approvals.Filter{Kinds: kinds}, Since: since, Until: until},
 		Tenant: "t",
 	})
-	checkQuery(t, api.LogQuery, admin.LogFilter{Kinds: kinds, Tenants: tenants, Since: since, Until: until, Cursor: "c", Limit: 7})
+	checkQuery(t, api.LogQuery,
+		admin.LogFilter{Kinds: kinds, Tenants: tenants, Since: since, Until: until, Cursor: "c", Limit: 7})
 	checkQuery(t, api.LogExportQuery, admin.LogFilter{Kinds: kinds, Tenants: tenants, Since: since, Until: until})
 }
 
