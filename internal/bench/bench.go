@@ -1,5 +1,8 @@
-// Package bench measures how fast operations run. The command "pawl bench" and the comparison with other
-// libraries, in the folder bench, use it.
+// Package bench measures the throughput and latency of operations, for "pawl bench" and for the comparison with other
+// libraries in the top-level bench directory.
+//
+// Start with bench.go: a [Subject] is a workload, a slice is one short measurement interval, and a [Pass] measures one
+// slice of each subject. subjects.go defines Pawl's workloads, and report.go produces the command's [Report].
 package bench
 
 import (
@@ -16,31 +19,31 @@ import (
 	"time"
 )
 
-// Subject is one way to run an operation once.
+// Subject is a workload to measure: a way to run numbered operations, each at most once.
 type Subject struct {
 	Name string
-	// Do runs operation n. If it ran before, Do repeats the request.
+	// Do runs operation n. Calling it again with the same n sends a duplicate request.
 	Do func(ctx context.Context, n int) error
-	// Prepare creates what Do needs for the operations from, from+1, … to-1. It isn't measured. Nil if Do
-	// needs nothing.
+	// Prepare, if not nil, creates what Do needs for the operations in the range [from, to). It isn't measured.
 	Prepare func(ctx context.Context, from, to int) error
 
-	next  atomic.Int64
-	ready int // the operations below this number are prepared
+	next     atomic.Int64 // number of the next operation to start
+	prepared int          // Prepare has covered the operations below this number
 }
 
 // Started returns how many operations were started.
 func (s *Subject) Started() int { return int(s.next.Load()) }
 
-// Result is what was measured of one subject.
+// Result accumulates the measurements of one subject.
 type Result struct {
-	Rates  []float64       // operations a second, in each slice
-	Allocs []float64       // allocations of this process for one operation, in each slice
-	Took   []time.Duration // by each operation
+	Rates  []float64       // operations per second, for each slice
+	Allocs []float64       // process-wide allocations per operation, for each slice
+	Took   []time.Duration // latency of each operation
 }
 
-// Pass measures a slice of each subject, in random order, and adds it to the subject's result. Neighboring
-// slices run under similar conditions, and others don't: compare rates only within a pass.
+// Pass measures one slice of each subject, in random order and with the given number of concurrent callers. It appends
+// the measurements of subjects[i] to results[i]. Conditions on a machine change over time, so compare rates only within
+// one pass.
 func Pass(ctx context.Context, subjects []*Subject, results []Result, callers int, slice time.Duration) error {
 	for _, i := range rand.Perm(len(subjects)) {
 		if err := subjects[i].measure(ctx, &results[i], callers, slice); err != nil {
@@ -50,30 +53,33 @@ func Pass(ctx context.Context, subjects []*Subject, results []Result, callers in
 	return nil
 }
 
-const stock = 1 << 15 // operations that are prepared before a slice
+const prepareAhead = 1 << 15 // number of operations that are ready at the start of a slice
 
 func (s *Subject) measure(ctx context.Context, r *Result, callers int, slice time.Duration) error {
 	if s.Prepare == nil {
 		return s.run(ctx, r, callers, slice, math.MaxInt)
 	}
-	if to := s.Started() + stock; to > s.ready {
-		if err := s.Prepare(ctx, s.ready, to); err != nil {
+	if to := s.Started() + prepareAhead; to > s.prepared {
+		if err := s.Prepare(ctx, s.prepared, to); err != nil {
 			return err
 		}
-		s.ready = to
+		s.prepared = to
 	}
-	return s.run(ctx, r, callers, slice, s.ready)
+	return s.run(ctx, r, callers, slice, s.prepared)
 }
 
-// run lets each caller start one operation after the other, for twice a slice or until the next one is to. Only
-// what ends in the second half counts: at first, all callers begin together, and few have waited for others yet.
+// run starts one goroutine per caller. Each runs operations back to back, until two slices have elapsed or the
+// operation number reaches to.
+//
+// The first slice is a warm-up, in which queues haven't built up yet. Only operations that finish in the second slice
+// count toward the rate and the latencies.
 func (s *Subject) run(ctx context.Context, r *Result, callers int, slice time.Duration, to int) error {
-	took, errs := make([][]time.Duration, callers), make([]error, callers)
-	from, allocs := s.Started(), allocations()
+	latencies, errs := make([][]time.Duration, callers), make([]error, callers)
+	from, allocs := s.Started(), countAllocations()
 	start := time.Now()
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range callers {
-		all.Go(func() {
+		wg.Go(func() {
 			for begin := start; begin.Sub(start) < 2*slice && errs[i] == nil; {
 				n := int(s.next.Add(1)) - 1
 				if n >= to {
@@ -83,35 +89,36 @@ func (s *Subject) run(ctx context.Context, r *Result, callers int, slice time.Du
 				errs[i] = s.Do(ctx, n)
 				end := time.Now()
 				if after := end.Sub(start); slice <= after && after < 2*slice {
-					took[i] = append(took[i], end.Sub(begin))
+					latencies[i] = append(latencies[i], end.Sub(begin))
 				}
 				begin = end
 			}
 		})
 	}
-	all.Wait()
-	allocs = allocations() - allocs
-	counted := slices.Concat(took...)
+	wg.Wait()
+	allocs = countAllocations() - allocs
+	counted := slices.Concat(latencies...)
 	r.Took = append(r.Took, counted...)
 	r.Rates = append(r.Rates, float64(len(counted))/slice.Seconds())
 	r.Allocs = append(r.Allocs, float64(allocs)/float64(max(s.Started()-from, 1)))
 	return errors.Join(errs...)
 }
 
-func allocations() uint64 {
+func countAllocations() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.Mallocs
 }
 
-// Each calls do for the numbers from, from+1, … to-1, several at the same time.
+// Each calls do for each number in the range [from, to), with up to 32 concurrent calls.
 func Each(ctx context.Context, from, to int, do func(ctx context.Context, n int) error) error {
 	s := Subject{Do: do}
 	s.next.Store(int64(from))
 	return s.run(ctx, &Result{}, min(32, to-from), time.Hour, to)
 }
 
-// Quantile returns the value that a share of all values doesn't exceed. Half of them is the median.
+// Quantile returns the quantile of values for a share between 0 and 1, such as 0.5 for the median. It returns the zero
+// value if values is empty.
 func Quantile[T cmp.Ordered](values []T, share float64) (v T) {
 	if len(values) == 0 {
 		return v

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// CPUTime returns for how long this process has used a CPU.
+// CPUTime returns the user and system CPU time of this process, or 0 if it can't be read.
 func CPUTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

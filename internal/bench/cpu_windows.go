@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// CPUTime returns for how long this process has used a CPU.
+// CPUTime returns the user and system CPU time of this process, or 0 if it can't be read.
 func CPUTime() time.Duration {
 	var created, exited, kernel, user syscall.Filetime
 	self, err := syscall.GetCurrentProcess()
@@ -15,6 +15,7 @@ func CPUTime() time.Duration {
 	if err != nil {
 		return 0
 	}
-	units := func(t syscall.Filetime) int64 { return int64(t.HighDateTime)<<32 | int64(t.LowDateTime) } // of 100 ns
+	// A Filetime counts units of 100 ns.
+	units := func(t syscall.Filetime) int64 { return int64(t.HighDateTime)<<32 | int64(t.LowDateTime) }
 	return time.Duration(100 * (units(kernel) + units(user)))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Credit is the intent of each measured operation.
+// Credit is the sample action that every measured operation performs.
 type Credit struct {
 	Account string `json:"account"`
 	Amount  string `json:"amount"`
@@ -27,28 +27,28 @@ func NewCredit() Credit { return Credit{Account: "A-1187", Amount: "250.00"} }
 // Alice returns the caller of the measured operations.
 func Alice() pawl.Caller { return pawl.Caller{Principal: "alice"} }
 
-// Pawl is a gate with a provider that responds immediately.
+// Pawl is a pawl.Gate with a fake provider that succeeds immediately, so that only Pawl and the store are measured.
 type Pawl struct {
 	*pawl.Gate
-	provider *provider
+	provider *countingProvider
 }
 
-type provider struct{ calls atomic.Int64 }
+type countingProvider struct{ calls atomic.Int64 }
 
 // Perform implements pawl.Performer.
-func (p *provider) Perform(context.Context, pawl.Call[Credit]) (pawl.Outcome, error) {
+func (p *countingProvider) Perform(context.Context, pawl.Call[Credit]) (pawl.Outcome, error) {
 	p.calls.Add(1)
 	return pawl.Succeeded("cr_1"), nil
 }
 
-// New returns a gate on a store, with recovery and purge as in any program.
+// New returns a gate on s with the default settings, which include background recovery and purging.
 func New(ctx context.Context, s driver.Store) (*Pawl, error) {
 	return NewWith(ctx, s, &pawl.Config{Logger: Warnings()})
 }
 
-// NewWith is New with another configuration.
+// NewWith is like New, but uses the configuration c.
 func NewWith(ctx context.Context, s driver.Store, c *pawl.Config) (*Pawl, error) {
-	p := &provider{}
+	p := &countingProvider{}
 	g, err := pawl.New(ctx, s, c, pawl.Handle(p))
 	return &Pawl{g, p}, err
 }
@@ -58,23 +58,25 @@ func Warnings() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-// Calls returns how often the provider was called.
+// Calls returns the number of provider calls so far.
 func (p *Pawl) Calls() int { return int(p.provider.calls.Load()) }
 
-// Keyed runs each operation under an idempotency key.
+// Keyed returns a workload that runs each operation with an idempotency key.
 func (p *Pawl) Keyed() *Subject {
 	return &Subject{Name: "Pawl, with a key", Do: func(ctx context.Context, n int) error {
 		return p.execute(ctx, pawl.Key(fmt.Sprint("order-", n)))
 	}}
 }
 
-// Granted runs each operation under a stored grant.
+// Granted returns a workload that runs each operation with a stored grant. Issuing the grants isn't measured.
 func (p *Pawl) Granted() *Subject {
 	return &Subject{
 		Name: "Pawl, with a stored grant",
 		Prepare: func(ctx context.Context, from, to int) error {
 			return Each(ctx, from, to, func(ctx context.Context, n int) error {
-				_, err := p.Issue(ctx, pawl.Approval{ID: fmt.Sprint("ticket-", n), By: "bob", For: Alice(), Intent: NewCredit()})
+				_, err := p.Issue(ctx, pawl.Approval{
+					ID: fmt.Sprint("ticket-", n), By: "bob", For: Alice(), Intent: NewCredit(),
+				})
 				return err
 			})
 		},
@@ -84,7 +86,7 @@ func (p *Pawl) Granted() *Subject {
 	}
 }
 
-// Refused asks for operations under grants that don't exist, another one each time.
+// Refused returns a workload that measures rejections. Each request names a different grant that doesn't exist.
 func (p *Pawl) Refused() *Subject {
 	return &Subject{Name: "Pawl, a new rejection", Do: func(ctx context.Context, n int) error {
 		err := p.execute(ctx, pawl.Grant{ID: fmt.Sprint("none-", n)})
@@ -95,7 +97,8 @@ func (p *Pawl) Refused() *Subject {
 	}}
 }
 
-// execute returns when the action happened, also if another request or recovery performs it.
+// execute runs one operation to completion. It retries an unconfirmed request, and waits for the outcome if a
+// concurrent request or recovery is performing the action.
 func (p *Pawl) execute(ctx context.Context, under pawl.SingleUse) error {
 	r := pawl.Request{Under: under, Caller: Alice(), Intent: NewCredit()}
 	_, err := p.Execute(ctx, r)
