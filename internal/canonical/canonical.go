@@ -1,21 +1,20 @@
-// Package canonical reads JSON strictly and writes it in one form only.
+// Package canonical validates JSON strictly and converts it to a canonical form.
 //
-// Two documents that mean the same must give the same bytes, because a
-// fingerprint is taken over them; and two readers of one document must never
-// see two meanings. So the input is strict I-JSON (RFC 7493) and the output is
-// the canonical form of RFC 8785. Beyond I-JSON's rules on duplicate member
-// names, surrogates and noncharacters, three rules are stricter than usual:
+// Pawl hashes JSON to identify an action, so equivalent documents must produce the same bytes, and no two parsers may
+// interpret an accepted document differently. The input must therefore be I-JSON (RFC 7493), which forbids duplicate
+// field names, lone surrogates, and noncharacters. The output follows RFC 8785. Three additional rules apply:
 //
-//   - A number must have exactly the decimal value that its canonical form
-//     shows. 1.0, 1e2 and -0 are accepted (as 1, 100 and 0); 9007199254740993,
-//     1e400 and 1e-400 are refused, because they would silently become another
-//     number. Money and big integers belong in strings.
-//   - U+0000 is refused everywhere, names included. Other control characters
-//     are accepted where JSON accepts them, that is, escaped.
-//   - Nesting is bounded by [MaxDepth], size by the caller's limit.
+//   - A number must have exactly the same decimal value as its canonical form. 1.0, 1e2, and -0 are accepted, as 1,
+//     100, and 0. 9007199254740993, 1e400, and 1e-400 are rejected, because they would silently change. Use strings for
+//     money and large integers.
+//   - U+0000 is rejected everywhere, including in field names. Other control characters are accepted if they are
+//     escaped, as JSON requires.
+//   - [MaxDepth] limits the nesting, and the caller limits the size.
 //
-// No Unicode normalisation takes place: é as one code point and as two are
-// different texts. The functions hold no state and may be called concurrently.
+// Strings aren't Unicode-normalized: é as one code point differs from é as two.
+//
+// Use [Object] to canonicalize a document, [Strict] to only validate it, and [Decode] to unmarshal it. All three share
+// the checks in validate.go, and are safe for concurrent use.
 package canonical
 
 import (
@@ -24,37 +23,34 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// MaxDepth is how deep objects and arrays may nest, the outermost object being 1.
+// MaxDepth is the maximum nesting depth of objects and arrays. The top-level object has depth 1.
 const MaxDepth = 64
 
-// A canonical document of n bytes may arrive in at most maxExpansion*n+rawSlack
-// bytes. Six is the length of \u0041 for one byte of canonical text, so a choice
-// of escapes alone never makes a document too large; what is left is for white
-// space.
+// For an output limit of n bytes, the input can have up to maxExpansion*n+rawSlack bytes. An escape such as \u0041
+// takes six bytes for one byte of output, so escapes alone never make the input too large. rawSlack allows for
+// whitespace.
 const (
 	maxExpansion = 6
 	rawSlack     = 4096
 )
 
-// Object returns the RFC 8785 form of raw, which must be one JSON object with
-// nothing but white space around it. limit bounds the result in bytes; raw itself
-// may be up to 6 × limit + 4,096 bytes and is refused unread beyond that. A limit
-// of zero or less refuses everything.
+// Object returns the RFC 8785 form of raw, which must be a single JSON object, optionally surrounded by whitespace.
 //
-// The result is fresh memory. Checking and rewriting act on one copy taken at the
-// start, so whatever the caller does to raw after the call changes nothing.
+// limit is the maximum size of the result in bytes. Input larger than 6 × limit + 4,096 bytes is rejected without being
+// parsed. A limit of zero or less rejects all input.
 //
-// Every refusal is an [*Error].
+// Object validates and rewrites a private copy of raw, so later changes to raw don't affect the result. Every error is
+// an [*Error].
 func Object(raw []byte, limit int) ([]byte, error) {
-	if tooLarge(raw, limit) {
+	if isTooLarge(raw, limit) {
 		return nil, &Error{Reason: ReasonTooLarge}
 	}
 	document := jsontext.Value(bytes.Clone(raw))
-	if _, err := scan(document); err != nil {
+	if _, err := validateDocument(document); err != nil {
 		return nil, err
 	}
 	if err := document.Canonicalize(); err != nil {
-		return nil, refusal(document, err) // scan accepts nothing that gets here; fail closed if it ever does
+		return nil, convertSyntaxError(document, err) // should be unreachable after validation; fail closed
 	}
 	if len(document) > limit {
 		return nil, &Error{Reason: ReasonTooLarge}
@@ -62,20 +58,20 @@ func Object(raw []byte, limit int) ([]byte, error) {
 	return document, nil
 }
 
-// Strict reports whether raw is one JSON object that [Object] would accept, apart
-// from the limit, which here counts the bytes of raw as they are. It keeps nothing
-// and allocates little: it is for whole request bodies.
+// Strict returns nil if raw is a JSON object that [Object] would accept, except that limit applies to the size of raw
+// itself. It doesn't retain raw and allocates little, so it is suitable for whole request bodies.
 //
-// Every refusal is an [*Error].
+// Every error is an [*Error].
 func Strict(raw []byte, limit int) error {
 	if len(raw) > limit {
 		return &Error{Reason: ReasonTooLarge}
 	}
-	_, err := scan(raw)
+	_, err := validateDocument(raw)
 	return err
 }
 
-// tooLarge divides instead of multiplying, so that no limit overflows.
-func tooLarge(raw []byte, limit int) bool {
+// isTooLarge reports whether raw exceeds the input size allowed for an output limit. It divides instead of multiplying,
+// so that a large limit can't overflow.
+func isTooLarge(raw []byte, limit int) bool {
 	return (len(raw)-rawSlack-1)/maxExpansion >= limit
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/pawl-go/pawl/internal/canonical"
 )
 
-// detailsLimit is the limit that details have [design section 6].
+// detailsLimit is the size limit of an intent's details.
 const detailsLimit = 16 << 10
 
-// wantReason fails unless err is a refusal for this reason, and returns it.
+// wantReason fails unless err is a rejection for this reason, and returns it.
 func wantReason(t *testing.T, err error, want canonical.Reason) *canonical.Error {
 	t.Helper()
 	var refused *canonical.Error
@@ -28,8 +28,8 @@ func wantReason(t *testing.T, err error, want canonical.Reason) *canonical.Error
 	return refused
 }
 
-// same fails unless all documents have one canonical form, and returns it.
-func same(t *testing.T, documents ...string) string {
+// wantSameForm fails unless all documents have one canonical form, and returns it.
+func wantSameForm(t *testing.T, documents ...string) string {
 	t.Helper()
 	var first []byte
 	for _, document := range documents {
@@ -68,7 +68,8 @@ func TestCase_CB5_TextThatNoStoreKeeps(t *testing.T) {
 			wantReason(t, canonical.Strict([]byte(test.document), detailsLimit), test.want)
 		})
 	}
-	same(t, `{"note":"\u0001\t\u007f"}`, `{"note":"\u0001\u0009`+"\x7f"+`"}`) // the other control characters may stand in details
+	// Other control characters are allowed.
+	wantSameForm(t, `{"note":"\u0001\t\u007f"}`, `{"note":"\u0001\u0009`+"\x7f"+`"}`)
 }
 
 func TestCase_CB6_MegabyteOfOneLetter(t *testing.T) {
@@ -82,7 +83,7 @@ func TestCase_CB6_MegabyteOfOneLetter(t *testing.T) {
 }
 
 func TestCase_CB11_OneMeaningOneForm(t *testing.T) {
-	got := same(t,
+	got := wantSameForm(t,
 		`{"amount":1,"to":"café","list":[1,2.5,100]}`,
 		`{"to":"café","list":[1,2.5,100],"amount":1}`,
 		"\n{ \"list\" : [ 1 , 25e-1 ,\t1e2 ] ,\r\n\"amount\":1.0, \"to\":\"caf\\u00E9\" } ",
@@ -91,10 +92,11 @@ func TestCase_CB11_OneMeaningOneForm(t *testing.T) {
 	if want := `{"amount":1,"list":[1,2.5,100],"to":"café"}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if composed, decomposed := same(t, `{"to":"caf\u00e9"}`), same(t, `{"to":"cafe\u0301"}`); composed == decomposed {
+	if composed, decomposed := wantSameForm(t, `{"to":"caf\u00e9"}`),
+		wantSameForm(t, `{"to":"cafe\u0301"}`); composed == decomposed {
 		t.Error("two texts that differ in normalisation have one form")
 	}
-	if number, text := same(t, `{"n":1}`), same(t, `{"n":"1"}`); number == text {
+	if number, text := wantSameForm(t, `{"n":1}`), wantSameForm(t, `{"n":"1"}`); number == text {
 		t.Error("a number and a string have one form")
 	}
 }
@@ -114,7 +116,7 @@ func TestCase_CB12_NothingIsChangedSilently(t *testing.T) {
 		_, err := canonical.Object([]byte(document), detailsLimit)
 		wantReason(t, err, want)
 	}
-	if got, want := same(t, `{"amount":"9007199254740993"}`), `{"amount":"9007199254740993"}`; got != want {
+	if got, want := wantSameForm(t, `{"amount":"9007199254740993"}`), `{"amount":"9007199254740993"}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -157,7 +159,7 @@ func TestInputIsNeverWritten(t *testing.T) {
 	}
 }
 
-func TestObjectLimits(t *testing.T) {
+func TestObjectLimitsInputAndOutputSize(t *testing.T) {
 	const limit = 100
 	document := func(size int) string { return `{"a":"` + strings.Repeat("x", size-8) + `"}` }
 	escaped := func(size int) string { return `{"a":"` + strings.Repeat(`\u0078`, size-8) + `"}` }
@@ -196,7 +198,7 @@ func TestObjectLimits(t *testing.T) {
 	}
 }
 
-func TestStrictLimits(t *testing.T) {
+func TestStrictLimitsInputSize(t *testing.T) {
 	for limit, ok := range map[int]bool{-1: false, 0: false, 9: false, 10: true, 11: true} {
 		err := canonical.Strict([]byte(`{ "a": 1 }`), limit)
 		if !ok {
@@ -207,24 +209,24 @@ func TestStrictLimits(t *testing.T) {
 	}
 }
 
-func TestDepth(t *testing.T) {
+func TestNestingBeyondMaxDepthIsRejected(t *testing.T) {
 	arrays := func(n int) string { return `{"a":` + strings.Repeat("[", n) + strings.Repeat("]", n) + `}` }
 	objects := func(n int) string { return strings.Repeat(`{"a":`, n) + "{}" + strings.Repeat("}", n) }
-	same(t, arrays(canonical.MaxDepth-1))
-	same(t, objects(canonical.MaxDepth-1))
-	same(t, `{"a":[`+strings.TrimSuffix(strings.Repeat("[],", 1000), ",")+`]}`) // wide is not deep
+	wantSameForm(t, arrays(canonical.MaxDepth-1))
+	wantSameForm(t, objects(canonical.MaxDepth-1))
+	wantSameForm(t, `{"a":[`+strings.TrimSuffix(strings.Repeat("[],", 1000), ",")+`]}`) // wide is not deep
 	for _, document := range []string{
 		arrays(canonical.MaxDepth), objects(canonical.MaxDepth),
-		`{"a":` + strings.Repeat("[", 60_000), // refused for its depth before it is found to be cut short
+		`{"a":` + strings.Repeat("[", 60_000), // the depth limit applies before the truncation is detected
 	} {
 		_, err := canonical.Object([]byte(document), detailsLimit)
 		wantReason(t, err, canonical.ReasonTooDeep)
 	}
 }
 
-// TestNumbers goes beyond the vectors: the same value in many spellings, at the
-// places where doubles change their spacing or their form.
-func TestNumbers(t *testing.T) {
+// This test extends the vectors with many notations of one value, at the points where doubles change their spacing or
+// their format.
+func TestNumbersAreCanonicalizedExactlyOrRejected(t *testing.T) {
 	equal := map[string][]string{
 		"0":                {"0", "-0", "0.0", "0e5", "0E-5", "-0.000e+999999999999999999999"},
 		"1":                {"1.0", "1e0", "10e-1", "0.1e1", "0.001E+3", "1000000e-0000000006", "1" + strings.Repeat("0", 300) + "e-300"},
@@ -239,7 +241,7 @@ func TestNumbers(t *testing.T) {
 	}
 	for want, spellings := range equal {
 		for _, spelling := range spellings {
-			if got := same(t, `{"n":`+spelling+`}`); got != `{"n":`+want+`}` {
+			if got := wantSameForm(t, `{"n":`+spelling+`}`); got != `{"n":`+want+`}` {
 				t.Errorf("%.40s: got %s, want %s", spelling, got, want)
 			}
 		}
@@ -261,9 +263,8 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// TestExponentsBeyondTheParser has exponents with more digits than strconv reads,
-// with zeros enough to make a plausible number of what it does read.
-func TestExponentsBeyondTheParser(t *testing.T) {
+// These exponents have more digits than strconv reads, and enough zeros to make the misread number plausible.
+func TestHugeExponentsAreNotMisread(t *testing.T) {
 	zeros := func(n int) string { return strings.Repeat("0", n) }
 	for name, literal := range map[string]string{
 		"10^90000, read as 1":         "0." + zeros(9_999) + "1e100000",
@@ -284,7 +285,7 @@ func TestExponentsBeyondTheParser(t *testing.T) {
 	}
 }
 
-func TestErrorPosition(t *testing.T) {
+func TestErrorsReportPointerAndOffset(t *testing.T) {
 	long := strings.Repeat("n", 300)
 	tests := []struct {
 		name, document, pointer string
@@ -313,15 +314,15 @@ func TestErrorPosition(t *testing.T) {
 			if refused.Pointer != test.pointer || refused.Offset != test.offset {
 				t.Errorf("got %q at %d, want %q at %d", refused.Pointer, refused.Offset, test.pointer, test.offset)
 			}
-			if got, want := refused.Error(), fmt.Sprintf("canonical: %s at byte %d", refused.Reason, test.offset); got != want {
+			if got, want := refused.Error(), fmt.Sprintf("canonical: %s at byte %d",
+				refused.Reason, test.offset); got != want {
 				t.Errorf("text %q, want %q", got, want)
 			}
 		})
 	}
 }
 
-// TestErrorsCarryNothingOfTheDocument holds a secret in every kind of value that
-// can be refused and looks for it in the refusal.
+// This test puts a secret into every kind of value that can be rejected, and searches the error for it.
 func TestErrorsCarryNothingOfTheDocument(t *testing.T) {
 	const secret = "5ecre7"
 	var into struct {
@@ -383,6 +384,8 @@ func BenchmarkObjectWorst(b *testing.B) {
 }
 
 // benchmarkDocument is 300 bytes, in no order, with escapes and numbers.
-const benchmarkDocument = `{"to":{"iban":"GB33BUKB20201555555555","name":"Caf\u00e9 M\u00fcller"},"amount":"1250.00","currency":"EUR",` +
-	`"reference":"invoice 2024/0815","urgent":false,"retries":3,"rate":0.0425,"tags":["monthly","supplier","checked"],` +
+const benchmarkDocument = `{"to":{"iban":"GB33BUKB20201555555555","name":"Caf\u00e9 M\u00fcller"},` +
+	`"amount":"1250.00","currency":"EUR",` +
+	`"reference":"invoice 2024/0815","urgent":false,"retries":3,"rate":0.0425,` +
+	`"tags":["monthly","supplier","checked"],` +
 	`"approved_by":["a.person@example.org","b.person@example.org"],"memo":null,"count":1.0}   `

@@ -10,23 +10,19 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Decode reads raw, one JSON object that [Strict] accepts, into the value that dst
-// points to, usually a struct of a request. limit counts the bytes of raw.
+// Decode validates raw as [Strict] does, and unmarshals it into the value that dst points to, usually a request struct.
+// limit is the maximum size of raw in bytes.
 //
-//   - Member names match exactly, letter case included; a name that the struct
-//     does not have is refused, at every level.
-//   - A member of type [jsontext.Value] or [json.RawMessage] receives the bytes as
-//     they stand, white space inside included, in memory of its own. They have
-//     been checked like the rest, and may be null.
-//   - A member that is missing keeps its zero value; the caller checks for
-//     that. A member that is null is refused, unless its Go type is a pointer, an
-//     interface or one of the raw types: null for a string, a number, a struct, a
-//     slice or a map is a mistake, not another way to leave it out.
-//   - An integer member takes integer literals only: 60, not 60.0 or 6e1.
+//   - Field names are case-sensitive. Unknown fields are rejected at every level.
+//   - A field of type [jsontext.Value] or [json.RawMessage] receives a copy of the original bytes, including inner
+//     whitespace. They are validated like the rest of the document, and can be null.
+//   - A missing field gets its zero value, so the caller must check required fields.
+//   - null is rejected unless the field is a pointer, an interface, or one of the two raw types. For a string, number,
+//     struct, slice, or map, null is an error instead of a second way to omit the field.
+//   - An integer field accepts only integer literals: 60, but not 60.0 or 6e1.
 //
-// dst is replaced as a whole, and only on success. Every refusal is an [*Error];
-// any other error says that dst is not a pointer to write to, which is a defect of
-// the caller.
+// On success, Decode replaces all of *dst. On failure, it leaves *dst unchanged. Invalid input always produces an
+// [*Error]. Any other error means that dst isn't a non-nil pointer, which is a bug in the caller.
 func Decode(raw []byte, limit int, dst any) error {
 	target := reflect.ValueOf(dst)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
@@ -35,27 +31,27 @@ func Decode(raw []byte, limit int, dst any) error {
 	if len(raw) > limit {
 		return &Error{Reason: ReasonTooLarge}
 	}
-	hasNull, err := scan(raw)
+	hasNull, err := validateDocument(raw)
 	if err != nil {
 		return err
 	}
 	options := jsonv2.RejectUnknownMembers(true)
 	if hasNull {
-		options = jsonv2.JoinOptions(options, jsonv2.WithUnmarshalers(jsonv2.UnmarshalFromFunc(refuseNull)))
+		options = jsonv2.JoinOptions(options, jsonv2.WithUnmarshalers(jsonv2.UnmarshalFromFunc(rejectNull)))
 	}
-	fresh := reflect.New(target.Type().Elem())
-	if err := jsonv2.Unmarshal(raw, fresh.Interface(), options); err != nil {
-		return mismatch(raw, err)
+	decoded := reflect.New(target.Type().Elem())
+	if err := jsonv2.Unmarshal(raw, decoded.Interface(), options); err != nil {
+		return convertDecodeError(raw, err)
 	}
-	target.Elem().Set(fresh.Elem())
+	target.Elem().Set(decoded.Elem())
 	return nil
 }
 
-// refuseNull runs before each value is read. It refuses null where Go has nothing
-// to hold it and leaves everything else to the library.
-func refuseNull(decoder *jsontext.Decoder, dst any) error {
+// rejectNull is an unmarshal hook that runs before each value. It rejects null unless the destination is a pointer, an
+// interface, or raw JSON. By default, the library would silently store the zero value.
+func rejectNull(decoder *jsontext.Decoder, dst any) error {
 	if decoder.PeekKind() != jsontext.KindNull {
-		return errors.ErrUnsupported // the library's word for "go on without me"
+		return errors.ErrUnsupported // makes the library fall back to its default decoding
 	}
 	switch dst.(type) {
 	case *jsontext.Value, *json.RawMessage:
@@ -68,12 +64,12 @@ func refuseNull(decoder *jsontext.Decoder, dst any) error {
 	return errors.New("null")
 }
 
-// mismatch turns an error of decoding into an [*Error] without wrapping it: the
-// library's error holds the value that did not fit.
-func mismatch(raw []byte, err error) error {
+// convertDecodeError converts an unmarshaling error to an [*Error]. It doesn't wrap err, because err contains the
+// offending value, which may be confidential.
+func convertDecodeError(raw []byte, err error) error {
 	var semantic *jsonv2.SemanticError
 	if !errors.As(err, &semantic) {
-		return refusal(raw, err)
+		return convertSyntaxError(raw, err)
 	}
 	reason := ReasonWrongType
 	if errors.Is(err, jsonv2.ErrUnknownName) {

@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/internal/canonical"
 )
 
-// request has a member of every kind that the service's requests have.
+// request has a field of every kind that the service's requests have.
 type request struct {
 	ID      uuid.UUID         `json:"id"`
 	Kind    string            `json:"kind"`
@@ -39,7 +39,7 @@ type outcome struct {
 	Status string `json:"status"`
 }
 
-func TestDecode(t *testing.T) {
+func TestDecodeFillsEachFieldType(t *testing.T) {
 	var got request
 	body := []byte(`{
 		"id": "0197b2c4-0000-7000-8000-000000000001", "kind": "pay", "seconds": 60, "urgent": true,
@@ -50,20 +50,21 @@ func TestDecode(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range body {
-		body[i] = '#' // raw members must have memory of their own
+		body[i] = '#' // raw fields must not alias the input
 	}
 	want := request{
 		ID: uuid.MustParse("0197b2c4-0000-7000-8000-000000000001"), Kind: "pay", Seconds: 60, Urgent: true,
 		At: time.Date(2024, 5, 1, 10, 0, 0, 0, time.UTC), Scopes: []string{"a", "b"}, Caller: caller{"p"},
 		Labels: map[string]string{"Case": "x"}, Outcome: &outcome{"failed"},
-		Details: jsontext.Value(`{ "b": 1.0, "a" : "\u00e9" }`), Extra: jsontext.Value("null"), Result: json.RawMessage("null"), Any: []any{nil, 1.0},
+		Details: jsontext.Value(`{ "b": 1.0, "a" : "\u00e9" }`), Extra: jsontext.Value("null"),
+		Result: json.RawMessage("null"), Any: []any{nil, 1.0},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("decoded (-want +got):\n%s", diff)
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsInvalidInputWithoutWriting(t *testing.T) {
 	tests := []struct {
 		name, body string
 		want       canonical.Reason
@@ -120,7 +121,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-func TestDecodeMissingMembers(t *testing.T) {
+func TestDecodeZeroesMissingFields(t *testing.T) {
 	got := request{Kind: "before", Scopes: []string{"before"}}
 	if err := canonical.Decode([]byte(`{"caller":{}}`), 1<<10, &got); err != nil {
 		t.Fatal(err)
@@ -130,7 +131,7 @@ func TestDecodeMissingMembers(t *testing.T) {
 	}
 }
 
-func TestDecodeLimit(t *testing.T) {
+func TestDecodeEnforcesSizeLimit(t *testing.T) {
 	body := []byte(`{"kind":"a"}`)
 	var got request
 	if err := canonical.Decode(body, len(body), &got); err != nil {

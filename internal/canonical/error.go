@@ -10,62 +10,61 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Reason says why a document was refused. The values are stable: they appear in
-// answers and in testdata/vectors.json.
+// Reason identifies why a document was rejected. The values must not change, because they appear in API responses and
+// in testdata/vectors.json.
 type Reason string
 
-// The reasons for refusing a document.
+// The reasons for rejecting a document.
 const (
-	ReasonTooLarge      Reason = "too-large"        // over the limit in bytes
-	ReasonSyntax        Reason = "syntax"           // not JSON (RFC 8259), or cut short
+	ReasonTooLarge      Reason = "too-large"        // exceeds the size limit
+	ReasonSyntax        Reason = "syntax"           // not JSON (RFC 8259), or truncated
 	ReasonTrailing      Reason = "trailing-data"    // something other than white space after the object
-	ReasonNotObject     Reason = "not-an-object"    // the outermost value is something else
+	ReasonNotObject     Reason = "not-an-object"    // the top-level value isn't an object
 	ReasonTooDeep       Reason = "too-deep"         // nested deeper than MaxDepth
 	ReasonDuplicate     Reason = "duplicate-member" // a name twice in one object, compared after unescaping
-	ReasonNumber        Reason = "number-not-exact" // the canonical form would have another decimal value
+	ReasonNumber        Reason = "number-not-exact" // canonicalization would change the decimal value
 	ReasonUTF8          Reason = "invalid-utf8"     // invalid UTF-8
-	ReasonSurrogate     Reason = "lone-surrogate"   // \ud800 and the like without its other half
-	ReasonNoncharacter  Reason = "noncharacter"     // U+FFFE, U+FDD0 and the like (RFC 7493 section 2.1)
+	ReasonSurrogate     Reason = "lone-surrogate"   // an unpaired surrogate escape, such as \ud800
+	ReasonNoncharacter  Reason = "noncharacter"     // such as U+FFFE or U+FDD0 (RFC 7493, section 2.1)
 	ReasonNUL           Reason = "nul-character"    // U+0000, escaped or not
-	ReasonUnknownMember Reason = "unknown-member"   // Decode: no such member, letter case included
-	ReasonWrongType     Reason = "wrong-type"       // Decode: the value does not fit the member, null included
+	ReasonUnknownMember Reason = "unknown-member"   // Decode only: unknown field (names are case-sensitive)
+	ReasonWrongType     Reason = "wrong-type"       // Decode only: the value, or null, doesn't fit the field's type
 )
 
-// maxPointer bounds Error.Pointer in bytes: names come from the sender.
-const maxPointer = 256
+// maxPointerLength limits Error.Pointer, in bytes, because the sender controls the field names.
+const maxPointerLength = 256
 
-// Error is the one error type of this package. It carries no value of the
-// document, and its text carries no name either, so that it may be logged.
+// Error describes why a document was rejected. It contains no values from the document. Its message contains no field
+// names either, so the message is safe to log.
 type Error struct {
 	Reason Reason
 
-	// Offset is the byte in the input at or after which the fault was found. It
-	// is 0 for ReasonTooLarge.
+	// Offset is the byte offset in the input at or after which the problem was found. It is 0 for ReasonTooLarge.
 	Offset int
 
-	// Pointer is the RFC 6901 path of the member at fault, or of the nearest
-	// enclosing object or array where the member cannot be named: its name is the
-	// fault, or the path is longer than 256 bytes. It is built from the sender's
-	// own member names: show it to the sender, keep it out of logs.
+	// Pointer is the JSON Pointer (RFC 6901) of the invalid field. It points to the nearest enclosing object or array
+	// instead if the field's name is itself invalid, or if the pointer would exceed 256 bytes.
+	//
+	// Pointer contains the sender's field names. You can show it to the sender, but don't log it.
 	Pointer string
 }
 
-// Error gives the reason and the offset, and nothing the sender wrote.
+// Error returns the reason and the offset. It includes nothing from the document.
 func (e *Error) Error() string {
 	return "canonical: " + string(e.Reason) + " at byte " + strconv.Itoa(e.Offset)
 }
 
-// newError cuts the pointer to an ancestor that is short enough.
+// newError returns an Error. If pointer is too long, it uses the nearest ancestor that fits.
 func newError(reason Reason, offset int, pointer jsontext.Pointer) *Error {
-	for len(pointer) > maxPointer {
+	for len(pointer) > maxPointerLength {
 		pointer = pointer.Parent()
 	}
 	return &Error{Reason: reason, Offset: offset, Pointer: string(pointer)}
 }
 
-// refusal turns an error of the JSON library into an [*Error]. The library's own
-// error is not wrapped, because its text quotes the document.
-func refusal(raw []byte, err error) *Error {
+// convertSyntaxError converts a parse error from the JSON library to an [*Error]. It doesn't wrap err, because err's
+// message quotes the document.
+func convertSyntaxError(raw []byte, err error) *Error {
 	var syntactic *jsontext.SyntacticError
 	if !errors.As(err, &syntactic) { // io.EOF: there was no value at all
 		return newError(ReasonSyntax, len(raw), "")
@@ -76,14 +75,14 @@ func refusal(raw []byte, err error) *Error {
 	case errors.Is(err, jsontext.ErrDuplicateName):
 		reason = ReasonDuplicate
 	case !errors.Is(err, io.ErrUnexpectedEOF):
-		reason = reasonAt(raw[offset:])
+		reason = classifySyntaxError(raw[offset:])
 	}
 	return newError(reason, offset, syntactic.JSONPointer)
 }
 
-// reasonAt tells apart the faults that the library reports alike, by the bytes at
-// which it stopped rather than by the text of its error.
-func reasonAt(rest []byte) Reason {
+// classifySyntaxError distinguishes problems that the library reports with the same error type. It inspects rest, the
+// input from where parsing stopped, so that it doesn't depend on the wording of the library's messages.
+func classifySyntaxError(rest []byte) Reason {
 	if len(rest) == 0 {
 		return ReasonSyntax
 	}

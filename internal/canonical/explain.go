@@ -14,7 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// Explain returns why raw was refused, in the words of a person who typed it. It has nothing of the document.
+// Explain returns a message for a user who wrote the rejected document raw by hand. It adds a hint for common errors,
+// such as a trailing comma or curly quotes. The message contains no field names or values from the document.
 func (e *Error) Explain(raw []byte) string {
 	at := min(e.Offset, len(raw))
 	const space = " \t\r\n"
@@ -26,49 +27,51 @@ func (e *Error) Explain(raw []byte) string {
 		cause = "the text must be UTF-8, not Latin-1 or UTF-16"
 	case e.Reason == ReasonNumber:
 		cause = "readers of JSON would round this number; write it as text"
-	case e.Reason != ReasonSyntax && e.Reason != ReasonTrailing || len(rest) == 0:
-	case lastComma.Match(rest) || bytes.HasSuffix(before, []byte(",")) && (next == '}' || next == ']'):
+	case e.Reason != ReasonSyntax && e.Reason != ReasonTrailing || len(rest) == 0: // no hint applies
+	case trailingCommaPattern.Match(rest) ||
+		bytes.HasSuffix(before, []byte(",")) && (next == '}' || next == ']'):
 		cause = "delete the comma after the last value"
 	case next != '"' && spelling.Stray(string(next)) != "":
 		cause = "there is " + spelling.Describe(next) + "; JSON needs straight double quotes and plain spaces"
-	case bareName.Match(raw):
+	case unquotedNamePattern.Match(raw):
 		cause = "names need double quotes, which a shell can remove"
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%s at byte %d: %s", e.Reason, e.Offset, cause), ": ")
 }
 
 var (
-	lastComma = regexp.MustCompile(`^,\s*([}\]]|$)`)
-	bareName  = regexp.MustCompile(`^\s*\{\s*\pL`)
+	trailingCommaPattern = regexp.MustCompile(`^,\s*([}\]]|$)`)
+	unquotedNamePattern  = regexp.MustCompile(`^\s*\{\s*\pL`)
 )
 
-// OtherType finds the first member that both documents have, but with different types. It returns the member's path, such as
-// "lines.0.amount", and the types, such as "a number" and "text". If there is none, the path is empty.
+// OtherType finds the first field that exists in both JSON documents but has a different type in each. It returns the
+// field's path, such as "lines.0.amount", and the two types, such as "a number" and "text". The path is empty if there
+// is no such field, or if either document is invalid.
 func OtherType(a, b []byte) (path, inA, inB string) {
 	var x, y any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
 		return "", "", ""
 	}
-	path, inA, inB = otherType("", x, y)
+	path, inA, inB = findTypeMismatch("", x, y)
 	return strings.TrimPrefix(path, "."), inA, inB
 }
 
-func otherType(at string, a, b any) (path, inA, inB string) {
-	inA, ofA := members(a)
-	inB, ofB := members(b)
+func findTypeMismatch(at string, a, b any) (path, inA, inB string) {
+	inA, childrenA := inspectValue(a)
+	inB, childrenB := inspectValue(b)
 	if inA != inB {
 		return at, inA, inB
 	}
-	for _, name := range slices.Sorted(maps.Keys(ofA)) {
-		if other, ok := ofB[name]; ok && path == "" {
-			path, inA, inB = otherType(at+"."+name, ofA[name], other)
+	for _, name := range slices.Sorted(maps.Keys(childrenA)) {
+		if other, ok := childrenB[name]; ok && path == "" {
+			path, inA, inB = findTypeMismatch(at+"."+name, childrenA[name], other)
 		}
 	}
 	return path, inA, inB
 }
 
-// members returns the type of a value, and the values inside it.
-func members(v any) (string, map[string]any) {
+// inspectValue returns the name of a decoded JSON value's type, and its children keyed by field name or array index.
+func inspectValue(v any) (string, map[string]any) {
 	switch v := v.(type) {
 	case map[string]any:
 		return "an object", v

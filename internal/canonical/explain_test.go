@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestAsPeopleWriteIt writes details again as editors and shells do. They stay the same, or the message names the cause.
-func TestAsPeopleWriteIt(t *testing.T) {
+// This test alters JSON as editors and shells do. Either the canonical form is the same, or the error names the cause.
+func TestExplainNamesCommonSyntaxErrors(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
 		amount, name := fmt.Sprintf("%d.%02d", r.IntN(1000), r.IntN(100)), []string{"amount", "größe", "a b"}[r.IntN(3)]

@@ -15,8 +15,8 @@ import (
 
 const seedCorpus = "testdata/fuzz/FuzzObject"
 
-// TestSeedCorpus keeps the committed seeds from vanishing unnoticed.
-func TestSeedCorpus(t *testing.T) {
+// TestSeedCorpusExists keeps the committed seeds from vanishing unnoticed.
+func TestSeedCorpusExists(t *testing.T) {
 	seeds, err := filepath.Glob(filepath.Join(seedCorpus, "*"))
 	if err != nil || len(seeds) < 16 {
 		t.Fatalf("%d seeds in %s (%v), want at least 16", len(seeds), seedCorpus, err)
@@ -32,9 +32,8 @@ func TestSeedCorpus(t *testing.T) {
 	}
 }
 
-// FuzzObject looks for an accepted document whose form is not stable, has another
-// value than the document, or breaks a limit, and for a refusal that the standard
-// library's parser shows to be wrong.
+// FuzzObject searches for an accepted document whose canonical form is unstable, has a different value, or exceeds the
+// limit. It also searches for syntax errors in documents that encoding/json accepts.
 func FuzzObject(f *testing.F) {
 	for _, v := range readVectors(f).Vectors {
 		f.Add(v.input())
@@ -48,7 +47,7 @@ func FuzzObject(f *testing.F) {
 			t.Fatalf("input changed from %q to %q", before, raw)
 		}
 		if err != nil {
-			checkRefusal(t, raw, err, strict)
+			checkRejection(t, raw, err, strict)
 			return
 		}
 		if strict != nil {
@@ -62,7 +61,9 @@ func FuzzObject(f *testing.F) {
 			t.Fatalf("the form of %q is %q, %v", form, again, err)
 		}
 		var input, output, decoded any
-		if err := errors.Join(json.Unmarshal(raw, &input), json.Unmarshal(form, &output), canonical.Decode(raw, len(raw), &decoded)); err != nil {
+		if err := errors.Join(
+			json.Unmarshal(raw, &input), json.Unmarshal(form, &output), canonical.Decode(raw, len(raw), &decoded),
+		); err != nil {
 			t.Fatalf("%q: accepted, and yet %v", raw, err)
 		}
 		if !reflect.DeepEqual(input, output) || !reflect.DeepEqual(input, decoded) {
@@ -71,7 +72,7 @@ func FuzzObject(f *testing.F) {
 	})
 }
 
-func checkRefusal(t *testing.T, raw []byte, object, strict error) {
+func checkRejection(t *testing.T, raw []byte, object, strict error) {
 	t.Helper()
 	var refused *canonical.Error
 	if !errors.As(object, &refused) {

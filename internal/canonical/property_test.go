@@ -22,10 +22,10 @@ type member struct {
 	value any
 }
 
-// texts draws what names and strings are made of, with the code points where
-// UTF-8 and UTF-16 order differ, and without what is refused.
+// texts generates valid field names and strings, including code points that sort differently in UTF-8 and UTF-16.
 func texts() *rapid.Generator[string] {
-	special := rapid.SampledFrom([]rune("\"\\/\b\f\n\r\t\x01\x1f\x7f\u0080é\u2028\u2029\ud7ff\ue000\ufb33\ufdcf\ufffd\U00010000\U0001f600\U0010fffd"))
+	special := rapid.SampledFrom([]rune("\"\\/\b\f\n\r\t\x01\x1f\x7f\u0080é\u2028\u2029" +
+		"\ud7ff\ue000\ufb33\ufdcf\ufffd\U00010000\U0001f600\U0010fffd"))
 	anyRune := rapid.Rune().Filter(func(r rune) bool {
 		return r != 0 && r&0xfffe != 0xfffe && (r < 0xfdd0 || r > 0xfdef)
 	})
@@ -58,9 +58,8 @@ func objects(depth int) *rapid.Generator[[]member] {
 	})
 }
 
-// TestEverySpellingHasOneForm writes one document in two random ways, with other
-// order, white space, escapes and spellings of numbers, and compares both forms
-// with what a reference written for this test makes of the value.
+// This test writes one document in two random ways, varying field order, whitespace, escapes, and number notation. It
+// compares both canonical forms with the output of a reference implementation.
 func TestEverySpellingHasOneForm(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		document := objects(3).Draw(t, "document")
@@ -130,7 +129,9 @@ func (s speller) value(text []byte, value any) []byte {
 }
 
 func (s speller) text(text []byte, value string) []byte {
-	short := map[rune]string{'"': `\"`, '\\': `\\`, '/': `\/`, '\b': `\b`, '\f': `\f`, '\n': `\n`, '\r': `\r`, '\t': `\t`}
+	short := map[rune]string{
+		'"': `\"`, '\\': `\\`, '/': `\/`, '\b': `\b`, '\f': `\f`, '\n': `\n`, '\r': `\r`, '\t': `\t`,
+	}
 	text = append(text, '"')
 	for _, r := range value {
 		switch escape := short[r]; {
@@ -180,7 +181,7 @@ func shortest(value float64) (digits string, exponent int) {
 	return strings.NewReplacer(".", "", "-", "").Replace(mantissa), exponent
 }
 
-// reference is RFC 8785 as its text has it, written apart from the code.
+// reference is an independent, literal implementation of RFC 8785.
 func reference(text []byte, value any) []byte {
 	switch value := value.(type) {
 	case []member:

@@ -59,7 +59,7 @@ func readVectors(t testing.TB) vectorFile {
 	return file
 }
 
-func TestVectors(t *testing.T) {
+func TestResultsMatchVectors(t *testing.T) {
 	file := readVectors(t)
 	for _, v := range file.Vectors {
 		t.Run(v.Name, func(t *testing.T) {
@@ -84,9 +84,8 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// TestRFC8785Samples runs the published samples. A sample that is not an object
-// is put into one. values.json holds a number that rounds: it is refused as it
-// stands, and gives the published bytes with the rounding done beforehand.
+// TestRFC8785Samples runs the published samples, wrapping any that isn't an object. values.json contains a number that
+// would be rounded, so it must be rejected. With that number rounded first, it must give the published output.
 func TestRFC8785Samples(t *testing.T) {
 	inputs, err := filepath.Glob("testdata/rfc8785/input/*.json")
 	if err != nil || len(inputs) != 7 {
@@ -133,7 +132,9 @@ func TestRFC8785Numbers(t *testing.T) {
 			t.Fatal(err)
 		}
 		double := math.Float64frombits(value)
-		for _, literal := range []string{want, strconv.FormatFloat(double, 'e', -1, 64), strconv.FormatFloat(double, 'f', -1, 64)} {
+		for _, literal := range []string{
+			want, strconv.FormatFloat(double, 'e', -1, 64), strconv.FormatFloat(double, 'f', -1, 64),
+		} {
 			got, err := canonical.Object(fmt.Appendf(nil, `{"n":%s}`, literal), 1<<10)
 			if err != nil {
 				t.Errorf("%s as %s: %v", bits, literal, err)

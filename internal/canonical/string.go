@@ -5,9 +5,10 @@ import (
 	"unicode/utf8"
 )
 
-// faultInText finds U+0000 and noncharacters in a quoted JSON string. The string
-// must be valid JSON already: escapes are complete and surrogates come in pairs.
-func faultInText(quoted []byte) (reason Reason, at int) {
+// checkString finds the first U+0000 or noncharacter in a quoted JSON string, and returns the reason and the offset.
+// The reason is empty if there is none. The string must already be valid JSON, with complete escapes and paired
+// surrogates, because unescape doesn't check lengths.
+func checkString(quoted []byte) (reason Reason, at int) {
 	for i := 0; i < len(quoted); {
 		character, size := rune(quoted[i]), 1
 		switch {
@@ -27,22 +28,22 @@ func faultInText(quoted []byte) (reason Reason, at int) {
 	return "", 0
 }
 
-// unescape decodes the escape sequence at the start of valid JSON text. Of the
-// two-character escapes, none of which stands for a refused character, it returns
-// the second character.
+// unescape decodes the valid JSON escape sequence at the start of text. For a two-character escape such as \n, it
+// returns the second character undecoded. That is sufficient, because none of those escapes encodes a rejected
+// character.
 func unescape(text []byte) (character rune, size int) {
 	if text[1] != 'u' {
 		return rune(text[1]), 2
 	}
-	character = hex4(text[2:6])
+	character = parseHex4(text[2:6])
 	if !utf16.IsSurrogate(character) {
 		return character, 6
 	}
-	return utf16.DecodeRune(character, hex4(text[8:12])), 12
+	return utf16.DecodeRune(character, parseHex4(text[8:12])), 12
 }
 
-// hex4 reads four hexadecimal digits, which must be valid.
-func hex4(digits []byte) rune {
+// parseHex4 parses four hexadecimal digits, which must be valid.
+func parseHex4(digits []byte) rune {
 	var value rune
 	for _, digit := range digits[:4] {
 		value <<= 4
@@ -55,8 +56,8 @@ func hex4(digits []byte) rune {
 	return value
 }
 
-// isNoncharacter reports whether Unicode has set character aside for ever: the
-// last two of each plane, and U+FDD0 to U+FDEF.
+// isNoncharacter reports whether character is a code point that Unicode permanently reserves: the last two of each
+// plane, and U+FDD0 to U+FDEF.
 func isNoncharacter(character rune) bool {
 	return character&0xfffe == 0xfffe || 0xfdd0 <= character && character <= 0xfdef
 }
