@@ -1,4 +1,7 @@
-// Package httpclient creates all HTTP clients of Pawl. They close dead HTTP/2 connections, and never repeat a POST as a GET.
+// Package httpclient creates all of Pawl's HTTP clients. They detect dead HTTP/2 connections, and never follow a
+// redirect that would turn a POST into a GET.
+//
+// Start with [New]. For requests that must be sent at most once, [Once] also disables net/http's automatic retries.
 package httpclient
 
 import (
@@ -12,15 +15,16 @@ import (
 const (
 	// A request that times out doesn't close its HTTP/2 connection. Without pings, all later requests use the dead
 	// connection until the kernel gives up, which takes many minutes.
-	pingAfter  = 10 * time.Second // of silence
-	pingWithin = 10 * time.Second
+	pingAfterIdle = 10 * time.Second // idle time before a ping is sent
+	pingTimeout   = 10 * time.Second // time to wait for the reply before closing the connection
 
-	maxRedirects = 10 // as in net/http
-	longestWait  = time.Hour
+	maxRedirects  = 10 // as in net/http
+	maxRetryAfter = time.Hour
 )
 
-// New returns a client for one server, with the settings of http.DefaultTransport. If the program replaced that transport with
-// one of another type, the client uses the replacement as it is.
+// New returns a client with the settings of http.DefaultTransport, except that one host can use the whole pool of idle
+// connections. If the application has replaced http.DefaultTransport with a type other than *http.Transport, the client
+// uses that transport unchanged.
 func New() *http.Client {
 	t, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {
@@ -31,18 +35,20 @@ func New() *http.Client {
 	return With(t)
 }
 
-// With returns a client that owns the transport.
+// With returns a client that uses t and follows redirects as [KeepMethod] describes. It modifies t to enable HTTP/2
+// pings, so the caller must not share t.
 func With(t *http.Transport) *http.Client {
 	t.HTTP2 = cmp.Or(t.HTTP2, &http.HTTP2Config{})
-	t.HTTP2.SendPingTimeout, t.HTTP2.PingTimeout = pingAfter, pingWithin
+	t.HTTP2.SendPingTimeout, t.HTTP2.PingTimeout = pingAfterIdle, pingTimeout
 	return KeepMethod(&http.Client{Transport: t})
 }
 
-// KeepMethod returns a copy of a client that follows a redirect only with the same method. After 301, 302, or 303, net/http
-// would send a GET without the body, and return its response as that of the POST.
+// KeepMethod returns a copy of c that follows a redirect only if the method stays the same, and otherwise returns the
+// redirect response. By default, net/http follows a 301, 302, or 303 with a GET that has no body, and the caller would
+// mistake that response for the result of its POST.
 func KeepMethod(c *http.Client) *http.Client {
-	kept := *c
-	kept.CheckRedirect = func(next *http.Request, via []*http.Request) (err error) {
+	clone := *c
+	clone.CheckRedirect = func(next *http.Request, via []*http.Request) (err error) {
 		if c.CheckRedirect != nil {
 			err = c.CheckRedirect(next, via)
 		} else if len(via) >= maxRedirects {
@@ -53,24 +59,24 @@ func KeepMethod(c *http.Client) *http.Client {
 		}
 		return err
 	}
-	return &kept
+	return &clone
 }
 
-// NoRedirect is the CheckRedirect of a client that follows no redirect.
+// NoRedirect is an http.Client.CheckRedirect function that disables redirects.
 func NoRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// RetryAfter returns how long a response asks the client to wait, up to an hour. The header has seconds or a date.
-// Without a valid header, the result is zero.
+// RetryAfter returns the delay in a response's Retry-After header, capped at one hour. The header can contain seconds
+// or a date. If it is missing or invalid, the result is zero.
 func RetryAfter(h http.Header) time.Duration {
 	value := h.Get("Retry-After")
 	at, err := http.ParseTime(value)
 	if err != nil {
 		seconds, _ := strconv.ParseUint(value, 10, 32) // zero if it isn't a number, and the maximum if it is too large
-		return min(time.Duration(seconds)*time.Second, longestWait)
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 	}
-	now, err := http.ParseTime(h.Get("Date")) // the server's clock can differ from ours
+	now, err := http.ParseTime(h.Get("Date")) // prefer the server's clock, which may differ from the local one
 	if err != nil {
 		now = time.Now()
 	}
-	return min(max(at.Sub(now), 0), longestWait)
+	return min(max(at.Sub(now), 0), maxRetryAfter)
 }

@@ -45,7 +45,7 @@ func replaceDefault(t *testing.T, with http.RoundTripper) {
 	http.DefaultTransport = with
 }
 
-func TestDeadConnection(t *testing.T) {
+func TestDeadHTTP2ConnectionIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var http2 http.Protocols
 		http2.SetUnencryptedHTTP2(true)
@@ -53,12 +53,15 @@ func TestDeadConnection(t *testing.T) {
 		go server.Serve(l)
 		defer server.Close()
 		var last atomic.Pointer[lossy]
-		replaceDefault(t, &http.Transport{Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) {
-			ours, theirs := net.Pipe()
-			l <- theirs
-			last.Store(&lossy{Conn: ours})
-			return last.Load(), nil
-		}})
+		replaceDefault(t, &http.Transport{
+			Protocols: &http2,
+			DialContext: func(context.Context, string, string) (net.Conn, error) {
+				ours, theirs := net.Pipe()
+				l <- theirs
+				last.Store(&lossy{Conn: ours})
+				return last.Load(), nil
+			},
+		})
 		c := New()
 		c.Timeout = 5 * time.Second
 		responds := func() bool {
@@ -78,7 +81,7 @@ func TestDeadConnection(t *testing.T) {
 	})
 }
 
-func TestReplacedDefault(t *testing.T) {
+func TestNewUsesReplacedDefaultTransport(t *testing.T) {
 	replaceDefault(t, http.NewFileTransport(http.Dir(t.TempDir())))
 	r, err := New().Get("file:///")
 	if err != nil {
@@ -87,7 +90,7 @@ func TestReplacedDefault(t *testing.T) {
 	r.Body.Close()
 }
 
-func TestRedirects(t *testing.T) {
+func TestRedirectsNeverChangeMethod(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		if status, err := strconv.Atoi(r.URL.Path[1:]); err == nil {
@@ -119,7 +122,7 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
-func TestRetryAfter(t *testing.T) {
+func TestRetryAfterParsesSecondsAndDates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := func(d time.Duration) string { return time.Now().Add(d).UTC().Format(http.TimeFormat) }
 		for value, want := range map[string]time.Duration{

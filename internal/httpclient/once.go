@@ -12,31 +12,37 @@ import (
 	"time"
 )
 
-var errNotRepeated = errors.New("the connection or stream ended after the request was written, so it isn't sent again")
+var errRetryBlocked = errors.New("the connection or stream ended after the request was written, " +
+	"so it isn't sent again")
 
-// Once returns a transport that writes each request at most once, unless its method is GET, HEAD, OPTIONS, or TRACE. base must be
-// an *http.Transport, or pass each request and its context to one. Nil is the transport of [New], with short-lived idle connections.
+// Once returns a transport that sends each request at most once, unless its method is [Safe]. Without it, net/http can
+// silently retry a request that the server has already processed.
 //
-// If a request gets no connection and doesn't follow a redirect, no server has seen it, and the error wraps notSent.
+// base must be an *http.Transport, or must pass each request and its context to one. If base is nil, Once uses the
+// transport of [New] with a short idle timeout.
+//
+// The error for an unsafe method wraps notSent only if no server can have seen the request: it never got a connection,
+// and it isn't the result of a redirect.
 func Once(base http.RoundTripper, notSent error) http.RoundTripper {
 	if base != nil {
-		return once{base: base, notSent: notSent}
+		return onceTransport{base: base, notSent: notSent}
 	}
 	t, ok := New().Transport.(*http.Transport)
-	if !ok { // the program has replaced the default
-		return once{base: http.DefaultTransport, notSent: notSent}
+	if !ok { // the application has replaced http.DefaultTransport
+		return onceTransport{base: http.DefaultTransport, notSent: notSent}
 	}
-	// If a server closes an idle connection just as a request leaves, the outcome is unknown. Some do so after two seconds.
+	// If the server closes an idle connection just as a request is sent, the request's outcome is unknown. Some servers
+	// do that after two seconds, so close idle connections first.
 	t.IdleConnTimeout = time.Second
-	return once{base: t, notSent: notSent}
+	return onceTransport{base: t, notSent: notSent}
 }
 
-type once struct {
+type onceTransport struct {
 	base    http.RoundTripper
 	notSent error
 }
 
-// Safe reports whether a method changes nothing at the server, by RFC 9110.
+// Safe reports whether RFC 9110 defines an HTTP method as safe (read-only). An empty method means GET.
 func Safe(method string) bool {
 	switch method {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
@@ -45,20 +51,20 @@ func Safe(method string) bool {
 	return false
 }
 
-// RoundTrip closes both ways in which net/http repeats a request that the server may have processed [B5]. A nil GetBody
-// closes neither for a request without a body.
-func (o once) RoundTrip(r *http.Request) (*http.Response, error) {
+// RoundTrip sends r and blocks both of net/http's ways to retry a request that the server may have processed, one in
+// HTTP/2 and one in HTTP/1 [B5]. Setting GetBody to nil would block neither for a request without a body.
+func (o onceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if Safe(r.Method) {
 		return o.base.RoundTrip(r)
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	var connecting, connected, written atomic.Bool
 
-	// HTTP/2 repeats a request whose stream the server reset with PROTOCOL_ERROR. Each attempt announces its connection,
-	// and then checks the context before it writes.
+	// HTTP/2 retries a request if the server resets its stream with PROTOCOL_ERROR. Each attempt calls the connection
+	// hooks and then checks the context before it writes, so canceling the context in a hook stops the retry.
 	stopIfWritten := func() {
 		if written.Load() {
-			cancel(errNotRepeated)
+			cancel(errRetryBlocked)
 		}
 	}
 	out := r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -73,8 +79,9 @@ func (o once) RoundTrip(r *http.Request) (*http.Response, error) {
 		WroteHeaderField: func(string, []string) { written.Store(true) },
 	}))
 
-	// HTTP/1 can write before it checks the context. It repeats a request only if the header's map has one of these
-	// entries. In lowercase, they mean the same to the server.
+	// HTTP/1 can write before it checks the context, so canceling isn't enough. It retries an unsafe request only if
+	// the header map has one of these exact keys. Lowercase keys hide them from net/http, and the server treats header
+	// names as case-insensitive.
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 		if values, ok := out.Header[name]; ok {
 			lower := strings.ToLower(name)
@@ -85,11 +92,12 @@ func (o once) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	response, err := o.base.RoundTrip(out)
 	if err != nil {
-		if errors.Is(context.Cause(ctx), errNotRepeated) {
-			err = errNotRepeated
+		if errors.Is(context.Cause(ctx), errRetryBlocked) {
+			err = errRetryBlocked
 		}
 		cancel(err)
-		// A base that reports nothing proves nothing. After a redirect, the first server has seen the request [C2].
+		// Report "not sent" only with proof. If base never called the trace hooks, it may have sent the request. After
+		// a redirect (r.Response is set), the first server has already seen the request [C2].
 		if connecting.Load() && !connected.Load() && r.Response == nil {
 			return nil, fmt.Errorf("%w: %w", o.notSent, err)
 		}

@@ -29,8 +29,8 @@ func dyingServer(t *testing.T, requests *atomic.Int32) string {
 	return server.URL
 }
 
-// resettingServer is dyingServer for HTTP/2 without TLS. It resets the second stream with PROTOCOL_ERROR, which net/http's
-// server can't be made to do.
+// resettingServer is like dyingServer, for HTTP/2 without TLS. It resets the second stream with PROTOCOL_ERROR, which
+// net/http's server can't be made to do.
 func resettingServer(t *testing.T, requests *atomic.Int32) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -54,7 +54,7 @@ func resettingServer(t *testing.T, requests *atomic.Int32) string {
 	return "http://" + listener.Addr().String()
 }
 
-// serveFrames has its numbers from RFC 9113 and RFC 7541.
+// serveFrames is a minimal HTTP/2 server. Its constants are from RFC 9113 and RFC 7541.
 func serveFrames(conn net.Conn, requests *atomic.Int32) {
 	const (
 		headers, reset, settings = 1, 3, 4
@@ -91,8 +91,11 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// arrivals returns how often a request reaches a server that fails after it has read it, on a connection that was used before.
-func arrivals(t *testing.T, wrap func(http.RoundTripper) http.RoundTripper, http2 bool, header, body string) (int32, error) {
+// countArrivals sends a request on a reused connection to a server that reads it and then fails. It returns how many
+// times the server received the request.
+func countArrivals(
+	t *testing.T, wrap func(http.RoundTripper) http.RoundTripper, http2 bool, header, body string,
+) (int32, error) {
 	var requests atomic.Int32
 	base, serve := &http.Transport{}, dyingServer
 	if http2 {
@@ -123,21 +126,22 @@ func arrivals(t *testing.T, wrap func(http.RoundTripper) http.RoundTripper, http
 	return requests.Load() - 1, err
 }
 
-func TestOnceNeverRepeats(t *testing.T) { // [B5]
+func TestOnceNeverResendsRequest(t *testing.T) { // [B5]
 	for _, http2 := range []bool{false, true} {
 		for _, header := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 			for _, body := range []string{"", "book"} {
-				n, err := arrivals(t, newOnce, http2, header, body)
+				n, err := countArrivals(t, newOnce, http2, header, body)
 				if n != 1 || err == nil || errors.Is(err, errNotSent) {
-					t.Errorf("with HTTP/2 %v, %s, and the body %q, the request arrived %d times: %v", http2, header, body, n, err)
+					t.Errorf("with HTTP/2 %v, %s, and the body %q, the request arrived %d times: %v",
+						http2, header, body, n, err)
 				}
 			}
 		}
 	}
 }
 
-// The usual advice isn't enough. This also shows that the servers above make net/http repeat a request.
-func TestWrongTransportsRepeat(t *testing.T) {
+// Clearing GetBody, the usual advice, isn't enough. This also proves that the test servers trigger net/http's retries.
+func TestNaiveTransportsResendRequest(t *testing.T) {
 	changing := func(change func(*http.Request)) func(http.RoundTripper) http.RoundTripper {
 		return func(base http.RoundTripper) http.RoundTripper {
 			return transportFunc(func(r *http.Request) (*http.Response, error) {
@@ -148,21 +152,23 @@ func TestWrongTransportsRepeat(t *testing.T) {
 		}
 	}
 	noGetBody := changing(func(r *http.Request) { r.GetBody = nil })
-	if n, _ := arrivals(t, noGetBody, false, "Idempotency-Key", ""); n != 2 {
+	if n, _ := countArrivals(t, noGetBody, false, "Idempotency-Key", ""); n != 2 {
 		t.Errorf("without GetBody, the request arrived %d times over HTTP/1", n)
 	}
 	noKey := changing(func(r *http.Request) { r.GetBody, r.Header = nil, http.Header{} })
-	if n, _ := arrivals(t, noKey, true, "Idempotency-Key", ""); n != 2 {
+	if n, _ := countArrivals(t, noKey, true, "Idempotency-Key", ""); n != 2 {
 		t.Errorf("without GetBody and the key, the request arrived %d times over HTTP/2", n)
 	}
 }
 
-func TestOnceSaysWhatWasNotSent(t *testing.T) {
+func TestOnceReportsNotSentOnlyWithoutConnection(t *testing.T) {
 	untrusted := httptest.NewUnstartedServer(nil)
 	untrusted.Config.ErrorLog = log.New(io.Discard, "", 0)
 	untrusted.StartTLS()
 	defer untrusted.Close()
-	refusing := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, io.EOF }}
+	refusing := &http.Transport{
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, io.EOF },
+	}
 	silent := transportFunc(func(*http.Request) (*http.Response, error) { return nil, io.EOF })
 	for name, c := range map[string]struct {
 		base    http.RoundTripper
