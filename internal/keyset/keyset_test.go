@@ -21,11 +21,11 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// The answers of a source.
+// The possible results of a key lookup.
 const (
 	found   = "found"
 	none    = "none"
-	unknown = "unknown" // it can't be found out now
+	unknown = "unknown" // the lookup returned an error
 )
 
 func want(t *testing.T, s Source, id, answer string) {
@@ -61,8 +61,8 @@ func keySet(t *testing.T, keys ...jose.JSONWebKey) []byte {
 	return raw
 }
 
-// rocaModulus returns a modulus as the chips with the fault of ROCA made it, except that its factors
-// needn't be primes: each is k × M + (65537^a mod M), where M is the product of the first primes.
+// rocaModulus builds a modulus as the chips affected by ROCA did, except that its factors may not be prime. Each is k ×
+// M + (65537^a mod M), where M is the product of the first primes.
 func rocaModulus(bits int) *big.Int {
 	m := big.NewInt(1)
 	for p := int64(2); p <= 701; p++ {
@@ -77,7 +77,7 @@ func rocaModulus(bits int) *big.Int {
 	return new(big.Int).Mul(factor(1_000_003), factor(1_234_567))
 }
 
-func TestUnusableKeys(t *testing.T) {
+func TestUnusableKeysAreSkipped(t *testing.T) {
 	p384, err := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -89,17 +89,19 @@ func TestUnusableKeys(t *testing.T) {
 		"ROCA": {Key: &rsa.PublicKey{N: rocaModulus(2048), E: 65537}}, "short RSA": {Key: ofBits(2047)}, "long RSA": {Key: ofBits(4097)},
 		"P-384": {Key: p384.Public()}, "symmetric": {Key: []byte("secret")}, "for encryption": {Key: testKey("key-1").Public(), Use: "enc"},
 	} {
-		set, err := parse(keySet(t, k, publicKey("key-2")))
+		set, err := parseKeySet(keySet(t, k, publicKey("key-2")))
 		if err != nil || len(set.Keys) != 1 || set.Keys[0].KeyID != "key-2" {
 			t.Errorf("%s: got the keys %v, error %v, want only key-2", name, set.Keys, err)
 		}
 	}
-	if set, err := parse(keySet(t, jose.JSONWebKey{Key: ofBits(2048)}, jose.JSONWebKey{Key: ofBits(4096)})); err != nil || len(set.Keys) != 2 {
+	if set, err := parseKeySet(
+		keySet(t, jose.JSONWebKey{Key: ofBits(2048)}, jose.JSONWebKey{Key: ofBits(4096)}),
+	); err != nil || len(set.Keys) != 2 {
 		t.Errorf("RSA keys at the limits: got %d keys, error %v, want 2", len(set.Keys), err)
 	}
 }
 
-// withdrawals are key sets that were read and don't have key-1, or say that other people know it.
+// withdrawals returns valid key sets that either lack key-1 or expose a private key.
 func withdrawals(t *testing.T) map[string][]byte {
 	other := keySet(t, publicKey("key-2"))
 	leaked := jose.JSONWebKey{Key: testKey("key-1"), KeyID: "key-1"}
@@ -114,12 +116,18 @@ func withdrawals(t *testing.T) map[string][]byte {
 	}
 }
 
-// unreadable are documents that say nothing about the keys.
+// unreadable returns documents that aren't JWK sets.
 func unreadable() map[string][]byte {
-	return map[string][]byte{"nothing": nil, "HTML": []byte("<html>"), "half": []byte(`{"keys":[`), "an error": []byte(`{"error":"busy"}`), "no list": []byte(`{"keys":{}}`)}
+	return map[string][]byte{
+		"nothing":  nil,
+		"HTML":     []byte("<html>"),
+		"half":     []byte(`{"keys":[`),
+		"an error": []byte(`{"error":"busy"}`),
+		"no list":  []byte(`{"keys":{}}`),
+	}
 }
 
-func TestFile(t *testing.T) {
+func TestKeyFileIsReadOnEachLookup(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "jwks.json")
 	s, err := Open(path)
 	if err != nil {
@@ -144,7 +152,7 @@ func TestFile(t *testing.T) {
 	want(t, s, "key-1", found)
 }
 
-// negativeSerial returns a certificate for the key that crypto/x509 refuses to read.
+// negativeSerial returns a certificate for the key that crypto/x509 can't parse.
 func negativeSerial(t *testing.T, key crypto.Signer) []byte {
 	template := &x509.Certificate{SerialNumber: big.NewInt(0x7abcde)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -154,8 +162,8 @@ func negativeSerial(t *testing.T, key crypto.Signer) []byte {
 	return bytes.Replace(der, []byte{0x7a, 0xbc, 0xde}, []byte{0x8a, 0xbc, 0xde}, 1)
 }
 
-// TestKeysAsIssuersWriteThem has flaws that leave the key's value clear, in each type of key.
-func TestKeysAsIssuersWriteThem(t *testing.T) {
+// These encoding errors leave the key's value unambiguous. Each is tried with each key type.
+func TestHarmlessKeyEncodingErrorsAreAccepted(t *testing.T) {
 	rsaKey, _ := rsa.GenerateKey(rand.Reader, 2048)
 	ecKey, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	for _, key := range []crypto.Signer{rsaKey, ecKey, testKey("key-1")} {
@@ -185,7 +193,7 @@ func TestKeysAsIssuersWriteThem(t *testing.T) {
 			members := maps.Clone(written.Keys[0])
 			maps.Copy(members, changes)
 			raw, _ := json.Marshal(map[string]any{"keys": []any{members}})
-			if set, err := parse(raw); err != nil || !bytes.Equal(keySet(t, set.Keys...), keySet(t, good)) {
+			if set, err := parseKeySet(raw); err != nil || !bytes.Equal(keySet(t, set.Keys...), keySet(t, good)) {
 				t.Errorf("%T with %s: got %d keys, error %v, want the same key", key, name, len(set.Keys), err)
 			}
 		}

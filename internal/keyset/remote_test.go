@@ -15,16 +15,16 @@ import (
 
 // endpoint is the server of a key set, without a network, so that tests can move the clock.
 type endpoint struct {
-	status int
-	body   []byte
-	err    error
-	asked  int
-	wait   chan struct{} // if not nil, each response waits for it
+	status   int
+	body     []byte
+	err      error
+	requests int
+	wait     chan struct{} // if not nil, each response waits for it
 }
 
 // RoundTrip implements http.RoundTripper.
 func (e *endpoint) RoundTrip(r *http.Request) (*http.Response, error) {
-	e.asked++
+	e.requests++
 	if e.wait != nil {
 		select {
 		case <-e.wait:
@@ -35,11 +35,14 @@ func (e *endpoint) RoundTrip(r *http.Request) (*http.Response, error) {
 	if e.err != nil {
 		return nil, e.err
 	}
-	return &http.Response{StatusCode: e.status, Status: http.StatusText(e.status), Body: io.NopCloser(bytes.NewReader(e.body)), Request: r}, nil
+	return &http.Response{
+		StatusCode: e.status, Status: http.StatusText(e.status),
+		Body: io.NopCloser(bytes.NewReader(e.body)), Request: r,
+	}, nil
 }
 
 func remote(body []byte) (Source, *endpoint) {
-	u, e := newKeyURL("https://approvals.example/jwks"), &endpoint{status: http.StatusOK, body: body}
+	u, e := newRemoteKeySet("https://approvals.example/jwks"), &endpoint{status: http.StatusOK, body: body}
 	u.client = &http.Client{Transport: e}
 	return u.find, e
 }
@@ -50,22 +53,21 @@ func TestCase_CB16_EndpointDown(t *testing.T) {
 		want(t, s, "key-1", found)
 		e.err = errors.New("no route to host")
 		want(t, s, "key-2", unknown)
-		for time.Sleep(refreshAfter); e.asked < 50; time.Sleep(retryAfter) {
+		for time.Sleep(refreshAfter); e.requests < 50; time.Sleep(minFetchInterval) {
 			want(t, s, "key-1", found) // valid while cached
 			want(t, s, "key-2", unknown)
 		}
-		time.Sleep(keepFor)
+		time.Sleep(maxCacheAge)
 		want(t, s, "key-1", unknown)
 		e.err, e.body = nil, keySet(t, publicKey("key-2")) // up again, after a rotation
-		time.Sleep(retryAfter)
+		time.Sleep(minFetchInterval)
 		want(t, s, "key-2", found)
-		time.Sleep(retryAfter)
+		time.Sleep(minFetchInterval)
 		want(t, s, "key-1", none)
 	})
 }
 
-// TestWithdrawnKey has sets that were read and say no. They take effect with the next reading.
-func TestWithdrawnKey(t *testing.T) {
+func TestWithdrawnKeyIsDroppedOnRefresh(t *testing.T) {
 	for name, body := range withdrawals(t) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -77,18 +79,17 @@ func TestWithdrawnKey(t *testing.T) {
 				time.Sleep(time.Second)
 				want(t, s, "key-1", none)
 				want(t, s, "key-1", unknown) // not read again yet
-				if e.asked != 2 {
-					t.Errorf("the URL was read %d times, want 2", e.asked)
+				if e.requests != 2 {
+					t.Errorf("the URL was read %d times, want 2", e.requests)
 				}
 			})
 		})
 	}
 }
 
-// TestUnreadableSet has responses that say nothing about the keys. The cached set stays.
-func TestUnreadableSet(t *testing.T) {
+func TestInvalidResponseKeepsCachedKeys(t *testing.T) {
 	bodies := unreadable()
-	bodies["more than 1 MiB"] = append([]byte(`{"keys":[]}`), bytes.Repeat([]byte(" "), maxSet)...)
+	bodies["more than 1 MiB"] = append([]byte(`{"keys":[]}`), bytes.Repeat([]byte(" "), maxSetSize)...)
 	for _, status := range []int{http.StatusCreated, http.StatusFound, http.StatusNotFound, http.StatusBadGateway} {
 		bodies[http.StatusText(status)] = []byte(`{"keys":[]}`)
 	}
@@ -111,9 +112,8 @@ func TestUnreadableSet(t *testing.T) {
 	}
 }
 
-// TestSlowEndpoint has a response that doesn't come. Only requests that need it wait, and a caller who
-// hangs up doesn't end the reading for the others.
-func TestSlowEndpoint(t *testing.T) {
+// While a fetch hangs, only lookups that need its result wait. A canceled caller doesn't abort the fetch.
+func TestSlowFetchDoesNotBlockCachedLookups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, e := remote(keySet(t, publicKey("key-1")))
 		want(t, s, "key-1", found)
@@ -142,8 +142,7 @@ func TestSlowEndpoint(t *testing.T) {
 	})
 }
 
-// TestRealServer reads a key set over HTTP, and follows no redirect.
-func TestRealServer(t *testing.T) {
+func TestFetchDoesNotFollowRedirects(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/moved" {
 			http.Redirect(w, r, "/jwks", http.StatusFound)
@@ -161,9 +160,11 @@ func TestRealServer(t *testing.T) {
 	}
 }
 
-// TestSlowKeys has many requests that wait for one slow reading. They share its result, and each can give up earlier.
-func TestSlowKeys(t *testing.T) {
-	for delay, answer := range map[time.Duration]string{3 * time.Second: found, 9 * time.Second: found, time.Hour: unknown} {
+// Lookups that wait for one slow fetch share its result, and each can be canceled while it waits.
+func TestConcurrentLookupsShareOneFetch(t *testing.T) {
+	for delay, answer := range map[time.Duration]string{
+		3 * time.Second: found, 9 * time.Second: found, time.Hour: unknown,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, e := remote(keySet(t, publicKey("key-1")))
 			e.wait = make(chan struct{})
@@ -179,8 +180,8 @@ func TestSlowKeys(t *testing.T) {
 				t.Errorf("a caller who hung up got the error %v", err)
 			}
 			requests.Wait()
-			if e.asked != 1 {
-				t.Errorf("with a delay of %v, the URL was read %d times, want once", delay, e.asked)
+			if e.requests != 1 {
+				t.Errorf("with a delay of %v, the URL was read %d times, want once", delay, e.requests)
 			}
 		})
 	}
