@@ -1,5 +1,7 @@
-// Package place finds values in the JSON of providers. A place is the names of fields, such as data.refund.id. In a list, a
-// number selects an item. A name can have dots itself, as @odata.id has.
+// Package place looks up values in a provider's JSON by field path (a "place"). Start with [Find].
+//
+// A path is a list of field names separated by dots, such as data.refund.id. In an array, a number selects an element,
+// starting at 0. A field name can itself contain dots, as in @odata.id.
 package place
 
 import (
@@ -9,19 +11,20 @@ import (
 	"strings"
 )
 
-// Find returns the JSON at a place, or nil.
-func Find(raw json.RawMessage, place string) json.RawMessage {
-	return find(raw, strings.Split(place, "."))
+// Find returns the JSON value at path, or nil if there is none.
+func Find(raw json.RawMessage, path string) json.RawMessage {
+	return findPath(raw, strings.Split(path, "."))
 }
 
-func find(raw json.RawMessage, names []string) json.RawMessage {
+func findPath(raw json.RawMessage, names []string) json.RawMessage {
 	if len(names) == 0 {
 		return raw
 	}
 	var object map[string]json.RawMessage
 	if json.Unmarshal(raw, &object) == nil {
+		// A dot may be part of a field name, so try each prefix of the path as the name, shortest first.
 		for n := 1; n <= len(names); n++ {
-			if found := find(object[strings.Join(names[:n], ".")], names[n:]); found != nil {
+			if found := findPath(object[strings.Join(names[:n], ".")], names[n:]); found != nil {
 				return found
 			}
 		}
@@ -32,10 +35,10 @@ func find(raw json.RawMessage, names []string) json.RawMessage {
 	if err != nil || json.Unmarshal(raw, &list) != nil || i < 0 || i >= len(list) {
 		return nil
 	}
-	return find(list[i], names[1:])
+	return findPath(list[i], names[1:])
 }
 
-// Text returns JSON as text. Of a string, it is the content.
+// Text returns the unquoted content of a JSON string, "" for null, and the JSON text of any other value.
 func Text(raw json.RawMessage) string {
 	var s string
 	if json.Unmarshal(raw, &s) == nil {
@@ -44,5 +47,5 @@ func Text(raw json.RawMessage) string {
 	return string(raw)
 }
 
-// Unmarked returns a body without the byte order mark that some servers put before JSON.
+// Unmarked returns body without the byte order mark that some servers put before JSON.
 func Unmarked(body []byte) []byte { return bytes.TrimPrefix(body, []byte("\ufeff")) }
