@@ -1,7 +1,12 @@
-// Package secret reads secrets and keys as people and their editors save them. It accepts what is clear, and otherwise
-// names the cause. No error or warning contains a secret.
+// Package secret reads tokens, passwords, and PEM files. It tolerates unambiguous formatting that editors and shells
+// add, such as UTF-16 or a byte order mark (BOM), and explains other formatting problems. Errors and warnings never
+// contain a secret.
 //
-// It never joins lines or removes quotes, because the other side can have the same characters. It warns instead.
+// It never joins lines or removes quotes, because the other party's copy of the secret may contain the same characters.
+// It returns a warning instead.
+//
+// Start with secret.go for tokens and passwords, or pem.go for certificates and private keys. Both use file.go to read
+// and decode files.
 package secret
 
 import (
@@ -18,37 +23,37 @@ import (
 )
 
 const (
-	maxFile = 16 << 20 // far more than all public certificate authorities together
-	mark    = "\ufeff" // the byte order mark
+	maxFileSize = 16 << 20 // far larger than a bundle of all public certificate authorities
+	bom         = "\ufeff" // the byte order mark
 )
 
-// ReadText returns a file of at most 16 MiB without byte order marks. It converts UTF-16 to UTF-8.
+// ReadText reads a text file of at most 16 MiB. It converts UTF-16 to UTF-8, and removes byte order marks.
 func ReadText(path string) ([]byte, error) {
-	text, err := read(path)
-	return []byte(unmarked(text)), err
+	text, err := readFile(path)
+	return []byte(stripBOMs(text)), err
 }
 
-// unmarked also removes the marks before later lines, which come from joining files.
-func unmarked(text string) string {
-	return strings.ReplaceAll(strings.TrimPrefix(text, mark), "\n"+mark, "\n")
+// stripBOMs removes a BOM from the start of every line. Concatenating files leaves BOMs on lines after the first.
+func stripBOMs(text string) string {
+	return strings.ReplaceAll(strings.TrimPrefix(text, bom), "\n"+bom, "\n")
 }
 
-// read keeps the marks of a file in UTF-8.
-func read(path string) (string, error) {
+// readFile is like ReadText, but keeps the BOMs of a UTF-8 file.
+func readFile(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", fmt.Errorf("%w%s", err, spelling.Hint(path))
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if len(raw) > maxFile {
+	raw, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if len(raw) > maxFileSize {
 		return "", fmt.Errorf("%s has more than 16 MiB; check the path", path)
 	}
-	return fromUTF16(string(raw)), err
+	return decodeUTF16(string(raw)), err
 }
 
-// fromUTF16 returns text in other encodings as it is.
-func fromUTF16(raw string) string {
+// decodeUTF16 converts raw to UTF-8 if it is recognizable as UTF-16, and otherwise returns it unchanged.
+func decodeUTF16(raw string) string {
 	if len(raw)%2 != 0 || !strings.Contains(raw, "\x00") {
 		return raw
 	}
@@ -57,8 +62,9 @@ func fromUTF16(raw string) string {
 		for pair := range slices.Chunk([]byte(raw), 2) {
 			units = append(units, order.Uint16(pair))
 		}
-		// Without a mark, only Latin letters are clear: every second byte is zero.
-		if text, marked := strings.CutPrefix(string(utf16.Decode(units)), mark); marked || slices.Max(units) <= unicode.MaxLatin1 {
+		// Without a BOM, UTF-16 is unambiguous only for Latin-1 text, in which every second byte is zero.
+		if text, hasBOM := strings.CutPrefix(string(utf16.Decode(units)), bom); hasBOM ||
+			slices.Max(units) <= unicode.MaxLatin1 {
 			return text
 		}
 	}

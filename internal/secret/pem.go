@@ -12,11 +12,12 @@ import (
 	"unicode/utf8"
 )
 
-// KeyPair reads a certificate with its chain, and its private key. Both are in PEM.
+// KeyPair reads a certificate chain and its private key from PEM files. Unlike tls.LoadX509KeyPair, it decodes the
+// files with [ReadText], and its errors explain common format problems.
 func KeyPair(certificatePath, keyPath string) (tls.Certificate, error) {
 	certificate, err := ReadText(certificatePath)
-	key, noKey := ReadText(keyPath)
-	if err := cmp.Or(err, noKey); err != nil {
+	key, keyErr := ReadText(keyPath)
+	if err := cmp.Or(err, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
 	pair, err := tls.X509KeyPair(certificate, key)
@@ -24,16 +25,19 @@ func KeyPair(certificatePath, keyPath string) (tls.Certificate, error) {
 	case err == nil:
 		return pair, nil
 	case bytes.Contains(key, []byte("ENCRYPTED")):
-		return pair, fmt.Errorf("the key in %s is encrypted; write it without a passphrase: openssl pkey -in %[1]s -out NEW", keyPath)
+		return pair, fmt.Errorf("the key in %s is encrypted; "+
+			"write it without a passphrase: openssl pkey -in %[1]s -out NEW", keyPath)
 	}
 	return pair, cmp.Or(checkPEM(certificatePath, certificate), checkPEM(keyPath, key), err)
 }
 
-// Certificates reads the certificates in a PEM file. It skips invalid ones, as crypto/x509 does, but needs a valid one.
+// Certificates reads the certificates in a PEM file. Like crypto/x509, it skips invalid ones. It returns an error if
+// none is valid.
 func Certificates(path string) (all []*x509.Certificate, err error) {
 	text, err := ReadText(path)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" && len(block.Headers) == 0 {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil &&
+			block.Type == "CERTIFICATE" && len(block.Headers) == 0 {
 			all = append(all, c)
 		}
 	}
@@ -43,7 +47,7 @@ func Certificates(path string) (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
-// checkPEM says why a file has no block of PEM. If it has one, the error is nil.
+// checkPEM returns nil if text contains a PEM block, and otherwise an error that names the likely cause.
 func checkPEM(path string, text []byte) error {
 	var cause string
 	switch block, _ := pem.Decode(text); {
@@ -53,7 +57,7 @@ func checkPEM(path string, text []byte) error {
 		cause = "it is empty"
 	case !utf8.Valid(text):
 		cause = "it is binary, such as DER or PKCS #12; convert it with openssl"
-	case bytes.HasPrefix(text, []byte("LS0tLS1CRUdJTi")): // -----BEGIN
+	case bytes.HasPrefix(text, []byte("LS0tLS1CRUdJTi")): // "-----BEGIN" in base64
 		cause = "all of it is in base64; decode it with base64 -d"
 	case bytes.Contains(text, []byte(`-----\n`)):
 		cause = `it has \n in place of line breaks`
@@ -63,16 +67,18 @@ func checkPEM(path string, text []byte) error {
 	return fmt.Errorf("%s isn't in PEM: %s", path, cause)
 }
 
-// AuthorityHint returns the advice to add to an error if it is about an unknown certificate authority, and otherwise "".
+// AuthorityHint returns advice to append to err's message if err reports an unknown certificate authority. Otherwise,
+// it returns "".
 func AuthorityHint(err error) string {
 	if !errors.As(err, new(x509.UnknownAuthorityError)) {
 		return ""
 	}
-	// Go reads this file itself, and silently skips what it can't use.
+	// crypto/x509 silently ignores this file if it is unusable, so read it again to report the problem.
 	if path := os.Getenv("SSL_CERT_FILE"); path != "" {
 		if _, err := Certificates(path); err != nil {
 			return "; SSL_CERT_FILE can't be used: " + err.Error()
 		}
 	}
-	return "; to trust a private certificate authority, set SSL_CERT_FILE to its certificate, in PEM and UTF-8 without a byte order mark"
+	return "; to trust a private certificate authority, set SSL_CERT_FILE to its certificate, " +
+		"in PEM and UTF-8 without a byte order mark"
 }

@@ -10,85 +10,99 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// List is the content of a file with tokens or with the secrets of a webhook.
+// List is the content of a file that contains bearer tokens or webhook secrets.
 type List struct {
-	Secrets []string // one for each word, without byte order marks
-	// Marked has the secrets that follow a byte order mark, with the mark. A program that reads the same file uses this form.
+	Secrets []string // the file's whitespace-separated words, without byte order marks (BOMs)
+	// Marked contains each secret that follows a BOM again, with the BOM included. Another application that reads the
+	// same file may treat the BOM as part of the secret.
 	Marked   []string
-	Warnings []string
+	Warnings []string // likely formatting errors
 }
 
-// ReadList reads a file that has at least one secret.
+// ReadList reads a file of whitespace-separated secrets. It returns an error if the file contains none.
 func ReadList(path string) (l List, err error) {
-	text, err := read(path)
+	text, err := readFile(path)
 	if err != nil {
 		return l, fmt.Errorf("a secret can't be read: %w", err)
 	}
 	for word := range strings.FieldsSeq(text) {
-		plain, marked := strings.CutPrefix(word, mark)
+		plain, hasBOM := strings.CutPrefix(word, bom)
 		if plain == "" {
 			continue
 		}
-		if l.Secrets = append(l.Secrets, plain); marked {
+		if l.Secrets = append(l.Secrets, plain); hasBOM {
 			l.Marked = append(l.Marked, word)
 		}
 	}
 	if l.Secrets == nil {
 		return l, fmt.Errorf("the file %s is empty; write the secret into it", path)
 	}
-	for i, line := range strings.Split(unmarked(text), "\n") {
+	for i, line := range strings.Split(stripBOMs(text), "\n") {
 		l.Warnings = append(l.Warnings, Doubts(fmt.Sprintf("line %d of %s", i+1, path), strings.TrimSpace(line))...)
 	}
 	if n := len(l.Secrets); n > 1 {
-		l.Warnings = append(l.Warnings, fmt.Sprintf("%s has %d secrets, because each line and each word is one; if it is one secret that was wrapped, write it in one line", path, n))
+		l.Warnings = append(l.Warnings, fmt.Sprintf(
+			"%s has %d secrets, because each line and each word is one; "+
+				"if it is one secret that was wrapped, write it in one line",
+			path, n))
 	}
 	return l, nil
 }
 
-// Password reads the password in a file, without the line breaks at its end. An empty one gets only a warning, because a
-// database may need none. A byte order mark stays, because the database can have its password from the same file.
+// Password reads a password from a file and removes trailing line breaks. An empty password causes only a warning,
+// because the database may not need one. A UTF-8 BOM is kept, because the database's password may have been set from
+// the same file.
 func Password(path string) (password string, warnings []string, err error) {
-	text, err := read(path)
+	text, err := readFile(path)
 	if err != nil {
 		return "", nil, err
 	}
 	if password = strings.TrimRight(text, "\r\n"); password == "" {
-		return "", []string{"the password file " + path + " is empty; write the password into it, unless the database needs none"}, nil
+		return "", []string{
+			"the password file " + path + " is empty; write the password into it, unless the database needs none",
+		}, nil
 	}
 	return password, Doubts("the password in "+path, password), nil
 }
 
-// Token returns the bearer token that a client sends. The text can be the whole content of a file.
+// Token extracts a client's bearer token from text, which can be the raw content of a file. It removes BOMs and
+// surrounding whitespace, and returns an error unless the rest is printable ASCII without spaces.
 func Token(text string) (string, error) {
-	token := strings.TrimSpace(unmarked(fromUTF16(text)))
+	token := strings.TrimSpace(stripBOMs(decodeUTF16(text)))
 	for _, r := range token {
 		switch {
 		case r == '\n' || r == '\r':
-			return "", errors.New("the bearer token has a line break, so it was wrapped or is two tokens; use one token in one line")
+			return "", errors.New("the bearer token has a line break, so it was wrapped or is two tokens; " +
+				"use one token in one line")
 		case r <= ' ' || r > '~':
-			return "", fmt.Errorf("the bearer token has %s, which no token has; use only the token itself", spelling.Describe(r))
+			return "", fmt.Errorf("the bearer token has %s, which no token has; use only the token itself",
+				spelling.Describe(r))
 		}
 	}
 	return token, nil
 }
 
-// assignment doesn't match the padding of base64.
-var assignment = regexp.MustCompile(`^(export |set |\$env:)?[A-Za-z_]\w* ?= ?[!-<>-~]`)
+// assignmentPattern matches a pasted shell assignment, such as "export NAME=value". It requires a character other than
+// "=" after the equals sign, so that it doesn't match base64 padding.
+var assignmentPattern = regexp.MustCompile(`^(export |set |\$env:)?[A-Za-z_]\w* ?= ?[!-<>-~]`)
 
-// Doubts returns a warning if a secret has a part that is probably a mistake. The name says where the secret is.
+// Doubts returns a warning if secret contains something that is probably unintended, such as quotes, and otherwise nil.
+// name describes the secret's location for the warning.
 func Doubts(name, secret string) []string {
-	var part string
+	var problem string
 	switch {
 	case !utf8.ValidString(secret) || strings.Contains(secret, "\x00"):
-		part = "bytes that aren't text in UTF-8, perhaps from Latin-1 or UTF-16"
-	case assignment.MatchString(secret):
-		part = "the form NAME=value"
+		problem = "bytes that aren't text in UTF-8, perhaps from Latin-1 or UTF-16"
+	case assignmentPattern.MatchString(secret):
+		problem = "the form NAME=value"
 	case spelling.Stray(secret) != "":
-		part = spelling.Stray(secret)
+		problem = spelling.Stray(secret)
 	case strings.ContainsAny(secret, "\r\n"):
-		part = "a line break, so perhaps it was wrapped"
+		problem = "a line break, so perhaps it was wrapped"
 	default:
 		return nil
 	}
-	return []string{name + " has " + part + "; Pawl uses it as it is, so remove what doesn't belong to the secret"}
+	return []string{
+		name + " has " + problem + "; Pawl uses it as it is, so remove what doesn't belong to the secret",
+	}
 }

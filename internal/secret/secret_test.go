@@ -27,14 +27,18 @@ func write(t *testing.T, path string, content []byte) {
 	}
 }
 
-// TestSecretsAsPeopleSaveThem: each reader returns the secret without a word, or names the cause and changes nothing.
-func TestSecretsAsPeopleSaveThem(t *testing.T) {
+// Each reader either returns the secret without a warning, or names the formatting problem and doesn't repair it.
+func TestReadersReturnSecretOrExplainFormatProblem(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{})
 	r, path := rand.New(source), filepath.Join(t.TempDir(), "file")
 	for range 1000 {
 		raw := make([]byte, 16+r.IntN(50))
 		_, _ = source.Read(raw)
-		value := []string{hex.EncodeToString(raw), base64.URLEncoding.EncodeToString(raw), "whsec_" + base64.StdEncoding.EncodeToString(raw)}[r.IntN(3)]
+		value := []string{
+			hex.EncodeToString(raw),
+			base64.URLEncoding.EncodeToString(raw),
+			"whsec_" + base64.StdEncoding.EncodeToString(raw),
+		}[r.IntN(3)]
 		forms := []struct{ text, cause string }{
 			{value, ""},
 			{`"` + value + `"`, "a quote"},
@@ -55,7 +59,8 @@ func TestSecretsAsPeopleSaveThem(t *testing.T) {
 			} else if strings.ReplaceAll(got, "\r", "") != form.text {
 				t.Fatalf("%s reads %q as %q", reader, saved, got)
 			}
-			if !strings.Contains(said, form.cause) || form.cause == "" && said != "" || strings.Contains(said, value[6:16]) {
+			if !strings.Contains(said, form.cause) || form.cause == "" && said != "" ||
+				strings.Contains(said, value[6:16]) {
 				t.Fatalf("%s says %q about %q; want %q, and no secret", reader, said, saved, form.cause)
 			}
 		}
@@ -63,17 +68,19 @@ func TestSecretsAsPeopleSaveThem(t *testing.T) {
 		check("ReadList", strings.Join(l.Secrets, "\n"), l.Warnings, err)
 		token, err := Token(string(saved))
 		check("Token", token, Doubts("it", token), err)
-		if bytes.HasPrefix(saved, []byte(mark)) {
-			form.text, form.cause = mark+form.text, cmp.Or(spelling.Stray(form.text), "a byte order mark")
+		if bytes.HasPrefix(saved, []byte(bom)) {
+			form.text, form.cause = bom+form.text, cmp.Or(spelling.Stray(form.text), "a byte order mark")
 		}
 		password, warnings, err := Password(path)
 		check("Password", password, warnings, err)
 	}
 }
 
-func TestFilesWithoutASecret(t *testing.T) {
+func TestUnusableSecretFilesAreExplained(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	for content, want := range map[string]string{"\r\n": "is empty", "gr\xfcn": "Latin-1", strings.Repeat("a", maxFile+1): "16 MiB"} {
+	for content, want := range map[string]string{
+		"\r\n": "is empty", "gr\xfcn": "Latin-1", strings.Repeat("a", maxFileSize+1): "16 MiB",
+	} {
 		write(t, path, []byte(content))
 		l, noList := ReadList(path)
 		_, warnings, err := Password(path)
@@ -88,7 +95,7 @@ func TestFilesWithoutASecret(t *testing.T) {
 	}
 }
 
-func TestPEMAsPeopleSaveIt(t *testing.T) {
+func TestPEMIsReadOrFormatProblemIsExplained(t *testing.T) {
 	site := httptest.NewTLSServer(nil)
 	site.Close()
 	private, err := x509.MarshalPKCS8PrivateKey(site.TLS.Certificates[0].PrivateKey)
@@ -99,7 +106,7 @@ func TestPEMAsPeopleSaveIt(t *testing.T) {
 	key := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
 	r, path := rand.New(rand.NewPCG(1, 2)), filepath.Join(t.TempDir(), "tls")
 	for range 40 {
-		write(t, path+".crt", secrettest.Save(r, certificate+mark+certificate))
+		write(t, path+".crt", secrettest.Save(r, certificate+bom+certificate))
 		write(t, path+".key", secrettest.Save(r, key))
 		pair, err := KeyPair(path+".crt", path+".key")
 		all, noList := Certificates(path + ".crt")
