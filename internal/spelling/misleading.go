@@ -19,21 +19,26 @@ const (
 	ideographicSpace = '\u3000'
 	blackFlag        = '🏴'
 
-	// mostAccents is the number of nonspacing marks on one letter that UTS 39, section 5.4, allows. More can cover other text.
-	mostAccents = 4
-	// mostVariants is the number of ideographs with a variation selector in one text. Names need few, and many can spell a message.
-	mostVariants = 4
+	// maxAccents is the number of nonspacing marks that UTS 39, section 5.4, allows on one letter. A taller stack can
+	// cover other text.
+	maxAccents = 4
+	// maxVariants limits the ideographs with a variation selector in one text. Real names need only a few, and a long
+	// sequence can encode a hidden message.
+	maxVariants = 4
 )
 
-// Misleading returns the byte offsets of the characters that a reader would miss, or that reorder or cover others.
+// Misleading returns the sorted byte offsets of the characters in s that could deceive a reader, because they are
+// invisible, reorder the text, or cover other characters.
 //
-// An invisible character is ordinary if the reader sees its effect. That holds for a joiner in the contexts of UAX 31 and UTS 39,
-// for the parts of an emoji sequence of UTS 51, for the variant of an ideograph, and for the wide space in a Japanese name.
-// Plain spaces and line feeds are ordinary too.
+// Plain spaces and line feeds are allowed, as are invisible characters that have a visible effect:
+//   - joiners, in the contexts that UAX 31 and UTS 39 permit
+//   - the parts of an emoji sequence (UTS 51)
+//   - the variation selector of an ideograph
+//   - the ideographic space inside East Asian text, such as a Japanese name
 func Misleading(s string) []int {
 	var found, variants []int
-	accents := 0
-	flagEnd := 0
+	accents := 0 // length of the current run of combining marks
+	flagEnd := 0 // end offset of the last valid flag emoji's tags
 	for i, r := range s {
 		before, after := s[:i], s[i+runeLen(s[i:]):]
 		if unicode.In(r, unicode.Mn, unicode.Me) {
@@ -43,22 +48,22 @@ func Misleading(s string) []int {
 		}
 		switch {
 		case r == blackFlag:
-			flagEnd = len(s) - len(after) + regionOfFlag(after)
+			flagEnd = len(s) - len(after) + flagTagsLen(after)
 		case i < flagEnd, r == ' ', r == '\n':
 		case selectsIdeograph(before, r):
 			variants = append(variants, i)
-		case accents > mostAccents, invisible(r) && !hasEffect(before, r, after):
+		case accents > maxAccents, isInvisible(r) && !hasVisibleEffect(before, r, after):
 			found = append(found, i)
 		}
 	}
-	if len(variants) > mostVariants {
+	if len(variants) > maxVariants {
 		found = append(found, variants...)
 		slices.Sort(found)
 	}
 	return found
 }
 
-// Reveal writes line feeds and the characters that can mislead as their numbers.
+// Reveal replaces line feeds and [Misleading] characters with their code points, such as [U+202E].
 func Reveal(s string) string {
 	var b strings.Builder
 	misleading := Misleading(s)
@@ -72,8 +77,10 @@ func Reveal(s string) string {
 	return b.String()
 }
 
-// Prose tidies a text that only people read, such as a reason, so that its typography doesn't count as misleading. Each line end
-// becomes a line feed, and each unusual space a plain one. Never use it for a value that a program gets.
+// Prose normalizes the whitespace in free text, such as a reason, so that harmless typography isn't reported as
+// misleading. It trims the text, and converts line endings to line feeds and unusual spaces to plain ones.
+//
+// Use it only for text that is meant for humans, never for a value that software receives.
 func Prose(s string) string {
 	s = strings.TrimSpace(strings.ReplaceAll(s, "\r\n", "\n"))
 	var b strings.Builder
@@ -88,7 +95,7 @@ func Prose(s string) string {
 		case unicode.IsSpace(r):
 			b.WriteByte(' ')
 		case r == nonJoiner && unicode.Is(unicode.Arabic, lastRune(s[:i])):
-			// Writers of Persian also type it after letters that don't join anyway.
+			// Drop it. Persian writers also type a non-joiner after letters that wouldn't join anyway.
 		default:
 			b.WriteRune(r)
 		}
@@ -96,12 +103,13 @@ func Prose(s string) string {
 	return b.String() + s[copied:]
 }
 
-// hasEffect reports whether a reader sees what an invisible character does between its neighbors.
-func hasEffect(before string, r rune, after string) bool {
+// hasVisibleEffect reports whether the invisible character r changes how the text around it is rendered.
+func hasVisibleEffect(before string, r rune, after string) bool {
 	last, next := lastRune(before), firstRune(after)
 	switch r {
 	case nonJoiner:
-		return breaksConnection(before, after) || endsWithVirama(before) && unicode.IsLetter(next) && next >= utf8.RuneSelf
+		return breaksConnection(before, after) ||
+			endsWithVirama(before) && unicode.IsLetter(next) && next >= utf8.RuneSelf
 	case joiner:
 		return joinsEmoji(before, next) || endsWithVirama(before) && !unicode.Is(dependentVowel, next)
 	case emojiStyle:
@@ -109,7 +117,7 @@ func hasEffect(before string, r rune, after string) bool {
 	case textStyle:
 		return unicode.Is(pictographic, last)
 	case ideographicSpace:
-		return before != "" && after != "" && (eastAsian(last) || eastAsian(next))
+		return before != "" && after != "" && (isEastAsian(last) || isEastAsian(next))
 	}
 	// Mongolian has its own variation selectors, and a separator before a final vowel.
 	return unicode.Is(unicode.Mongolian, r) && unicode.Is(unicode.Mongolian, last) && unicode.IsLetter(last)
@@ -117,15 +125,16 @@ func hasEffect(before string, r rune, after string) bool {
 
 // breaksConnection reports whether two letters would join without a non-joiner, as in Persian.
 func breaksConnection(before, after string) bool {
-	last := lastRune(strings.TrimRightFunc(before, nonspacing))
-	next := firstRune(strings.TrimLeftFunc(after, nonspacing))
+	last := lastRune(strings.TrimRightFunc(before, isNonspacing))
+	next := firstRune(strings.TrimLeftFunc(after, isNonspacing))
 	return unicode.Is(joinsNext, last) && unicode.Is(joinsPrevious, next)
 }
 
-// endsWithVirama reports whether a joiner after s would choose the form of a conjunct, as in the scripts of India.
+// endsWithVirama reports whether s ends with a letter and a virama, the mark that suppresses a vowel in Indic scripts.
+// A joiner or non-joiner in that position selects how the consonants combine.
 func endsWithVirama(s string) bool {
 	const viramaClass = 9
-	stem := strings.TrimRightFunc(s, nonspacing)
+	stem := strings.TrimRightFunc(s, isNonspacing)
 	letter := lastRune(stem)
 	if !unicode.IsLetter(letter) || unicode.In(letter, unicode.Latin, unicode.Greek, unicode.Cyrillic) {
 		return false
@@ -135,6 +144,7 @@ func endsWithVirama(s string) bool {
 	})
 }
 
+// joinsEmoji reports whether a joiner between before and next would connect two emoji.
 func joinsEmoji(before string, next rune) bool {
 	last, size := utf8.DecodeLastRuneInString(before)
 	if skinTone := last >= 0x1F3FB && last <= 0x1F3FF; skinTone || last == emojiStyle {
@@ -143,9 +153,10 @@ func joinsEmoji(before string, next rune) bool {
 	return unicode.Is(pictographic, last) && unicode.Is(pictographic, next)
 }
 
-// regionOfFlag returns the size of the tags at the start of s, if they make a black flag that of England, Scotland, or Wales.
-// UTS 51 recommends no other tag sequence, and the tags of any other one can spell a message.
-func regionOfFlag(s string) int {
+// flagTagsLen returns the length in bytes of the tag characters at the start of s, if they turn a preceding black flag
+// into the flag of England, Scotland, or Wales. Otherwise, it returns 0. UTS 51 recommends no other tag sequence, and
+// arbitrary tags can encode a hidden message.
+func flagTagsLen(s string) int {
 	const firstTag = 0xE0000
 	for _, region := range []string{"gbeng", "gbsct", "gbwls"} {
 		tags := strings.Map(func(r rune) rune { return firstTag + r }, region+"\x7f")
@@ -156,18 +167,19 @@ func regionOfFlag(s string) int {
 	return 0
 }
 
-// selectsIdeograph reports whether r is one of the variation selectors that are in use for ideographs, and follows one.
+// selectsIdeograph reports whether r follows an ideograph and is one of the variation selectors used for ideographs.
 func selectsIdeograph(before string, r rune) bool {
 	inUse := r >= 0xFE00 && r <= 0xFE02 || r >= 0xE0100 && r <= 0xE011F
 	return inUse && unicode.Is(unicode.Unified_Ideograph, lastRune(before))
 }
 
-func eastAsian(r rune) bool {
+func isEastAsian(r rune) bool {
 	punctuation := r > ideographicSpace && r <= 0x303F || r == 'ー' || r >= '！' && r <= '～'
-	return punctuation || !invisible(r) && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul)
+	return punctuation ||
+		!isInvisible(r) && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul)
 }
 
-func nonspacing(r rune) bool { return unicode.Is(unicode.Mn, r) }
+func isNonspacing(r rune) bool { return unicode.Is(unicode.Mn, r) }
 
 func firstRune(s string) rune {
 	r, _ := utf8.DecodeRuneInString(s)

@@ -8,7 +8,7 @@ import (
 // tags spells ASCII in invisible tag characters.
 func tags(s string) string { return strings.Map(func(r rune) rune { return 0xE0000 + r }, s) }
 
-func TestOrdinaryTextStays(t *testing.T) {
+func TestRevealLeavesOrdinaryTextUnchanged(t *testing.T) {
 	for name, s := range map[string]string{
 		"Japanese name":           "山田\u3000太郎",
 		"name in katakana":        "メアリー\u3000スミス",
@@ -64,11 +64,13 @@ func TestMisleadingTextIsRevealed(t *testing.T) {
 	}
 }
 
-// TestNoNeighborHidesARun tries each invisible character twice in a row, in each context that makes one of them ordinary.
-func TestNoNeighborHidesARun(t *testing.T) {
-	contexts := [][2]string{{"a", "b"}, {"ی", "خ"}, {"क्", "ष"}, {"👩", "💻"}, {"🏴", ""}, {"1", "\u20e3"}, {"葛", "城"}, {"ᠠ", "ᠠ"}}
+// This test tries each invisible character twice in a row, in each context that allows a single one.
+func TestRepeatedInvisibleCharacterIsMisleading(t *testing.T) {
+	contexts := [][2]string{
+		{"a", "b"}, {"ی", "خ"}, {"क्", "ष"}, {"👩", "💻"}, {"🏴", ""}, {"1", "\u20e3"}, {"葛", "城"}, {"ᠠ", "ᠠ"},
+	}
 	for r := range rune(0xE1000) {
-		if !invisible(r) || r == ' ' || r == '\n' || r == ideographicSpace { // a reader sees how wide these are
+		if !isInvisible(r) || r == ' ' || r == '\n' || r == ideographicSpace { // a reader sees how wide these are
 			continue
 		}
 		for _, c := range contexts {
@@ -79,7 +81,7 @@ func TestNoNeighborHidesARun(t *testing.T) {
 	}
 }
 
-func TestProse(t *testing.T) {
+func TestProseNormalizesWhitespace(t *testing.T) {
 	for s, want := range map[string]string{
 		" Charged twice.\r\nSee\tthe ticket.\r\n": "Charged twice.\nSee the ticket.",
 		"12\u202f500\u00a0€\rb\u2029c":            "12 500 €\nb\nc",

@@ -1,6 +1,8 @@
-// Package spelling finds the characters by which two names differ although they look the same. Such characters come
-// from copying and pasting, from line ends of Windows, and from keyboards that type é as two characters. It also finds the
-// characters of a text that can mislead its reader.
+// Package spelling detects invisible characters and Unicode differences that make distinct strings look the same. They
+// typically come from copying and pasting, Windows line endings, and keyboards that enter é as two code points.
+//
+// Start with spelling.go, which normalizes and compares names ([Clean], [Alike]) and describes stray characters for
+// error messages. misleading.go finds characters that could hide or disguise text that a user reads ([Misleading]).
 package spelling
 
 import (
@@ -13,28 +15,31 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Clean returns the clean twin of a name: in Unicode's form NFC, and with nothing invisible at its ends. A name is clean
-// if it equals its twin. Invisible characters inside stay, because emoji and Persian need their joiners.
+// Clean returns the normalized form of a name: Unicode NFC, without leading or trailing whitespace or invisible
+// characters. Invisible characters inside the name are kept, because emoji and Persian need joiners.
 //
-// Use the twin only for comparisons and messages. Another instance can use the name as it is.
-func Clean(name string) string { return trim(norm.NFC.String(name)) }
+// Use the result only for comparisons and messages. It can't replace the name, because another Pawl instance may use
+// the original.
+func Clean(name string) string { return trimInvisible(norm.NFC.String(name)) }
 
-// Flaw says why a name isn't clean, such as "a space (U+0020) at its end". For a clean name, it returns "".
+// Flaw describes why name differs from Clean(name), such as "a space (U+0020) at its end". It returns "" if name is
+// already normalized.
 func Flaw(name string) string {
 	switch {
-	case trim(name) != name:
-		return atEnd(name, trim(name))
+	case trimInvisible(name) != name:
+		return describeTrimmed(name, trimInvisible(name))
 	case Clean(name) != name:
 		return "characters that aren't in Unicode's form NFC, such as a letter with a separate accent"
 	}
 	return ""
 }
 
-// Stray names an invisible character or a quote at an end of a path or an address, such as "a carriage return (U+000D) at
-// its end". If there is none, it returns "".
-func Stray(s string) string { return atEnd(s, strings.TrimFunc(trim(s), quote)) }
+// Stray describes a leading or trailing invisible character or quote in s, which is typically a path or URL. An example
+// is "a carriage return (U+000D) at its end". It returns "" if there is none.
+func Stray(s string) string { return describeTrimmed(s, strings.TrimFunc(trimInvisible(s), isQuote)) }
 
-// Hint returns a remark for an error about a path or an address, if it or one of its folders has a stray character.
+// Hint returns text to append to an error about a path or URL if one of its segments has a [Stray] character, or if it
+// contains a backslash on a system that uses slashes. Otherwise, it returns "".
 func Hint(path string) string {
 	for part := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' || r == '\\' }) {
 		if stray := Stray(part); stray != "" {
@@ -47,8 +52,9 @@ func Hint(path string) string {
 	return ""
 }
 
-// atEnd names an outermost character of s that its trimmed form lacks.
-func atEnd(s, trimmed string) string {
+// describeTrimmed describes the first or last character of s, whichever is missing from trimmed. If both are missing,
+// it describes the last.
+func describeTrimmed(s, trimmed string) string {
 	switch {
 	case s == trimmed:
 		return ""
@@ -60,7 +66,7 @@ func atEnd(s, trimmed string) string {
 	return Describe(last) + " at its end"
 }
 
-// Describe names a character for people, such as "a no-break space (U+00A0)".
+// Describe returns a human-readable name for r, such as "a no-break space (U+00A0)".
 func Describe(r rune) string {
 	name, known := map[rune]string{
 		' ': "a space", '\t': "a tab", '\r': "a carriage return", '\n': "a line break", '"': "a quote", '\'': "a quote",
@@ -68,9 +74,9 @@ func Describe(r rune) string {
 	}[r]
 	switch {
 	case known:
-	case quote(r):
+	case isQuote(r):
 		name = "a curly quote"
-	case invisible(r):
+	case isInvisible(r):
 		name = "an invisible character"
 	default:
 		name = fmt.Sprintf("the character %q", r)
@@ -78,12 +84,13 @@ func Describe(r rune) string {
 	return fmt.Sprintf("%s (%U)", name, r)
 }
 
-// Alike reports whether two names are the same except for case, spaces, invisible characters, and Unicode's forms.
+// Alike reports whether two names are equal, ignoring case, whitespace, invisible characters, and NFC normalization.
 func Alike(a, b string) bool {
-	return strings.EqualFold(visible(a), visible(b))
+	return strings.EqualFold(removeInvisible(a), removeInvisible(b))
 }
 
-// Fold returns the same string for two names exactly if they are Alike. Never store it: Unicode's tables can change.
+// Fold returns a comparison key that is equal for two names if and only if they are [Alike]. Never store the key,
+// because it can change with the Unicode version.
 func Fold(name string) string {
 	return strings.Map(func(r rune) rune {
 		least := r
@@ -91,24 +98,25 @@ func Fold(name string) string {
 			least = min(least, other)
 		}
 		return least
-	}, visible(name))
+	}, removeInvisible(name))
 }
 
-func visible(s string) string {
-	return norm.NFC.String(strings.Join(strings.FieldsFunc(s, invisible), ""))
+// removeInvisible removes all whitespace and invisible characters from s, and converts the rest to NFC.
+func removeInvisible(s string) string {
+	return norm.NFC.String(strings.Join(strings.FieldsFunc(s, isInvisible), ""))
 }
 
-// trim removes what is invisible at the ends of s. It keeps the characters that select the picture of a last emoji or
-// ideograph, because people see their effect.
-func trim(s string) string {
-	s = strings.TrimLeftFunc(s, invisible)
-	visible := strings.TrimRightFunc(s, invisible)
+// trimInvisible removes leading and trailing whitespace and invisible characters. It keeps the tags or the variation
+// selector of a final emoji or ideograph, because they change its appearance.
+func trimInvisible(s string) string {
+	s = strings.TrimLeftFunc(s, isInvisible)
+	visible := strings.TrimRightFunc(s, isInvisible)
 	rest := s[len(visible):]
 	last, _ := utf8.DecodeLastRuneInString(visible)
 	next, size := utf8.DecodeRuneInString(rest)
 	switch {
 	case last < utf8.RuneSelf:
-	case last == '🏴': // tags say which region's flag it is
+	case last == '🏴': // tag characters select the flag's region
 		rest = strings.TrimLeftFunc(rest, func(r rune) bool { return r >= 0xE0020 && r <= 0xE007F })
 	case unicode.In(last, unicode.Symbol, unicode.Punct, unicode.Han) && unicode.Is(unicode.Variation_Selector, next):
 		rest = rest[size:]
@@ -116,13 +124,14 @@ func trim(s string) string {
 	return s[:len(s)-len(rest)]
 }
 
-func invisible(r rune) bool {
+func isInvisible(r rune) bool {
 	if r < utf8.RuneSelf {
 		return r <= ' ' || r == unicode.MaxASCII
 	}
 	const blankBraille = '\u2800'
 	return r == blankBraille ||
-		unicode.In(r, unicode.White_Space, unicode.Cc, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
+		unicode.In(r, unicode.White_Space, unicode.Cc, unicode.Cf,
+			unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
 }
 
-func quote(r rune) bool { return strings.ContainsRune(`"'‘’‚“”„`, r) }
+func isQuote(r rune) bool { return strings.ContainsRune(`"'‘’‚“”„`, r) }

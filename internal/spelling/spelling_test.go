@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestClean(t *testing.T) {
+func TestCleanNormalizesAndFlawExplains(t *testing.T) {
 	const scotland = "🏴\U000E0067\U000E0062\U000E0073\U000E0063\U000E0074\U000E007F"
 	for _, c := range []struct{ name, twin, flaw string }{
 		{"ticket 42", "ticket 42", ""},
@@ -22,8 +22,8 @@ func TestClean(t *testing.T) {
 		{"cafe\u0301", "caf\u00e9", "NFC"},
 		{" ", "", "a space"},
 	} {
-		if twin := Clean(c.name); twin != c.twin || Flaw(twin) != "" {
-			t.Errorf("Clean(%+q) = %+q, want %+q", c.name, twin, c.twin)
+		if normalized := Clean(c.name); normalized != c.twin || Flaw(normalized) != "" {
+			t.Errorf("Clean(%+q) = %+q, want %+q", c.name, normalized, c.twin)
 		}
 		if flaw := Flaw(c.name); !strings.Contains(flaw, c.flaw) || (flaw == "") != (c.flaw == "") {
 			t.Errorf("Flaw(%+q) = %q, want %q", c.name, flaw, c.flaw)
@@ -31,7 +31,7 @@ func TestClean(t *testing.T) {
 	}
 }
 
-func TestStray(t *testing.T) {
+func TestStrayDescribesLeadingOrTrailingCharacter(t *testing.T) {
 	for s, want := range map[string]string{
 		"": "", "Ann's pawl.db": "", "cafe\u0301.db": "",
 		"pawl.db\r": "a carriage return (U+000D) at its end",
@@ -44,16 +44,19 @@ func TestStray(t *testing.T) {
 	}
 }
 
-func TestAlike(t *testing.T) {
-	for other, want := range map[string]bool{"Ren\u00e9 Li": true, "rene\u0301  li ": true, "rene li": false, "": false} {
+func TestAlikeIgnoresCaseSpacesAndNormalForm(t *testing.T) {
+	for other, want := range map[string]bool{
+		"Ren\u00e9 Li": true, "rene\u0301  li ": true, "rene li": false, "": false,
+	} {
 		if Alike("ren\u00e9 li", other) != want {
 			t.Errorf("Alike with %+q must be %v", other, want)
 		}
 	}
 }
 
-func TestHint(t *testing.T) {
-	if got := Hint(`secrets\app.token`); strings.Contains(got, "backslash") == (runtime.GOOS == "windows") || Hint("secrets/app.token") != "" {
+func TestHintReportsBackslashExceptOnWindows(t *testing.T) {
+	if got := Hint(`secrets\app.token`); strings.Contains(got, "backslash") == (runtime.GOOS == "windows") ||
+		Hint("secrets/app.token") != "" {
 		t.Errorf("the hint is %q", got)
 	}
 }
