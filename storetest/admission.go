@@ -8,50 +8,55 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// admissionChecks covers Store.Admit, the atomic insert that creates an operation and uses up its grant or idempotency
+// key. The insert must succeed at most once, and only if the grant matches and is still valid.
 func admissionChecks() checks {
 	return checks{
-		"admission writes the row":                           admissionWritesRow,
-		"admission writes the fence that it is given":        admissionWritesFence,
-		"C-B4 each field of a stored grant must be equal":    storedGrantFields,
-		"C-B8 a stored grant expires after the leeway":       storedGrantExpires,
-		"signed grants have limits on the store's clock":     signedGrantLimits,
-		"keys admit without a grant, grants don't":           keysAndGrants,
-		"C-A5 a repeated admission changes nothing":          repeatedAdmission,
-		"C-B1 C-B6 names are kept and compared as bytes":     namesAreBytes,
-		"C-B13 the store and its caller don't share memory":  noSharedMemory,
-		"C-F17 nothing is written for a store of another ID": otherStoreID,
+		"admission writes the row":                           checkAdmissionWritesRow,
+		"admission writes the fence that it is given":        checkAdmissionWritesFence,
+		"C-B4 each field of a stored grant must be equal":    checkStoredGrantBinding,
+		"C-B8 a stored grant expires after the leeway":       checkStoredGrantExpiry,
+		"signed grants have limits on the store's clock":     checkSignedGrantTimeLimits,
+		"keys admit without a grant, grants don't":           checkOnlyKeysNeedNoGrant,
+		"C-A5 a repeated admission changes nothing":          checkDuplicateAdmission,
+		"C-B1 C-B6 names are kept and compared as bytes":     checkNamesCompareAsBytes,
+		"C-B13 the store and its caller don't share memory":  checkNoSharedMemory,
+		"C-F17 nothing is written for a store of another ID": checkWrongStoreID,
 	}
 }
 
-func admissionWritesRow(w *world) {
-	for _, permission := range []bool{true, false} {
-		name := map[bool]string{true: "with", false: "without"}[permission]
-		stored, keyed := w.issued(name), w.keyed(name)
-		grant := w.find(stored.ID).Grant
-		signed := w.signed(name, w.find(stored.ID).Epoch.Since, grant.ExpiresAt)
+func checkAdmissionWritesRow(f *fixture) {
+	for _, withPermit := range []bool{true, false} {
+		name := map[bool]string{true: "with", false: "without"}[withPermit]
+		stored, keyed := f.storedGrantOp(name), f.keyedOp(name)
+		grant := f.find(stored.ID).Grant
+		signed := f.signedGrantOp(name, f.find(stored.ID).Epoch.Since, grant.ExpiresAt)
 		for _, c := range []struct {
 			n      driver.NewOperation
 			expiry time.Time
 		}{{stored, grant.ExpiresAt}, {keyed, time.Time{}}, {signed, signed.ExpiresAt}} {
-			c.n.Permission = permission
-			o := w.admit(c.n)
-			w.equal("the admitted operation", o, c.n.At(o.CreatedAt, c.expiry))
-			w.equal("its row", w.operation(o.ID), o)
+			c.n.Permission = withPermit
+			o := f.admit(c.n)
+			f.wantEqual("the admitted operation", o, c.n.At(o.CreatedAt, c.expiry))
+			f.wantEqual("its row", f.findOperation(o.ID), o)
 		}
-		if w.Advance != nil {
-			w.equal("the time of the admission", w.operation(stored.ID).CreatedAt, w.now())
+		if f.Advance != nil {
+			f.wantEqual("the time of the admission", f.findOperation(stored.ID).CreatedAt, f.now())
 		}
 	}
 }
 
-func admissionWritesFence(w *world) {
-	if !w.a.Identity().TakesFence {
-		w.Skip("the store doesn't have Identity.TakesFence")
+// checkAdmissionWritesFence checks that Admit stores the caller's initial fencing token (Fence), and ties the call
+// permit (Permitted) to it.
+func checkAdmissionWritesFence(f *fixture) {
+	if !f.a.Identity().TakesFence {
+		f.Skip("the store doesn't have Identity.TakesFence")
 	}
-	k := w.find(w.issued("for its times").ID)
+	k := f.find(f.storedGrantOp("for its times").ID)
 	var all []driver.NewOperation
 	for _, name := range []string{"a", "b", "c", "d"} {
-		all = append(all, w.issued(name), w.keyed(name), w.signed(name, k.Epoch.Since, k.Grant.ExpiresAt))
+		all = append(all,
+			f.storedGrantOp(name), f.keyedOp(name), f.signedGrantOp(name, k.Epoch.Since, k.Grant.ExpiresAt))
 	}
 	for i := range all {
 		all[i].Fence = 1<<52 - 1 - uint64(i)
@@ -59,77 +64,78 @@ func admissionWritesFence(w *world) {
 	}
 	admitted := make([]driver.Operation, len(all))
 	errs := make([]error, len(all))
-	race(len(all), func(i int) { // a store can send them as one group
-		admitted[i], _, errs[i] = w.a.Admit(w.Context(), all[i])
+	race(len(all), func(i int) { // concurrently, so that the store can batch them
+		admitted[i], _, errs[i] = f.a.Admit(f.Context(), all[i])
 	})
 	for i, n := range all {
-		w.must(errs[i])
+		f.must(errs[i])
 		o := admitted[i]
 		permitted := uint64(0)
 		if n.Permission {
 			permitted = n.Fence
 		}
-		w.equal("the fence and the permitted one", []uint64{o.Fence, o.Permitted}, []uint64{n.Fence, permitted})
-		w.equal("the row", w.operation(n.ID), o)
+		f.wantEqual("the fence and the permitted one", []uint64{o.Fence, o.Permitted}, []uint64{n.Fence, permitted})
+		f.wantEqual("the row", f.findOperation(n.ID), o)
 		n.Fence--
-		w.notAdmitted("a rival with another fence", n)
+		f.wantNotAdmitted("a rival with another fence", n)
 	}
 
-	reporter, ok := w.a.(driver.Reporter)
+	reporter, ok := f.a.(driver.Reporter)
 	if !ok {
 		return
 	}
 	o := admitted[0]
 	report := driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed}
-	_, err := reporter.Report(w.Context(), report)
-	w.must(err)
-	w.equal("the fence after a final outcome", w.operation(o.ID).Fence, o.Fence+1)
+	_, err := reporter.Report(f.Context(), report)
+	f.must(err)
+	f.wantEqual("the fence after a final outcome", f.findOperation(o.ID).Fence, o.Fence+1)
 }
 
-// others returns texts that a sloppy comparison takes for s.
-func others(s string) []string {
+// nearMisses returns variants of s that a comparison could treat as equal to s if it ignored case, padding, accents, or
+// Unicode normalization, or compared only a prefix.
+func nearMisses(s string) []string {
 	_, last := utf8.DecodeLastRuneInString(s)
 	return []string{
 		"", s + " ", " " + s, s + "\u200b", s[:len(s)-last], strings.ToUpper(s), strings.ToLower(s),
-		strings.NewReplacer("é", "e\u0301", "á", "a\u0301", "Å", "A\u030a").Replace(s), // the same letters, other bytes
+		strings.NewReplacer("é", "e\u0301", "á", "a\u0301", "Å", "A\u030a").Replace(s), // decomposed accents
 		strings.NewReplacer("é", "e", "á", "a", "Å", "A").Replace(s),
 	}
 }
 
-func storedGrantFields(w *world) { // [A2, A5, A9]
-	n := w.issued("Ticket é-42")
-	right := n
+func checkStoredGrantBinding(f *fixture) { // [A2, A5, A9]
+	n := f.storedGrantOp("Ticket é-42")
+	matching := n
 	for field, value := range map[string]*string{
 		"issuer": &n.Use.Issuer, "namespace": &n.Use.Namespace, "name": &n.Use.Name,
 		"kind": &n.Intent.Kind, "details": &n.Intent.Details,
 		"identity provider": &n.Caller.IdentityProvider, "tenant": &n.Caller.Tenant, "principal": &n.Caller.Principal,
 	} {
-		was := *value
-		for _, other := range others(was) {
-			if *value = other; other != was {
-				w.notAdmitted("another "+field+" "+other, n)
+		original := *value
+		for _, other := range nearMisses(original) {
+			if *value = other; other != original {
+				f.wantNotAdmitted("another "+field+" "+other, n)
 			}
 		}
-		*value = was
+		*value = original
 	}
 	n.Use.Namespace, n.Use.Name = n.Use.Namespace+n.Use.Name[:1], n.Use.Name[1:]
-	w.notAdmitted("the same letters in other fields", n)
-	w.admit(right) // still works [A9]
+	f.wantNotAdmitted("the same letters in other fields", n)
+	f.admit(matching) // the rejected attempts didn't use up the grant [A9]
 }
 
-func storedGrantExpires(w *world) { // [A4]
-	early, late := w.issued("early"), w.issued("late")
-	w.pass(time.Hour + w.tm.AdmissionLeeway - time.Microsecond)
-	w.admit(early)
-	w.pass(time.Microsecond)
-	w.notAdmitted("at the deadline", late)
+func checkStoredGrantExpiry(f *fixture) { // [A4]
+	early, late := f.storedGrantOp("early"), f.storedGrantOp("late")
+	f.advanceClock(time.Hour + f.timings.AdmissionLeeway - time.Microsecond)
+	f.admit(early)
+	f.advanceClock(time.Microsecond)
+	f.wantNotAdmitted("at the deadline", late)
 }
 
-func signedGrantLimits(w *world) { // [A4, A12]
-	w.pass(3 * time.Hour)
-	k := w.find(driver.OperationID{})
+func checkSignedGrantTimeLimits(f *fixture) { // [A4, A12]
+	f.advanceClock(3 * time.Hour)
+	k := f.find(driver.OperationID{})
 	now, since := k.Now, k.Epoch.Since
-	last := now.Add(-w.tm.AdmissionLeeway)
+	last := now.Add(-f.timings.AdmissionLeeway)
 	const tick = time.Microsecond
 	for _, c := range []struct {
 		name            string
@@ -138,91 +144,94 @@ func signedGrantLimits(w *world) { // [A4, A12]
 	}{
 		{"issued at the start of the epoch", since, now.Add(time.Hour), true},
 		{"issued before the epoch", since.Add(-tick), now.Add(time.Hour), false},
-		{"issued as far ahead as allowed", now.Add(w.tm.IssueSkew), now.Add(time.Hour), true},
-		{"issued too far ahead", now.Add(w.tm.IssueSkew + tick), now.Add(time.Hour), false},
-		{"the longest lifetime", now, now.Add(w.tm.MaxGrantLifetime), true},
-		{"a longer lifetime", now, now.Add(w.tm.MaxGrantLifetime + tick), false},
+		{"issued as far ahead as allowed", now.Add(f.timings.IssueSkew), now.Add(time.Hour), true},
+		{"issued too far ahead", now.Add(f.timings.IssueSkew + tick), now.Add(time.Hour), false},
+		{"the longest lifetime", now, now.Add(f.timings.MaxGrantLifetime), true},
+		{"a longer lifetime", now, now.Add(f.timings.MaxGrantLifetime + tick), false},
 		{"just before the deadline", last.Add(-time.Hour), last.Add(tick), true},
 		{"at the deadline", last.Add(-time.Hour), last, false},
 	} {
-		if n := w.signed(c.name, c.issued, c.expires); c.ok {
-			w.admit(n)
+		if n := f.signedGrantOp(c.name, c.issued, c.expires); c.ok {
+			f.admit(n)
 		} else {
-			w.notAdmitted(c.name, n)
+			f.wantNotAdmitted(c.name, n)
 		}
 	}
 }
 
-func keysAndGrants(w *world) {
-	n := w.issued("ticket-1")
+func checkOnlyKeysNeedNoGrant(f *fixture) {
+	n := f.storedGrantOp("ticket-1")
 	n.Terms = driver.TermsNone
-	w.notAdmitted("a grant without terms", n)
+	f.wantNotAdmitted("a grant without terms", n)
 	n.Terms = 0
-	if _, ok, _ := w.a.Admit(w.Context(), n); ok {
-		w.Error("an operation without Terms was admitted")
+	if _, ok, _ := f.a.Admit(f.Context(), n); ok {
+		f.Error("an operation without Terms was admitted")
 	}
-	missing := w.request(w.approval("ticket-2").Use, driver.TermsStored)
-	w.notAdmitted("a stored grant that doesn't exist", missing)
-	w.admit(w.keyed("order-17"))
+	missing := f.newOp(f.newIssuance("ticket-2").Use, driver.TermsStored)
+	f.wantNotAdmitted("a stored grant that doesn't exist", missing)
+	f.admit(f.keyedOp("order-17"))
 }
 
-func repeatedAdmission(w *world) { // [A7, A8]
-	for _, n := range []driver.NewOperation{w.issued("ticket-1"), w.keyed("order-17")} {
-		o := w.admit(n)
-		w.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Reason = "kept" })
-		if w.Advance != nil {
-			w.Advance(10 * time.Second)
+func checkDuplicateAdmission(f *fixture) { // [A7, A8]
+	for _, n := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
+		o := f.admit(n)
+		f.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Reason = "kept" })
+		if f.Advance != nil {
+			f.Advance(10 * time.Second)
 		}
 		n.Lease, n.Permission = 2*n.Lease, false
-		w.notAdmitted("a repeated admission", n)
+		f.wantNotAdmitted("a repeated admission", n)
 		n.Caller.Principal = "eve"
-		w.notAdmitted("an admission by another caller", n)
+		f.wantNotAdmitted("an admission by another caller", n)
 	}
 }
 
-func namesAreBytes(w *world) { // [A5]
+func checkNamesCompareAsBytes(f *fixture) { // [A5]
 	letters := strings.Repeat("é", 127) + "x" // 255 bytes
-	for _, name := range append(others("Ticket é/4 2"), "Ticket é/4 2", letters, `'"\%_;--`, "日本語 🎫", "1e3", "0x10", "007") {
+	for _, name := range append(nearMisses("Ticket é/4 2"),
+		"Ticket é/4 2", letters, `'"\%_;--`, "日本語 🎫", "1e3", "0x10", "007") {
 		if name == "" {
 			continue
 		}
-		stored, keyed := w.issued(name), w.keyed(name)
+		stored, keyed := f.storedGrantOp(name), f.keyedOp(name)
 		for _, n := range []driver.NewOperation{stored, keyed} {
-			o := w.admit(n)
-			w.equal("the row of "+name, w.operation(o.ID), o)
+			o := f.admit(n)
+			f.wantEqual("the row of "+name, f.findOperation(o.ID), o)
 		}
 	}
 }
 
-func noSharedMemory(w *world) {
-	n := w.keyed("order-17")
-	o := w.admit(n)
+func checkNoSharedMemory(f *fixture) {
+	n := f.keyedOp("order-17")
+	o := f.admit(n)
 	want := n.At(o.CreatedAt, time.Time{})
 	want.Caller.Scopes = append([]string(nil), n.Caller.Scopes...)
 	n.Caller.Scopes[0], o.Caller.Scopes[1] = "changed", "changed"
-	w.equal("the row", w.operation(o.ID), want)
+	f.wantEqual("the row", f.findOperation(o.ID), want)
 
 	result := []byte("credit-9")
-	w.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Status, o.Result = driver.Succeeded, result })
+	f.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Status, o.Result = driver.Succeeded, result })
 	result[0] = 'X'
-	w.operation(o.ID).Result[1] = 'X'
-	w.equal("the result", string(w.operation(o.ID).Result), "credit-9")
+	f.findOperation(o.ID).Result[1] = 'X'
+	f.wantEqual("the result", string(f.findOperation(o.ID).Result), "credit-9")
 }
 
-func otherStoreID(w *world) { // [A1, A2]
-	n := w.issued("ticket-1")
+func checkWrongStoreID(f *fixture) { // [A1, A2]
+	n := f.storedGrantOp("ticket-1")
 	n.StoreID[15]++
-	w.notAdmitted("an admission", n)
-	n = w.keyed("order-17")
+	f.wantNotAdmitted("an admission", n)
+	n = f.keyedOp("order-17")
 	n.StoreID[0]++
-	w.notAdmitted("an admission under a key", n)
+	f.wantNotAdmitted("an admission under a key", n)
 
-	i := w.approval("ticket-2")
+	i := f.newIssuance("ticket-2")
 	i.StoreID[3]++
-	if k, _ := w.a.Issue(w.Context(), i); k.Grant != nil || w.find(i.ID).Grant != nil {
-		w.Error("a grant was issued")
+	if k, _ := f.a.Issue(f.Context(), i); k.Grant != nil || f.find(i.ID).Grant != nil {
+		f.Error("a grant was issued")
 	}
-	if ok, _ := w.a.Revoke(w.Context(), driver.Revocation{StoreID: i.StoreID, ID: i.ID, Use: i.Use, Intent: i.Intent, For: i.For}); ok || w.find(i.ID).Operation != nil {
-		w.Error("a grant was revoked")
+	if ok, _ := f.a.Revoke(f.Context(), driver.Revocation{
+		StoreID: i.StoreID, ID: i.ID, Use: i.Use, Intent: i.Intent, For: i.For,
+	}); ok || f.find(i.ID).Operation != nil {
+		f.Error("a grant was revoked")
 	}
 }

@@ -6,82 +6,89 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// grantChecks covers issuing, revoking, and invalidating grants (single-use authorizations).
+//
+// A revocation inserts the operation's row with the status Revoked, so that the grant can no longer create it. The
+// epoch is a counter that an operator raises to invalidate all existing grants, for example after restoring a backup.
 func grantChecks() checks {
 	return checks{
-		"a revocation writes the row":                       revocationWritesRow,
-		"C-C2 a used grant can't be revoked":                revokeUsedGrant,
-		"C-A25 a repeated approval returns the same grant":  repeatedApproval,
-		"a grant isn't issued beside an operation":          issueBesideOperation,
-		"C-A23 raising the epoch ends all grants":           raisedEpochEndsGrants,
-		"an equal approval renews a grant of an old epoch":  renewal,
-		"C-F9 raising the epoch marks unsettled operations": raisedEpochMarksOperations,
+		"a revocation writes the row":                       checkRevocationWritesRow,
+		"C-C2 a used grant can't be revoked":                checkUsedGrantIsNotRevoked,
+		"C-A25 a repeated approval returns the same grant":  checkIssueIsIdempotent,
+		"a grant isn't issued beside an operation":          checkNoGrantForExistingOperation,
+		"C-A23 raising the epoch ends all grants":           checkNewEpochInvalidatesGrants,
+		"an equal approval renews a grant of an old epoch":  checkGrantRenewal,
+		"C-F9 raising the epoch marks unsettled operations": checkNewEpochFencesOperations,
 	}
 }
 
-func (w *world) issue(i driver.Issuance) driver.Known {
-	w.Helper()
-	k, err := w.a.Issue(w.Context(), i)
-	w.must(err)
-	w.equal("what Issue returns, and Find", k.Grant, w.find(i.ID).Grant)
+// issue calls Issue, and checks that the grant it returns, if any, matches the stored one.
+func (f *fixture) issue(i driver.Issuance) driver.Known {
+	f.Helper()
+	k, err := f.a.Issue(f.Context(), i)
+	f.must(err)
+	f.wantEqual("what Issue returns, and Find", k.Grant, f.find(i.ID).Grant)
 	return k
 }
 
-// granted is issue, if there must be a grant then.
-func (w *world) granted(i driver.Issuance) driver.Grant {
-	w.Helper()
-	w.issue(i)
-	k := w.find(i.ID)
+// mustIssue is like issue, but stops the test if no grant exists afterward.
+func (f *fixture) mustIssue(i driver.Issuance) driver.Grant {
+	f.Helper()
+	f.issue(i)
+	k := f.find(i.ID)
 	if k.Grant == nil {
-		w.Fatalf("the grant %q doesn't exist", i.Use.Name)
+		f.Fatalf("the grant %q doesn't exist", i.Use.Name)
 	}
 	return *k.Grant
 }
 
-func (w *world) revocation(n driver.NewOperation) driver.Revocation {
+func (f *fixture) newRevocation(n driver.NewOperation) driver.Revocation {
 	return driver.Revocation{
-		StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: ana(),
+		StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: testCaller(),
 		ExpiresAt: n.ExpiresAt, By: "Bob", Reason: "Añá changed her mind",
 	}
 }
 
-func (w *world) revoke(r driver.Revocation) bool {
-	w.Helper()
-	ok, err := w.a.Revoke(w.Context(), r)
-	w.must(err)
+func (f *fixture) revoke(r driver.Revocation) bool {
+	f.Helper()
+	ok, err := f.a.Revoke(f.Context(), r)
+	f.must(err)
 	return ok
 }
 
-func revocationWritesRow(w *world) { // [R1]
-	since := w.find(driver.OperationID{}).Epoch.Since
-	for _, n := range []driver.NewOperation{w.issued("ticket-1"), w.signed("ticket-2", since, since.Add(time.Hour))} {
-		r := w.revocation(n)
-		if !w.revoke(r) {
-			w.Fatal("the grant wasn't revoked")
+func checkRevocationWritesRow(f *fixture) { // [R1]
+	since := f.find(driver.OperationID{}).Epoch.Since
+	for _, n := range []driver.NewOperation{
+		f.storedGrantOp("ticket-1"), f.signedGrantOp("ticket-2", since, since.Add(time.Hour)),
+	} {
+		r := f.newRevocation(n)
+		if !f.revoke(r) {
+			f.Fatal("the grant wasn't revoked")
 		}
-		o := w.operation(n.ID)
-		w.equal("the revoked row", o, r.At(o.CreatedAt))
-		w.notAdmitted("a revoked grant", n)
+		o := f.findOperation(n.ID)
+		f.wantEqual("the revoked row", o, r.At(o.CreatedAt))
+		f.wantNotAdmitted("a revoked grant", n)
 		r.Reason = "again"
-		if w.revoke(r) {
-			w.Error("the second revocation wrote something")
+		if f.revoke(r) {
+			f.Error("the second revocation wrote something")
 		}
-		w.equal("the row after a second revocation", w.operation(n.ID), o)
+		f.wantEqual("the row after a second revocation", f.findOperation(n.ID), o)
 	}
 }
 
-func revokeUsedGrant(w *world) {
-	n := w.issued("ticket-1")
-	o := w.admit(n)
-	if w.revoke(w.revocation(n)) {
-		w.Error("a used grant was revoked")
+func checkUsedGrantIsNotRevoked(f *fixture) {
+	n := f.storedGrantOp("ticket-1")
+	o := f.admit(n)
+	if f.revoke(f.newRevocation(n)) {
+		f.Error("a used grant was revoked")
 	}
-	w.equal("the row", w.operation(n.ID), o)
+	f.wantEqual("the row", f.findOperation(n.ID), o)
 }
 
-func repeatedApproval(w *world) {
-	i := w.approval("ticket-42")
-	first := w.granted(i)
-	w.equal("the grant", first, i.At(first.IssuedAt, w.find(i.ID).Epoch.Number))
+func checkIssueIsIdempotent(f *fixture) {
+	i := f.newIssuance("ticket-42")
+	first := f.mustIssue(i)
+	f.wantEqual("the grant", first, i.At(first.IssuedAt, f.find(i.ID).Epoch.Number))
 	for name, change := range map[string]func(*driver.Issuance){
 		"the same again": func(*driver.Issuance) {},
 		"by another":     func(i *driver.Issuance) { i.By = "Carol" },
@@ -89,62 +96,62 @@ func repeatedApproval(w *world) {
 		"another intent": func(i *driver.Issuance) { i.Intent.Details = `{"amount":"9999.00"}` },
 		"a longer one":   func(i *driver.Issuance) { i.Lifetime *= 2 },
 		"after it expired": func(*driver.Issuance) {
-			if w.Advance != nil {
-				w.Advance(48 * time.Hour)
+			if f.Advance != nil {
+				f.Advance(48 * time.Hour)
 			}
 		},
 	} {
 		again := i
 		change(&again)
-		w.equal(name, w.granted(again), first)
+		f.wantEqual(name, f.mustIssue(again), first)
 	}
 }
 
-func issueBesideOperation(w *world) { // [I1]
-	since := w.find(driver.OperationID{}).Epoch.Since
-	i := w.approval("ticket-42")
-	n := w.request(i.Use, driver.TermsSigned) // its grant isn't stored
+func checkNoGrantForExistingOperation(f *fixture) { // [I1]
+	since := f.find(driver.OperationID{}).Epoch.Since
+	i := f.newIssuance("ticket-42")
+	n := f.newOp(i.Use, driver.TermsSigned) // its grant isn't stored
 	n.IssuedAt, n.ExpiresAt = since, since.Add(time.Hour)
-	o := w.admit(n)
-	k := w.issue(i)
-	w.equal("the operation", k.Operation, &o)
+	o := f.admit(n)
+	k := f.issue(i)
+	f.wantEqual("the operation", k.Operation, &o)
 	if k.Grant != nil {
-		w.Error("a grant was issued for an operation that exists")
+		f.Error("a grant was issued for an operation that exists")
 	}
 }
 
-func (w *world) raiseEpoch() driver.Epoch {
-	w.Helper()
-	e, err := w.a.RaiseEpoch(w.Context())
-	w.must(err)
+func (f *fixture) raiseEpoch() driver.Epoch {
+	f.Helper()
+	e, err := f.a.RaiseEpoch(f.Context())
+	f.must(err)
 	return e
 }
 
-func raisedEpochEndsGrants(w *world) { // [A12]
-	before := w.find(driver.OperationID{}).Epoch
-	stored := w.issued("ticket-1")
-	signed := w.signed("ticket-2", before.Since, before.Since.Add(time.Hour))
-	if w.Advance != nil {
-		w.Advance(time.Minute)
+func checkNewEpochInvalidatesGrants(f *fixture) { // [A12]
+	before := f.find(driver.OperationID{}).Epoch
+	stored := f.storedGrantOp("ticket-1")
+	signed := f.signedGrantOp("ticket-2", before.Since, before.Since.Add(time.Hour))
+	if f.Advance != nil {
+		f.Advance(time.Minute)
 	}
-	e := w.raiseEpoch()
-	w.equal("the epoch", w.find(stored.ID).Epoch, e)
-	w.equal("its number", e.Number, before.Number+1)
-	if w.Advance != nil {
-		w.equal("its start", e.Since, w.now().Add(w.tm.IssueSkew))
+	e := f.raiseEpoch()
+	f.wantEqual("the epoch", f.find(stored.ID).Epoch, e)
+	f.wantEqual("its number", e.Number, before.Number+1)
+	if f.Advance != nil {
+		f.wantEqual("its start", e.Since, f.now().Add(f.timings.IssueSkew))
 	}
-	w.notAdmitted("a stored grant of the old epoch", stored)
-	w.notAdmitted("a signed grant of the old epoch", signed)
-	w.admit(w.keyed("order-17"))
-	w.admit(w.issued("ticket-3"))
-	w.admit(w.signed("ticket-4", e.Since, e.Since.Add(time.Hour)))
+	f.wantNotAdmitted("a stored grant of the old epoch", stored)
+	f.wantNotAdmitted("a signed grant of the old epoch", signed)
+	f.admit(f.keyedOp("order-17"))
+	f.admit(f.storedGrantOp("ticket-3"))
+	f.admit(f.signedGrantOp("ticket-4", e.Since, e.Since.Add(time.Hour)))
 }
 
-func renewal(w *world) {
-	same, used := w.approval("ticket-1"), w.approval("ticket-2")
-	first := w.granted(same)
-	w.issue(used)
-	w.admit(w.request(used.Use, driver.TermsStored))
+func checkGrantRenewal(f *fixture) {
+	same, used := f.newIssuance("ticket-1"), f.newIssuance("ticket-2")
+	first := f.mustIssue(same)
+	f.issue(used)
+	f.admit(f.newOp(used.Use, driver.TermsStored))
 	others := map[string]func(*driver.Issuance){
 		"use":               func(i *driver.Issuance) { i.Use.Name += " " },
 		"intent":            func(i *driver.Issuance) { i.Intent.Details = `{"amount":"9999.00"}` },
@@ -153,51 +160,55 @@ func renewal(w *world) {
 		"tenant":            func(i *driver.Issuance) { i.For.Tenant = "acme gmbh" },
 		"principal":         func(i *driver.Issuance) { i.For.Principal = "eve" },
 	}
-	if w.Advance != nil {
-		w.Advance(time.Minute)
+	if f.Advance != nil {
+		f.Advance(time.Minute)
 	}
-	e := w.raiseEpoch()
+	e := f.raiseEpoch()
 	for name, change := range others {
 		i := same
 		change(&i)
-		w.equal("a grant after an approval with another "+name, w.granted(i), first)
+		f.wantEqual("a grant after an approval with another "+name, f.mustIssue(i), first)
 	}
-	w.equal("the epoch of a used grant", w.granted(used).Epoch, e.Number-1)
+	f.wantEqual("the epoch of a used grant", f.mustIssue(used).Epoch, e.Number-1)
 
 	same.By, same.Lifetime = "Carol", 2*time.Hour
-	renewed := w.granted(same)
+	renewed := f.mustIssue(same)
 	want := same.At(renewed.IssuedAt, e.Number)
 	want.By = first.By
-	w.equal("the renewed grant", renewed, want)
-	if w.Advance != nil && !renewed.IssuedAt.After(first.IssuedAt) {
-		w.Error("the renewed grant has its old times")
+	f.wantEqual("the renewed grant", renewed, want)
+	if f.Advance != nil && !renewed.IssuedAt.After(first.IssuedAt) {
+		f.Error("the renewed grant has its old times")
 	}
-	w.admit(w.request(same.Use, driver.TermsStored))
+	f.admit(f.newOp(same.Use, driver.TermsStored))
 }
 
-func raisedEpochMarksOperations(w *world) { // [A12]
+// checkNewEpochFencesOperations checks that RaiseEpoch ends the lease of each unsettled operation and increments its
+// fencing token. It must also add outstanding call permits (Standing), because a restored backup has no record of later
+// provider calls.
+func checkNewEpochFencesOperations(f *fixture) { // [A12]
 	var before []driver.Operation
 	for _, status := range []driver.Status{
-		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict, driver.Failed, driver.Succeeded, driver.Revoked,
+		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict,
+		driver.Failed, driver.Succeeded, driver.Revoked,
 	} {
-		o := w.admit(w.keyed(status.String()))
-		before = append(before, w.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Status = status }))
+		o := f.admit(f.keyedOp(status.String()))
+		before = append(before, f.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Status = status }))
 	}
-	if w.Advance != nil {
-		w.Advance(time.Second)
+	if f.Advance != nil {
+		f.Advance(time.Second)
 	}
-	w.raiseEpoch()
-	now := w.now()
+	f.raiseEpoch()
+	now := f.now()
 	for _, want := range before {
-		got := w.operation(want.ID)
+		got := f.findOperation(want.ID)
 		if !want.Status.Settled() {
 			if got.LeaseUntil.After(now) {
-				w.Errorf("%v: the lease wasn't ended", want.Status)
+				f.Errorf("%v: the lease wasn't ended", want.Status)
 			}
 			want.Standing += driver.ManyStanding
 			want.Fence++
 			want.LeaseUntil = got.LeaseUntil
 		}
-		w.equal(want.Status.String(), got, want)
+		f.wantEqual(want.Status.String(), got, want)
 	}
 }

@@ -9,27 +9,28 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// listChecks covers the ordering, pagination, and filtering of operations and grants.
 func listChecks() checks {
 	return checks{
-		"operations are listed in pages, the newest first": operationPages,
-		"grants are listed in pages, the newest first":     grantPages,
-		"a filter selects operations":                      operationFilter,
-		"a filter selects grants":                          grantFilter,
-		"an invalid cursor is refused":                     invalidCursor,
-		"a scan reads rows in short form":                  scans,
+		"operations are listed in pages, the newest first": checkOperationPagination,
+		"grants are listed in pages, the newest first":     checkGrantPagination,
+		"a filter selects operations":                      checkOperationFilter,
+		"a filter selects grants":                          checkGrantFilter,
+		"an invalid cursor is refused":                     checkInvalidCursor,
+		"a scan reads rows in short form":                  checkScan,
 	}
 }
 
-// pages reads a list in pages of three items.
-func pages[T any](w *world, read func(cursor string, limit int) (driver.Page[T], error)) []T {
-	w.Helper()
+// readAllPages reads a whole list in pages of three items.
+func readAllPages[T any](f *fixture, read func(cursor string, limit int) (driver.Page[T], error)) []T {
+	f.Helper()
 	var items []T
 	for cursor := ""; ; {
 		page, err := read(cursor, 3)
-		w.must(err)
+		f.must(err)
 		items = append(items, page.Items...)
 		if len(page.Items) > 3 || len(items) > 1000 {
-			w.Fatalf("a page of 3 has %d items, after %d in all", len(page.Items), len(items))
+			f.Fatalf("a page of 3 has %d items, after %d in all", len(page.Items), len(items))
 		}
 		if page.Next == "" {
 			return items
@@ -38,13 +39,13 @@ func pages[T any](w *world, read func(cursor string, limit int) (driver.Page[T],
 	}
 }
 
-func operationPages(w *world) {
+func checkOperationPagination(f *fixture) {
 	var want []driver.Operation
 	for i := range 9 {
-		if w.Advance != nil && i%4 == 3 { // otherwise, the ID decides
-			w.Advance(time.Microsecond)
+		if f.Advance != nil && i%4 == 3 { // most rows share a timestamp, so that the ID must break ties
+			f.Advance(time.Microsecond)
 		}
-		want = append(want, w.admit(w.keyed(fmt.Sprint("order-", i))))
+		want = append(want, f.admit(f.keyedOp(fmt.Sprint("order-", i))))
 	}
 	slices.SortFunc(want, func(a, b driver.Operation) int {
 		if c := b.CreatedAt.Compare(a.CreatedAt); c != 0 {
@@ -53,25 +54,25 @@ func operationPages(w *world) {
 		return bytes.Compare(b.ID[:], a.ID[:])
 	})
 	list := func(cursor string, limit int) (driver.Page[driver.Operation], error) {
-		return w.b.Operations(w.Context(), driver.Filter{Cursor: cursor, Limit: limit})
+		return f.b.Operations(f.Context(), driver.Filter{Cursor: cursor, Limit: limit})
 	}
-	w.equal("the operations", pages(w, list), want)
+	f.wantEqual("the operations", readAllPages(f, list), want)
 	page, err := list("", 0)
-	w.must(err)
-	w.equal("a page without a limit", page, driver.Page[driver.Operation]{Items: want})
+	f.must(err)
+	f.wantEqual("a page without a limit", page, driver.Page[driver.Operation]{Items: want})
 }
 
-func grantPages(w *world) {
+func checkGrantPagination(f *fixture) {
 	var want []driver.Known
 	for i := range 9 {
-		if w.Advance != nil && i%4 == 3 {
-			w.Advance(time.Microsecond)
+		if f.Advance != nil && i%4 == 3 {
+			f.Advance(time.Microsecond)
 		}
-		n := w.issued(fmt.Sprint("ticket-", i))
+		n := f.storedGrantOp(fmt.Sprint("ticket-", i))
 		if i%2 == 0 {
-			w.admit(n)
+			f.admit(n)
 		}
-		want = append(want, w.find(n.ID))
+		want = append(want, f.find(n.ID))
 	}
 	slices.SortFunc(want, func(a, b driver.Known) int {
 		if c := b.Grant.IssuedAt.Compare(a.Grant.IssuedAt); c != 0 {
@@ -79,37 +80,37 @@ func grantPages(w *world) {
 		}
 		return bytes.Compare(b.Grant.ID[:], a.Grant.ID[:])
 	})
-	w.admit(w.keyed("order-17")) // has no grant
-	got := pages(w, func(cursor string, limit int) (driver.Page[driver.Known], error) {
-		return w.b.Grants(w.Context(), driver.GrantFilter{Cursor: cursor, Limit: limit})
+	f.admit(f.keyedOp("order-17")) // has no grant
+	got := readAllPages(f, func(cursor string, limit int) (driver.Page[driver.Known], error) {
+		return f.b.Grants(f.Context(), driver.GrantFilter{Cursor: cursor, Limit: limit})
 	})
 	for _, list := range [][]driver.Known{got, want} {
 		for i := range list {
 			list[i].Now = time.Time{}
 		}
 	}
-	w.equal("the grants", got, want)
+	f.wantEqual("the grants", got, want)
 }
 
-func operationFilter(w *world) {
+func checkOperationFilter(f *fixture) {
 	add := func(n driver.NewOperation, kind, tenant string, status driver.Status) {
 		n.Intent.Kind, n.Caller.Tenant = kind, tenant
-		w.admit(n)
-		w.change(n.ID, func(o *driver.Operation, _ time.Time) {
+		f.admit(n)
+		f.change(n.ID, func(o *driver.Operation, _ time.Time) {
 			if o.Status = status; !status.Open() {
 				o.RecoverAt = time.Time{}
 			}
 		})
 	}
-	since := w.find(driver.OperationID{}).Epoch.Since
-	add(w.keyed("1"), "credit.create", "acme", driver.Admitted)
-	add(w.keyed("2"), "credit.create", "", driver.Succeeded)
-	add(w.keyed("3"), "mail.send", "acme", driver.Unknown)
-	add(w.signed("4", since, since.Add(time.Hour)), "mail.send", "globex", driver.Conflict)
-	count := func(f driver.Filter) int {
-		w.Helper()
-		page, err := w.a.Operations(w.Context(), f)
-		w.must(err)
+	since := f.find(driver.OperationID{}).Epoch.Since
+	add(f.keyedOp("1"), "credit.create", "acme", driver.Admitted)
+	add(f.keyedOp("2"), "credit.create", "", driver.Succeeded)
+	add(f.keyedOp("3"), "mail.send", "acme", driver.Unknown)
+	add(f.signedGrantOp("4", since, since.Add(time.Hour)), "mail.send", "globex", driver.Conflict)
+	count := func(filter driver.Filter) int {
+		f.Helper()
+		page, err := f.a.Operations(f.Context(), filter)
+		f.must(err)
 		return len(page.Items)
 	}
 	for _, c := range []struct {
@@ -128,18 +129,20 @@ func operationFilter(w *world) {
 		{driver.Filter{Kinds: []string{"mail.send"}, Tenants: []string{"acme"}, Statuses: []driver.Status{driver.Unknown}}, 1},
 		{driver.Filter{StalledFor: time.Second}, 0},
 	} {
-		w.equal(fmt.Sprintf("the number for %+v", c.f), count(c.f), c.want)
+		f.wantEqual(fmt.Sprintf("the number for %+v", c.f), count(c.f), c.want)
 	}
-	w.pass(w.tm.ExecutionLease + time.Minute)
-	w.equal("the number stalled for a minute", count(driver.Filter{StalledFor: time.Minute}), 2)
-	w.equal("the number stalled for longer", count(driver.Filter{StalledFor: time.Minute + time.Microsecond}), 0)
+	f.advanceClock(f.timings.ExecutionLease + time.Minute)
+	f.wantEqual("the number stalled for a minute", count(driver.Filter{StalledFor: time.Minute}), 2)
+	f.wantEqual("the number stalled for longer", count(driver.Filter{StalledFor: time.Minute + time.Microsecond}), 0)
 }
 
-func grantFilter(w *world) {
-	for i, c := range []struct{ kind, tenant string }{{"credit.create", "acme"}, {"mail.send", "acme"}, {"mail.send", ""}} {
-		a := w.approval(fmt.Sprint("ticket-", i))
+func checkGrantFilter(f *fixture) {
+	for i, c := range []struct{ kind, tenant string }{
+		{"credit.create", "acme"}, {"mail.send", "acme"}, {"mail.send", ""},
+	} {
+		a := f.newIssuance(fmt.Sprint("ticket-", i))
 		a.Intent.Kind, a.For.Tenant, a.Use.Namespace = c.kind, c.tenant, c.tenant
-		w.issue(a)
+		f.issue(a)
 	}
 	for _, c := range []struct {
 		f    driver.GrantFilter
@@ -153,15 +156,15 @@ func grantFilter(w *world) {
 		{driver.GrantFilter{Tenants: []string{}}, 0},
 		{driver.GrantFilter{Kinds: []string{"mail.send"}, Tenants: []string{"acme"}}, 1},
 	} {
-		page, err := w.a.Grants(w.Context(), c.f)
-		w.must(err)
-		w.equal(fmt.Sprintf("the number for %+v", c.f), len(page.Items), c.want)
+		page, err := f.a.Grants(f.Context(), c.f)
+		f.must(err)
+		f.wantEqual(fmt.Sprintf("the number for %+v", c.f), len(page.Items), c.want)
 	}
 }
 
-func invalidCursor(w *world) {
-	_, err := w.a.Operations(w.Context(), driver.Filter{Cursor: "?"})
-	w.class("Operations", err, driver.ErrInvalid)
-	_, err = w.a.Grants(w.Context(), driver.GrantFilter{Cursor: "AAAA"})
-	w.class("Grants", err, driver.ErrInvalid)
+func checkInvalidCursor(f *fixture) {
+	_, err := f.a.Operations(f.Context(), driver.Filter{Cursor: "?"})
+	f.wantClass("Operations", err, driver.ErrInvalid)
+	_, err = f.a.Grants(f.Context(), driver.GrantFilter{Cursor: "AAAA"})
+	f.wantClass("Grants", err, driver.ErrInvalid)
 }

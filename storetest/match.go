@@ -10,57 +10,65 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// awkwardDetails are details that a careless comparison confuses, or doesn't find.
-func awkwardDetails() []string {
+// This file checks the search for rows with the same intent (driver.Matcher and driver.Screener), which lets Pawl warn
+// approvers about duplicate actions.
+
+// edgeCaseDetails returns intent details that a store could confuse or miss because of case folding, escaping, or
+// truncation.
+func edgeCaseDetails() []string {
 	return []string{
-		credit().Details,
-		strings.ToLower(credit().Details),
+		testIntent().Details,
+		strings.ToLower(testIntent().Details),
 		`{"$é":"<b> & \"},\"Why\": \\ \n %_ ` + "\u2028\u007f😀" + `","Details":{"Why":"x"},"Why":1}`,
 		`{"long":"` + strings.Repeat("x", 3*driver.BriefDetails) + `1"}`,
 		`{"long":"` + strings.Repeat("x", 3*driver.BriefDetails) + `2"}`,
 	}
 }
 
-// match returns the rows of ana's tenant and the tests' kind that fit p, by ID.
-func (w *world) match(p driver.Pattern) ([]driver.Match, time.Time) {
-	w.Helper()
-	matcher, ok := w.b.(driver.Matcher)
+// match returns the rows that match p, sorted by ID, and the time at which the limit stopped the search (zero if it
+// didn't). Tenants and Kinds default to lists that include the test values. It skips the test if the store doesn't
+// implement driver.Matcher.
+func (f *fixture) match(p driver.Pattern) ([]driver.Match, time.Time) {
+	f.Helper()
+	matcher, ok := f.b.(driver.Matcher)
 	if !ok {
-		w.Skipf("%T isn't a driver.Matcher", w.b)
+		f.Skipf("%T isn't a driver.Matcher", f.b)
 	}
 	if p.Tenants == nil {
-		p.Tenants = []string{"other", ana().Tenant}
+		p.Tenants = []string{"other", testCaller().Tenant}
 	}
 	if p.Kinds == nil {
-		p.Kinds = []string{"other", credit().Kind}
+		p.Kinds = []string{"other", testIntent().Kind}
 	}
-	found, end, err := matcher.Match(w.Context(), p)
-	w.must(err)
-	return byID(found), end
+	found, end, err := matcher.Match(f.Context(), p)
+	f.must(err)
+	return sortByID(found), end
 }
 
-func byID(list []driver.Match) []driver.Match {
-	return slices.SortedFunc(slices.Values(list), func(a, b driver.Match) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+func sortByID(list []driver.Match) []driver.Match {
+	return slices.SortedFunc(slices.Values(list), func(a, b driver.Match) int {
+		return bytes.Compare(a.ID[:], b.ID[:])
+	})
 }
 
-// matchOf returns the row under an ID as a store must find it.
-func (w *world) matchOf(p driver.Pattern, id driver.OperationID) driver.Match {
-	m, _ := p.Match(w.find(id))
+// expectedMatch returns the result that Match must produce for the row with the given ID.
+func (f *fixture) expectedMatch(p driver.Pattern, id driver.OperationID) driver.Match {
+	m, _ := p.Match(f.find(id))
 	return m
 }
 
-// [Q13]
-func matchedRequests(w *world) {
-	p := driver.Pattern{Of: driver.AllRequests, Details: awkwardDetails(), Limit: 100}
-	found, _ := w.match(p)
-	w.equal("before the first rule", len(found), 0)
-	w.guard()
+// checkMatchFindsRequests checks that Match finds exactly the approval requests with the given details [Q13].
+func checkMatchFindsRequests(f *fixture) {
+	p := driver.Pattern{Of: driver.AllRequests, Details: edgeCaseDetails(), Limit: 100}
+	found, _ := f.match(p)
+	f.wantEqual("before the first rule", len(found), 0)
+	f.requireApproval()
 	var ids []driver.OperationID
 	for i, details := range p.Details {
 		with := func(s *driver.Step, _ driver.Known) { s.Request.Intent.Details = details }
-		ids = append(ids, w.consider(i, string(rune('a'+i)), with).Request.ID)
+		ids = append(ids, f.writeRequest(i, string(rune('a'+i)), with).Request.ID)
 	}
-	revoked := w.consider(0, "revoked", func(s *driver.Step, k driver.Known) {
+	revoked := f.writeRequest(0, "revoked", func(s *driver.Step, k driver.Known) {
 		q := s.Request
 		s.Revocation = &driver.Revocation{
 			StoreID: s.StoreID, ID: q.ID, Use: q.Use, Intent: q.Intent, For: q.For, ExpiresAt: q.AnswerBy, By: "Bob",
@@ -68,132 +76,145 @@ func matchedRequests(w *world) {
 	})
 	var want []driver.Match
 	for _, id := range append(ids, revoked.Request.ID) {
-		want = append(want, w.matchOf(p, id))
+		want = append(want, f.expectedMatch(p, id))
 	}
-	w.equal("who revoked", want[len(ids)].SettledBy, "Bob")
-	found, end := w.match(p)
-	w.equal("all details", found, byID(want))
-	w.equal("their end", end.IsZero(), true)
-	for i, details := range awkwardDetails()[1:] {
+	f.wantEqual("who revoked", want[len(ids)].SettledBy, "Bob")
+	found, end := f.match(p)
+	f.wantEqual("all details", found, sortByID(want))
+	f.wantEqual("their end", end.IsZero(), true)
+	for i, details := range edgeCaseDetails()[1:] {
 		p.Details = []string{"{}", details}
-		found, _ = w.match(p)
-		w.equal("one of the details", found, []driver.Match{w.matchOf(p, ids[i+1])})
+		found, _ = f.match(p)
+		f.wantEqual("one of the details", found, []driver.Match{f.expectedMatch(p, ids[i+1])})
 	}
-	w.matchesNothing(p)
+	f.wantNoOtherMatches(p)
 }
 
-func (w *world) matchesNothing(p driver.Pattern) {
-	w.Helper()
+// wantNoOtherMatches checks that p matches nothing if its tenants, kinds, or details are empty or different.
+func (f *fixture) wantNoOtherMatches(p driver.Pattern) {
+	f.Helper()
 	for _, other := range [][]string{{}, {"other"}} {
 		tenants, kinds, details := p, p, p
 		tenants.Tenants = other
 		kinds.Kinds = other
 		details.Details = other
 		for _, p := range []driver.Pattern{tenants, kinds, details} {
-			found, _ := w.match(p)
-			w.equal(string(p.Of)+" of another tenant, kind, or intent", len(found), 0)
+			found, _ := f.match(p)
+			f.wantEqual(string(p.Of)+" of another tenant, kind, or intent", len(found), 0)
 		}
 	}
 }
 
-// [Q13]
-func matchedOperations(w *world) {
-	all := driver.Pattern{Of: driver.AllOperations, Details: awkwardDetails(), Limit: 100}
+// checkMatchFindsOperations checks that Match finds operations by their details, and that a search for unsettled
+// operations ignores the time range and the limit [Q13].
+func checkMatchFindsOperations(f *fixture) {
+	all := driver.Pattern{Of: driver.AllOperations, Details: edgeCaseDetails(), Limit: 100}
 	var open []driver.Match
 	for i, details := range all.Details {
-		n := w.keyed(string(rune('a' + i)))
+		n := f.keyedOp(string(rune('a' + i)))
 		n.Intent.Details = details
-		open = append(open, w.matchOf(all, w.admit(n).ID))
+		open = append(open, f.expectedMatch(all, f.admit(n).ID))
 	}
-	settled := w.matchOf(all, w.settled("settled").ID)
-	found, _ := w.match(all)
-	w.equal("all operations", found, byID(append(open, settled)))
-	w.matchesNothing(all)
+	settled := f.expectedMatch(all, f.createSettled("settled").ID)
+	found, _ := f.match(all)
+	f.wantEqual("all operations", found, sortByID(append(open, settled)))
+	f.wantNoOtherMatches(all)
 
-	unsettled := driver.Pattern{Of: driver.UnsettledOperations, Details: all.Details, Since: w.now().Add(time.Hour), Limit: 1}
-	found, end := w.match(unsettled)
-	w.equal("the unsettled ones, whatever the period and the limit", found, byID(open))
-	w.equal("their end", end.IsZero(), true)
-	w.matchesNothing(unsettled)
+	unsettled := driver.Pattern{
+		Of: driver.UnsettledOperations, Details: all.Details, Since: f.now().Add(time.Hour), Limit: 1,
+	}
+	found, end := f.match(unsettled)
+	f.wantEqual("the unsettled ones, whatever the period and the limit", found, sortByID(open))
+	f.wantEqual("their end", end.IsZero(), true)
+	f.wantNoOtherMatches(unsettled)
 
-	_, _, err := w.b.(driver.Matcher).Match(w.Context(), driver.Pattern{Limit: 1})
-	w.class("a pattern of nothing", err, driver.ErrInvalid)
+	_, _, err := f.b.(driver.Matcher).Match(f.Context(), driver.Pattern{Limit: 1})
+	f.wantClass("a pattern of nothing", err, driver.ErrInvalid)
 }
 
-// matchedPeriods checks that adjacent periods have each row once, and that rows which don't fit count toward the limit.
-func matchedPeriods(w *world) {
+// checkMatchPeriods checks that adjacent time ranges return each row exactly once, and that rows that don't match count
+// toward the limit.
+func checkMatchPeriods(f *fixture) {
 	names := []string{"first", "other", "third", "fourth"}
 	check := func(of driver.Rows, write func(name, details string) driver.OperationID) {
-		p := driver.Pattern{Of: of, Details: []string{credit().Details}, Limit: 2}
+		p := driver.Pattern{Of: of, Details: []string{testIntent().Details}, Limit: 2}
 		var rows []driver.Match
 		for _, name := range names {
-			details := credit().Details
+			details := testIntent().Details
 			if name == "other" {
 				details = "{}"
 			}
-			rows = append(rows, w.matchOf(p, write(name, details)))
-			if w.Advance != nil {
-				w.Advance(time.Microsecond)
+			rows = append(rows, f.expectedMatch(p, write(name, details)))
+			if f.Advance != nil {
+				f.Advance(time.Microsecond)
 			}
 		}
-		if len(slices.CompactFunc(slices.Clone(rows), func(a, b driver.Match) bool { return a.At.Equal(b.At) })) < len(rows) {
-			w.Skip("the store's clock is too coarse for this check")
+		if len(slices.CompactFunc(slices.Clone(rows), func(a, b driver.Match) bool {
+			return a.At.Equal(b.At)
+		})) < len(rows) {
+			f.Skip("the store's clock is too coarse for this check")
 		}
 		for _, want := range []struct {
 			found []driver.Match
 			end   time.Time
 		}{{rows[2:], rows[2].At}, {rows[:1], rows[0].At}, {}} {
-			found, end := w.match(p)
-			w.equal(string(of)+" before "+p.Before.String(), found, byID(want.found))
-			w.equal("their end", end, want.end)
+			found, end := f.match(p)
+			f.wantEqual(string(of)+" before "+p.Before.String(), found, sortByID(want.found))
+			f.wantEqual("their end", end, want.end)
 			p.Before = end
 		}
 		p.Since = rows[3].At
-		found, end := w.match(p)
-		w.equal(string(of)+" since a time", found, rows[3:])
-		w.equal("their end", end.IsZero(), true)
+		found, end := f.match(p)
+		f.wantEqual(string(of)+" since a time", found, rows[3:])
+		f.wantEqual("their end", end.IsZero(), true)
 	}
 	check(driver.AllOperations, func(name, details string) driver.OperationID {
-		n := w.keyed(name)
+		n := f.keyedOp(name)
 		n.Intent.Details = details
-		return w.admit(n).ID
+		return f.admit(n).ID
 	})
-	w.guard()
+	f.requireApproval()
 	check(driver.AllRequests, func(name, details string) driver.OperationID {
-		return w.consider(0, name, func(s *driver.Step, _ driver.Known) { s.Request.Intent.Details = details }).Request.ID
+		return f.writeRequest(0, name, func(s *driver.Step, _ driver.Known) {
+			s.Request.Intent.Details = details
+		}).Request.ID
 	})
 }
 
-// screened checks that a store never rules out an action that another instance has just written under another ID [Q13].
-func screened(w *world) {
+// checkScreenNeverMissesDuplicate checks that Screen never reports an action as unique if another instance has just
+// written it under a different ID [Q13].
+func checkScreenNeverMissesDuplicate(f *fixture) {
 	//lint:ignore SA1019 a store that still implements the interface must do so correctly
-	screener, ok := w.b.(driver.Screener)
+	screener, ok := f.b.(driver.Screener)
 	if !ok {
-		w.Skipf("%T isn't a driver.Screener", w.b)
+		f.Skipf("%T isn't a driver.Screener", f.b)
 	}
-	unique := func(q *driver.Request) bool {
-		found, end, err := screener.Screen(w.Context(), []*driver.Request{q}, 100)
-		w.must(err)
-		w.equal("the end of a few operations", end.IsZero(), true)
+	isUnique := func(q *driver.Request) bool {
+		found, end, err := screener.Screen(f.Context(), []*driver.Request{q}, 100)
+		f.must(err)
+		f.wantEqual("the end of a few operations", end.IsZero(), true)
 		return found[0]
 	}
 	ask := func(name, details string) *driver.Request {
-		return w.consider(0, name, func(s *driver.Step, _ driver.Known) { s.Request.Intent.Details = details }).Request
+		return f.writeRequest(0, name, func(s *driver.Step, _ driver.Known) {
+			s.Request.Intent.Details = details
+		}).Request
 	}
-	w.settled("before the rule")
-	w.guard()
+	f.createSettled("before the rule")
+	f.requireApproval()
 	ask("early", `"early"`)
 	alone := ask("alone", "{}")
-	for tries := 0; tries < 500 && !unique(alone); tries++ { // a store can need many calls until it rules out anything
+	// Warm up: a store may need many calls before it reports anything as unique.
+	for tries := 0; tries < 500 && !isUnique(alone); tries++ {
 		time.Sleep(time.Millisecond)
 	}
-	w.equal("an action of an earlier request is unique", unique(ask("late", `"early"`)), false)
-	w.equal("an action of an operation is unique", unique(ask("again", credit().Details)), false)
-	for i, details := range awkwardDetails()[1:] {
+	f.wantEqual("an action of an earlier request is unique", isUnique(ask("late", `"early"`)), false)
+	f.wantEqual("an action of an operation is unique", isUnique(ask("again", testIntent().Details)), false)
+	for i, details := range edgeCaseDetails()[1:] {
 		first := ask(fmt.Sprint("first-", i), details)
-		unique(first)
+		isUnique(first)
 		second := ask(fmt.Sprint("second-", i), details)
-		w.equal("the first of two requests is unique", unique(first), false)
-		w.equal("the second of two requests is unique", unique(second), false)
+		f.wantEqual("the first of two requests is unique", isUnique(first), false)
+		f.wantEqual("the second of two requests is unique", isUnique(second), false)
 	}
 }

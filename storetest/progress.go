@@ -7,70 +7,76 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// progressChecks covers driver.Watcher, which reads the status of many operations and approval requests in one call, on
+// behalf of the callers that are waiting for them.
 func progressChecks() checks {
 	return checks{
-		"the progress of operations is read in one call": progressOfOperations,
-		"the progress of requests is read in one call":   progressOfRequests,
+		"the progress of operations is read in one call": checkOperationProgress,
+		"the progress of requests is read in one call":   checkRequestProgress,
 	}
 }
 
-// wantProgress reads the progress under some IDs along with unknown ones, or skips the test.
-func (w *world) wantProgress(when string, want map[driver.OperationID]driver.Progress) {
-	w.Helper()
-	watcher, ok := w.b.(driver.Watcher)
+// wantProgress checks the progress of the IDs in want, in a batch that is padded to 1,000 with unknown IDs. It skips
+// the test if the store doesn't implement driver.Watcher.
+func (f *fixture) wantProgress(when string, want map[driver.OperationID]driver.Progress) {
+	f.Helper()
+	watcher, ok := f.b.(driver.Watcher)
 	if !ok {
-		w.Skipf("%T isn't a driver.Watcher", w.b)
+		f.Skipf("%T isn't a driver.Watcher", f.b)
 	}
 	var ids []driver.OperationID
 	for i := range 1000 - len(want) {
-		ids = append(ids, w.under(fmt.Sprint("unknown-", i)).ID)
+		ids = append(ids, f.requestOp(fmt.Sprint("unknown-", i)).ID)
 	}
 	for id, progress := range want {
 		ids = append(ids, id)
-		w.equal("the progress that Find shows "+when, w.find(id).Progress(), progress)
+		f.wantEqual("the progress that Find shows "+when, f.find(id).Progress(), progress)
 	}
-	found, err := watcher.Progress(w.Context(), ids)
-	w.must(err)
+	found, err := watcher.Progress(f.Context(), ids)
+	f.must(err)
 	for _, id := range ids {
-		w.equal("the progress "+when, found[id], want[id])
+		f.wantEqual("the progress "+when, found[id], want[id])
 	}
 }
 
-func progressOfOperations(w *world) {
-	w.wantProgress("in an empty store", nil)
-	w.wantProgress("of operations", map[driver.OperationID]driver.Progress{
-		w.admit(w.keyed("open")).ID: {Status: driver.Admitted},
-		w.settled("settled").ID:     {Status: driver.Succeeded},
-		w.issued("unused").ID:       {},
+func checkOperationProgress(f *fixture) {
+	f.wantProgress("in an empty store", nil)
+	f.wantProgress("of operations", map[driver.OperationID]driver.Progress{
+		f.admit(f.keyedOp("open")).ID: {Status: driver.Admitted},
+		f.createSettled("settled").ID: {Status: driver.Succeeded},
+		f.storedGrantOp("unused").ID:  {},
 	})
 }
 
-func progressOfRequests(w *world) {
-	w.guard()
-	id := func(name string, edits ...edit) driver.OperationID { return w.consider(0, name, edits...).Request.ID }
+func checkRequestProgress(f *fixture) {
+	f.requireApproval()
+	id := func(name string, edits ...stepEdit) driver.OperationID {
+		return f.writeRequest(0, name, edits...).Request.ID
+	}
 	waiting := id("waiting")
 	short := id("short", func(s *driver.Step, k driver.Known) { s.Request.AnswerBy = k.Now })
 	want := map[driver.OperationID]driver.Progress{
 		waiting:                   {Waiting: true},
 		short:                     {},
-		id("approved", w.approve): {},
-		id("denied", w.deny):      {Status: driver.Revoked},
-		id("started", w.approve):  {Status: driver.Admitted},
+		id("approved", f.approve): {},
+		id("denied", f.deny):      {Status: driver.Revoked},
+		id("started", f.approve):  {Status: driver.Admitted},
 		id("revoked"):             {Status: driver.Revoked},
-	}
-	w.admit(w.under("started"))
-	n := w.under("revoked") // that leaves the request's own row as it is
-	_, err := w.a.Revoke(w.Context(), driver.Revocation{
-		StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: n.Caller, ExpiresAt: w.now().Add(time.Hour), By: "Bob",
+	} // Revoke doesn't update the request's own row
+	f.admit(f.requestOp("started"))
+	n := f.requestOp("revoked") // that leaves the request's own row as it is
+	_, err := f.a.Revoke(f.Context(), driver.Revocation{
+		StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: n.Caller,
+		ExpiresAt: f.now().Add(time.Hour), By: "Bob",
 	})
-	w.must(err)
-	w.wantProgress("of requests", want)
+	f.must(err)
+	f.wantProgress("of requests", want)
 
-	_, err = w.b.RaiseEpoch(w.Context())
-	w.must(err)
+	_, err = f.b.RaiseEpoch(f.Context())
+	f.must(err)
 	later := id("later")
-	w.wantProgress("in a new epoch", map[driver.OperationID]driver.Progress{waiting: {}, later: {Waiting: true}})
+	f.wantProgress("in a new epoch", map[driver.OperationID]driver.Progress{waiting: {}, later: {Waiting: true}})
 
-	w.pass(2 * time.Hour)
-	w.wantProgress("after the time to answer", map[driver.OperationID]driver.Progress{later: {}})
+	f.advanceClock(2 * time.Hour)
+	f.wantProgress("after the time to answer", map[driver.OperationID]driver.Progress{later: {}})
 }

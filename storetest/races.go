@@ -9,87 +9,89 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
+// raceChecks covers concurrent calls through separate handles. Of all attempts to use (Admit) or revoke one grant or
+// idempotency key, exactly one must succeed.
 func raceChecks() checks {
 	return checks{
-		"C-A1 C-A4 one of many wins a grant, and losers leave nothing": oneWinner,
-		"C-F1 one grant from many approvals at once":                   oneGrant,
-		"C-C1 either a revocation or an admission wins":                revokeOrAdmit,
-		"C-A9 a caller that stops waiting breaks nothing":              impatientCallers,
-		"a snapshot shows a grant and its operation of one moment":     snapshots,
+		"C-A1 C-A4 one of many wins a grant, and losers leave nothing": checkConcurrentAdmissions,
+		"C-F1 one grant from many approvals at once":                   checkConcurrentIssues,
+		"C-C1 either a revocation or an admission wins":                checkRevocationRacesAdmission,
+		"C-A9 a caller that stops waiting breaks nothing":              checkCanceledAdmissions,
+		"a snapshot shows a grant and its operation of one moment":     checkFindReadsSnapshot,
 	}
 }
 
-// of returns one of the two stores, in turn.
-func (w *world) of(i int) driver.Store { return []driver.Store{w.a, w.b}[i%2] }
+// pickStore returns handle a if i is even, and otherwise b.
+func (f *fixture) pickStore(i int) driver.Store { return []driver.Store{f.a, f.b}[i%2] }
 
-func oneWinner(w *world) { // [A2]
+func checkConcurrentAdmissions(f *fixture) { // [A2]
 	const grants, racers = 200, 50
 	for g := range grants {
-		n := w.issued(fmt.Sprint("ticket-", g))
+		n := f.storedGrantOp(fmt.Sprint("ticket-", g))
 		if g%2 == 1 {
-			n = w.keyed(fmt.Sprint("order-", g))
+			n = f.keyedOp(fmt.Sprint("order-", g))
 		}
 		var won atomic.Int32
 		race(racers, func(i int) {
-			if _, ok, err := w.of(i).Admit(w.Context(), n); err != nil {
-				w.Errorf("a racer got the error %v", err)
+			if _, ok, err := f.pickStore(i).Admit(f.Context(), n); err != nil {
+				f.Errorf("a racer got the error %v", err)
 			} else if ok {
 				won.Add(1)
 			}
 		})
 		if won.Load() != 1 {
-			w.Fatalf("%d of %d racers were admitted under %v, want 1", won.Load(), racers, n.Use)
+			f.Fatalf("%d of %d racers were admitted under %v, want 1", won.Load(), racers, n.Use)
 		}
-		entries, err := w.a.Entries(w.Context(), n.ID)
-		w.must(err)
-		w.equal("the log", entries, []driver.Entry{})
+		entries, err := f.a.Entries(f.Context(), n.ID)
+		f.must(err)
+		f.wantEqual("the log", entries, []driver.Entry{})
 	}
-	page, err := w.a.Operations(w.Context(), driver.Filter{Limit: 1000})
-	w.must(err)
-	w.equal("the number of operations", len(page.Items), grants)
+	page, err := f.a.Operations(f.Context(), driver.Filter{Limit: 1000})
+	f.must(err)
+	f.wantEqual("the number of operations", len(page.Items), grants)
 }
 
-func oneGrant(w *world) {
+func checkConcurrentIssues(f *fixture) {
 	for g := range 50 {
-		i := w.approval(fmt.Sprint("ticket-", g))
+		i := f.newIssuance(fmt.Sprint("ticket-", g))
 		var grants [10]driver.Known
 		race(len(grants), func(n int) {
 			by := i
 			by.By = fmt.Sprint("supervisor ", n)
-			k, err := w.of(n).Issue(w.Context(), by)
+			k, err := f.pickStore(n).Issue(f.Context(), by)
 			if err != nil || k.Grant == nil {
-				w.Errorf("Issue returned the grant %v and the error %v", k.Grant, err)
+				f.Errorf("Issue returned the grant %v and the error %v", k.Grant, err)
 			}
 			grants[n] = k
 		})
 		for _, k := range grants {
-			w.equal("the grant of an approval", k.Grant, grants[0].Grant)
+			f.wantEqual("the grant of an approval", k.Grant, grants[0].Grant)
 		}
 	}
 }
 
-func revokeOrAdmit(w *world) { // [R1]
-	since := w.find(driver.OperationID{}).Epoch.Since
+func checkRevocationRacesAdmission(f *fixture) { // [R1]
+	since := f.find(driver.OperationID{}).Epoch.Since
 	var admitted, revoked int
 	for g := 0; g < 1000 || (admitted == 0 || revoked == 0) && g < 10_000; g++ {
-		n := w.signed(fmt.Sprint("ticket-", g), since, since.Add(time.Hour))
+		n := f.signedGrantOp(fmt.Sprint("ticket-", g), since, since.Add(time.Hour))
 		var didAdmit, didRevoke bool
 		race(2, func(r int) {
 			var err error
-			if (r+g)%2 == 0 { // no side always starts first
-				_, didAdmit, err = w.a.Admit(w.Context(), n)
+			if (r+g)%2 == 0 { // alternate which call starts first
+				_, didAdmit, err = f.a.Admit(f.Context(), n)
 			} else {
-				didRevoke, err = w.b.Revoke(w.Context(), w.revocation(n))
+				didRevoke, err = f.b.Revoke(f.Context(), f.newRevocation(n))
 			}
 			if err != nil {
-				w.Error(err)
+				f.Error(err)
 			}
 		})
 		if didAdmit == didRevoke {
-			w.Fatalf("admitted = %v and revoked = %v, want one of them", didAdmit, didRevoke)
+			f.Fatalf("admitted = %v and revoked = %v, want one of them", didAdmit, didRevoke)
 		}
-		if status := w.operation(n.ID).Status; (status == driver.Revoked) != didRevoke {
-			w.Fatalf("revoked = %v, but the row is %v", didRevoke, status)
+		if status := f.findOperation(n.ID).Status; (status == driver.Revoked) != didRevoke {
+			f.Fatalf("revoked = %v, but the row is %v", didRevoke, status)
 		}
 		if didAdmit {
 			admitted++
@@ -98,14 +100,16 @@ func revokeOrAdmit(w *world) { // [R1]
 		}
 	}
 	if admitted == 0 || revoked == 0 {
-		w.Errorf("%d admissions and %d revocations won, want both to win sometimes", admitted, revoked)
+		f.Errorf("%d admissions and %d revocations won, want both to win sometimes", admitted, revoked)
 	}
 }
 
-func impatientCallers(w *world) { // [A3, A6]
+// checkCanceledAdmissions cancels Admit's context during the call. The call must either succeed or return
+// ErrNotConfirmed, and the operation must exist after a retry.
+func checkCanceledAdmissions(f *fixture) { // [A3, A6]
 	for g := range 200 {
-		n := w.keyed(fmt.Sprint("order-", g))
-		ctx, cancel := context.WithCancel(w.Context())
+		n := f.keyedOp(fmt.Sprint("order-", g))
+		ctx, cancel := context.WithCancel(f.Context())
 		if g == 0 {
 			cancel()
 		}
@@ -116,40 +120,41 @@ func impatientCallers(w *world) { // [A3, A6]
 				cancel()
 				return
 			}
-			if _, ok, err = w.a.Admit(ctx, n); err != nil {
-				w.class("Admit", err, driver.ErrNotConfirmed)
+			if _, ok, err = f.a.Admit(ctx, n); err != nil {
+				f.wantClass("Admit", err, driver.ErrNotConfirmed)
 			}
 		})
-		_, again, laterErr := w.a.Admit(w.Context(), n)
-		w.must(laterErr)
+		_, again, laterErr := f.a.Admit(f.Context(), n)
+		f.must(laterErr)
 		if err == nil && (!ok || again) {
-			w.Fatalf("the first admission returned %v, and the next one %v", ok, again)
+			f.Fatalf("the first admission returned %v, and the next one %v", ok, again)
 		}
-		w.operation(n.ID)
+		f.findOperation(n.ID)
 	}
-	_, err := w.a.Find(canceled(w.Context()), driver.OperationID{})
+	_, err := f.a.Find(canceledContext(f.Context()), driver.OperationID{})
 	if err != nil {
-		w.class("Find", err, driver.ErrUnavailable)
+		f.wantClass("Find", err, driver.ErrUnavailable)
 	}
 }
 
-// snapshots erases operations, which also deletes their grants, and looks for half of that.
-func snapshots(w *world) {
+// checkFindReadsSnapshot races Find against Erase, which updates an operation and deletes its grant. Find must see both
+// changes or neither.
+func checkFindReadsSnapshot(f *fixture) {
 	for g := range 100 {
-		n := w.issued(fmt.Sprint("ticket-", g))
-		w.admit(n)
-		w.change(n.ID, func(o *driver.Operation, _ time.Time) { o.Status = driver.Failed })
+		n := f.storedGrantOp(fmt.Sprint("ticket-", g))
+		f.admit(n)
+		f.change(n.ID, func(o *driver.Operation, _ time.Time) { o.Status = driver.Failed })
 		race(2, func(i int) {
 			if i == 0 {
-				if err := w.a.Erase(w.Context(), n.ID, []byte("hashes")); err != nil {
-					w.Error(err)
+				if err := f.a.Erase(f.Context(), n.ID, []byte("hashes")); err != nil {
+					f.Error(err)
 				}
 				return
 			}
 			for range 10 {
-				k, err := w.b.Find(w.Context(), n.ID)
+				k, err := f.b.Find(f.Context(), n.ID)
 				if err != nil || k.Operation == nil || (k.Operation.Erased == nil) != (k.Grant != nil) {
-					w.Errorf("Find returned %+v and the error %v", k, err)
+					f.Errorf("Find returned %+v and the error %v", k, err)
 					return
 				}
 			}

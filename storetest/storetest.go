@@ -1,5 +1,7 @@
-// Package storetest is the conformance suite for stores. Call [Run] in a test of your store, and also
-// [RunTx] if it is a driver.TxStore.
+// Package storetest is a conformance test suite for implementations of [driver.Store]. It checks the atomicity,
+// durability, time limits, and retention that Pawl relies on to run an action at most once.
+//
+// Call [Run] from a test of your store. If the store implements [driver.TxStore], also call [RunTx].
 //
 //	func TestSuite(t *testing.T) {
 //		storetest.Run(t, func(t *testing.T, tm timings.Timings) storetest.Data {
@@ -12,8 +14,9 @@
 //		})
 //	}
 //
-// Give your tests a way to replace the store's clock that your users don't have. Without it, the suite skips
-// each check of a time limit.
+// Give your store a test-only way to replace its clock, for example with [Clock]. Without one, the suite skips every
+// check of a time limit. It also skips the checks of optional interfaces that the store doesn't implement, so run go
+// test -v to see what was skipped.
 package storetest
 
 import (
@@ -30,232 +33,241 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// New creates the data of one store, without operations and grants, for one test. It removes them with
-// t.Cleanup. The timings are those to create the store with.
+// New is a function that creates an empty database for one subtest, configured with the timings tm. It must remove the
+// database with t.Cleanup. Subtests run in parallel, so each call needs a separate database.
 type New func(t *testing.T, tm timings.Timings) Data
 
-// Data is the data of one store, and what a test can do with them. Only Open is required. The suite skips
-// what needs a field that isn't set.
+// Data gives the suite access to one test database. Only Open is required. The suite skips the checks that need a field
+// that isn't set.
 type Data struct {
-	// Open opens a store on the data, as another process would. The suite closes it.
+	// Open opens a handle to the database, as a separate process would. The suite calls it several times, and closes
+	// each handle.
 	Open func(t *testing.T) driver.Store
-	// Durable says that the data remain when all stores are closed.
+	// Durable is true if the data persists after all handles are closed.
 	Durable bool
-	// Advance moves the clock of all stores on the data, which stands still between two calls. The suite also
-	// calls it while a store holds a lock.
+	// Advance moves the clock of all handles forward. The clock must not move between calls. The suite also calls
+	// Advance while the store holds a lock, so it must not wait for that lock.
 	Advance func(time.Duration)
-	// Crash ends all open stores without closing them, as a crash of their processes would.
+	// Crash terminates all open handles without closing them, to simulate a process crash.
 	Crash func()
-	// Lose makes the next write through a store take effect without a response.
+	// Lose simulates a lost response: the next write through the given handle commits, but the handle receives no
+	// confirmation.
 	Lose func(driver.Store)
 }
 
-// Clock is a clock that only moves when Advance is called. The zero value shows some time in 2026.
+// Clock is a fake clock that moves only when Advance is called. The zero value starts at a fixed time in 2026. A Clock
+// is safe for concurrent use.
 type Clock struct {
-	mu     sync.Mutex
-	passed time.Duration
+	mu      sync.Mutex
+	elapsed time.Duration
 }
 
-// Now returns the time.
+// Now returns the clock's current time.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Date(2026, 3, 14, 15, 9, 26, 535_897_000, time.UTC).Add(c.passed)
+	return time.Date(2026, 3, 14, 15, 9, 26, 535_897_000, time.UTC).Add(c.elapsed)
 }
 
-// Advance moves the clock.
+// Advance moves the clock forward by d.
 func (c *Clock) Advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.passed += d
+	c.elapsed += d
 }
 
-// checks are some checks of the suite, by name.
-type checks map[string]func(*world)
+// checks maps subtest names to checks. A prefix such as C-A1 identifies a case in
+// internal/testkit/archtest/testdata/cases.txt. IDs in brackets refer to the guarantees in docs/internals/contract.md.
+type checks map[string]func(*fixture)
 
-// Run runs the suite. Each check is a subtest with data of its own.
+// Run runs the conformance suite. Each check is a parallel subtest that calls create to get its own database.
 func Run(t *testing.T, create New) {
 	for _, group := range []checks{
-		admissionChecks(), raceChecks(), grantChecks(), changeChecks(), recoveryChecks(), listChecks(), retentionChecks(),
-		failureChecks(), noticeChecks(), paceChecks(), backlogChecks(), approvalChecks(), countChecks(), adminLogChecks(), keyChecks(),
-		progressChecks(),
+		admissionChecks(), raceChecks(), grantChecks(), changeChecks(), recoveryChecks(), listChecks(),
+		retentionChecks(), failureChecks(), notificationChecks(), rateLimitChecks(), backlogChecks(),
+		approvalChecks(), quotaChecks(), auditLogChecks(), keyRetentionChecks(), progressChecks(),
 	} {
 		for name, check := range group {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				check(newWorld(t, create))
+				check(newFixture(t, create))
 			})
 		}
 	}
 	t.Run("any history gives the same rows as in memory", func(t *testing.T) {
 		t.Parallel()
-		histories(t, create)
+		checkRandomHistories(t, create)
 	})
 }
 
-// world is the data of one test, with two stores on them.
-type world struct {
+// A fixture is one subtest's database and two handles to it, which represent two processes. Most helpers write through
+// a and read through b, so a store that keeps state in the handle instead of the database fails.
+type fixture struct {
 	*testing.T
 	Data
-	a, b driver.Store
-	tm   timings.Timings
+	a, b    driver.Store
+	timings timings.Timings
 }
 
-func newWorld(t *testing.T, create New) *world {
+func newFixture(t *testing.T, create New) *fixture {
 	d := create(t, timings.Timings{})
-	w := &world{T: t, Data: d}
-	w.a, w.b = w.open(), w.open()
-	w.tm = w.a.Identity().Timings
-	return w
+	f := &fixture{T: t, Data: d}
+	f.a, f.b = f.open(), f.open()
+	f.timings = f.a.Identity().Timings
+	return f
 }
 
-func (w *world) open() driver.Store {
-	s := w.Open(w.T)
-	w.Cleanup(func() { s.Close() }) // a test may have closed it already
+func (f *fixture) open() driver.Store {
+	s := f.Open(f.T)
+	f.Cleanup(func() { s.Close() }) // a test may have closed it already
 	return s
 }
 
-// pass moves the clock, or skips the test.
-func (w *world) pass(d time.Duration) {
-	w.Helper()
-	if w.Advance == nil {
-		w.Skip("the harness can't move the store's clock")
+// advanceClock moves the store's clock forward, or skips the test if Data.Advance isn't set.
+func (f *fixture) advanceClock(d time.Duration) {
+	f.Helper()
+	if f.Advance == nil {
+		f.Skip("the harness can't move the store's clock")
 	}
-	w.Advance(d)
+	f.Advance(d)
 }
 
-func (w *world) must(err error) {
-	w.Helper()
+func (f *fixture) must(err error) {
+	f.Helper()
 	if err != nil {
-		w.Fatal(err)
+		f.Fatal(err)
 	}
 }
 
-// class checks the class of an error.
-func (w *world) class(what string, err error, want driver.Class) {
-	w.Helper()
+func (f *fixture) wantClass(what string, err error, want driver.Class) {
+	f.Helper()
 	if got := driver.ClassOf(err); got != want {
-		w.Errorf("%s: got the error %v of the class %q, want the class %q", what, err, got, want)
+		f.Errorf("%s: got the error %v of the class %q, want the class %q", what, err, got, want)
 	}
 }
 
-// equal compares rows. An empty slice equals a nil one, because not all engines tell them apart.
-func (w *world) equal(what string, got, want any) {
-	w.Helper()
+// wantEqual fails the test if got differs from want. Empty and nil slices are equal, because some databases don't
+// distinguish them.
+func (f *fixture) wantEqual(what string, got, want any) {
+	f.Helper()
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
-		w.Errorf("%s (-want +got):\n%s", what, diff)
+		f.Errorf("%s (-want +got):\n%s", what, diff)
 	}
 }
 
-func (w *world) find(id driver.OperationID) driver.Known {
-	w.Helper()
-	k, err := w.b.Find(w.Context(), id) // always through the other store
-	w.must(err)
+// find reads the operation, grant, and approval request stored under id, along with the store's time and epoch.
+func (f *fixture) find(id driver.OperationID) driver.Known {
+	f.Helper()
+	k, err := f.b.Find(f.Context(), id)
+	f.must(err)
 	return k
 }
 
-// operation returns an operation that must exist.
-func (w *world) operation(id driver.OperationID) driver.Operation {
-	w.Helper()
-	k := w.find(id)
+// findOperation returns the stored operation, and stops the test if it doesn't exist.
+func (f *fixture) findOperation(id driver.OperationID) driver.Operation {
+	f.Helper()
+	k := f.find(id)
 	if k.Operation == nil {
-		w.Fatalf("operation %s doesn't exist", id)
+		f.Fatalf("operation %s doesn't exist", id)
 	}
 	return *k.Operation
 }
 
-func (w *world) now() time.Time { return w.find(driver.OperationID{}).Now }
+func (f *fixture) now() time.Time { return f.find(driver.OperationID{}).Now }
 
-// ana is the caller of the tests. Her names have upper and lower case, blanks, and letters outside ASCII.
-func ana() driver.Caller {
+// testCaller returns the default caller. Its fields mix case, spaces, and non-ASCII letters, to expose collation and
+// encoding bugs.
+func testCaller() driver.Caller {
 	return driver.Caller{IdentityProvider: "https://id.example/Å", Tenant: "Acme GmbH", Principal: "Añá López"}
 }
 
-func credit() driver.Intent {
+func testIntent() driver.Intent {
 	return driver.Intent{Kind: "credit.create", Details: `{"account":"A-1187 é","amount":"250.00"}`}
 }
 
-// approval returns what issues the grant with a name.
-func (w *world) approval(name string) driver.Issuance {
-	id := w.a.Identity()
-	use := driver.Use{Issuer: id.Realm, Namespace: ana().Tenant, Name: name}
+// newIssuance returns the input to Issue for a grant with the given name and a lifetime of one hour.
+func (f *fixture) newIssuance(name string) driver.Issuance {
+	id := f.a.Identity()
+	use := driver.Use{Issuer: id.Realm, Namespace: testCaller().Tenant, Name: name}
 	return driver.Issuance{
-		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, ana()), Use: use,
-		By: "Bob", For: ana(), Intent: credit(), Lifetime: time.Hour,
+		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, testCaller()), Use: use,
+		By: "Bob", For: testCaller(), Intent: testIntent(), Lifetime: time.Hour,
 	}
 }
 
-// issued issues a grant and returns a request that uses it.
-func (w *world) issued(name string) driver.NewOperation {
-	w.Helper()
-	i := w.approval(name)
-	w.granted(i)
-	return w.request(i.Use, driver.TermsStored)
+// storedGrantOp issues a grant, and returns the input to Admit that uses it.
+func (f *fixture) storedGrantOp(name string) driver.NewOperation {
+	f.Helper()
+	i := f.newIssuance(name)
+	f.mustIssue(i)
+	return f.newOp(i.Use, driver.TermsStored)
 }
 
-// keyed returns a request under an idempotency key.
-func (w *world) keyed(key string) driver.NewOperation {
-	return w.request(driver.Use{Name: key}, driver.TermsNone)
+// keyedOp returns the input to Admit for an operation with an idempotency key.
+func (f *fixture) keyedOp(key string) driver.NewOperation {
+	return f.newOp(driver.Use{Name: key}, driver.TermsNone)
 }
 
-// signed returns a request under a grant of another issuer.
-func (w *world) signed(name string, issued, expires time.Time) driver.NewOperation {
-	n := w.request(driver.Use{Issuer: "https://issuer.example", Name: name}, driver.TermsSigned)
+// signedGrantOp returns the input to Admit for a grant that an external issuer signed.
+func (f *fixture) signedGrantOp(name string, issued, expires time.Time) driver.NewOperation {
+	n := f.newOp(driver.Use{Issuer: "https://issuer.example", Name: name}, driver.TermsSigned)
 	n.IssuedAt, n.ExpiresAt = issued, expires
 	return n
 }
 
-func (w *world) request(use driver.Use, terms driver.Terms) driver.NewOperation {
-	id := w.a.Identity()
-	caller := ana()
+func (f *fixture) newOp(use driver.Use, terms driver.Terms) driver.NewOperation {
+	id := f.a.Identity()
+	caller := testCaller()
 	caller.Scopes, caller.Generation = []string{"credits", "réfunds"}, "7"
 	return driver.NewOperation{
-		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, caller), Use: use, Intent: credit(), Caller: caller,
-		Terms: terms, Lease: w.tm.ExecutionLease, CallWindow: w.tm.CallWindow, Permission: true,
+		StoreID: id.StoreID, ID: rules.OperationID(id.Secret, use, caller), Use: use,
+		Intent: testIntent(), Caller: caller,
+		Terms: terms, Lease: f.timings.ExecutionLease, CallWindow: f.timings.CallWindow, Permission: true,
 	}
 }
 
-// admit admits an operation. It must succeed.
-func (w *world) admit(n driver.NewOperation) driver.Operation {
-	w.Helper()
-	o, ok, err := w.a.Admit(w.Context(), n)
-	w.must(err)
+// admit creates the operation, and stops the test if the store rejects it.
+func (f *fixture) admit(n driver.NewOperation) driver.Operation {
+	f.Helper()
+	o, ok, err := f.a.Admit(f.Context(), n)
+	f.must(err)
 	if !ok {
-		w.Fatalf("%v wasn't admitted", n.Use)
+		f.Fatalf("%v wasn't admitted", n.Use)
 	}
 	return o
 }
 
-// notAdmitted checks that an admission is refused and writes nothing.
-func (w *world) notAdmitted(why string, n driver.NewOperation) {
-	w.Helper()
-	before := w.find(n.ID).Operation
-	if _, ok, err := w.a.Admit(w.Context(), n); ok || err != nil {
-		w.Errorf("%s: admitted = %v, error = %v; want neither", why, ok, err)
+// wantNotAdmitted checks that Admit rejects n without an error and without changing the operation's row.
+func (f *fixture) wantNotAdmitted(why string, n driver.NewOperation) {
+	f.Helper()
+	before := f.find(n.ID).Operation
+	if _, ok, err := f.a.Admit(f.Context(), n); ok || err != nil {
+		f.Errorf("%s: admitted = %v, error = %v; want neither", why, ok, err)
 	}
-	w.equal(why+": the row", w.find(n.ID).Operation, before)
+	f.wantEqual(why+": the row", f.find(n.ID).Operation, before)
 }
 
-// settled admits an operation under a key and settles it.
-func (w *world) settled(key string) driver.Operation {
-	w.Helper()
-	o := w.admit(w.keyed(key))
-	return w.change(o.ID, func(o *driver.Operation, now time.Time) {
-		o.Status, o.Result, o.Reason, o.SettledAt, o.RecoverAt = driver.Succeeded, []byte("credit-9"), "done", now, time.Time{}
+// createSettled creates an operation with an idempotency key, and marks it as succeeded.
+func (f *fixture) createSettled(key string) driver.Operation {
+	f.Helper()
+	o := f.admit(f.keyedOp(key))
+	return f.change(o.ID, func(o *driver.Operation, now time.Time) {
+		o.Status, o.Result, o.Reason, o.SettledAt, o.RecoverAt = driver.Succeeded, []byte("credit-9"),
+			"done", now, time.Time{}
 	})
 }
 
-// change writes an operation as a decision would, and returns it.
-func (w *world) change(id driver.OperationID, edit func(o *driver.Operation, now time.Time)) driver.Operation {
-	w.Helper()
-	w.must(w.a.Change(w.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
+// change applies edit to an operation through Store.Change, and returns the stored result.
+func (f *fixture) change(id driver.OperationID, edit func(o *driver.Operation, now time.Time)) driver.Operation {
+	f.Helper()
+	f.must(f.a.Change(f.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		edit(&o, now)
 		return driver.Change{Write: true, Next: o}, nil
 	}))
-	return w.operation(id)
+	return f.findOperation(id)
 }
 
-// race runs do n times at the same moment.
+// race calls do in n goroutines that start together, and waits for all of them.
 func race(n int, do func(i int)) {
 	var wg sync.WaitGroup
 	start := make(chan struct{})
@@ -266,8 +278,7 @@ func race(n int, do func(i int)) {
 	wg.Wait()
 }
 
-// canceled returns a context that has already ended.
-func canceled(ctx context.Context) context.Context {
+func canceledContext(ctx context.Context) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	cancel()
 	return ctx

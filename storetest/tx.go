@@ -11,131 +11,138 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// RunTx runs the checks of a driver.TxStore[T]. The store's own test must check that the caller's writes are
-// committed and rolled back together with the operation.
+// RunTx runs the conformance checks for a [driver.TxStore] whose transaction type is T, and fails if the store doesn't
+// implement that interface. It also checks [driver.TxPerformer] if the store implements it.
+//
+// The suite can't write through a T, so add your own test that the application's writes commit and roll back together
+// with the operation.
 func RunTx[T any](t *testing.T, create New) {
-	for name, check := range map[string]func(*world, inTx){
-		"C-A13 an error rolls back the admission": txRollsBack,
-		"a transaction is one commit":             txCommits,
-		"one of many transactions wins a grant":   txRace,
+	for name, check := range map[string]func(*fixture, txRunner){
+		"C-A13 an error rolls back the admission": checkTxRollsBack,
+		"a transaction is one commit":             checkTxCommits,
+		"one of many transactions wins a grant":   checkConcurrentTxs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, create)
-			s, ok := w.a.(driver.TxStore[T])
+			f := newFixture(t, create)
+			s, ok := f.a.(driver.TxStore[T])
 			if !ok {
-				t.Fatalf("%T isn't a %T", w.a, (*driver.TxStore[T])(nil))
+				t.Fatalf("%T isn't a %T", f.a, (*driver.TxStore[T])(nil))
 			}
-			check(w, func(do func(driver.Writer) error) error {
-				return s.InTx(w.Context(), func(_ context.Context, _ T, tx driver.Writer) error { return do(tx) })
+			check(f, func(do func(driver.Writer) error) error {
+				return s.InTx(f.Context(), func(_ context.Context, _ T, tx driver.Writer) error { return do(tx) })
 			})
 		})
 	}
 	t.Run("PerformTx writes what the rules decide", func(t *testing.T) {
 		t.Parallel()
-		w := newWorld(t, create)
-		if s, ok := w.a.(driver.TxPerformer[T]); ok {
-			txPerforms(w, s)
+		f := newFixture(t, create)
+		if s, ok := f.a.(driver.TxPerformer[T]); ok {
+			checkPerformTx(f, s)
 		}
 	})
 }
 
-func txPerforms[T any](w *world, s driver.TxPerformer[T]) { // [M1]
-	out, mine := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9")}, errors.New("mine")
-	for _, n := range []driver.NewOperation{w.issued("ticket-1"), w.keyed("order-17")} {
-		if _, ok, err := s.PerformTx(w.Context(), n, func(context.Context, T, driver.Operation) ([]byte, error) { return nil, mine }); ok || !errors.Is(err, mine) {
-			w.Errorf("PerformTx returned %v and the error %v, want that of the function", ok, err)
+// checkPerformTx checks that PerformTx rolls back if its callback fails, doesn't call it again after a commit, and
+// stores the row that rules.Report computes.
+func checkPerformTx[T any](f *fixture, s driver.TxPerformer[T]) { // [M1]
+	out, errCallback := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9")}, errors.New("mine")
+	for _, n := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
+		if _, ok, err := s.PerformTx(f.Context(), n, func(context.Context, T, driver.Operation) ([]byte, error) {
+			return nil, errCallback
+		}); ok || !errors.Is(err, errCallback) {
+			f.Errorf("PerformTx returned %v and the error %v, want that of the function", ok, err)
 		}
 		var admitted driver.Operation
 		write := func(_ context.Context, _ T, o driver.Operation) ([]byte, error) {
-			w.equal("the operation of an earlier call", admitted, driver.Operation{})
+			f.wantEqual("the operation of an earlier call", admitted, driver.Operation{})
 			admitted = o
-			w.pass(time.Second)
+			f.advanceClock(time.Second)
 			return out.Result, nil
 		}
-		settled, ok, err := s.PerformTx(w.Context(), n, write)
-		w.must(err)
-		_, again, err := s.PerformTx(w.Context(), n, write)
-		w.must(err)
-		w.equal("whether the first and the second call were admitted", []bool{ok, again}, []bool{true, false})
+		settled, ok, err := s.PerformTx(f.Context(), n, write)
+		f.must(err)
+		_, again, err := s.PerformTx(f.Context(), n, write)
+		f.must(err)
+		f.wantEqual("whether the first and the second call were admitted", []bool{ok, again}, []bool{true, false})
 		want, err := rules.Report(admitted, rules.OwnerOf(admitted), out, 0, settled)
-		w.must(err)
-		w.equal("the row", w.operation(n.ID), want.Next)
+		f.must(err)
+		f.wantEqual("the row", f.findOperation(n.ID), want.Next)
 	}
 }
 
-// inTx runs a function in a transaction.
-type inTx func(func(tx driver.Writer) error) error
+// A txRunner runs a function in a transaction. It hides the store's transaction type from the checks.
+type txRunner func(func(tx driver.Writer) error) error
 
-// admitIn admits an operation in a transaction. It must succeed.
-func (w *world) admitIn(tx driver.Writer, n driver.NewOperation) error {
-	w.Helper()
-	_, ok, err := tx.Admit(w.Context(), n)
+// admitInTx creates an operation in a transaction, and returns an error if the store rejects it.
+func (f *fixture) admitInTx(tx driver.Writer, n driver.NewOperation) error {
+	f.Helper()
+	_, ok, err := tx.Admit(f.Context(), n)
 	if err == nil && !ok {
 		err = fmt.Errorf("%v wasn't admitted", n.Use)
 	}
 	return err
 }
 
-func txRollsBack(w *world, in inTx) {
-	mine := errors.New("mine")
-	for _, n := range []driver.NewOperation{w.issued("ticket-1"), w.keyed("order-17")} {
-		err := in(func(tx driver.Writer) error { return errors.Join(w.admitIn(tx, n), mine) })
-		if !errors.Is(err, mine) {
-			w.Errorf("InTx returned the error %v, want that of the function", err)
+func checkTxRollsBack(f *fixture, inTx txRunner) {
+	errCallback := errors.New("mine")
+	for _, n := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
+		err := inTx(func(tx driver.Writer) error { return errors.Join(f.admitInTx(tx, n), errCallback) })
+		if !errors.Is(err, errCallback) {
+			f.Errorf("InTx returned the error %v, want that of the function", err)
 		}
 		func() {
 			defer func() { _ = recover() }()
-			_ = in(func(tx driver.Writer) error { w.must(w.admitIn(tx, n)); panic("mine") })
+			_ = inTx(func(tx driver.Writer) error { f.must(f.admitInTx(tx, n)); panic("mine") })
 		}()
-		if w.find(n.ID).Operation != nil {
-			w.Error("the operation was written")
+		if f.find(n.ID).Operation != nil {
+			f.Error("the operation was written")
 		}
-		w.admit(n) // the grant wasn't used
+		f.admit(n) // the grant wasn't used
 	}
 }
 
-func txCommits(w *world, in inTx) {
-	n := w.issued("ticket-1")
+func checkTxCommits(f *fixture, inTx txRunner) {
+	n := f.storedGrantOp("ticket-1")
 	var inside driver.Known
-	w.must(in(func(tx driver.Writer) error {
-		err := w.admitIn(tx, n)
+	f.must(inTx(func(tx driver.Writer) error {
+		err := f.admitInTx(tx, n)
 		if err != nil {
 			return err
 		}
-		if _, again, err := tx.Admit(w.Context(), n); again || err != nil {
-			w.Errorf("the second admission returned %v and the error %v, want neither", again, err)
+		if _, again, err := tx.Admit(f.Context(), n); again || err != nil {
+			f.Errorf("the second admission returned %v and the error %v, want neither", again, err)
 		}
-		err = tx.Change(w.Context(), n.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
+		err = tx.Change(f.Context(), n.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 			o.Status, o.SettledAt, o.RecoverAt = driver.Succeeded, now, time.Time{}
 			return driver.Change{Write: true, Next: o}, nil
 		})
 		if err != nil {
 			return err
 		}
-		inside, err = tx.Find(w.Context(), n.ID)
+		inside, err = tx.Find(f.Context(), n.ID)
 		return err
 	}))
-	w.equal("the row after the commit", w.find(n.ID).Operation, inside.Operation)
-	w.equal("its status", w.operation(n.ID).Status, driver.Succeeded)
+	f.wantEqual("the row after the commit", f.find(n.ID).Operation, inside.Operation)
+	f.wantEqual("its status", f.findOperation(n.ID).Status, driver.Succeeded)
 }
 
-func txRace(w *world, in inTx) { // [A2]
+func checkConcurrentTxs(f *fixture, inTx txRunner) { // [A2]
 	for g := range 20 {
-		n := w.issued(fmt.Sprint("ticket-", g))
+		n := f.storedGrantOp(fmt.Sprint("ticket-", g))
 		won := make(chan struct{}, 8)
 		race(cap(won), func(i int) {
-			err := in(func(tx driver.Writer) error {
-				_, ok, err := tx.Admit(w.Context(), n)
+			err := inTx(func(tx driver.Writer) error {
+				_, ok, err := tx.Admit(f.Context(), n)
 				if ok {
 					won <- struct{}{}
 				}
 				return err
 			})
 			if err != nil {
-				w.Error(err)
+				f.Error(err)
 			}
 		})
-		w.equal("the number of transactions that were admitted", len(won), 1)
+		f.wantEqual("the number of transactions that were admitted", len(won), 1)
 	}
 }

@@ -1,0 +1,218 @@
+package storetest
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// quotaChecks covers driver.Counter, which enforces auto-approval quotas. Each auto-approval claims a quota slot
+// (driver.Place), and a quota allows a limited number of slots within a sliding window.
+func quotaChecks() checks {
+	return checks{
+		"many callers take only the places that there are": checkConcurrentSlotClaims,
+		"a place is free again after its period":           checkSlotExpiry,
+		"a repeated ID keeps its place for a minute":       checkRetryReusesSlot,
+		"a count obeys the size of each call":              checkQuotaLimitCanChange,
+		"a refused call takes no place":                    checkRejectedClaimUsesNoSlot,
+		"places remain":                                    checkSlotsPersist,
+		"only the requests of one rule share its limit":    checkPendingLimitPerRule,
+		"an answer keeps its person's ID and tenant":       checkDecisionKeepsApproverIdentity,
+	}
+}
+
+const day = 24 * time.Hour
+
+// counter returns handle a if i is even, and otherwise b. It skips the test if the store doesn't implement
+// driver.Counter.
+func (f *fixture) counter(i int) driver.Counter {
+	f.Helper()
+	c, ok := []driver.Store{f.a, f.b}[i%2].(driver.Counter)
+	if !ok {
+		f.Skip("the store isn't a driver.Counter")
+	}
+	return c
+}
+
+// enableQuotas enables quotas through one handle. That must take effect for both.
+func (f *fixture) enableQuotas() {
+	f.Helper()
+	c := f.counter(1)
+	f.requireApproval()
+	f.must(c.RequireCounting(f.Context()))
+}
+
+// newSlot returns the named request's claim on a quota of limit slots per day.
+func (f *fixture) newSlot(name string, limit int) driver.Place {
+	return driver.Place{
+		StoreID: f.a.Identity().StoreID, Count: [32]byte{'$', 1}, ID: f.requestOp(name).ID,
+		Most: limit, Period: day,
+	}
+}
+
+// claimSlot tries to claim a slot through the handle that i selects, and reports whether it succeeded.
+func (f *fixture) claimSlot(i int, p driver.Place) bool {
+	f.Helper()
+	taken, err := f.counter(i).TakePlace(f.Context(), p)
+	if err != nil {
+		f.Errorf("TakePlace: %v", err)
+	}
+	return taken
+}
+
+// wantClaims claims a slot for each letter of names in order, using the letter as the request's name. want lists the
+// letters whose claims must succeed.
+func (f *fixture) wantClaims(when string, limit int, names, want string) {
+	f.Helper()
+	got := ""
+	for i, name := range names {
+		if f.claimSlot(i, f.newSlot(string(name), limit)) {
+			got += string(name)
+		}
+	}
+	f.wantEqual(when+": the IDs that got a place", got, want)
+}
+
+func checkConcurrentSlotClaims(f *fixture) { // [Q12]
+	f.enableQuotas()
+	for round := range 3 {
+		var taken atomic.Int64
+		race(50, func(i int) {
+			p := f.newSlot(fmt.Sprint(round, i), 10)
+			p.Count[31] = byte(round) // each round uses a separate quota
+			if f.claimSlot(i, p) {
+				taken.Add(1)
+			}
+		})
+		f.wantEqual("the places that 50 callers got", taken.Load(), int64(10))
+	}
+}
+
+func checkSlotExpiry(f *fixture) {
+	f.enableQuotas()
+	f.wantClaims("at first", 3, "a", "a")
+	f.advanceClock(time.Hour)
+	f.wantClaims("after an hour", 3, "bcd", "bc")
+	f.advanceClock(day - time.Hour - time.Microsecond)
+	f.wantClaims("just before the first place is free", 3, "e", "")
+	f.advanceClock(time.Microsecond)
+	f.wantClaims("when the first place is free", 3, "fg", "f")
+	f.advanceClock(time.Hour)
+	f.wantClaims("when the next two are free", 3, "hij", "hi")
+
+	short := func(name string) bool {
+		p := f.newSlot(name, 1)
+		p.Count, p.Period = [32]byte{2}, time.Second
+		return f.claimSlot(0, p)
+	}
+	first := short("a")
+	f.advanceClock(time.Second)
+	f.wantEqual("a, then b, then a again, with a period of a second",
+		[]bool{first, short("b"), short("a")}, []bool{true, true, false})
+	f.wantClaims("after a count with a shorter period was used", 3, "k", "")
+}
+
+func checkRetryReusesSlot(f *fixture) {
+	f.enableQuotas()
+	race(10, func(i int) { f.wantEqual("one ID, many times at once", f.claimSlot(i, f.newSlot("a", 3)), true) })
+	f.wantClaims("at first", 3, "bcda", "bca")
+	f.advanceClock(time.Minute - time.Microsecond)
+	f.wantClaims("just within the minute", 3, "a", "a")
+	f.advanceClock(time.Microsecond)
+	f.wantClaims("after the minute, in a full count", 3, "b", "")
+	f.wantClaims("after the minute, with room for one", 4, "be", "b")
+	f.advanceClock(day - time.Minute)
+	f.wantClaims("when only the places from the start are free", 4, "fgh", "fg")
+}
+
+func checkQuotaLimitCanChange(f *fixture) {
+	f.enableQuotas()
+	f.wantClaims("with 3 places", 3, "abcd", "abc")
+	f.wantClaims("with 1 place", 1, "ea", "a")
+	f.wantClaims("with 4 places", 4, "fg", "f")
+	f.wantClaims("with the most places", rules.MostPlaces, "h", "h")
+}
+
+func checkRejectedClaimUsesNoSlot(f *fixture) {
+	c := f.counter(0)
+	f.requireApproval()
+	wantRejected := func(what string, want driver.Class, change func(*driver.Place)) {
+		p := f.newSlot(what, 1)
+		change(&p)
+		taken, err := c.TakePlace(f.Context(), p)
+		f.wantClass(what, err, want)
+		f.wantEqual(what+": taken", taken, false)
+	}
+	wantRejected("before RequireCounting", driver.ErrMisconfigured, func(*driver.Place) {})
+	f.enableQuotas()
+	wantRejected("for another store", driver.ErrMisconfigured, func(p *driver.Place) { p.StoreID[0]++ })
+	wantRejected("without places", driver.ErrInvalid, func(p *driver.Place) { p.Most = 0 })
+	wantRejected("with too many places", driver.ErrInvalid, func(p *driver.Place) { p.Most = rules.MostPlaces + 1 })
+	wantRejected("without a period", driver.ErrInvalid, func(p *driver.Place) { p.Period = 0 })
+	f.wantClaims("afterwards", 1, "ab", "a")
+}
+
+func checkSlotsPersist(f *fixture) {
+	f.enableQuotas()
+	f.wantClaims("at first", 2, "a", "a")
+	f.writeRequest(0, "a", f.deny)
+	f.must(f.a.Erase(f.Context(), f.requestOp("a").ID, []byte("hashes")))
+	_, err := f.a.RaiseEpoch(f.Context())
+	f.must(err)
+	_, err = f.a.Purge(f.Context(), 10)
+	f.must(err)
+	f.enableQuotas()
+	if f.Durable {
+		f.must(errors.Join(f.a.Close(), f.b.Close()))
+	}
+	f.a, f.b = f.open(), f.open()
+	f.wantClaims("after all that could lose a place", 2, "bc", "b")
+	f.wantNotAdmitted("a key of the guarded kind", f.keyedOp("k"))
+	f.writeRequest(0, "b", f.approve)
+	f.admit(f.requestOp("b"))
+}
+
+// checkPendingLimitPerRule checks that each approval rule has its own limit on pending requests. Only a driver.Counter
+// has to support that; an older store may count the requests of all rules together.
+func checkPendingLimitPerRule(f *fixture) { // [Q10]
+	f.counter(0)
+	f.requireApproval()
+	ask := func(kind, rule string, limit int) stepEdit {
+		return func(s *driver.Step, k driver.Known) {
+			s.MaxWaiting, s.Request.Intent.Kind = limit, kind
+			s.Request.Log = append(s.Request.Log,
+				driver.RequestEntry{At: k.Now, Type: rules.EntryAsked, Why: "\x00", Rule: kind + rule},
+				driver.RequestEntry{At: k.Now, Type: rules.EntryYes, Rule: "the rule of an answer"})
+		}
+	}
+	const small, large = " up to 20.00 USD: 1 person", `: 2 people with the role "é<$>"`
+	limits := []stepEdit{ask("$refund", small, 2), ask("$refund", large, 2), ask("mail", large, 2)}
+	race(12, func(i int) { f.writeRequest(i, fmt.Sprint(i), limits[i%3]) })
+	f.wantEqual("requests that wait under three rules",
+		len(f.listRequests(driver.RequestFilter{Stage: driver.StageWaiting})), 6)
+
+	f.writeRequest(0, "moved", ask("deploy", small, 1))
+	f.writeRequest(0, "moved", ask("deploy", large, 1))
+	f.wantEqual("a request under another one's former rule",
+		f.writeRequest(1, "former", ask("deploy", small, 1)).Request != nil, true)
+	f.wantEqual("a request under another one's last rule",
+		f.writeRequest(1, "last", ask("deploy", large, 1)).Request != nil, false)
+}
+
+// checkDecisionKeepsApproverIdentity checks that a request's log preserves the approver's subject and tenant. Only a
+// driver.Counter has to support that; an older store may not have these fields.
+func checkDecisionKeepsApproverIdentity(f *fixture) {
+	f.counter(0)
+	f.requireApproval()
+	log := []driver.RequestEntry{
+		{Type: rules.EntryYes},
+		{Type: rules.EntryYes, Subject: "248289761001", Tenant: new("Central")},
+		{Type: rules.EntryYes, Tenant: new("")},
+	}
+	f.writeRequest(0, "r", func(s *driver.Step, _ driver.Known) { s.Request.Log = log })
+	f.wantEqual("the log", f.find(f.requestOp("r").ID).Request.Log, log)
+}

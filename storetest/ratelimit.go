@@ -1,0 +1,72 @@
+package storetest
+
+import (
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// rateLimitChecks covers driver.Pacer. It stores an opaque string for each receiver of notifications, through which the
+// senders of all instances share one rate limit. Updates must be atomic, and the string must survive purges and
+// restarts.
+func rateLimitChecks() checks {
+	return checks{
+		"each receiver has its own pace":        checkRateLimitPerReceiver,
+		"many senders change a pace one by one": checkConcurrentRateLimitUpdates,
+	}
+}
+
+func (f *fixture) pacer(s driver.Store) driver.Pacer {
+	p, ok := s.(driver.Pacer)
+	if !ok {
+		f.Skipf("%T isn't a driver.Pacer", s)
+	}
+	return p
+}
+
+// appendRateState appends more to a receiver's rate limit state, and returns the previous state.
+func (f *fixture) appendRateState(s driver.Store, receiver, more string) (before string) {
+	f.Helper()
+	var at time.Time
+	f.must(f.pacer(s).ChangePace(f.Context(), receiver, func(state string, now time.Time) string {
+		before, at = state, now
+		return state + more
+	}))
+	f.wantEqual("the time of the decision", at, f.now())
+	return before
+}
+
+func checkRateLimitPerReceiver(f *fixture) {
+	const state = `{"a":"$b 'é'"}`
+	f.wantEqual("the first state", f.appendRateState(f.a, "one", state), "")
+	f.wantEqual("the state of another receiver", f.appendRateState(f.b, driver.EventSettled, "x"), "")
+	f.advanceClock(2 * f.timings.RetainOperations)
+	f.wantPurged("beside a pace", 0, 0)
+	f.wantNotifications("beside a pace", f.claimAll(f.a, 10, allEvents()...), 0)
+	retried, err := f.notifier(f.a).RetryNotices(f.Context())
+	f.must(err)
+	f.wantEqual("the notices that are due again", retried, 0)
+	if f.Durable {
+		f.must(f.a.Close())
+		f.must(f.b.Close())
+		f.a, f.b = f.open(), f.open()
+	}
+	f.wantEqual("the state in the end", f.appendRateState(f.b, "one", ""), state)
+}
+
+func checkConcurrentRateLimitUpdates(f *fixture) { // [Q14]
+	const senders, changes = 8, 5
+	f.pacer(f.a)
+	race(senders, func(i int) {
+		for range changes {
+			err := f.pacer(f.pickStore(i)).ChangePace(f.Context(), "one", func(state string, _ time.Time) string {
+				return state + "x"
+			})
+			if err != nil {
+				f.Error(err)
+			}
+		}
+	})
+	f.wantEqual("the state", f.appendRateState(f.a, "one", ""), strings.Repeat("x", senders*changes))
+}
