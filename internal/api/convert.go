@@ -51,7 +51,7 @@ func UnderOf(u pawl.SingleUse, c pawl.Caller) (Under, error) {
 	case pawl.Grant:
 		if u.Tenant != "" && u.Tenant != c.Tenant {
 			return nil, driver.Errorf(driver.ErrRefused,
-				"the grant %q is one of the tenant %q, and the caller is one of %q; "+
+				"the grant %q belongs to the tenant %q, but the caller belongs to %q; "+
 					"a caller can only use grants of its own tenant",
 				u.ID, u.Tenant, c.Tenant)
 		}
@@ -117,7 +117,7 @@ func (b Outcome) Read(allowed ...string) (rules.Outcome, error) {
 	if b.Status == Succeeded && (b.Reason != "" || b.Result != "" && b.ResultBase64 != nil) ||
 		b.Status != Succeeded && len(out.Result) > 0 {
 		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid,
-			"a success can have result or result_base64, and any other outcome a reason")
+			"only a success can have result or result_base64 (not both), and only other outcomes can have a reason")
 	}
 	return out, nil
 }

@@ -26,9 +26,9 @@ func Explain(err error) (text string, hidden bool) {
 	switch driver.ClassOf(err) {
 	case driver.ErrNotConfirmed:
 		return "the store didn't confirm the request; nothing has run yet, but it can still run; " +
-			"repeat the same request", true
+			"retry the same request", true
 	case driver.ErrUnavailable:
-		return "Pawl, its store, or a service that it needs is unavailable; repeat the same request", true
+		return "Pawl, its store, or a service that it needs is unavailable; retry the same request", true
 	case driver.ErrMisconfigured:
 		return "Pawl or its store is misconfigured; tell an operator", true
 	}

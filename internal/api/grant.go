@@ -43,7 +43,7 @@ func (g Grant) Unused() error {
 		rules.GrantOpen: "wasn't used yet; " +
 			"unless you revoke it, it can be used until a few seconds after " + expiry,
 		rules.GrantExpired:     "expired unused at " + expiry + "; revoke it before you approve the action again",
-		rules.GrantInvalidated: "was invalidated by an operator, and this store knows no use of it",
+		rules.GrantInvalidated: "was invalidated by an operator, and this store has no record of its use",
 	}[g.Status]
 	return driver.Errorf(driver.ErrNotFound, "%q approved %s for %q, and the grant %q %s",
 		g.ApprovedBy, g.Kind, g.Principal, g.ID, state)
