@@ -69,7 +69,7 @@ func (report *Report) Measure(ctx context.Context, s driver.Store, total time.Du
 		report.Together = describeConcurrentLimit(n, cpus, runtime.NumCPU())
 	}
 	if report.Operations += operation.Started(); report.Operations != gate.Calls() {
-		return fmt.Errorf("%d operations led to %d calls of the provider; please report this",
+		return fmt.Errorf("%d operations led to %d provider calls; please report this",
 			report.Operations, gate.Calls())
 	}
 	return nil

@@ -93,7 +93,7 @@ func (p *Pawl) Refused() *Subject {
 		if errors.Is(err, pawl.ErrRefused) {
 			return nil
 		}
-		return fmt.Errorf("the request must be refused: %w", err)
+		return fmt.Errorf("the request should have been rejected: %w", err)
 	}}
 }
 
