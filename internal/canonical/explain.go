@@ -26,7 +26,7 @@ func (e *Error) Explain(raw []byte) string {
 	case e.Reason == ReasonUTF8 || e.Reason == ReasonNUL && at < 2:
 		cause = "the text must be UTF-8, not Latin-1 or UTF-16"
 	case e.Reason == ReasonNumber:
-		cause = "readers of JSON would round this number; write it as text"
+		cause = "JSON parsers would round this number; write it as a string"
 	case e.Reason != ReasonSyntax && e.Reason != ReasonTrailing || len(rest) == 0: // no hint applies
 	case trailingCommaPattern.Match(rest) ||
 		bytes.HasSuffix(before, []byte(",")) && (next == '}' || next == ']'):
