@@ -62,7 +62,7 @@ func Open(location string) (Source, error) {
 	ip := net.ParseIP(u.Hostname())
 	local := u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 	if u.Hostname() == "" || u.Scheme != "https" && !(u.Scheme == "http" && local) {
-		return nil, fmt.Errorf("%s must be an https URL, because who can change the keys can sign anything",
+		return nil, fmt.Errorf("%s must be an https URL, because anyone who can alter the keys can forge tokens",
 			u.Redacted())
 	}
 	return newRemoteKeySet(location).find, nil

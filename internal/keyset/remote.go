@@ -126,7 +126,7 @@ func (r *remoteKeySet) fetch(ctx context.Context) ([]byte, error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the URL of the keys responds with %s%s", response.Status, spelling.Hint(r.address))
+		return nil, fmt.Errorf("the JWK set's URL responded with %s%s", response.Status, spelling.Hint(r.address))
 	}
 	raw, err := io.ReadAll(io.LimitReader(response.Body, maxSetSize+1))
 	if len(raw) > maxSetSize {
