@@ -42,8 +42,8 @@ func ReadList(path string) (l List, err error) {
 	}
 	if n := len(l.Secrets); n > 1 {
 		l.Warnings = append(l.Warnings, fmt.Sprintf(
-			"%s has %d secrets, because each line and each word is one; "+
-				"if it is one secret that was wrapped, write it in one line",
+			"%s has %d secrets, because spaces and line breaks separate secrets; "+
+				"if it is one secret that was wrapped, write it on one line",
 			path, n))
 	}
 	return l, nil
@@ -73,9 +73,9 @@ func Token(text string) (string, error) {
 		switch {
 		case r == '\n' || r == '\r':
 			return "", errors.New("the bearer token has a line break, so it was wrapped or is two tokens; " +
-				"use one token in one line")
+				"use one token on one line")
 		case r <= ' ' || r > '~':
-			return "", fmt.Errorf("the bearer token has %s, which no token has; use only the token itself",
+			return "", fmt.Errorf("the bearer token has %s, which isn't allowed; use only the token itself",
 				spelling.Describe(r))
 		}
 	}
@@ -92,7 +92,7 @@ func Doubts(name, secret string) []string {
 	var problem string
 	switch {
 	case !utf8.ValidString(secret) || strings.Contains(secret, "\x00"):
-		problem = "bytes that aren't text in UTF-8, perhaps from Latin-1 or UTF-16"
+		problem = "bytes that aren't UTF-8 text, perhaps from Latin-1 or UTF-16"
 	case assignmentPattern.MatchString(secret):
 		problem = "the form NAME=value"
 	case spelling.Stray(secret) != "":
