@@ -23,7 +23,7 @@ import (
 
 func main() {
 	if len(os.Args) != 2 {
-		log.Fatal("name the folder of the Unicode Character Database")
+		log.Fatal("specify the directory of the Unicode Character Database")
 	}
 	read := func(name string) string {
 		content, err := os.ReadFile(filepath.Join(os.Args[1], name))
