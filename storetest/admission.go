@@ -74,10 +74,10 @@ func checkAdmissionWritesFence(f *fixture) {
 		if n.Permission {
 			permitted = n.Fence
 		}
-		f.wantEqual("the fence and the permitted one", []uint64{o.Fence, o.Permitted}, []uint64{n.Fence, permitted})
+		f.wantEqual("Fence and Permitted", []uint64{o.Fence, o.Permitted}, []uint64{n.Fence, permitted})
 		f.wantEqual("the row", f.findOperation(n.ID), o)
 		n.Fence--
-		f.wantNotAdmitted("a rival with another fence", n)
+		f.wantNotAdmitted("a duplicate with another fencing token", n)
 	}
 
 	reporter, ok := f.a.(driver.Reporter)

@@ -41,7 +41,7 @@ func (f *fixture) requireApproval() driver.Approver {
 	f.Helper()
 	b, ok := f.b.(driver.Approver)
 	if !ok {
-		f.Skip("the store keeps no requests for approval")
+		f.Skip("the store isn't a driver.Approver")
 	}
 	f.must(b.Guard(f.Context(), []string{testIntent().Kind}))
 	return f.a.(driver.Approver)
@@ -125,7 +125,7 @@ func checkGuardedKinds(f *fixture) { // [Q5]
 	f.writeRequest(0, "beside")
 	signed := f.signedGrantOp("signed", since, since.Add(time.Hour))
 	for why, n := range map[string]driver.NewOperation{
-		"a key": f.keyedOp("k"), "a signed grant": signed, "an earlier grant": earlier, "a request that waits": pending,
+		"a key": f.keyedOp("k"), "a signed grant": signed, "an earlier grant": earlier, "a pending request": pending,
 	} {
 		f.wantNotAdmitted(why, n)
 	}
@@ -163,7 +163,7 @@ func checkStepsAreAtomic(f *fixture) { // [Q4]
 	})
 	f.writeRequest(0, "r", f.approve, func(s *driver.Step, _ driver.Known) { s.StoreID[0]++ })
 	if k := f.find(id); !errors.Is(err, rejection) || k.Request != nil || k.Grant != nil {
-		f.Fatalf("after a refusal and a step for another store: %+v, error = %v", k, err)
+		f.Fatalf("after a callback error and a step for another store: %+v, error = %v", k, err)
 	}
 	removeGrant := func(s *driver.Step, _ driver.Known) { s.Grant, s.Request.ApprovedAt = nil, time.Time{} }
 	rename := func(s *driver.Step, k driver.Known) { f.approve(s, k); s.Grant.By = "Carol" }
@@ -212,8 +212,8 @@ func checkPendingLimit(f *fixture) { // [Q10]
 	f.writeRequest(0, "~ another's", func(s *driver.Step, _ driver.Known) { s.Request.For.IdentityProvider = "other" })
 	race(12, func(i int) { f.writeRequest(i, fmt.Sprint(i), limit) })
 	waiting := f.listRequests(driver.RequestFilter{Stage: driver.StageWaiting})
-	f.wantEqual("requests that wait, with another identity's", len(waiting), 4)
-	f.wantEqual("entries of a request that waits already", len(f.writeRequest(0, waiting[0], limit).Request.Log), 2)
+	f.wantEqual("pending requests, including another caller's", len(waiting), 4)
+	f.wantEqual("entries of an already pending request", len(f.writeRequest(0, waiting[0], limit).Request.Log), 2)
 	f.advanceClock(2 * time.Hour)
 	f.wantEqual("a request after the others expired", f.writeRequest(0, "later", limit).Request != nil, true)
 }

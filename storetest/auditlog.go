@@ -45,7 +45,7 @@ func (f *fixture) readAuditLog(filter driver.AdminFilter) (all []driver.AdminEnt
 		}
 		filter.Cursor = page.Next
 	}
-	f.Fatal("the pages of the admin log don't end")
+	f.Fatal("the audit log's pagination doesn't end")
 	return nil
 }
 
@@ -118,7 +118,7 @@ func checkAuditLogOmitsErasedData(f *fixture) {
 		testCaller().Tenant, testCaller().Principal, testCaller().IdentityProvider, "order-17", "A-1187", "credit-9",
 	} {
 		if strings.Contains(kept, erased) {
-			f.Errorf("the admin log keeps %q: %s", erased, kept)
+			f.Errorf("the audit log still contains %q: %s", erased, kept)
 		}
 	}
 }

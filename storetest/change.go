@@ -73,7 +73,7 @@ func checkChangeWritesDespiteError(f *fixture) {
 			f.Error("decide was called for an operation that doesn't exist")
 			return driver.Change{}, nil
 		})
-	f.wantClass("a change of nothing", err, driver.ErrNotFound)
+	f.wantClass("Change of a missing operation", err, driver.ErrNotFound)
 }
 
 func checkChangesAreSerialized(f *fixture) { // [M1]

@@ -20,7 +20,7 @@ func failureChecks() checks {
 
 func checkDataSurvivesClose(f *fixture) {
 	if !f.Durable {
-		f.Skip("the data don't remain when all stores are closed")
+		f.Skip("this check needs a persistent store (Data.Durable)")
 	}
 	checkDataSurvives(f, func() {
 		f.must(f.a.Close())
@@ -30,7 +30,7 @@ func checkDataSurvivesClose(f *fixture) {
 
 func checkDataSurvivesCrash(f *fixture) {
 	if f.Crash == nil {
-		f.Skip("the harness can't end a store without closing it")
+		f.Skip("this check needs Data.Crash to simulate a crash")
 	}
 	checkDataSurvives(f, f.Crash)
 }
@@ -56,7 +56,7 @@ func checkDataSurvives(f *fixture, stopStores func()) {
 			f.Errorf("the clock went back from %v to %v", want.Now, got.Now)
 		}
 		got.Now = want.Now
-		f.wantEqual("what is known", got, want)
+		f.wantEqual("the result of Find", got, want)
 	}
 	f.wantNotAdmitted("a used grant", admitted)
 	f.wantNotAdmitted("a revoked grant", revoked)
@@ -65,7 +65,7 @@ func checkDataSurvives(f *fixture, stopStores func()) {
 
 func checkLostResponses(f *fixture) { // [A6]
 	if f.Lose == nil {
-		f.Skip("the harness can't lose a response")
+		f.Skip("this check needs Data.Lose to simulate a lost response")
 	}
 	ctx := f.Context()
 	i := f.newIssuance("ticket-1")
@@ -81,7 +81,7 @@ func checkLostResponses(f *fixture) { // [A6]
 	_, ok, err := f.a.Admit(ctx, n)
 	f.wantClass("Admit", err, driver.ErrNotConfirmed)
 	f.wantEqual("admitted", ok, false)
-	f.wantEqual("whether the error allows that the row was written", rules.MayHaveWritten(err), true)
+	f.wantEqual("whether the error reports a possible write", rules.MayHaveWritten(err), true)
 	o := f.findOperation(n.ID)
 	f.wantNotAdmitted("a repeated admission", n)
 

@@ -129,7 +129,7 @@ func checkMatchFindsOperations(f *fixture) {
 	f.wantNoOtherMatches(unsettled)
 
 	_, _, err := f.b.(driver.Matcher).Match(f.Context(), driver.Pattern{Limit: 1})
-	f.wantClass("a pattern of nothing", err, driver.ErrInvalid)
+	f.wantClass("a Pattern without Of", err, driver.ErrInvalid)
 }
 
 // checkMatchPeriods checks that adjacent time ranges return each row exactly once, and that rows that don't match count

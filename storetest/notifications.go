@@ -56,11 +56,11 @@ func (f *fixture) claimAll(s driver.Store, limit int, events ...string) map[stri
 			return taken
 		}
 		if len(notices) > limit {
-			f.Errorf("%d notices were taken, want at most %d", len(notices), limit)
+			f.Errorf("TakeNotices returned %d notifications, want at most %d", len(notices), limit)
 		}
 		for _, n := range notices {
-			f.wantEqual("the operation of a notice", n.Operation, f.findOperation(n.Operation.ID))
-			f.wantEqual("when it returns", n.DueAt, f.now().Add(deliveryLease))
+			f.wantEqual("the operation of a notification", n.Operation, f.findOperation(n.Operation.ID))
+			f.wantEqual("its DueAt", n.DueAt, f.now().Add(deliveryLease))
 			taken[n.Event+" "+n.Operation.Use.Name] = n
 		}
 	}
@@ -76,7 +76,7 @@ func (f *fixture) wantNotifications(when string, taken map[string]driver.Notice,
 	for _, name := range want {
 		wanted[name] = attempts
 	}
-	f.wantEqual("the notices "+when, got, wanted)
+	f.wantEqual("the notifications "+when, got, wanted)
 }
 
 // reportDelivery records the result of a delivery attempt. An empty problem means that the receiver accepted it.
@@ -184,7 +184,7 @@ func checkFailedDeliveryIsListed(f *fixture) {
 	}
 	f.wantEqual("what is listed", undelivered(), []string{"order-17 503 1 1h0m0s", "order-18 timeout 1 2h0m0s"})
 	f.advanceClock(time.Hour - time.Microsecond)
-	f.wantNotifications("before the pause ends", f.claimAll(f.a, 10, allEvents()...), 0)
+	f.wantNotifications("before the retry delay ends", f.claimAll(f.a, 10, allEvents()...), 0)
 	n, err := f.notifier(f.a).RetryNotices(f.Context())
 	f.must(err)
 	f.wantEqual("the number that is due again", n, 2)
@@ -203,7 +203,7 @@ func checkStaleDeliveryReportIsIgnored(f *fixture) {
 	second := f.claimAll(f.b, 10, allEvents()...)["waiting order-17"]
 	f.reportDelivery(first, "", 0)
 	f.advanceClock(deliveryLease)
-	f.wantNotifications("after a late answer", f.claimAll(f.a, 10, allEvents()...), 3, "waiting order-17")
+	f.wantNotifications("after a stale delivery report", f.claimAll(f.a, 10, allEvents()...), 3, "waiting order-17")
 	second.Attempts = 3
 	f.reportDelivery(second, "", 0)
 	f.reportDelivery(first, "timeout", 0)
@@ -237,7 +237,7 @@ func checkConcurrentSenders(f *fixture) {
 			mu.Unlock()
 		}
 	})
-	f.wantEqual("the number of notices", len(times), 2*operations)
+	f.wantEqual("the number of notifications", len(times), 2*operations)
 	for name, n := range times {
 		if n != 1 {
 			f.Errorf("%s was taken %d times", name, n)
@@ -256,14 +256,14 @@ func checkNotificationsArePurged(f *fixture) {
 		f.reportDelivery(taken["waiting order-17"], "", 0)
 		f.change(o.ID, func(o *driver.Operation, now time.Time) { o.Status, o.SettledAt = driver.Failed, now })
 		f.advanceClock(f.timings.RetainOperations)
-		f.wantPurged("with its notices", 1, 0)
+		f.wantPurged("with its notifications", 1, 0)
 		f.wantNotifications("of a deleted operation", f.claimAll(f.a, 10, allEvents()...), 0)
 	}
 }
 
 func checkNotificationsPersist(f *fixture) {
 	if !f.Durable {
-		f.Skip("the data don't remain when all stores are closed")
+		f.Skip("this check needs a persistent store (Data.Durable)")
 	}
 	f.claimAll(f.a, 1, allEvents()...)
 	f.createSettled("order-17")
@@ -275,13 +275,13 @@ func checkNotificationsPersist(f *fixture) {
 	f.advancePastMargin()
 	f.advanceClock(deliveryLease)
 	taken := f.claimAll(f.a, 10, allEvents()...)
-	f.wantEqual("the number of notices", len(taken), 2)
+	f.wantEqual("the number of notifications", len(taken), 2)
 	f.wantEqual("the attempts of the one that was taken", taken["waiting order-18"].Attempts, 2)
 }
 
 func checkLostNotifierResponses(f *fixture) {
 	if f.Lose == nil {
-		f.Skip("the harness can't lose a response")
+		f.Skip("this check needs Data.Lose to simulate a lost response")
 	}
 	f.createEscalated("order-17")
 	f.Lose(f.a)
@@ -289,7 +289,7 @@ func checkLostNotifierResponses(f *fixture) {
 	f.wantClass("TakeNotices", err, driver.ErrUnavailable)
 	f.advanceClock(deliveryLease)
 	taken := f.claimAll(f.a, 10, allEvents()...)
-	f.wantEqual("the number of notices", len(taken), 1)
+	f.wantEqual("the number of notifications", len(taken), 1)
 	f.Lose(f.a)
 	f.wantClass("AnswerNotice",
 		f.notifier(f.a).AnswerNotice(f.Context(), taken["waiting order-17"], "", 0), driver.ErrUnavailable)

@@ -74,7 +74,7 @@ func (f *fixture) wantClaims(when string, limit int, names, want string) {
 			got += string(name)
 		}
 	}
-	f.wantEqual(when+": the IDs that got a place", got, want)
+	f.wantEqual(when+": the IDs that got a quota slot", got, want)
 }
 
 func checkConcurrentSlotClaims(f *fixture) { // [Q12]
@@ -88,7 +88,7 @@ func checkConcurrentSlotClaims(f *fixture) { // [Q12]
 				taken.Add(1)
 			}
 		})
-		f.wantEqual("the places that 50 callers got", taken.Load(), int64(10))
+		f.wantEqual("the slots that 50 callers got", taken.Load(), int64(10))
 	}
 }
 
@@ -98,9 +98,9 @@ func checkSlotExpiry(f *fixture) {
 	f.advanceClock(time.Hour)
 	f.wantClaims("after an hour", 3, "bcd", "bc")
 	f.advanceClock(day - time.Hour - time.Microsecond)
-	f.wantClaims("just before the first place is free", 3, "e", "")
+	f.wantClaims("just before the first slot is free", 3, "e", "")
 	f.advanceClock(time.Microsecond)
-	f.wantClaims("when the first place is free", 3, "fg", "f")
+	f.wantClaims("when the first slot is free", 3, "fg", "f")
 	f.advanceClock(time.Hour)
 	f.wantClaims("when the next two are free", 3, "hij", "hi")
 
@@ -113,7 +113,7 @@ func checkSlotExpiry(f *fixture) {
 	f.advanceClock(time.Second)
 	f.wantEqual("a, then b, then a again, with a period of a second",
 		[]bool{first, short("b"), short("a")}, []bool{true, true, false})
-	f.wantClaims("after a count with a shorter period was used", 3, "k", "")
+	f.wantClaims("after a quota with a shorter period was used", 3, "k", "")
 }
 
 func checkRetryReusesSlot(f *fixture) {
@@ -123,18 +123,18 @@ func checkRetryReusesSlot(f *fixture) {
 	f.advanceClock(time.Minute - time.Microsecond)
 	f.wantClaims("just within the minute", 3, "a", "a")
 	f.advanceClock(time.Microsecond)
-	f.wantClaims("after the minute, in a full count", 3, "b", "")
+	f.wantClaims("after the minute, with a full quota", 3, "b", "")
 	f.wantClaims("after the minute, with room for one", 4, "be", "b")
 	f.advanceClock(day - time.Minute)
-	f.wantClaims("when only the places from the start are free", 4, "fgh", "fg")
+	f.wantClaims("when only the initial slots are free", 4, "fgh", "fg")
 }
 
 func checkQuotaLimitCanChange(f *fixture) {
 	f.enableQuotas()
-	f.wantClaims("with 3 places", 3, "abcd", "abc")
-	f.wantClaims("with 1 place", 1, "ea", "a")
-	f.wantClaims("with 4 places", 4, "fg", "f")
-	f.wantClaims("with the most places", rules.MostPlaces, "h", "h")
+	f.wantClaims("with a limit of 3", 3, "abcd", "abc")
+	f.wantClaims("with a limit of 1", 1, "ea", "a")
+	f.wantClaims("with a limit of 4", 4, "fg", "f")
+	f.wantClaims("with the maximum limit", rules.MostPlaces, "h", "h")
 }
 
 func checkRejectedClaimUsesNoSlot(f *fixture) {
@@ -170,7 +170,7 @@ func checkSlotsPersist(f *fixture) {
 		f.must(errors.Join(f.a.Close(), f.b.Close()))
 	}
 	f.a, f.b = f.open(), f.open()
-	f.wantClaims("after all that could lose a place", 2, "bc", "b")
+	f.wantClaims("after Erase, RaiseEpoch, Purge, and reopening", 2, "bc", "b")
 	f.wantNotAdmitted("a key of the guarded kind", f.keyedOp("k"))
 	f.writeRequest(0, "b", f.approve)
 	f.admit(f.requestOp("b"))
@@ -192,7 +192,7 @@ func checkPendingLimitPerRule(f *fixture) { // [Q10]
 	const small, large = " up to 20.00 USD: 1 person", `: 2 people with the role "é<$>"`
 	limits := []stepEdit{ask("$refund", small, 2), ask("$refund", large, 2), ask("mail", large, 2)}
 	race(12, func(i int) { f.writeRequest(i, fmt.Sprint(i), limits[i%3]) })
-	f.wantEqual("requests that wait under three rules",
+	f.wantEqual("pending requests under three rules",
 		len(f.listRequests(driver.RequestFilter{Stage: driver.StageWaiting})), 6)
 
 	f.writeRequest(0, "moved", ask("deploy", small, 1))

@@ -166,7 +166,8 @@ func checkUnsettledIsNotErased(f *fixture) {
 			f.Error("the grant was deleted")
 		}
 	}
-	f.wantClass("Erase of nothing", f.a.Erase(f.Context(), driver.OperationID{1}, []byte("hashes")), driver.ErrNotFound)
+	f.wantClass("Erase of a missing operation",
+		f.a.Erase(f.Context(), driver.OperationID{1}, []byte("hashes")), driver.ErrNotFound)
 }
 
 func checkHealthCounts(f *fixture) {

@@ -63,5 +63,5 @@ func checkScan(f *fixture) {
 		}
 	}
 	_, err := scanner.Scan(f.Context(), driver.Scan{Limit: 1})
-	f.wantClass("a scan of nothing", err, driver.ErrInvalid)
+	f.wantClass("a Scan without Of", err, driver.ErrInvalid)
 }

@@ -127,7 +127,7 @@ func (f *fixture) open() driver.Store {
 func (f *fixture) advanceClock(d time.Duration) {
 	f.Helper()
 	if f.Advance == nil {
-		f.Skip("the harness can't move the store's clock")
+		f.Skip("this check needs Data.Advance to move the store's clock")
 	}
 	f.Advance(d)
 }
