@@ -36,9 +36,9 @@ func checkAdmissionWritesRow(f *fixture) {
 			expiry time.Time
 		}{{stored, grant.ExpiresAt}, {keyed, time.Time{}}, {signed, signed.ExpiresAt}} {
 			c.n.Permission = withPermit
-			o := f.admit(c.n)
-			f.wantEqual("the admitted operation", o, c.n.At(o.CreatedAt, c.expiry))
-			f.wantEqual("its row", f.findOperation(o.ID), o)
+			op := f.admit(c.n)
+			f.wantEqual("the admitted operation", op, c.n.At(op.CreatedAt, c.expiry))
+			f.wantEqual("its row", f.findOperation(op.ID), op)
 		}
 		if f.Advance != nil {
 			f.wantEqual("the time of the admission", f.findOperation(stored.ID).CreatedAt, f.now())
@@ -52,11 +52,11 @@ func checkAdmissionWritesFence(f *fixture) {
 	if !f.a.Identity().TakesFence {
 		f.Skip("the store doesn't have Identity.TakesFence")
 	}
-	k := f.find(f.storedGrantOp("for its times").ID)
+	known := f.find(f.storedGrantOp("for its times").ID)
 	var all []driver.NewOperation
 	for _, name := range []string{"a", "b", "c", "d"} {
 		all = append(all,
-			f.storedGrantOp(name), f.keyedOp(name), f.signedGrantOp(name, k.Epoch.Since, k.Grant.ExpiresAt))
+			f.storedGrantOp(name), f.keyedOp(name), f.signedGrantOp(name, known.Epoch.Since, known.Grant.ExpiresAt))
 	}
 	for i := range all {
 		all[i].Fence = 1<<52 - 1 - uint64(i)
@@ -69,13 +69,13 @@ func checkAdmissionWritesFence(f *fixture) {
 	})
 	for i, n := range all {
 		f.must(errs[i])
-		o := admitted[i]
+		op := admitted[i]
 		permitted := uint64(0)
 		if n.Permission {
 			permitted = n.Fence
 		}
-		f.wantEqual("Fence and Permitted", []uint64{o.Fence, o.Permitted}, []uint64{n.Fence, permitted})
-		f.wantEqual("the row", f.findOperation(n.ID), o)
+		f.wantEqual("Fence and Permitted", []uint64{op.Fence, op.Permitted}, []uint64{n.Fence, permitted})
+		f.wantEqual("the row", f.findOperation(n.ID), op)
 		n.Fence--
 		f.wantNotAdmitted("a duplicate with another fencing token", n)
 	}
@@ -84,11 +84,11 @@ func checkAdmissionWritesFence(f *fixture) {
 	if !ok {
 		return
 	}
-	o := admitted[0]
-	report := driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: driver.Failed}
+	op := admitted[0]
+	report := driver.Report{ID: op.ID, Fence: op.Fence, OwnedSince: op.OwnedSince, Status: driver.Failed}
 	_, err := reporter.Report(f.Context(), report)
 	f.must(err)
-	f.wantEqual("the fence after a final outcome", f.findOperation(o.ID).Fence, o.Fence+1)
+	f.wantEqual("the fence after a final outcome", f.findOperation(op.ID).Fence, op.Fence+1)
 }
 
 // nearMisses returns variants of s that a comparison could treat as equal to s if it ignored case, padding, accents, or
@@ -103,23 +103,23 @@ func nearMisses(s string) []string {
 }
 
 func checkStoredGrantBinding(f *fixture) { // [A2, A5, A9]
-	n := f.storedGrantOp("Ticket é-42")
-	matching := n
+	input := f.storedGrantOp("Ticket é-42")
+	matching := input
 	for field, value := range map[string]*string{
-		"issuer": &n.Use.Issuer, "namespace": &n.Use.Namespace, "name": &n.Use.Name,
-		"kind": &n.Intent.Kind, "details": &n.Intent.Details,
-		"identity provider": &n.Caller.IdentityProvider, "tenant": &n.Caller.Tenant, "principal": &n.Caller.Principal,
+		"issuer": &input.Use.Issuer, "namespace": &input.Use.Namespace, "name": &input.Use.Name,
+		"kind": &input.Intent.Kind, "details": &input.Intent.Details,
+		"identity provider": &input.Caller.IdentityProvider, "tenant": &input.Caller.Tenant, "principal": &input.Caller.Principal,
 	} {
 		original := *value
 		for _, other := range nearMisses(original) {
 			if *value = other; other != original {
-				f.wantNotAdmitted("another "+field+" "+other, n)
+				f.wantNotAdmitted("another "+field+" "+other, input)
 			}
 		}
 		*value = original
 	}
-	n.Use.Namespace, n.Use.Name = n.Use.Namespace+n.Use.Name[:1], n.Use.Name[1:]
-	f.wantNotAdmitted("the same letters in other fields", n)
+	input.Use.Namespace, input.Use.Name = input.Use.Namespace+input.Use.Name[:1], input.Use.Name[1:]
+	f.wantNotAdmitted("the same letters in other fields", input)
 	f.admit(matching) // the rejected attempts didn't use up the grant [A9]
 }
 
@@ -133,8 +133,8 @@ func checkStoredGrantExpiry(f *fixture) { // [A4]
 
 func checkSignedGrantTimeLimits(f *fixture) { // [A4, A12]
 	f.advanceClock(3 * time.Hour)
-	k := f.find(driver.OperationID{})
-	now, since := k.Now, k.Epoch.Since
+	known := f.find(driver.OperationID{})
+	now, since := known.Now, known.Epoch.Since
 	last := now.Add(-f.timings.AdmissionLeeway)
 	const tick = time.Microsecond
 	for _, c := range []struct {
@@ -160,11 +160,11 @@ func checkSignedGrantTimeLimits(f *fixture) { // [A4, A12]
 }
 
 func checkOnlyKeysNeedNoGrant(f *fixture) {
-	n := f.storedGrantOp("ticket-1")
-	n.Terms = driver.TermsNone
-	f.wantNotAdmitted("a grant without terms", n)
-	n.Terms = 0
-	if _, ok, _ := f.a.Admit(f.Context(), n); ok {
+	input := f.storedGrantOp("ticket-1")
+	input.Terms = driver.TermsNone
+	f.wantNotAdmitted("a grant without terms", input)
+	input.Terms = 0
+	if _, ok, _ := f.a.Admit(f.Context(), input); ok {
 		f.Error("an operation without Terms was admitted")
 	}
 	missing := f.newOp(f.newIssuance("ticket-2").Use, driver.TermsStored)
@@ -173,16 +173,16 @@ func checkOnlyKeysNeedNoGrant(f *fixture) {
 }
 
 func checkDuplicateAdmission(f *fixture) { // [A7, A8]
-	for _, n := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
-		o := f.admit(n)
-		f.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Reason = "kept" })
+	for _, input := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
+		op := f.admit(input)
+		f.change(op.ID, func(op *driver.Operation, _ time.Time) { op.Reason = "kept" })
 		if f.Advance != nil {
 			f.Advance(10 * time.Second)
 		}
-		n.Lease, n.Permission = 2*n.Lease, false
-		f.wantNotAdmitted("a repeated admission", n)
-		n.Caller.Principal = "eve"
-		f.wantNotAdmitted("an admission by another caller", n)
+		input.Lease, input.Permission = 2*input.Lease, false
+		f.wantNotAdmitted("a repeated admission", input)
+		input.Caller.Principal = "eve"
+		f.wantNotAdmitted("an admission by another caller", input)
 	}
 }
 
@@ -194,44 +194,44 @@ func checkNamesCompareAsBytes(f *fixture) { // [A5]
 			continue
 		}
 		stored, keyed := f.storedGrantOp(name), f.keyedOp(name)
-		for _, n := range []driver.NewOperation{stored, keyed} {
-			o := f.admit(n)
-			f.wantEqual("the row of "+name, f.findOperation(o.ID), o)
+		for _, input := range []driver.NewOperation{stored, keyed} {
+			op := f.admit(input)
+			f.wantEqual("the row of "+name, f.findOperation(op.ID), op)
 		}
 	}
 }
 
 func checkNoSharedMemory(f *fixture) {
-	n := f.keyedOp("order-17")
-	o := f.admit(n)
-	want := n.At(o.CreatedAt, time.Time{})
-	want.Caller.Scopes = append([]string(nil), n.Caller.Scopes...)
-	n.Caller.Scopes[0], o.Caller.Scopes[1] = "changed", "changed"
-	f.wantEqual("the row", f.findOperation(o.ID), want)
+	input := f.keyedOp("order-17")
+	op := f.admit(input)
+	want := input.At(op.CreatedAt, time.Time{})
+	want.Caller.Scopes = append([]string(nil), input.Caller.Scopes...)
+	input.Caller.Scopes[0], op.Caller.Scopes[1] = "changed", "changed"
+	f.wantEqual("the row", f.findOperation(op.ID), want)
 
 	result := []byte("credit-9")
-	f.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Status, o.Result = driver.Succeeded, result })
+	f.change(op.ID, func(op *driver.Operation, _ time.Time) { op.Status, op.Result = driver.Succeeded, result })
 	result[0] = 'X'
-	f.findOperation(o.ID).Result[1] = 'X'
-	f.wantEqual("the result", string(f.findOperation(o.ID).Result), "credit-9")
+	f.findOperation(op.ID).Result[1] = 'X'
+	f.wantEqual("the result", string(f.findOperation(op.ID).Result), "credit-9")
 }
 
 func checkWrongStoreID(f *fixture) { // [A1, A2]
-	n := f.storedGrantOp("ticket-1")
-	n.StoreID[15]++
-	f.wantNotAdmitted("an admission", n)
-	n = f.keyedOp("order-17")
-	n.StoreID[0]++
-	f.wantNotAdmitted("an admission under a key", n)
+	input := f.storedGrantOp("ticket-1")
+	input.StoreID[15]++
+	f.wantNotAdmitted("an admission", input)
+	input = f.keyedOp("order-17")
+	input.StoreID[0]++
+	f.wantNotAdmitted("an admission under a key", input)
 
-	i := f.newIssuance("ticket-2")
-	i.StoreID[3]++
-	if k, _ := f.a.Issue(f.Context(), i); k.Grant != nil || f.find(i.ID).Grant != nil {
+	issuance := f.newIssuance("ticket-2")
+	issuance.StoreID[3]++
+	if known, _ := f.a.Issue(f.Context(), issuance); known.Grant != nil || f.find(issuance.ID).Grant != nil {
 		f.Error("a grant was issued")
 	}
 	if ok, _ := f.a.Revoke(f.Context(), driver.Revocation{
-		StoreID: i.StoreID, ID: i.ID, Use: i.Use, Intent: i.Intent, For: i.For,
-	}); ok || f.find(i.ID).Operation != nil {
+		StoreID: issuance.StoreID, ID: issuance.ID, Use: issuance.Use, Intent: issuance.Intent, For: issuance.For,
+	}); ok || f.find(issuance.ID).Operation != nil {
 		f.Error("a grant was revoked")
 	}
 }

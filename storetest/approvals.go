@@ -54,19 +54,19 @@ type stepEdit func(*driver.Step, driver.Known)
 // appends one entry to the request's log, and then applies edits.
 func (f *fixture) buildStep(name string, edits ...stepEdit) func(driver.Known) (driver.Step, error) {
 	n := f.requestOp(name)
-	return func(k driver.Known) (driver.Step, error) {
-		s := driver.Step{StoreID: n.StoreID, Grant: k.Grant, Request: &driver.Request{
+	return func(known driver.Known) (driver.Step, error) {
+		s := driver.Step{StoreID: n.StoreID, Grant: known.Grant, Request: &driver.Request{
 			ID: n.ID, Use: n.Use, For: n.Caller, Intent: n.Intent, Why: "$1 'é' \\ <b>\n",
-			AskedAt: k.Now, Epoch: k.Epoch.Number, AnswerBy: k.Now.Add(2 * time.Hour),
+			AskedAt: known.Now, Epoch: known.Epoch.Number, AnswerBy: known.Now.Add(2 * time.Hour),
 		}}
-		if k.Request != nil {
-			*s.Request = *k.Request
+		if known.Request != nil {
+			*s.Request = *known.Request
 		}
 		s.Request.Log = append(slices.Clone(s.Request.Log), driver.RequestEntry{
-			At: k.Now, Type: "yes", By: "Bob", Credential: "app", Rule: "rule", People: 2, Own: true,
+			At: known.Now, Type: "yes", By: "Bob", Credential: "app", Rule: "rule", People: 2, Own: true,
 		})
 		for _, edit := range edits {
-			edit(&s, k)
+			edit(&s, known)
 		}
 		return s, nil
 	}
@@ -80,31 +80,31 @@ func (f *fixture) requestOp(name string) driver.NewOperation {
 // writeRequest creates or updates the named request (see buildStep). It uses handle a if i is even, and otherwise b.
 func (f *fixture) writeRequest(i int, name string, edits ...stepEdit) driver.Known {
 	f.Helper()
-	k, err := []driver.Store{f.a, f.b}[i%2].(driver.Approver).
+	known, err := []driver.Store{f.a, f.b}[i%2].(driver.Approver).
 		Consider(f.Context(), f.requestOp(name).ID, f.buildStep(name, edits...))
 	if err != nil {
 		f.Errorf("Consider: %v", err)
 	}
-	return k
+	return known
 }
 
 // approve is a stepEdit that approves the request and creates its grant.
-func (f *fixture) approve(s *driver.Step, k driver.Known) {
-	s.Grant, s.Request.ApprovedAt = new(f.newIssuance(s.Request.Use.Name).At(k.Now, k.Epoch.Number)), k.Now
+func (f *fixture) approve(s *driver.Step, known driver.Known) {
+	s.Grant, s.Request.ApprovedAt = new(f.newIssuance(s.Request.Use.Name).At(known.Now, known.Epoch.Number)), known.Now
 }
 
 // deny is a stepEdit that denies the request by revoking it. It writes nothing if the operation already exists.
-func (f *fixture) deny(s *driver.Step, k driver.Known) {
-	if k.Request = s.Request; k.Operation != nil {
+func (f *fixture) deny(s *driver.Step, known driver.Known) {
+	if known.Request = s.Request; known.Operation != nil {
 		s.Request = nil
 		return
 	}
-	s.Revocation = new(rules.RequestRevocation(f.a.Identity(), k, "Bob", "no"))
+	s.Revocation = new(rules.RequestRevocation(f.a.Identity(), known, "Bob", "no"))
 }
 
 func requestNames(list []driver.Known) (names []string) {
-	for _, k := range list {
-		names = append(names, k.Request.Use.Name)
+	for _, known := range list {
+		names = append(names, known.Request.Use.Name)
 	}
 	return names
 }
@@ -121,7 +121,7 @@ func checkGuardedKinds(f *fixture) { // [Q5]
 	earlier, pending, since := f.storedGrantOp("earlier"), f.storedGrantOp("beside"),
 		f.find(driver.OperationID{}).Epoch.Since
 	f.admit(f.keyedOp("before"))
-	a := f.requireApproval()
+	store := f.requireApproval()
 	f.writeRequest(0, "beside")
 	signed := f.signedGrantOp("signed", since, since.Add(time.Hour))
 	for why, n := range map[string]driver.NewOperation{
@@ -133,8 +133,8 @@ func checkGuardedKinds(f *fixture) { // [Q5]
 	other := f.newIssuance("waiting")
 	other.Intent.Kind = "mail.send"
 	for _, i := range []driver.Issuance{f.newIssuance("new"), other} {
-		if k, err := f.a.Issue(f.Context(), i); err != nil || k.Grant != nil {
-			f.Errorf("Issue of %s: got the grant %v, error = %v", i.Use.Name, k.Grant, err)
+		if known, err := f.a.Issue(f.Context(), i); err != nil || known.Grant != nil {
+			f.Errorf("Issue of %s: got the grant %v, error = %v", i.Use.Name, known.Grant, err)
 		}
 	}
 	f.writeRequest(1, "waiting", f.approve)
@@ -143,10 +143,10 @@ func checkGuardedKinds(f *fixture) { // [Q5]
 	mail.Intent = other.Intent
 	f.admit(mail)
 
-	f.must(a.Guard(f.Context(), []string{"z", "b"}))
+	f.must(store.Guard(f.Context(), []string{"z", "b"}))
 	f.wantNotAdmitted("a key after other kinds were guarded", f.keyedOp("k"))
-	f.must(a.Release(f.Context(), testIntent().Kind))
-	kinds, err := a.Guarded(f.Context())
+	f.must(store.Release(f.Context(), testIntent().Kind))
+	kinds, err := store.Guarded(f.Context())
 	f.must(err)
 	f.wantEqual("the guarded kinds", kinds, []string{"b", "z"})
 	f.admit(f.keyedOp("k"))
@@ -157,22 +157,22 @@ func checkGuardedKinds(f *fixture) { // [Q5]
 
 func checkStepsAreAtomic(f *fixture) { // [Q4]
 	a, id, rejection := f.requireApproval(), f.requestOp("r").ID, errors.New("refused")
-	_, err := a.Consider(f.Context(), id, func(k driver.Known) (driver.Step, error) {
-		s, _ := f.buildStep("r", f.approve)(k)
+	_, err := a.Consider(f.Context(), id, func(known driver.Known) (driver.Step, error) {
+		s, _ := f.buildStep("r", f.approve)(known)
 		return s, rejection
 	})
 	f.writeRequest(0, "r", f.approve, func(s *driver.Step, _ driver.Known) { s.StoreID[0]++ })
-	if k := f.find(id); !errors.Is(err, rejection) || k.Request != nil || k.Grant != nil {
-		f.Fatalf("after a callback error and a step for another store: %+v, error = %v", k, err)
+	if known := f.find(id); !errors.Is(err, rejection) || known.Request != nil || known.Grant != nil {
+		f.Fatalf("after a callback error and a step for another store: %+v, error = %v", known, err)
 	}
 	removeGrant := func(s *driver.Step, _ driver.Known) { s.Grant, s.Request.ApprovedAt = nil, time.Time{} }
-	rename := func(s *driver.Step, k driver.Known) { f.approve(s, k); s.Grant.By = "Carol" }
+	rename := func(s *driver.Step, known driver.Known) { f.approve(s, known); s.Grant.By = "Carol" }
 	for _, change := range []stepEdit{removeGrant, f.approve, rename, removeGrant, f.deny} {
 		var want driver.Step
 		returned := f.writeRequest(0, "r", change, func(s *driver.Step, _ driver.Known) { want = *s })
-		for _, k := range []driver.Known{returned, f.find(id)} {
+		for _, known := range []driver.Known{returned, f.find(id)} {
 			f.wantEqual("request, grant, and revocation",
-				[]any{k.Request, k.Grant, k.Operation != nil},
+				[]any{known.Request, known.Grant, known.Operation != nil},
 				[]any{want.Request, want.Grant, want.Revocation != nil})
 		}
 	}
@@ -197,9 +197,10 @@ func checkDenialRacesAdmission(f *fixture) { // [Q4]
 				_, admitted, _ = f.a.Admit(f.Context(), f.requestOp(name))
 			}
 		})
-		if k := f.find(f.requestOp(name).ID); k.Operation == nil ||
-			admitted != (k.Operation.Status == driver.Admitted) || admitted != (len(k.Request.Log) == 1) {
-			f.Fatalf("admitted = %v, with the operation %+v and the log %+v", admitted, k.Operation, k.Request.Log)
+		if known := f.find(f.requestOp(name).ID); known.Operation == nil ||
+			admitted != (known.Operation.Status == driver.Admitted) || admitted != (len(known.Request.Log) == 1) {
+			f.Fatalf("admitted = %v, with the operation %+v and the log %+v",
+				admitted, known.Operation, known.Request.Log)
 		}
 	}
 }
@@ -219,10 +220,10 @@ func checkPendingLimit(f *fixture) { // [Q10]
 }
 
 func checkRequestStages(f *fixture) { // [Q8, Q9]
-	a := f.requireApproval()
+	store := f.requireApproval()
 	check := func(when string, age time.Duration, waiting, approved []string) {
 		for range 2 { // check again after a purge, which may clean up indexes
-			n, oldest, err := a.CountWaiting(f.Context())
+			n, oldest, err := store.CountWaiting(f.Context())
 			f.wantEqual(when+": number and age",
 				[]any{n, oldest.Truncate(time.Hour), err}, []any{len(waiting), age, nil})
 			f.wantEqual(when+": waiting", f.listRequests(driver.RequestFilter{Stage: driver.StageWaiting}), waiting)
@@ -250,16 +251,16 @@ func checkRequestStages(f *fixture) { // [Q8, Q9]
 }
 
 func checkRequestPagination(f *fixture) {
-	a := f.requireApproval()
+	store := f.requireApproval()
 	for i, name := range []string{"a", "b", "c"} {
-		f.writeRequest(0, name, func(s *driver.Step, k driver.Known) {
+		f.writeRequest(0, name, func(s *driver.Step, known driver.Known) {
 			q := s.Request
-			q.AskedAt, q.Intent.Kind, q.For.Tenant, q.For.Principal = k.Now.Add(-time.Duration(i)*time.Minute),
+			q.AskedAt, q.Intent.Kind, q.For.Tenant, q.For.Principal = known.Now.Add(-time.Duration(i)*time.Minute),
 				"k"+name, "t"+name, "p"+name
 		})
 	}
 	for _, stage := range []driver.Stage{0, driver.StageWaiting} {
-		first, err := a.Requests(f.Context(), driver.RequestFilter{Stage: stage, Limit: 2})
+		first, err := store.Requests(f.Context(), driver.RequestFilter{Stage: stage, Limit: 2})
 		f.must(err)
 		f.wantEqual("the first page", requestNames(first.Items), []string{"a", "b"})
 		for _, filter := range []driver.RequestFilter{
@@ -273,19 +274,19 @@ func checkRequestPagination(f *fixture) {
 }
 
 func checkRequestNotifications(f *fixture) {
-	a := f.requireApproval()
+	store := f.requireApproval()
 	f.writeRequest(0, "told")
 	for name, due := range map[string]time.Duration{
 		"first": -time.Hour, "second": 0, "later": time.Hour, "failed": time.Hour,
 	} {
-		f.writeRequest(0, name, func(s *driver.Step, k driver.Known) {
-			if s.Request.NoticeAt = k.Now.Add(due); name == "failed" {
+		f.writeRequest(0, name, func(s *driver.Step, known driver.Known) {
+			if s.Request.NoticeAt = known.Now.Add(due); name == "failed" {
 				s.Request.Problem = "status 500"
 			}
 		})
 	}
 	for failed, want := range map[bool][]string{false: {"first", "second"}, true: {"failed"}} {
-		found, err := a.RequestNotices(f.Context(), failed, 10)
+		found, err := store.RequestNotices(f.Context(), failed, 10)
 		f.must(err)
 		f.wantEqual(fmt.Sprint("failed = ", failed), requestNames(found), want)
 	}
@@ -325,30 +326,30 @@ func checkRequestsPersist(f *fixture) {
 }
 
 func checkLargestToolCall(f *fixture) {
-	a := f.requireApproval()
+	store := f.requireApproval()
 	const text = `é<\\\"\n` // a store that encodes requests as JSON may escape each of these
 	content := strings.Repeat(text, (rules.MaxToolDetails-len(`{"a":1,"z":""}`))/len(text))
 	intent := driver.Intent{Kind: "mcp.call", Details: `{"a":1,"z":"` + content + `"}`}
-	f.must(a.Guard(f.Context(), []string{intent.Kind}))
+	f.must(store.Guard(f.Context(), []string{intent.Kind}))
 	var want driver.Request
-	f.writeRequest(0, "large", f.approve, func(s *driver.Step, k driver.Known) {
+	f.writeRequest(0, "large", f.approve, func(s *driver.Step, known driver.Known) {
 		s.Grant.Intent = intent
 		s.Request.Intent = intent
 		s.Request.Ordered = `{"z":"` + content + `","a":1}`
 		s.Request.After = "earlier"
-		s.Request.CanceledAt = k.Now
+		s.Request.CanceledAt = known.Now
 		want = *s.Request
 	})
-	n := f.requestOp("large")
-	n.Intent = intent
-	f.admit(n)
+	input := f.requestOp("large")
+	input.Intent = intent
+	f.admit(input)
 	page, err := f.b.(driver.Approver).Requests(f.Context(), driver.RequestFilter{})
 	f.must(err)
 	f.wantEqual("the listed requests", requestNames(page.Items), []string{"large"})
-	for _, k := range append(page.Items, f.find(want.ID)) {
-		q := k.Request
+	for _, known := range append(page.Items, f.find(want.ID)) {
+		q := known.Request
 		f.wantEqual("After and CanceledAt", []any{q.After, q.CanceledAt}, []any{want.After, want.CanceledAt})
-		if q.Intent != intent || q.Ordered != want.Ordered || k.Operation.Intent != intent {
+		if q.Intent != intent || q.Ordered != want.Ordered || known.Operation.Intent != intent {
 			f.Errorf("the store has changed the details, their order, or those of the operation")
 		}
 	}

@@ -74,21 +74,21 @@ func (f *fixture) wantAuditEntry(want driver.AdminEntry, change func(context.Con
 
 func checkChangesAreAudited(f *fixture) {
 	const nina = "Nina O'Brien <$1>"
-	o := f.createSettled("k")
+	op := f.createSettled("k")
 	tenant := f.a.Identity().HashTenant(testCaller().Tenant)
 	erasure := driver.AdminEntry{
-		Type: rules.AdminErase, By: nina, Operation: o.ID, Kind: testIntent().Kind, TenantHash: tenant,
+		Type: rules.AdminErase, By: nina, Operation: op.ID, Kind: testIntent().Kind, TenantHash: tenant,
 	}
-	f.wantAuditEntry(erasure, func(ctx context.Context) error { return f.a.Erase(ctx, o.ID, []byte("hashes")) })
+	f.wantAuditEntry(erasure, func(ctx context.Context) error { return f.a.Erase(ctx, op.ID, []byte("hashes")) })
 	f.wantAuditEntry(driver.AdminEntry{Type: rules.AdminInvalidate}, func(context.Context) error {
 		_, err := f.a.RaiseEpoch(f.Context()) // no actor
 		return err
 	})
 	if _, ok := f.a.(driver.Approver); ok {
-		a := f.requireApproval()
+		store := f.requireApproval()
 		f.wantAuditEntry(driver.AdminEntry{Type: rules.AdminRelease, By: nina, Kind: testIntent().Kind},
 			func(ctx context.Context) error {
-				return a.Release(ctx, testIntent().Kind)
+				return store.Release(ctx, testIntent().Kind)
 			})
 	}
 	if f.Durable {
@@ -124,12 +124,12 @@ func checkAuditLogOmitsErasedData(f *fixture) {
 }
 
 func checkConcurrentErasures(f *fixture) {
-	const rounds = 30 // a single round may not overlap the erasures
+	const rounds = 30 // in any one round, the first erasure may finish before the others start
 	ctx := f.operatorContext("nina")
 	for round := range rounds {
-		o := f.createSettled(fmt.Sprint(round))
+		op := f.createSettled(fmt.Sprint(round))
 		race(4, func(i int) {
-			if err := []driver.Store{f.a, f.b}[i%2].Erase(ctx, o.ID, []byte("hashes")); err != nil {
+			if err := []driver.Store{f.a, f.b}[i%2].Erase(ctx, op.ID, []byte("hashes")); err != nil {
 				f.Errorf("Erase: %v", err)
 			}
 		})

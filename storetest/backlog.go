@@ -34,7 +34,7 @@ func checkRequestBacklog(f *fixture) {
 	f.wantBacklog("of an empty store", driver.Backlog{})
 	f.requireApproval()
 	within := func(d time.Duration) stepEdit {
-		return func(s *driver.Step, k driver.Known) { s.Request.AnswerBy = k.Now.Add(d) }
+		return func(s *driver.Step, known driver.Known) { s.Request.AnswerBy = known.Now.Add(d) }
 	}
 	start := f.now()
 	advanceTo := func(d time.Duration) { f.advanceClock(start.Add(d).Sub(f.now())) }
@@ -44,8 +44,8 @@ func checkRequestBacklog(f *fixture) {
 	f.writeRequest(0, "denied", within(4*time.Hour), f.deny)
 	f.writeRequest(0, "started", within(4*time.Hour), f.approve)
 	f.admit(f.requestOp("started"))
-	f.writeRequest(0, "approved", within(4*time.Hour), f.approve, func(s *driver.Step, k driver.Known) {
-		s.Grant.ExpiresAt = k.Now.Add(time.Minute)
+	f.writeRequest(0, "approved", within(4*time.Hour), f.approve, func(s *driver.Step, known driver.Known) {
+		s.Grant.ExpiresAt = known.Now.Add(time.Minute)
 	})
 	f.wantBacklog("at first", driver.Backlog{})
 	advanceTo(time.Minute)
@@ -74,9 +74,9 @@ func checkNotificationBacklog(f *fixture) {
 	f.wantBacklog("of operations", driver.Backlog{Undelivered: 1})
 
 	f.requireApproval()
-	f.writeRequest(0, "due", func(s *driver.Step, k driver.Known) { s.Request.NoticeAt = k.Now })
-	f.writeRequest(0, "failed", f.deny, func(s *driver.Step, k driver.Known) {
-		s.Request.NoticeAt = k.Now.Add(time.Hour)
+	f.writeRequest(0, "due", func(s *driver.Step, known driver.Known) { s.Request.NoticeAt = known.Now })
+	f.writeRequest(0, "failed", f.deny, func(s *driver.Step, known driver.Known) {
+		s.Request.NoticeAt = known.Now.Add(time.Hour)
 		s.Request.Problem = "503"
 	})
 	f.wantBacklog("with requests", driver.Backlog{Undelivered: 2})

@@ -24,52 +24,54 @@ func changeChecks() checks {
 }
 
 func checkChangeSavesAllFields(f *fixture) {
-	o := f.admit(f.keyedOp("order-17"))
-	want := o
+	op := f.admit(f.keyedOp("order-17"))
+	want := op
 	want.Status, want.Result, want.Reason = driver.Succeeded,
 		[]byte("\x00\xff{\"b\": 1,  \"a\":2}\n\x00"), "Añá\n'said' \\ no 🎫"
-	want.SettledAt, want.SettledBy = o.CreatedAt.Add(time.Microsecond), "Bob Ö"
+	want.SettledAt, want.SettledBy = op.CreatedAt.Add(time.Microsecond), "Bob Ö"
 	want.Fence, want.Takeovers, want.Standing, want.Permitted = 1<<40, 7, 2001, 1<<33
-	want.OwnedSince, want.LeaseUntil, want.RecoverAt = o.CreatedAt.Add(2), o.CreatedAt.Add(3*time.Hour), time.Time{}
+	want.OwnedSince, want.LeaseUntil, want.RecoverAt = op.CreatedAt.Add(2), op.CreatedAt.Add(3*time.Hour), time.Time{}
 	want.OwnedSince = want.OwnedSince.Truncate(time.Microsecond)
 	want.Marks, want.Entries = driver.Contradicted|driver.Diverged|driver.Mismatched, 12_345
 	entries := []driver.Entry{
-		{Number: 1, At: o.CreatedAt, Type: "observation", Fence: 1 << 40, Source: "wébhook", Outcome: "succeeded", Effect: "logged", Reason: "a\nb"},
-		{Number: 12_345, At: o.CreatedAt.Add(time.Minute), Type: "takeover"},
+		{Number: 1, At: op.CreatedAt, Type: "observation", Fence: 1 << 40, Source: "wébhook", Outcome: "succeeded", Effect: "logged", Reason: "a\nb"},
+		{Number: 12_345, At: op.CreatedAt.Add(time.Minute), Type: "takeover"},
 	}
-	f.must(f.a.Change(f.Context(), o.ID, func(got driver.Operation, _ time.Time) (driver.Change, error) {
-		f.wantEqual("the operation that decide gets", got, o)
+	f.must(f.a.Change(f.Context(), op.ID, func(got driver.Operation, _ time.Time) (driver.Change, error) {
+		f.wantEqual("the operation that decide gets", got, op)
 		return driver.Change{Write: true, Next: want, Entries: entries[:1]}, nil
 	}))
-	f.must(f.a.Change(f.Context(), o.ID, func(got driver.Operation, _ time.Time) (driver.Change, error) {
+	f.must(f.a.Change(f.Context(), op.ID, func(got driver.Operation, _ time.Time) (driver.Change, error) {
 		return driver.Change{Write: true, Next: got, Entries: entries[1:]}, nil
 	}))
-	f.wantEqual("the row", f.findOperation(o.ID), want)
-	got, err := f.b.Entries(f.Context(), o.ID)
+	f.wantEqual("the row", f.findOperation(op.ID), want)
+	got, err := f.b.Entries(f.Context(), op.ID)
 	f.must(err)
 	f.wantEqual("the log", got, entries)
 	f.wantEqual("another operation", f.admit(f.keyedOp("order-18")).Entries, 0)
 }
 
 func checkChangeWritesDespiteError(f *fixture) {
-	o := f.admit(f.keyedOp("order-17"))
+	op := f.admit(f.keyedOp("order-17"))
 	errCallback := errors.New("mine")
 	for _, c := range []struct {
 		write  bool
 		err    error
 		reason string // expected after the change
 	}{{false, nil, ""}, {false, errCallback, ""}, {true, errCallback, "true mine"}, {true, nil, "true <nil>"}} {
-		err := f.a.Change(f.Context(), o.ID, func(o driver.Operation, _ time.Time) (driver.Change, error) {
-			o.Reason = fmt.Sprint(c.write, " ", c.err)
-			return driver.Change{Write: c.write, Next: o, Entries: []driver.Entry{{Number: 1, Type: "test"}}[:0]}, c.err
+		err := f.a.Change(f.Context(), op.ID, func(op driver.Operation, _ time.Time) (driver.Change, error) {
+			op.Reason = fmt.Sprint(c.write, " ", c.err)
+			return driver.Change{
+				Write: c.write, Next: op, Entries: []driver.Entry{{Number: 1, Type: "test"}}[:0],
+			}, c.err
 		})
 		if !errors.Is(err, c.err) {
 			f.Errorf("Change returned the error %v, want %v", err, c.err)
 		}
-		f.wantEqual("the reason", f.findOperation(o.ID).Reason, c.reason)
+		f.wantEqual("the reason", f.findOperation(op.ID).Reason, c.reason)
 	}
 	err := f.a.Change(f.Context(), f.keyedOp("order-18").ID,
-		func(o driver.Operation, _ time.Time) (driver.Change, error) {
+		func(op driver.Operation, _ time.Time) (driver.Change, error) {
 			f.Error("decide was called for an operation that doesn't exist")
 			return driver.Change{}, nil
 		})
@@ -77,16 +79,16 @@ func checkChangeWritesDespiteError(f *fixture) {
 }
 
 func checkChangesAreSerialized(f *fixture) { // [M1]
-	o := f.admit(f.keyedOp("order-17"))
+	op := f.admit(f.keyedOp("order-17"))
 	const workers, times = 8, 50
 	race(workers, func(i int) {
 		for range times {
-			err := f.pickStore(i).Change(f.Context(), o.ID,
-				func(o driver.Operation, now time.Time) (driver.Change, error) {
-					o.Takeovers++
-					o.Entries++
+			err := f.pickStore(i).Change(f.Context(), op.ID,
+				func(op driver.Operation, now time.Time) (driver.Change, error) {
+					op.Takeovers++
+					op.Entries++
 					return driver.Change{
-						Write: true, Next: o, Entries: []driver.Entry{{Number: o.Entries, At: now, Type: "test"}},
+						Write: true, Next: op, Entries: []driver.Entry{{Number: op.Entries, At: now, Type: "test"}},
 					}, nil
 				})
 			if err != nil {
@@ -94,8 +96,8 @@ func checkChangesAreSerialized(f *fixture) { // [M1]
 			}
 		}
 	})
-	f.wantEqual("the count after all changes", f.findOperation(o.ID).Takeovers, workers*times)
-	entries, err := f.a.Entries(f.Context(), o.ID)
+	f.wantEqual("the count after all changes", f.findOperation(op.ID).Takeovers, workers*times)
+	entries, err := f.a.Entries(f.Context(), op.ID)
 	f.must(err)
 	f.wantEqual("the number of log entries", len(entries), workers*times)
 }
@@ -104,18 +106,18 @@ func checkChangesAreSerialized(f *fixture) { // [M1]
 // an expired lease could appear valid. One change holds the lock while the clock advances, and a second, blocked change
 // must receive the later time.
 func checkClockIsReadAfterLock(f *fixture) { // [O4]
-	o := f.admit(f.keyedOp("order-17"))
+	op := f.admit(f.keyedOp("order-17"))
 	const held = 100 * time.Millisecond
 	locked := make(chan time.Time, 1)
 	ended := make(chan error, 1)
 	var second time.Time
-	f.must(f.a.Change(f.Context(), o.ID, func(_ driver.Operation, now time.Time) (driver.Change, error) {
+	f.must(f.a.Change(f.Context(), op.ID, func(_ driver.Operation, now time.Time) (driver.Change, error) {
 		if len(locked) > 0 {
 			return driver.Change{}, nil // the store retried the callback
 		}
 		locked <- now
 		go func() {
-			ended <- f.b.Change(f.Context(), o.ID, func(_ driver.Operation, now time.Time) (driver.Change, error) {
+			ended <- f.b.Change(f.Context(), op.ID, func(_ driver.Operation, now time.Time) (driver.Change, error) {
 				second = now
 				return driver.Change{}, nil
 			})
@@ -134,8 +136,8 @@ func checkClockIsReadAfterLock(f *fixture) { // [O4]
 }
 
 // newReport returns the input to Reporter.Report for a status, and the equivalent input to rules.Report.
-func newReport(o driver.Operation, status driver.Status) (driver.Report, rules.Outcome) {
-	r := driver.Report{ID: o.ID, Fence: o.Fence, OwnedSince: o.OwnedSince, Status: status, Pause: 3 * time.Second}
+func newReport(op driver.Operation, status driver.Status) (driver.Report, rules.Outcome) {
+	r := driver.Report{ID: op.ID, Fence: op.Fence, OwnedSince: op.OwnedSince, Status: status, Pause: 3 * time.Second}
 	out := rules.Outcome{Type: rules.OutcomeUnknown, Reason: "a timeout"}
 	switch status {
 	case driver.Succeeded:
@@ -165,23 +167,23 @@ func checkFastReportMatchesRules(f *fixture) {
 	for _, status := range reportableStatuses() {
 		for _, withPermit := range []bool{true, false} {
 			for _, after := range []time.Duration{time.Second, f.timings.ExecutionLease + time.Second} {
-				n := f.keyedOp(fmt.Sprint(status, withPermit, after))
-				n.Permission = withPermit
-				o := f.admit(n)
+				input := f.keyedOp(fmt.Sprint(status, withPermit, after))
+				input.Permission = withPermit
+				op := f.admit(input)
 				if f.Advance != nil {
 					f.Advance(after)
 				}
-				r, out := newReport(o, status)
+				r, out := newReport(op, status)
 				ok, err := reporter.Report(f.Context(), r)
 				if !ok || err != nil {
 					f.Fatalf("Report returned %v and the error %v", ok, err)
 				}
-				got := f.findOperation(o.ID)
+				got := f.findOperation(op.ID)
 				now := got.SettledAt
 				if status == driver.Unknown {
 					now = got.RecoverAt.Add(-r.Pause)
 				}
-				want, err := rules.Report(o, rules.OwnerOf(o), out, r.Pause, now)
+				want, err := rules.Report(op, rules.OwnerOf(op), out, r.Pause, now)
 				f.must(err)
 				f.wantEqual(fmt.Sprintf("%v after %v", status, after), got, want.Next)
 				if f.Advance != nil {
@@ -197,21 +199,21 @@ func checkFastReportPreconditions(f *fixture) {
 	for name, edit := range map[string]func(*driver.Operation, *driver.Report){
 		"another fence":           func(_ *driver.Operation, r *driver.Report) { r.Fence++ },
 		"another ownership":       func(_ *driver.Operation, r *driver.Report) { r.OwnedSince = r.OwnedSince.Add(time.Microsecond) },
-		"another call may run":    func(o *driver.Operation, _ *driver.Report) { o.Standing = 2 },
-		"an unknown outcome":      func(o *driver.Operation, _ *driver.Report) { o.Status = driver.Unknown },
-		"waits for a person":      func(o *driver.Operation, _ *driver.Report) { o.Status = driver.NeedsReconciliation },
-		"a success elsewhere":     func(o *driver.Operation, _ *driver.Report) { o.Status = driver.Conflict },
-		"a final outcome":         func(o *driver.Operation, _ *driver.Report) { o.Status = driver.Failed },
+		"another call may run":    func(op *driver.Operation, _ *driver.Report) { op.Standing = 2 },
+		"an unknown outcome":      func(op *driver.Operation, _ *driver.Report) { op.Status = driver.Unknown },
+		"waits for a person":      func(op *driver.Operation, _ *driver.Report) { op.Status = driver.NeedsReconciliation },
+		"a success elsewhere":     func(op *driver.Operation, _ *driver.Report) { op.Status = driver.Conflict },
+		"a final outcome":         func(op *driver.Operation, _ *driver.Report) { op.Status = driver.Failed },
 		"no operation of this ID": func(_ *driver.Operation, r *driver.Report) { r.ID[0]++ },
 	} {
 		for _, status := range reportableStatuses() {
-			o := f.admit(f.keyedOp(fmt.Sprint(name, status)))
-			r, _ := newReport(o, status)
-			o = f.change(o.ID, func(o *driver.Operation, _ time.Time) { edit(o, &r) })
+			op := f.admit(f.keyedOp(fmt.Sprint(name, status)))
+			r, _ := newReport(op, status)
+			op = f.change(op.ID, func(op *driver.Operation, _ time.Time) { edit(op, &r) })
 			if ok, err := reporter.Report(f.Context(), r); ok || err != nil {
 				f.Errorf("%s: Report returned %v and the error %v, want neither", name, ok, err)
 			}
-			f.wantEqual(name+": the row", f.findOperation(o.ID), o)
+			f.wantEqual(name+": the row", f.findOperation(op.ID), op)
 		}
 	}
 }

@@ -44,8 +44,8 @@ func checkDataSurvives(f *fixture, stopStores func()) {
 	f.raiseEpoch()
 	identity := f.a.Identity()
 	var before []driver.Known
-	for _, n := range []driver.NewOperation{admitted, revoked, unused} {
-		before = append(before, f.find(n.ID))
+	for _, input := range []driver.NewOperation{admitted, revoked, unused} {
+		before = append(before, f.find(input.ID))
 	}
 	stopStores()
 	f.a, f.b = f.open(), f.open()
@@ -68,29 +68,29 @@ func checkLostResponses(f *fixture) { // [A6]
 		f.Skip("this check needs Data.Lose to simulate a lost response")
 	}
 	ctx := f.Context()
-	i := f.newIssuance("ticket-1")
+	issuance := f.newIssuance("ticket-1")
 	f.Lose(f.a)
-	_, err := f.a.Issue(ctx, i)
+	_, err := f.a.Issue(ctx, issuance)
 	f.wantClass("Issue", err, driver.ErrUnavailable)
-	grant := f.find(i.ID).Grant
-	f.wantEqual("the grant of a repeated approval", f.issue(i).Grant, grant)
-	f.mustIssue(i)
+	grant := f.find(issuance.ID).Grant
+	f.wantEqual("the grant of a repeated approval", f.issue(issuance).Grant, grant)
+	f.mustIssue(issuance)
 
-	n := f.newOp(i.Use, driver.TermsStored)
+	input := f.newOp(issuance.Use, driver.TermsStored)
 	f.Lose(f.a)
-	_, ok, err := f.a.Admit(ctx, n)
+	_, ok, err := f.a.Admit(ctx, input)
 	f.wantClass("Admit", err, driver.ErrNotConfirmed)
 	f.wantEqual("admitted", ok, false)
 	f.wantEqual("whether the error reports a possible write", rules.MayHaveWritten(err), true)
-	o := f.findOperation(n.ID)
-	f.wantNotAdmitted("a repeated admission", n)
+	op := f.findOperation(input.ID)
+	f.wantNotAdmitted("a repeated admission", input)
 
 	f.Lose(f.a)
-	f.wantClass("Change", f.a.Change(ctx, o.ID, func(o driver.Operation, _ time.Time) (driver.Change, error) {
-		o.Takeovers++
-		return driver.Change{Write: true, Next: o}, nil
+	f.wantClass("Change", f.a.Change(ctx, op.ID, func(op driver.Operation, _ time.Time) (driver.Change, error) {
+		op.Takeovers++
+		return driver.Change{Write: true, Next: op}, nil
 	}), driver.ErrUnavailable)
-	f.wantEqual("the changes written", f.findOperation(o.ID).Takeovers, 1)
+	f.wantEqual("the changes written", f.findOperation(op.ID).Takeovers, 1)
 
 	revoked := f.storedGrantOp("ticket-2")
 	f.Lose(f.a)
@@ -100,32 +100,32 @@ func checkLostResponses(f *fixture) { // [A6]
 }
 
 func checkClosedStoreFails(f *fixture) {
-	i := f.newIssuance("ticket-1")
-	n := f.storedGrantOp("ticket-2")
+	issuance := f.newIssuance("ticket-1")
+	input := f.storedGrantOp("ticket-2")
 	ctx := f.Context()
 	f.must(f.a.Close())
-	_, ok, err := f.a.Admit(ctx, n)
+	_, ok, err := f.a.Admit(ctx, input)
 	f.wantClass("Admit", err, driver.ErrNotConfirmed)
 	f.wantEqual("admitted", ok, false)
 	for name, call := range map[string]func() error{
-		"Find":       func() error { _, err := f.a.Find(ctx, n.ID); return err },
-		"Issue":      func() error { _, err := f.a.Issue(ctx, i); return err },
-		"Revoke":     func() error { _, err := f.a.Revoke(ctx, f.newRevocation(n)); return err },
+		"Find":       func() error { _, err := f.a.Find(ctx, input.ID); return err },
+		"Issue":      func() error { _, err := f.a.Issue(ctx, issuance); return err },
+		"Revoke":     func() error { _, err := f.a.Revoke(ctx, f.newRevocation(input)); return err },
 		"Operations": func() error { _, err := f.a.Operations(ctx, driver.Filter{}); return err },
 		"Grants":     func() error { _, err := f.a.Grants(ctx, driver.GrantFilter{}); return err },
-		"Entries":    func() error { _, err := f.a.Entries(ctx, n.ID); return err },
-		"Erase":      func() error { return f.a.Erase(ctx, n.ID, nil) },
+		"Entries":    func() error { _, err := f.a.Entries(ctx, input.ID); return err },
+		"Erase":      func() error { return f.a.Erase(ctx, input.ID, nil) },
 		"Purge":      func() error { _, err := f.a.Purge(ctx, 1); return err },
 		"RaiseEpoch": func() error { _, err := f.a.RaiseEpoch(ctx); return err },
 		"Check":      func() error { _, err := f.a.Check(ctx); return err },
 		"Change": func() error {
-			return f.a.Change(ctx, n.ID, func(o driver.Operation, _ time.Time) (driver.Change, error) {
+			return f.a.Change(ctx, input.ID, func(op driver.Operation, _ time.Time) (driver.Change, error) {
 				return driver.Change{}, nil
 			})
 		},
 		"TakeOver": func() error {
 			_, err := f.a.TakeOver(ctx, driver.Stalled{Limit: 1},
-				func(o driver.Operation, _ time.Time) (driver.Change, error) { return driver.Change{}, nil })
+				func(op driver.Operation, _ time.Time) (driver.Change, error) { return driver.Change{}, nil })
 			return err
 		},
 	} {

@@ -25,21 +25,21 @@ func grantChecks() checks {
 // issue calls Issue, and checks that the grant it returns, if any, matches the stored one.
 func (f *fixture) issue(i driver.Issuance) driver.Known {
 	f.Helper()
-	k, err := f.a.Issue(f.Context(), i)
+	known, err := f.a.Issue(f.Context(), i)
 	f.must(err)
-	f.wantEqual("what Issue returns, and Find", k.Grant, f.find(i.ID).Grant)
-	return k
+	f.wantEqual("what Issue returns, and Find", known.Grant, f.find(i.ID).Grant)
+	return known
 }
 
 // mustIssue is like issue, but stops the test if no grant exists afterward.
 func (f *fixture) mustIssue(i driver.Issuance) driver.Grant {
 	f.Helper()
 	f.issue(i)
-	k := f.find(i.ID)
-	if k.Grant == nil {
+	known := f.find(i.ID)
+	if known.Grant == nil {
 		f.Fatalf("the grant %q doesn't exist", i.Use.Name)
 	}
-	return *k.Grant
+	return *known.Grant
 }
 
 func (f *fixture) newRevocation(n driver.NewOperation) driver.Revocation {
@@ -58,31 +58,31 @@ func (f *fixture) revoke(r driver.Revocation) bool {
 
 func checkRevocationWritesRow(f *fixture) { // [R1]
 	since := f.find(driver.OperationID{}).Epoch.Since
-	for _, n := range []driver.NewOperation{
+	for _, input := range []driver.NewOperation{
 		f.storedGrantOp("ticket-1"), f.signedGrantOp("ticket-2", since, since.Add(time.Hour)),
 	} {
-		r := f.newRevocation(n)
+		r := f.newRevocation(input)
 		if !f.revoke(r) {
 			f.Fatal("the grant wasn't revoked")
 		}
-		o := f.findOperation(n.ID)
-		f.wantEqual("the revoked row", o, r.At(o.CreatedAt))
-		f.wantNotAdmitted("a revoked grant", n)
+		op := f.findOperation(input.ID)
+		f.wantEqual("the revoked row", op, r.At(op.CreatedAt))
+		f.wantNotAdmitted("a revoked grant", input)
 		r.Reason = "again"
 		if f.revoke(r) {
 			f.Error("the second revocation wrote something")
 		}
-		f.wantEqual("the row after a second revocation", f.findOperation(n.ID), o)
+		f.wantEqual("the row after a second revocation", f.findOperation(input.ID), op)
 	}
 }
 
 func checkUsedGrantIsNotRevoked(f *fixture) {
-	n := f.storedGrantOp("ticket-1")
-	o := f.admit(n)
-	if f.revoke(f.newRevocation(n)) {
+	input := f.storedGrantOp("ticket-1")
+	op := f.admit(input)
+	if f.revoke(f.newRevocation(input)) {
 		f.Error("a used grant was revoked")
 	}
-	f.wantEqual("the row", f.findOperation(n.ID), o)
+	f.wantEqual("the row", f.findOperation(input.ID), op)
 }
 
 func checkIssueIsIdempotent(f *fixture) {
@@ -109,13 +109,13 @@ func checkIssueIsIdempotent(f *fixture) {
 
 func checkNoGrantForExistingOperation(f *fixture) { // [I1]
 	since := f.find(driver.OperationID{}).Epoch.Since
-	i := f.newIssuance("ticket-42")
-	n := f.newOp(i.Use, driver.TermsSigned) // its grant isn't stored
-	n.IssuedAt, n.ExpiresAt = since, since.Add(time.Hour)
-	o := f.admit(n)
-	k := f.issue(i)
-	f.wantEqual("the operation", k.Operation, &o)
-	if k.Grant != nil {
+	issuance := f.newIssuance("ticket-42")
+	input := f.newOp(issuance.Use, driver.TermsSigned) // its grant isn't stored
+	input.IssuedAt, input.ExpiresAt = since, since.Add(time.Hour)
+	op := f.admit(input)
+	known := f.issue(issuance)
+	f.wantEqual("the operation", known.Operation, &op)
+	if known.Grant != nil {
 		f.Error("a grant was issued for an operation that exists")
 	}
 }
@@ -191,8 +191,8 @@ func checkNewEpochFencesOperations(f *fixture) { // [A12]
 		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict,
 		driver.Failed, driver.Succeeded, driver.Revoked,
 	} {
-		o := f.admit(f.keyedOp(status.String()))
-		before = append(before, f.change(o.ID, func(o *driver.Operation, _ time.Time) { o.Status = status }))
+		op := f.admit(f.keyedOp(status.String()))
+		before = append(before, f.change(op.ID, func(op *driver.Operation, _ time.Time) { op.Status = status }))
 	}
 	if f.Advance != nil {
 		f.Advance(time.Second)

@@ -35,8 +35,8 @@ func (f *fixture) setRetention(kind string, retention time.Duration) {
 // settleAs gives an operation a final status, at the store's current time.
 func (f *fixture) settleAs(id driver.OperationID, status driver.Status) {
 	f.Helper()
-	f.change(id, func(o *driver.Operation, now time.Time) {
-		o.Status, o.SettledAt, o.RecoverAt = status, now, time.Time{}
+	f.change(id, func(op *driver.Operation, now time.Time) {
+		op.Status, op.SettledAt, op.RecoverAt = status, now, time.Time{}
 	})
 }
 
@@ -72,8 +72,8 @@ func checkRetentionPerKind(f *fixture) { // [B3, P6]
 	f.must(err)
 	f.wantEqual("the retentions", got, map[string]time.Duration{"mail.send": day, "order.create": 7 * day})
 	mail := f.createSucceeded("mail.send", "mail")
-	f.must(f.a.Change(f.Context(), mail.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return driver.Change{Write: true, Next: o, Entries: []driver.Entry{{Number: 1, At: now, Type: "test"}}}, nil
+	f.must(f.a.Change(f.Context(), mail.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+		return driver.Change{Write: true, Next: op, Entries: []driver.Entry{{Number: 1, At: now, Type: "test"}}}, nil
 	}))
 	start := f.now()
 	for i, c := range []struct {
@@ -116,13 +116,13 @@ func checkRetentionOnlyForPlainKeys(f *fixture) { // [P3, P6, R3]
 	for _, id := range []driver.OperationID{erased.ID, bare.ID, f.createSucceeded(testIntent().Kind, "erased key").ID} {
 		f.must(f.a.Erase(f.Context(), id, []byte("hashes")))
 	}
-	f.change(f.createSucceeded(testIntent().Kind, "marked").ID, func(o *driver.Operation, _ time.Time) {
-		o.Marks = driver.Diverged
+	f.change(f.createSucceeded(testIntent().Kind, "marked").ID, func(op *driver.Operation, _ time.Time) {
+		op.Marks = driver.Diverged
 	})
 	for _, status := range []driver.Status{
 		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict,
 	} {
-		f.change(f.admit(f.keyedOp(status.String())).ID, func(o *driver.Operation, _ time.Time) { o.Status = status })
+		f.change(f.admit(f.keyedOp(status.String())).ID, func(op *driver.Operation, _ time.Time) { op.Status = status })
 	}
 	f.advanceClock(2 * day)
 	f.wantPurgedOps("of which only the erased key is due", 1000, 1)
@@ -142,7 +142,7 @@ func checkKeyKeptFromSettlement(f *fixture) { // [P3, P6]
 	f.settleAs(marked.ID, driver.Succeeded)
 	f.advanceClock(day - time.Microsecond)
 	f.wantPurgedOps("early", 1000, 0)
-	f.change(marked.ID, func(o *driver.Operation, _ time.Time) { o.Marks = driver.Mismatched })
+	f.change(marked.ID, func(op *driver.Operation, _ time.Time) { op.Marks = driver.Mismatched })
 	f.advanceClock(time.Microsecond)
 	f.wantPurgedOps("in time", 1000, 1)
 	f.findOperation(marked.ID)
@@ -150,9 +150,9 @@ func checkKeyKeptFromSettlement(f *fixture) { // [P3, P6]
 
 func checkKeyKeptForCallWindow(f *fixture) { // [P6]
 	f.setRetention(testIntent().Kind, day)
-	n := f.keyedOp("order-17")
-	n.CallWindow = 7 * day
-	f.settleAs(f.admit(n).ID, driver.Succeeded)
+	input := f.keyedOp("order-17")
+	input.CallWindow = 7 * day
+	f.settleAs(f.admit(input).ID, driver.Succeeded)
 	f.advanceClock(7*day + f.timings.PurgeMargin - time.Microsecond)
 	f.wantPurgedOps("within the margin", 1000, 0)
 	f.advanceClock(time.Microsecond)

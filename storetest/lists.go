@@ -68,11 +68,11 @@ func checkGrantPagination(f *fixture) {
 		if f.Advance != nil && i%4 == 3 {
 			f.Advance(time.Microsecond)
 		}
-		n := f.storedGrantOp(fmt.Sprint("ticket-", i))
+		input := f.storedGrantOp(fmt.Sprint("ticket-", i))
 		if i%2 == 0 {
-			f.admit(n)
+			f.admit(input)
 		}
-		want = append(want, f.find(n.ID))
+		want = append(want, f.find(input.ID))
 	}
 	slices.SortFunc(want, func(a, b driver.Known) int {
 		if c := b.Grant.IssuedAt.Compare(a.Grant.IssuedAt); c != 0 {
@@ -96,9 +96,9 @@ func checkOperationFilter(f *fixture) {
 	add := func(n driver.NewOperation, kind, tenant string, status driver.Status) {
 		n.Intent.Kind, n.Caller.Tenant = kind, tenant
 		f.admit(n)
-		f.change(n.ID, func(o *driver.Operation, _ time.Time) {
-			if o.Status = status; !status.Open() {
-				o.RecoverAt = time.Time{}
+		f.change(n.ID, func(op *driver.Operation, _ time.Time) {
+			if op.Status = status; !status.Open() {
+				op.RecoverAt = time.Time{}
 			}
 		})
 	}

@@ -68,7 +68,7 @@ func checkMatchFindsRequests(f *fixture) {
 		with := func(s *driver.Step, _ driver.Known) { s.Request.Intent.Details = details }
 		ids = append(ids, f.writeRequest(i, string(rune('a'+i)), with).Request.ID)
 	}
-	revoked := f.writeRequest(0, "revoked", func(s *driver.Step, k driver.Known) {
+	revoked := f.writeRequest(0, "revoked", func(s *driver.Step, known driver.Known) {
 		q := s.Request
 		s.Revocation = &driver.Revocation{
 			StoreID: s.StoreID, ID: q.ID, Use: q.Use, Intent: q.Intent, For: q.For, ExpiresAt: q.AnswerBy, By: "Bob",
@@ -111,9 +111,9 @@ func checkMatchFindsOperations(f *fixture) {
 	all := driver.Pattern{Of: driver.AllOperations, Details: edgeCaseDetails(), Limit: 100}
 	var open []driver.Match
 	for i, details := range all.Details {
-		n := f.keyedOp(string(rune('a' + i)))
-		n.Intent.Details = details
-		open = append(open, f.expectedMatch(all, f.admit(n).ID))
+		input := f.keyedOp(string(rune('a' + i)))
+		input.Intent.Details = details
+		open = append(open, f.expectedMatch(all, f.admit(input).ID))
 	}
 	settled := f.expectedMatch(all, f.createSettled("settled").ID)
 	found, _ := f.match(all)
@@ -169,9 +169,9 @@ func checkMatchPeriods(f *fixture) {
 		f.wantEqual("their end", end.IsZero(), true)
 	}
 	check(driver.AllOperations, func(name, details string) driver.OperationID {
-		n := f.keyedOp(name)
-		n.Intent.Details = details
-		return f.admit(n).ID
+		input := f.keyedOp(name)
+		input.Intent.Details = details
+		return f.admit(input).ID
 	})
 	f.requireApproval()
 	check(driver.AllRequests, func(name, details string) driver.OperationID {

@@ -88,8 +88,8 @@ func (f *fixture) reportDelivery(n driver.Notice, problem string, retryDelay tim
 // createEscalated creates an operation that requires manual reconciliation, which causes a "waiting" event.
 func (f *fixture) createEscalated(key string) driver.Operation {
 	f.Helper()
-	return f.change(f.admit(f.keyedOp(key)).ID, func(o *driver.Operation, _ time.Time) {
-		o.Status, o.RecoverAt = driver.NeedsReconciliation, time.Time{}
+	return f.change(f.admit(f.keyedOp(key)).ID, func(op *driver.Operation, _ time.Time) {
+		op.Status, op.RecoverAt = driver.NeedsReconciliation, time.Time{}
 	})
 }
 
@@ -101,8 +101,8 @@ func checkEachEventNotifies(f *fixture) {
 	f.wantNotifications("of an empty store", f.claimAll(f.a, 10, allEvents()...), 0)
 	open := f.admit(f.keyedOp("open"))
 	f.createEscalated("waiting")
-	f.change(f.createEscalated("conflict").ID, func(o *driver.Operation, _ time.Time) {
-		o.Status, o.Marks = driver.Conflict, driver.Mismatched
+	f.change(f.createEscalated("conflict").ID, func(op *driver.Operation, _ time.Time) {
+		op.Status, op.Marks = driver.Conflict, driver.Mismatched
 	})
 	f.createSettled("settled")
 	f.revoke(f.newRevocation(f.storedGrantOp("revoked")))
@@ -114,8 +114,8 @@ func checkEachEventNotifies(f *fixture) {
 	for _, n := range taken {
 		f.reportDelivery(n, "", 0)
 	}
-	f.change(open.ID, func(o *driver.Operation, now time.Time) {
-		o.Status, o.SettledAt, o.RecoverAt, o.Marks = driver.Succeeded, now, time.Time{}, driver.Diverged
+	f.change(open.ID, func(op *driver.Operation, now time.Time) {
+		op.Status, op.SettledAt, op.RecoverAt, op.Marks = driver.Succeeded, now, time.Time{}, driver.Diverged
 	})
 	f.advanceClock(deliveryLease - time.Microsecond)
 	f.wantNotifications("after a later success", f.claimAll(f.a, 10, allEvents()...), 1,
@@ -250,11 +250,11 @@ func checkConcurrentSenders(f *fixture) {
 func checkNotificationsArePurged(f *fixture) {
 	f.claimAll(f.a, 1, allEvents()...)
 	for range 2 {
-		o := f.createEscalated("order-17")
+		op := f.createEscalated("order-17")
 		taken := f.claimAll(f.a, 10, allEvents()...)
 		f.wantNotifications("of an operation", taken, 1, "waiting order-17")
 		f.reportDelivery(taken["waiting order-17"], "", 0)
-		f.change(o.ID, func(o *driver.Operation, now time.Time) { o.Status, o.SettledAt = driver.Failed, now })
+		f.change(op.ID, func(op *driver.Operation, now time.Time) { op.Status, op.SettledAt = driver.Failed, now })
 		f.advanceClock(f.timings.RetainOperations)
 		f.wantPurged("with its notifications", 1, 0)
 		f.wantNotifications("of a deleted operation", f.claimAll(f.a, 10, allEvents()...), 0)

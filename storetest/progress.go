@@ -54,7 +54,7 @@ func checkRequestProgress(f *fixture) {
 		return f.writeRequest(0, name, edits...).Request.ID
 	}
 	waiting := id("waiting")
-	short := id("short", func(s *driver.Step, k driver.Known) { s.Request.AnswerBy = k.Now })
+	short := id("short", func(s *driver.Step, known driver.Known) { s.Request.AnswerBy = known.Now })
 	want := map[driver.OperationID]driver.Progress{
 		waiting:                   {Waiting: true},
 		short:                     {},
@@ -62,11 +62,11 @@ func checkRequestProgress(f *fixture) {
 		id("denied", f.deny):      {Status: driver.Revoked},
 		id("started", f.approve):  {Status: driver.Admitted},
 		id("revoked"):             {Status: driver.Revoked},
-	} // Revoke doesn't update the request's own row
+	}
 	f.admit(f.requestOp("started"))
-	n := f.requestOp("revoked") // that leaves the request's own row as it is
+	input := f.requestOp("revoked") // Revoke doesn't update the request's own row
 	_, err := f.a.Revoke(f.Context(), driver.Revocation{
-		StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, For: n.Caller,
+		StoreID: input.StoreID, ID: input.ID, Use: input.Use, Intent: input.Intent, For: input.Caller,
 		ExpiresAt: f.now().Add(time.Hour), By: "Bob",
 	})
 	f.must(err)

@@ -10,8 +10,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// quotaChecks covers driver.Counter, which enforces auto-approval quotas. Each auto-approval claims a quota slot
-// (driver.Place), and a quota allows a limited number of slots within a sliding window.
+// quotaChecks covers driver.Counter, which enforces auto-approval quotas. A quota has a limited number of slots
+// (driver.Place) within a sliding window, and each approval that counts toward it must claim one.
 func quotaChecks() checks {
 	return checks{
 		"many callers take only the places that there are": checkConcurrentSlotClaims,
@@ -182,11 +182,11 @@ func checkPendingLimitPerRule(f *fixture) { // [Q10]
 	f.counter(0)
 	f.requireApproval()
 	ask := func(kind, rule string, limit int) stepEdit {
-		return func(s *driver.Step, k driver.Known) {
+		return func(s *driver.Step, known driver.Known) {
 			s.MaxWaiting, s.Request.Intent.Kind = limit, kind
 			s.Request.Log = append(s.Request.Log,
-				driver.RequestEntry{At: k.Now, Type: rules.EntryAsked, Why: "\x00", Rule: kind + rule},
-				driver.RequestEntry{At: k.Now, Type: rules.EntryYes, Rule: "the rule of an answer"})
+				driver.RequestEntry{At: known.Now, Type: rules.EntryAsked, Why: "\x00", Rule: kind + rule},
+				driver.RequestEntry{At: known.Now, Type: rules.EntryYes, Rule: "the rule of an answer"})
 		}
 	}
 	const small, large = " up to 20.00 USD: 1 person", `: 2 people with the role "é<$>"`

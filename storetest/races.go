@@ -9,8 +9,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// raceChecks covers concurrent calls through separate handles. Of all attempts to use (Admit) or revoke one grant or
-// idempotency key, exactly one must succeed.
+// raceChecks covers concurrent calls through separate handles. Of all attempts to use (Admit) or revoke one grant,
+// exactly one must succeed.
 func raceChecks() checks {
 	return checks{
 		"C-A1 C-A4 one of many wins a grant, and losers leave nothing": checkConcurrentAdmissions,
@@ -26,23 +26,23 @@ func (f *fixture) pickStore(i int) driver.Store { return []driver.Store{f.a, f.b
 
 func checkConcurrentAdmissions(f *fixture) { // [A2]
 	const grants, racers = 200, 50
-	for g := range grants {
-		n := f.storedGrantOp(fmt.Sprint("ticket-", g))
-		if g%2 == 1 {
-			n = f.keyedOp(fmt.Sprint("order-", g))
+	for round := range grants {
+		input := f.storedGrantOp(fmt.Sprint("ticket-", round))
+		if round%2 == 1 {
+			input = f.keyedOp(fmt.Sprint("order-", round))
 		}
 		var won atomic.Int32
 		race(racers, func(i int) {
-			if _, ok, err := f.pickStore(i).Admit(f.Context(), n); err != nil {
+			if _, ok, err := f.pickStore(i).Admit(f.Context(), input); err != nil {
 				f.Errorf("a racer got the error %v", err)
 			} else if ok {
 				won.Add(1)
 			}
 		})
 		if won.Load() != 1 {
-			f.Fatalf("%d of %d racers were admitted under %v, want 1", won.Load(), racers, n.Use)
+			f.Fatalf("%d of %d racers were admitted under %v, want 1", won.Load(), racers, input.Use)
 		}
-		entries, err := f.a.Entries(f.Context(), n.ID)
+		entries, err := f.a.Entries(f.Context(), input.ID)
 		f.must(err)
 		f.wantEqual("the log", entries, []driver.Entry{})
 	}
@@ -52,20 +52,20 @@ func checkConcurrentAdmissions(f *fixture) { // [A2]
 }
 
 func checkConcurrentIssues(f *fixture) {
-	for g := range 50 {
-		i := f.newIssuance(fmt.Sprint("ticket-", g))
+	for round := range 50 {
+		issuance := f.newIssuance(fmt.Sprint("ticket-", round))
 		var grants [10]driver.Known
 		race(len(grants), func(n int) {
-			by := i
+			by := issuance
 			by.By = fmt.Sprint("supervisor ", n)
-			k, err := f.pickStore(n).Issue(f.Context(), by)
-			if err != nil || k.Grant == nil {
-				f.Errorf("Issue returned the grant %v and the error %v", k.Grant, err)
+			known, err := f.pickStore(n).Issue(f.Context(), by)
+			if err != nil || known.Grant == nil {
+				f.Errorf("Issue returned the grant %v and the error %v", known.Grant, err)
 			}
-			grants[n] = k
+			grants[n] = known
 		})
-		for _, k := range grants {
-			f.wantEqual("the grant of an approval", k.Grant, grants[0].Grant)
+		for _, known := range grants {
+			f.wantEqual("the grant of an approval", known.Grant, grants[0].Grant)
 		}
 	}
 }
@@ -73,15 +73,15 @@ func checkConcurrentIssues(f *fixture) {
 func checkRevocationRacesAdmission(f *fixture) { // [R1]
 	since := f.find(driver.OperationID{}).Epoch.Since
 	var admitted, revoked int
-	for g := 0; g < 1000 || (admitted == 0 || revoked == 0) && g < 10_000; g++ {
-		n := f.signedGrantOp(fmt.Sprint("ticket-", g), since, since.Add(time.Hour))
+	for round := 0; round < 1000 || (admitted == 0 || revoked == 0) && round < 10_000; round++ {
+		input := f.signedGrantOp(fmt.Sprint("ticket-", round), since, since.Add(time.Hour))
 		var didAdmit, didRevoke bool
 		race(2, func(r int) {
 			var err error
-			if (r+g)%2 == 0 { // alternate which call starts first
-				_, didAdmit, err = f.a.Admit(f.Context(), n)
+			if (r+round)%2 == 0 { // alternate which call starts first
+				_, didAdmit, err = f.a.Admit(f.Context(), input)
 			} else {
-				didRevoke, err = f.b.Revoke(f.Context(), f.newRevocation(n))
+				didRevoke, err = f.b.Revoke(f.Context(), f.newRevocation(input))
 			}
 			if err != nil {
 				f.Error(err)
@@ -90,7 +90,7 @@ func checkRevocationRacesAdmission(f *fixture) { // [R1]
 		if didAdmit == didRevoke {
 			f.Fatalf("admitted = %v and revoked = %v, want one of them", didAdmit, didRevoke)
 		}
-		if status := f.findOperation(n.ID).Status; (status == driver.Revoked) != didRevoke {
+		if status := f.findOperation(input.ID).Status; (status == driver.Revoked) != didRevoke {
 			f.Fatalf("revoked = %v, but the row is %v", didRevoke, status)
 		}
 		if didAdmit {
@@ -107,10 +107,10 @@ func checkRevocationRacesAdmission(f *fixture) { // [R1]
 // checkCanceledAdmissions cancels Admit's context during the call. The call must either succeed or return
 // ErrNotConfirmed, and the operation must exist after a retry.
 func checkCanceledAdmissions(f *fixture) { // [A3, A6]
-	for g := range 200 {
-		n := f.keyedOp(fmt.Sprint("order-", g))
+	for round := range 200 {
+		input := f.keyedOp(fmt.Sprint("order-", round))
 		ctx, cancel := context.WithCancel(f.Context())
-		if g == 0 {
+		if round == 0 {
 			cancel()
 		}
 		var ok bool
@@ -120,16 +120,16 @@ func checkCanceledAdmissions(f *fixture) { // [A3, A6]
 				cancel()
 				return
 			}
-			if _, ok, err = f.a.Admit(ctx, n); err != nil {
+			if _, ok, err = f.a.Admit(ctx, input); err != nil {
 				f.wantClass("Admit", err, driver.ErrNotConfirmed)
 			}
 		})
-		_, again, laterErr := f.a.Admit(f.Context(), n)
+		_, again, laterErr := f.a.Admit(f.Context(), input)
 		f.must(laterErr)
 		if err == nil && (!ok || again) {
 			f.Fatalf("the first admission returned %v, and the next one %v", ok, again)
 		}
-		f.findOperation(n.ID)
+		f.findOperation(input.ID)
 	}
 	_, err := f.a.Find(canceledContext(f.Context()), driver.OperationID{})
 	if err != nil {
@@ -140,21 +140,21 @@ func checkCanceledAdmissions(f *fixture) { // [A3, A6]
 // checkFindReadsSnapshot races Find against Erase, which updates an operation and deletes its grant. Find must see both
 // changes or neither.
 func checkFindReadsSnapshot(f *fixture) {
-	for g := range 100 {
-		n := f.storedGrantOp(fmt.Sprint("ticket-", g))
-		f.admit(n)
-		f.change(n.ID, func(o *driver.Operation, _ time.Time) { o.Status = driver.Failed })
+	for round := range 100 {
+		input := f.storedGrantOp(fmt.Sprint("ticket-", round))
+		f.admit(input)
+		f.change(input.ID, func(op *driver.Operation, _ time.Time) { op.Status = driver.Failed })
 		race(2, func(i int) {
 			if i == 0 {
-				if err := f.a.Erase(f.Context(), n.ID, []byte("hashes")); err != nil {
+				if err := f.a.Erase(f.Context(), input.ID, []byte("hashes")); err != nil {
 					f.Error(err)
 				}
 				return
 			}
 			for range 10 {
-				k, err := f.b.Find(f.Context(), n.ID)
-				if err != nil || k.Operation == nil || (k.Operation.Erased == nil) != (k.Grant != nil) {
-					f.Errorf("Find returned %+v and the error %v", k, err)
+				known, err := f.b.Find(f.Context(), input.ID)
+				if err != nil || known.Operation == nil || (known.Operation.Erased == nil) != (known.Grant != nil) {
+					f.Errorf("Find returned %+v and the error %v", known, err)
 					return
 				}
 			}

@@ -129,11 +129,11 @@ func (p *storePair) admit(t *rapid.T) {
 	n := p.drawOp(t)
 	compareCall(p, "Admit", func(s driver.Store) (*driver.Operation, error) {
 		n.StoreID = s.Identity().StoreID
-		o, ok, err := s.Admit(p.Context(), n)
+		op, ok, err := s.Admit(p.Context(), n)
 		if !ok {
 			return nil, err
 		}
-		return &o, err
+		return &op, err
 	})
 	p.compareRows(n.ID)
 }
@@ -157,22 +157,22 @@ func (p *storePair) change(t *rapid.T) {
 	rule := drawOne(t, "rule", "report", "permit", "observe", "resolve", "hand over")
 	sameIntent := rapid.Bool().Draw(t, "same intent")
 	compareCall(p, "Change", func(s driver.Store) (struct{}, error) {
-		return struct{}{}, s.Change(p.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			by := rules.OwnerOf(o)
+		return struct{}{}, s.Change(p.Context(), id, func(op driver.Operation, now time.Time) (driver.Change, error) {
+			by := rules.OwnerOf(op)
 			by.Fence -= stale
 			switch rule {
 			case "report":
-				return rules.Report(o, by, out, time.Minute, now)
+				return rules.Report(op, by, out, time.Minute, now)
 			case "permit":
-				return rules.Permit(o, by, timings.Provider{}, now)
+				return rules.Permit(op, by, timings.Provider{}, now)
 			case "observe":
-				return rules.Observe(o, rules.Observation{
+				return rules.Observe(op, rules.Observation{
 					ID: id, Outcome: out, Source: "webhook",
 				}, sameIntent, now), nil
 			case "hand over":
-				return rules.HandOver(o, by, "no promise", now)
+				return rules.HandOver(op, by, "no promise", now)
 			}
-			return rules.Resolve(o, rules.Resolution{
+			return rules.Resolve(op, rules.Resolution{
 				Outcome: rules.Outcome{Type: rules.OutcomeFailed}, By: "Bob", Reason: "called them",
 			}, now)
 		})
@@ -183,17 +183,17 @@ func (p *storePair) change(t *rapid.T) {
 // report saves an outcome through the store's fast path (driver.Reporter), and through Change in the model.
 func (p *storePair) report(t *rapid.T) {
 	id := p.drawOp(t).ID
-	o := p.find(id).Operation
+	op := p.find(id).Operation
 	reporter, ok := p.a.(driver.Reporter)
-	if !ok || o == nil || o.Takeovers > 0 { // only a first owner may use Report
+	if !ok || op == nil || op.Takeovers > 0 { // only a first owner may use Report
 		return
 	}
-	r, out := newReport(*o, drawOne(t, "status", reportableStatuses()...))
+	r, out := newReport(*op, drawOne(t, "status", reportableStatuses()...))
 	wrote, err := reporter.Report(p.Context(), r)
 	p.must(err)
 	if wrote {
-		p.must(p.model.Change(p.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			return rules.Report(o, rules.Owner{ID: id, Fence: r.Fence, Since: r.OwnedSince}, out, r.Pause, now)
+		p.must(p.model.Change(p.Context(), id, func(op driver.Operation, now time.Time) (driver.Change, error) {
+			return rules.Report(op, rules.Owner{ID: id, Fence: r.Fence, Since: r.OwnedSince}, out, r.Pause, now)
 		}))
 	}
 	p.compareRows(id)
@@ -202,8 +202,8 @@ func (p *storePair) report(t *rapid.T) {
 func (p *storePair) takeOver(*rapid.T) {
 	compareCall(p, "TakeOver", func(s driver.Store) ([]driver.Operation, error) {
 		taken, err := s.TakeOver(p.Context(), driver.Stalled{Limit: 1000},
-			func(o driver.Operation, now time.Time) (driver.Change, error) {
-				return rules.TakeOver(o, p.timings.RecoveryLease, "test", now)
+			func(op driver.Operation, now time.Time) (driver.Change, error) {
+				return rules.TakeOver(op, p.timings.RecoveryLease, "test", now)
 			})
 		slices.SortFunc(taken, func(a, b driver.Operation) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 		return taken, err
@@ -242,12 +242,12 @@ func (p *storePair) compareAndReset() {
 	list := func(s driver.Store) (driver.Page[driver.Operation], error) { return s.Operations(ctx, driver.Filter{}) }
 	grants := func(s driver.Store) (driver.Page[driver.Known], error) { return s.Grants(ctx, driver.GrantFilter{}) }
 	compareCall(p, "Grants", grants)
-	for _, o := range compareCall(p, "Operations", list).Items {
-		p.compareRows(o.ID)
+	for _, op := range compareCall(p, "Operations", list).Items {
+		p.compareRows(op.ID)
 		compareCall(p, "Change", func(s driver.Store) (struct{}, error) {
-			return struct{}{}, s.Change(ctx, o.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-				o.Status, o.SettledAt, o.RecoverAt = driver.Failed, now, time.Time{}
-				return driver.Change{Write: true, Next: o}, nil
+			return struct{}{}, s.Change(ctx, op.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+				op.Status, op.SettledAt, op.RecoverAt = driver.Failed, now, time.Time{}
+				return driver.Change{Write: true, Next: op}, nil
 			})
 		})
 	}

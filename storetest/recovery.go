@@ -23,26 +23,26 @@ func recoveryChecks() checks {
 // takeOver takes over the due operations that q selects, as recovery does.
 func (f *fixture) takeOver(q driver.Stalled) []driver.Operation {
 	f.Helper()
-	taken, err := f.a.TakeOver(f.Context(), q, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return rules.TakeOver(o, f.timings.RecoveryLease, "test", now)
+	taken, err := f.a.TakeOver(f.Context(), q, func(op driver.Operation, now time.Time) (driver.Change, error) {
+		return rules.TakeOver(op, f.timings.RecoveryLease, "test", now)
 	})
 	f.must(err)
 	return taken
 }
 
 func checkTakeOverOnlyWhenDue(f *fixture) { // [O2]
-	o := f.admit(f.keyedOp("order-17"))
+	op := f.admit(f.keyedOp("order-17"))
 	for _, status := range []driver.Status{
 		driver.NeedsReconciliation, driver.Conflict, driver.Failed, driver.Succeeded, driver.Revoked,
 	} {
-		f.change(f.admit(f.keyedOp(status.String())).ID, func(o *driver.Operation, _ time.Time) {
-			o.Status, o.RecoverAt = status, time.Time{}
+		f.change(f.admit(f.keyedOp(status.String())).ID, func(op *driver.Operation, _ time.Time) {
+			op.Status, op.RecoverAt = status, time.Time{}
 		})
 	}
 	f.advanceClock(f.timings.ExecutionLease - time.Microsecond)
 	early, err := f.a.TakeOver(f.Context(), driver.Stalled{Limit: 10},
-		func(o driver.Operation, _ time.Time) (driver.Change, error) {
-			return driver.Change{Write: true, Next: o}, nil
+		func(op driver.Operation, _ time.Time) (driver.Change, error) {
+			return driver.Change{Write: true, Next: op}, nil
 		})
 	f.must(err)
 	f.wantEqual("what is due before the lease ends", early, []driver.Operation{})
@@ -50,18 +50,18 @@ func checkTakeOverOnlyWhenDue(f *fixture) { // [O2]
 
 	declined, err := f.a.TakeOver(f.Context(), driver.Stalled{Limit: 10},
 		func(got driver.Operation, now time.Time) (driver.Change, error) {
-			f.wantEqual("the operation that decide gets", got, o)
-			f.wantEqual("its time", now, o.CreatedAt.Add(f.timings.ExecutionLease))
-			return driver.Change{Next: o}, nil
+			f.wantEqual("the operation that decide gets", got, op)
+			f.wantEqual("its time", now, op.CreatedAt.Add(f.timings.ExecutionLease))
+			return driver.Change{Next: op}, nil
 		})
 	f.must(err)
 	f.wantEqual("what is returned if nothing is written", declined, []driver.Operation{})
 
-	want, err := rules.TakeOver(o, f.timings.RecoveryLease, "test", f.now())
+	want, err := rules.TakeOver(op, f.timings.RecoveryLease, "test", f.now())
 	f.must(err)
 	f.wantEqual("what is taken over", f.takeOver(driver.Stalled{Limit: 10}), []driver.Operation{want.Next})
-	f.wantEqual("its row", f.findOperation(o.ID), want.Next)
-	entries, err := f.a.Entries(f.Context(), o.ID)
+	f.wantEqual("its row", f.findOperation(op.ID), want.Next)
+	entries, err := f.a.Entries(f.Context(), op.ID)
 	f.must(err)
 	f.wantEqual("its log", entries, want.Entries)
 	f.wantEqual("what is taken over again", f.takeOver(driver.Stalled{Limit: 10}), []driver.Operation{})
@@ -70,17 +70,17 @@ func checkTakeOverOnlyWhenDue(f *fixture) { // [O2]
 func checkTakeOverOrder(f *fixture) {
 	var want, got []driver.OperationID
 	for i, lease := range []time.Duration{3, 1, 5, 2, 4} {
-		n := f.keyedOp(fmt.Sprint("order-", i))
-		n.Lease = lease * time.Minute
-		f.admit(n)
-		want = append(want, n.ID)
+		input := f.keyedOp(fmt.Sprint("order-", i))
+		input.Lease = lease * time.Minute
+		f.admit(input)
+		want = append(want, input.ID)
 	}
 	want = []driver.OperationID{want[1], want[3], want[0], want[4], want[2]}
 	f.advanceClock(time.Hour)
 	for range 3 {
 		taken := f.takeOver(driver.Stalled{Limit: 2})
-		for _, o := range taken {
-			got = append(got, o.ID)
+		for _, op := range taken {
+			got = append(got, op.ID)
 		}
 		f.wantEqual("at most two at a time", len(taken) <= 2, true)
 	}
@@ -96,11 +96,11 @@ func checkTakeOverOrder(f *fixture) {
 func checkTakeOverFilter(f *fixture) {
 	for _, kind := range []string{"credit.create", "mail.send"} {
 		for _, tenant := range []string{"", "acme", "globex"} {
-			n := f.keyedOp("order-17")
-			n.Intent.Kind, n.Caller.Tenant = kind, tenant
-			n.ID = rules.OperationID(f.a.Identity().Secret, n.Use, n.Caller)
-			n.ID[0] = kind[0] // the ID doesn't depend on the kind, so make it unique
-			f.admit(n)
+			input := f.keyedOp("order-17")
+			input.Intent.Kind, input.Caller.Tenant = kind, tenant
+			input.ID = rules.OperationID(f.a.Identity().Secret, input.Use, input.Caller)
+			input.ID[0] = kind[0] // the ID doesn't depend on the kind, so make it unique
+			f.admit(input)
 		}
 	}
 	f.advanceClock(f.timings.ExecutionLease)
@@ -138,8 +138,8 @@ func checkConcurrentTakeOvers(f *fixture) { // [O2]
 	race(workers, func(i int) {
 		for {
 			taken, err := f.pickStore(i).TakeOver(f.Context(), driver.Stalled{Limit: 7},
-				func(o driver.Operation, now time.Time) (driver.Change, error) {
-					return rules.TakeOver(o, f.timings.RecoveryLease, fmt.Sprint("worker ", i), now)
+				func(op driver.Operation, now time.Time) (driver.Change, error) {
+					return rules.TakeOver(op, f.timings.RecoveryLease, fmt.Sprint("worker ", i), now)
 				})
 			if err != nil {
 				f.Error(err)
@@ -148,16 +148,17 @@ func checkConcurrentTakeOvers(f *fixture) { // [O2]
 				return
 			}
 			mu.Lock()
-			for _, o := range taken {
-				times[o.ID]++
+			for _, op := range taken {
+				times[op.ID]++
 			}
 			mu.Unlock()
 		}
 	})
 	f.wantEqual("the number of operations taken over", len(times), stalled)
 	for id, n := range times {
-		if o := f.findOperation(id); n != 1 || o.Takeovers != 1 || o.Fence != 2 {
-			f.Errorf("an operation was taken over %d times, and has %d takeovers and fence %d", n, o.Takeovers, o.Fence)
+		if op := f.findOperation(id); n != 1 || op.Takeovers != 1 || op.Fence != 2 {
+			f.Errorf("an operation was taken over %d times, and has %d takeovers and fence %d",
+				n, op.Takeovers, op.Fence)
 		}
 	}
 }

@@ -33,30 +33,30 @@ func (f *fixture) wantPurged(when string, operations, grants int) {
 }
 
 func checkKeptFromSettlement(f *fixture) { // [B3, P1]
-	n := f.storedGrantOp("ticket-1")
-	f.admit(n)
+	input := f.storedGrantOp("ticket-1")
+	f.admit(input)
 	f.advanceClock(48 * time.Hour)
-	f.change(n.ID, func(o *driver.Operation, now time.Time) { o.Status, o.SettledAt = driver.Failed, now })
-	f.must(f.a.Change(f.Context(), n.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return driver.Change{Write: true, Next: o, Entries: []driver.Entry{{Number: 1, At: now, Type: "test"}}}, nil
+	f.change(input.ID, func(op *driver.Operation, now time.Time) { op.Status, op.SettledAt = driver.Failed, now })
+	f.must(f.a.Change(f.Context(), input.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+		return driver.Change{Write: true, Next: op, Entries: []driver.Entry{{Number: 1, At: now, Type: "test"}}}, nil
 	}))
 	f.advanceClock(f.timings.RetainOperations - time.Microsecond)
 	f.wantPurged("early", 0, 0)
-	f.wantNotAdmitted("a used grant", n)
+	f.wantNotAdmitted("a used grant", input)
 	f.advanceClock(time.Microsecond)
 	f.wantPurged("in time", 1, 0)
-	k := f.find(n.ID)
-	if k.Operation != nil || k.Grant != nil {
-		f.Errorf("the purge left %+v", k)
+	known := f.find(input.ID)
+	if known.Operation != nil || known.Grant != nil {
+		f.Errorf("the purge left %+v", known)
 	}
-	entries, err := f.a.Entries(f.Context(), n.ID)
+	entries, err := f.a.Entries(f.Context(), input.ID)
 	f.must(err)
 	f.wantEqual("the log", entries, []driver.Entry{})
 }
 
 func checkKeptAsLongAsGrant(f *fixture) { // [P1]
-	n := f.signedGrantOp("ticket-1", time.Time{}, f.now().Add(2*f.timings.RetainOperations))
-	f.revoke(f.newRevocation(n))
+	input := f.signedGrantOp("ticket-1", time.Time{}, f.now().Add(2*f.timings.RetainOperations))
+	f.revoke(f.newRevocation(input))
 	f.advanceClock(2*f.timings.RetainOperations + f.timings.AdmissionLeeway + f.timings.PurgeMargin)
 	f.wantPurged("at the end of the margin", 0, 0)
 	f.advanceClock(time.Microsecond)
@@ -67,21 +67,21 @@ func checkUnsettledIsKept(f *fixture) { // [P3]
 	for _, status := range []driver.Status{
 		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict,
 	} {
-		n := f.storedGrantOp(status.String())
-		f.admit(n)
-		f.change(n.ID, func(o *driver.Operation, _ time.Time) { o.Status = status })
+		input := f.storedGrantOp(status.String())
+		f.admit(input)
+		f.change(input.ID, func(op *driver.Operation, _ time.Time) { op.Status = status })
 	}
 	f.advanceClock(10 * 365 * 24 * time.Hour)
 	f.wantPurged("after ten years", 0, 0)
 }
 
 func checkUnusedGrantIsKept(f *fixture) { // [I1]
-	n := f.storedGrantOp("ticket-1")
+	input := f.storedGrantOp("ticket-1")
 	f.advanceClock(time.Hour + f.timings.RetainOperations - time.Microsecond)
 	f.wantPurged("early", 0, 0)
 	f.advanceClock(time.Microsecond)
 	f.wantPurged("in time", 0, 1)
-	if f.find(n.ID).Grant != nil {
+	if f.find(input.ID).Grant != nil {
 		f.Error("the grant is still there")
 	}
 }
@@ -115,54 +115,54 @@ func checkPurgeInBatches(f *fixture) { // [P4]
 }
 
 func checkErase(f *fixture) {
-	n := f.storedGrantOp("ticket-1")
-	f.admit(n)
-	o := f.change(n.ID, func(o *driver.Operation, now time.Time) {
-		o.Status, o.Result, o.Reason, o.SettledBy, o.SettledAt = driver.Succeeded, []byte("credit-9"),
+	input := f.storedGrantOp("ticket-1")
+	f.admit(input)
+	op := f.change(input.ID, func(op *driver.Operation, now time.Time) {
+		op.Status, op.Result, op.Reason, op.SettledBy, op.SettledAt = driver.Succeeded, []byte("credit-9"),
 			"said Añá", "Bob", now
 	})
 	entry := driver.Entry{
-		Number: 1, At: o.CreatedAt, Type: "observation", Source: "webhook",
+		Number: 1, At: op.CreatedAt, Type: "observation", Source: "webhook",
 		Outcome: "failed", Effect: "logged", Reason: "said Añá",
 	}
-	f.must(f.a.Change(f.Context(), n.ID, func(o driver.Operation, _ time.Time) (driver.Change, error) {
-		return driver.Change{Write: true, Next: o, Entries: []driver.Entry{entry}}, nil
+	f.must(f.a.Change(f.Context(), input.ID, func(op driver.Operation, _ time.Time) (driver.Change, error) {
+		return driver.Change{Write: true, Next: op, Entries: []driver.Entry{entry}}, nil
 	}))
 	other := f.createSettled("order-17")
 
 	hashes := []byte("hashes\x00")
-	f.must(f.a.Erase(f.Context(), n.ID, hashes))
+	f.must(f.a.Erase(f.Context(), input.ID, hashes))
 	hashes[0] = 'X' // the store must have made its own copy
-	want := o
+	want := op
 	want.Use, want.Intent.Details, want.Caller, want.Result, want.Reason = driver.Use{}, "", driver.Caller{}, nil, ""
 	want.Erased = []byte("hashes\x00")
 	entry.Reason = ""
-	f.wantEqual("the erased operation", f.findOperation(n.ID), want)
-	entries, err := f.a.Entries(f.Context(), n.ID)
+	f.wantEqual("the erased operation", f.findOperation(input.ID), want)
+	entries, err := f.a.Entries(f.Context(), input.ID)
 	f.must(err)
 	f.wantEqual("its log", entries, []driver.Entry{entry})
-	if f.find(n.ID).Grant != nil {
+	if f.find(input.ID).Grant != nil {
 		f.Error("the grant is still there")
 	}
-	f.wantNotAdmitted("an erased operation's grant", n)
+	f.wantNotAdmitted("an erased operation's grant", input)
 	f.wantEqual("another operation", f.findOperation(other.ID), other)
 
 	// A second Erase must keep the first hashes. New ones would be computed from the emptied fields, and match nothing.
-	f.must(f.a.Erase(f.Context(), n.ID, []byte("other hashes")))
-	f.wantEqual("the operation after a second Erase", f.findOperation(n.ID), want)
+	f.must(f.a.Erase(f.Context(), input.ID, []byte("other hashes")))
+	f.wantEqual("the operation after a second Erase", f.findOperation(input.ID), want)
 }
 
 func checkUnsettledIsNotErased(f *fixture) {
 	for _, status := range []driver.Status{
 		driver.Admitted, driver.Unknown, driver.NeedsReconciliation, driver.Conflict,
 	} {
-		n := f.storedGrantOp(status.String())
-		f.admit(n)
-		o := f.change(n.ID, func(o *driver.Operation, _ time.Time) { o.Status = status })
-		f.wantClass("Erase", f.a.Erase(f.Context(), n.ID, []byte("hashes")), driver.ErrRefused)
-		k := f.find(n.ID)
-		f.wantEqual("the operation", k.Operation, &o)
-		if k.Grant == nil {
+		input := f.storedGrantOp(status.String())
+		f.admit(input)
+		op := f.change(input.ID, func(op *driver.Operation, _ time.Time) { op.Status = status })
+		f.wantClass("Erase", f.a.Erase(f.Context(), input.ID, []byte("hashes")), driver.ErrRefused)
+		known := f.find(input.ID)
+		f.wantEqual("the operation", known.Operation, &op)
+		if known.Grant == nil {
 			f.Error("the grant was deleted")
 		}
 	}
@@ -175,9 +175,9 @@ func checkHealthCounts(f *fixture) {
 	stalled := 10 * f.timings.RecoveryInterval
 	f.advanceClock(stalled)
 	for _, status := range []driver.Status{driver.Unknown, driver.NeedsReconciliation, driver.Conflict, driver.Failed} {
-		f.change(f.admit(f.keyedOp(status.String())).ID, func(o *driver.Operation, _ time.Time) {
-			if o.Status = status; !status.Open() {
-				o.RecoverAt = time.Time{}
+		f.change(f.admit(f.keyedOp(status.String())).ID, func(op *driver.Operation, _ time.Time) {
+			if op.Status = status; !status.Open() {
+				op.RecoverAt = time.Time{}
 			}
 		})
 	}
@@ -202,11 +202,11 @@ func checkOldestOpenAge(f *fixture) {
 		f.must(err)
 		return facts.OldestOpen
 	}
-	set := func(o driver.Operation, status driver.Status) {
-		f.change(o.ID, func(o *driver.Operation, now time.Time) {
-			o.Status, o.RecoverAt = status, time.Time{}
+	set := func(op driver.Operation, status driver.Status) {
+		f.change(op.ID, func(op *driver.Operation, now time.Time) {
+			op.Status, op.RecoverAt = status, time.Time{}
 			if status.Open() {
-				o.RecoverAt = now.Add(time.Hour)
+				op.RecoverAt = now.Add(time.Hour)
 			}
 		})
 	}

@@ -18,17 +18,17 @@ func checkScan(f *fixture) {
 		f.Skipf("%T isn't a driver.Scanner", f.b)
 	}
 	sized := func(key string, size int) driver.Brief {
-		n := f.keyedOp(key)
-		n.Intent.Details = `{"é":"` + strings.Repeat("x", size-len(`{"é":""}`)) + `"}`
-		return f.admit(n).Brief()
+		input := f.keyedOp(key)
+		input.Intent.Details = `{"é":"` + strings.Repeat("x", size-len(`{"é":""}`)) + `"}`
+		return f.admit(input).Brief()
 	}
 	fits, long, settled := sized("fits", driver.BriefDetails), sized("long", driver.BriefDetails+1),
 		f.createSettled("settled").Brief()
 	if f.Advance != nil { // rows with equal timestamps are ordered by ID
 		f.Advance(time.Microsecond)
 	}
-	marked := f.change(f.createSettled("marked").ID, func(o *driver.Operation, _ time.Time) {
-		o.Marks = driver.Diverged
+	marked := f.change(f.createSettled("marked").ID, func(op *driver.Operation, _ time.Time) {
+		op.Marks = driver.Diverged
 	}).Brief()
 	granted := f.admit(f.storedGrantOp("used")).Brief()
 	used, unused := f.find(granted.ID).Grant.Brief(), f.find(f.storedGrantOp("unused").ID).Grant.Brief()

@@ -15,8 +15,8 @@
 //	}
 //
 // Give your store a test-only way to replace its clock, for example with [Clock]. Without one, the suite skips every
-// check of a time limit. It also skips the checks of optional interfaces that the store doesn't implement, so run go
-// test -v to see what was skipped.
+// check of a time limit. It also skips the checks of optional interfaces that the store doesn't implement, so run the
+// test with -v to see what was skipped.
 package storetest
 
 import (
@@ -158,19 +158,19 @@ func (f *fixture) wantEqual(what string, got, want any) {
 // find reads the operation, grant, and approval request stored under id, along with the store's time and epoch.
 func (f *fixture) find(id driver.OperationID) driver.Known {
 	f.Helper()
-	k, err := f.b.Find(f.Context(), id)
+	known, err := f.b.Find(f.Context(), id)
 	f.must(err)
-	return k
+	return known
 }
 
 // findOperation returns the stored operation, and stops the test if it doesn't exist.
 func (f *fixture) findOperation(id driver.OperationID) driver.Operation {
 	f.Helper()
-	k := f.find(id)
-	if k.Operation == nil {
+	known := f.find(id)
+	if known.Operation == nil {
 		f.Fatalf("operation %s doesn't exist", id)
 	}
-	return *k.Operation
+	return *known.Operation
 }
 
 func (f *fixture) now() time.Time { return f.find(driver.OperationID{}).Now }
@@ -229,12 +229,12 @@ func (f *fixture) newOp(use driver.Use, terms driver.Terms) driver.NewOperation 
 // admit creates the operation, and stops the test if the store rejects it.
 func (f *fixture) admit(n driver.NewOperation) driver.Operation {
 	f.Helper()
-	o, ok, err := f.a.Admit(f.Context(), n)
+	op, ok, err := f.a.Admit(f.Context(), n)
 	f.must(err)
 	if !ok {
 		f.Fatalf("%v wasn't admitted", n.Use)
 	}
-	return o
+	return op
 }
 
 // wantNotAdmitted checks that Admit rejects n without an error and without changing the operation's row.
@@ -250,19 +250,19 @@ func (f *fixture) wantNotAdmitted(why string, n driver.NewOperation) {
 // createSettled creates an operation with an idempotency key, and marks it as succeeded.
 func (f *fixture) createSettled(key string) driver.Operation {
 	f.Helper()
-	o := f.admit(f.keyedOp(key))
-	return f.change(o.ID, func(o *driver.Operation, now time.Time) {
-		o.Status, o.Result, o.Reason, o.SettledAt, o.RecoverAt = driver.Succeeded, []byte("credit-9"),
+	op := f.admit(f.keyedOp(key))
+	return f.change(op.ID, func(op *driver.Operation, now time.Time) {
+		op.Status, op.Result, op.Reason, op.SettledAt, op.RecoverAt = driver.Succeeded, []byte("credit-9"),
 			"done", now, time.Time{}
 	})
 }
 
 // change applies edit to an operation through Store.Change, and returns the stored result.
-func (f *fixture) change(id driver.OperationID, edit func(o *driver.Operation, now time.Time)) driver.Operation {
+func (f *fixture) change(id driver.OperationID, edit func(op *driver.Operation, now time.Time)) driver.Operation {
 	f.Helper()
-	f.must(f.a.Change(f.Context(), id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		edit(&o, now)
-		return driver.Change{Write: true, Next: o}, nil
+	f.must(f.a.Change(f.Context(), id, func(op driver.Operation, now time.Time) (driver.Change, error) {
+		edit(&op, now)
+		return driver.Change{Write: true, Next: op}, nil
 	}))
 	return f.findOperation(id)
 }

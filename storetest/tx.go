@@ -47,27 +47,27 @@ func RunTx[T any](t *testing.T, create New) {
 // stores the row that rules.Report computes.
 func checkPerformTx[T any](f *fixture, s driver.TxPerformer[T]) { // [M1]
 	out, errCallback := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("credit-9")}, errors.New("mine")
-	for _, n := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
-		if _, ok, err := s.PerformTx(f.Context(), n, func(context.Context, T, driver.Operation) ([]byte, error) {
+	for _, input := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
+		if _, ok, err := s.PerformTx(f.Context(), input, func(context.Context, T, driver.Operation) ([]byte, error) {
 			return nil, errCallback
 		}); ok || !errors.Is(err, errCallback) {
 			f.Errorf("PerformTx returned %v and the error %v, want that of the function", ok, err)
 		}
 		var admitted driver.Operation
-		write := func(_ context.Context, _ T, o driver.Operation) ([]byte, error) {
+		write := func(_ context.Context, _ T, op driver.Operation) ([]byte, error) {
 			f.wantEqual("the operation of an earlier call", admitted, driver.Operation{})
-			admitted = o
+			admitted = op
 			f.advanceClock(time.Second)
 			return out.Result, nil
 		}
-		settled, ok, err := s.PerformTx(f.Context(), n, write)
+		settled, ok, err := s.PerformTx(f.Context(), input, write)
 		f.must(err)
-		_, again, err := s.PerformTx(f.Context(), n, write)
+		_, again, err := s.PerformTx(f.Context(), input, write)
 		f.must(err)
 		f.wantEqual("whether the first and the second call were admitted", []bool{ok, again}, []bool{true, false})
 		want, err := rules.Report(admitted, rules.OwnerOf(admitted), out, 0, settled)
 		f.must(err)
-		f.wantEqual("the row", f.findOperation(n.ID), want.Next)
+		f.wantEqual("the row", f.findOperation(input.ID), want.Next)
 	}
 }
 
@@ -86,54 +86,54 @@ func (f *fixture) admitInTx(tx driver.Writer, n driver.NewOperation) error {
 
 func checkTxRollsBack(f *fixture, inTx txRunner) {
 	errCallback := errors.New("mine")
-	for _, n := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
-		err := inTx(func(tx driver.Writer) error { return errors.Join(f.admitInTx(tx, n), errCallback) })
+	for _, input := range []driver.NewOperation{f.storedGrantOp("ticket-1"), f.keyedOp("order-17")} {
+		err := inTx(func(tx driver.Writer) error { return errors.Join(f.admitInTx(tx, input), errCallback) })
 		if !errors.Is(err, errCallback) {
 			f.Errorf("InTx returned the error %v, want that of the function", err)
 		}
 		func() {
 			defer func() { _ = recover() }()
-			_ = inTx(func(tx driver.Writer) error { f.must(f.admitInTx(tx, n)); panic("mine") })
+			_ = inTx(func(tx driver.Writer) error { f.must(f.admitInTx(tx, input)); panic("mine") })
 		}()
-		if f.find(n.ID).Operation != nil {
+		if f.find(input.ID).Operation != nil {
 			f.Error("the operation was written")
 		}
-		f.admit(n) // the grant wasn't used
+		f.admit(input) // the grant wasn't used
 	}
 }
 
 func checkTxCommits(f *fixture, inTx txRunner) {
-	n := f.storedGrantOp("ticket-1")
+	input := f.storedGrantOp("ticket-1")
 	var inside driver.Known
 	f.must(inTx(func(tx driver.Writer) error {
-		err := f.admitInTx(tx, n)
+		err := f.admitInTx(tx, input)
 		if err != nil {
 			return err
 		}
-		if _, again, err := tx.Admit(f.Context(), n); again || err != nil {
+		if _, again, err := tx.Admit(f.Context(), input); again || err != nil {
 			f.Errorf("the second admission returned %v and the error %v, want neither", again, err)
 		}
-		err = tx.Change(f.Context(), n.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
-			o.Status, o.SettledAt, o.RecoverAt = driver.Succeeded, now, time.Time{}
-			return driver.Change{Write: true, Next: o}, nil
+		err = tx.Change(f.Context(), input.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+			op.Status, op.SettledAt, op.RecoverAt = driver.Succeeded, now, time.Time{}
+			return driver.Change{Write: true, Next: op}, nil
 		})
 		if err != nil {
 			return err
 		}
-		inside, err = tx.Find(f.Context(), n.ID)
+		inside, err = tx.Find(f.Context(), input.ID)
 		return err
 	}))
-	f.wantEqual("the row after the commit", f.find(n.ID).Operation, inside.Operation)
-	f.wantEqual("its status", f.findOperation(n.ID).Status, driver.Succeeded)
+	f.wantEqual("the row after the commit", f.find(input.ID).Operation, inside.Operation)
+	f.wantEqual("its status", f.findOperation(input.ID).Status, driver.Succeeded)
 }
 
 func checkConcurrentTxs(f *fixture, inTx txRunner) { // [A2]
-	for g := range 20 {
-		n := f.storedGrantOp(fmt.Sprint("ticket-", g))
+	for round := range 20 {
+		input := f.storedGrantOp(fmt.Sprint("ticket-", round))
 		won := make(chan struct{}, 8)
 		race(cap(won), func(i int) {
 			err := inTx(func(tx driver.Writer) error {
-				_, ok, err := tx.Admit(f.Context(), n)
+				_, ok, err := tx.Admit(f.Context(), input)
 				if ok {
 					won <- struct{}{}
 				}
