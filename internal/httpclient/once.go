@@ -79,9 +79,9 @@ func (o onceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		WroteHeaderField: func(string, []string) { written.Store(true) },
 	}))
 
-	// HTTP/1 can write before it checks the context, so canceling isn't enough. It retries an unsafe request only if
-	// the header map has one of these exact keys. Lowercase keys hide them from net/http, and the server treats header
-	// names as case-insensitive.
+	// HTTP/1 can write before it checks the context, so canceling isn't enough. It resends an unsafe request that it
+	// has written only if the header map has one of these exact keys. Lowercasing hides the keys from net/http, and the
+	// server treats header names as case-insensitive.
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 		if values, ok := out.Header[name]; ok {
 			lower := strings.ToLower(name)

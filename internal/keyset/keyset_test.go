@@ -61,8 +61,8 @@ func keySet(t *testing.T, keys ...jose.JSONWebKey) []byte {
 	return raw
 }
 
-// rocaModulus builds a modulus as the chips affected by ROCA did, except that its factors may not be prime. Each is k ×
-// M + (65537^a mod M), where M is the product of the first primes.
+// rocaModulus builds a modulus as the chips affected by ROCA did, except that its factors may not be prime. Each is
+// k × M + (65537^a mod M), where M is the product of the first primes.
 func rocaModulus(bits int) *big.Int {
 	m := big.NewInt(1)
 	for p := int64(2); p <= 701; p++ {

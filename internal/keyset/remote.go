@@ -28,7 +28,7 @@ const (
 // if the cache is stale or lacks the requested key.
 //
 // Only one fetch runs at a time. Meanwhile, lookups of cached keys return immediately, and other lookups wait and share
-// the fetch's result. A failed fetch keeps the cached set, so a short outage at the issuer doesn't affect known keys.
+// the fetch's result. A failed fetch keeps the cached set, so known keys stay valid during a short outage.
 type remoteKeySet struct {
 	address   string
 	client    *http.Client  // created lazily, because the application may set http.DefaultTransport after Open

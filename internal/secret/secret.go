@@ -13,40 +13,41 @@ import (
 // List is the content of a file that contains bearer tokens or webhook secrets.
 type List struct {
 	Secrets []string // the file's whitespace-separated words, without byte order marks (BOMs)
-	// Marked contains each secret that follows a BOM again, with the BOM included. Another application that reads the
+	// Marked lists the secrets that are preceded by a BOM, with the BOM included. Another application that reads the
 	// same file may treat the BOM as part of the secret.
 	Marked   []string
 	Warnings []string // likely formatting errors
 }
 
 // ReadList reads a file of whitespace-separated secrets. It returns an error if the file contains none.
-func ReadList(path string) (l List, err error) {
+func ReadList(path string) (list List, err error) {
 	text, err := readFile(path)
 	if err != nil {
-		return l, fmt.Errorf("a secret can't be read: %w", err)
+		return list, fmt.Errorf("a secret can't be read: %w", err)
 	}
 	for word := range strings.FieldsSeq(text) {
 		plain, hasBOM := strings.CutPrefix(word, bom)
 		if plain == "" {
 			continue
 		}
-		if l.Secrets = append(l.Secrets, plain); hasBOM {
-			l.Marked = append(l.Marked, word)
+		if list.Secrets = append(list.Secrets, plain); hasBOM {
+			list.Marked = append(list.Marked, word)
 		}
 	}
-	if l.Secrets == nil {
-		return l, fmt.Errorf("the file %s is empty; write the secret into it", path)
+	if list.Secrets == nil {
+		return list, fmt.Errorf("the file %s is empty; write the secret into it", path)
 	}
 	for i, line := range strings.Split(stripBOMs(text), "\n") {
-		l.Warnings = append(l.Warnings, Doubts(fmt.Sprintf("line %d of %s", i+1, path), strings.TrimSpace(line))...)
+		list.Warnings = append(list.Warnings,
+			Doubts(fmt.Sprintf("line %d of %s", i+1, path), strings.TrimSpace(line))...)
 	}
-	if n := len(l.Secrets); n > 1 {
-		l.Warnings = append(l.Warnings, fmt.Sprintf(
+	if n := len(list.Secrets); n > 1 {
+		list.Warnings = append(list.Warnings, fmt.Sprintf(
 			"%s has %d secrets, because spaces and line breaks separate secrets; "+
 				"if it is one secret that was wrapped, write it on one line",
 			path, n))
 	}
-	return l, nil
+	return list, nil
 }
 
 // Password reads a password from a file and removes trailing line breaks. An empty password causes only a warning,

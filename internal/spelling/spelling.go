@@ -52,8 +52,8 @@ func Hint(path string) string {
 	return ""
 }
 
-// describeTrimmed describes the first or last character of s, whichever is missing from trimmed. If both are missing,
-// it describes the last.
+// describeTrimmed describes the first or last character of s, whichever was removed to produce trimmed. It returns ""
+// if nothing was removed.
 func describeTrimmed(s, trimmed string) string {
 	switch {
 	case s == trimmed:
