@@ -37,6 +37,7 @@ func rules() []rule {
 		{"doc comment", "say what the name is for, its default, and its errors", each(docComments)},
 		{"public citation", "say in plain words what is guaranteed, and cite the guarantee inside the function", each(publicCitations)},
 		{"size", "split it by subject, or delete something", sizes},
+		{"line length", "break the line, or give a part of it a name", each(longLines)},
 		{"machine", "use a relative path, or let the package manager choose its registry", lines(machine)},
 		{"registry", "install a file, such as ./pawl_*.whl, and call the installed path", lines(registryName)},
 		{"manual", "correct the link, or link to the page from an index or a related page", manual},
@@ -68,6 +69,7 @@ func TestRepositoryFollowsRules(t *testing.T) {
 // TestRulesFindViolations runs each rule on one file. The rule must report want, or nothing if want is empty.
 func TestRulesFindViolations(t *testing.T) {
 	lines := func(n int) string { return strings.Repeat("\n", n) }
+	wide := strings.Repeat("x", maxColumns)
 	for _, c := range []struct{ rule, path, text, want string }{
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/timings"`, ""},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/internal/core"`, "driver/a.go:2: driver must not import internal/core"},
@@ -108,6 +110,14 @@ func TestRulesFindViolations(t *testing.T) {
 		{"size", "a.go", lines(600), "the file has 601 lines; the limit is 600"},
 		{"size", "storetest/a.go", lines(700), "the file has 701 lines; the limit is 700"},
 		{"size", "a.go", strings.Repeat("type T int\n", 36), "the root package has 36 exported types"},
+		{"line length", "a.go", "// " + wide[3:], ""},
+		{"line length", "a.go", "\t// " + wide[6:], "a.go:2: the line has 121 columns"},
+		{"line length", "a.go", "// https://example.com/" + wide, ""},
+		{"line length", "a.go", "type t struct{ a int `" + wide + "` }", ""},
+		{"line length", "a.go", "const a = `\n" + wide + "x`", ""},
+		{"line length", "a_test.go", "var a = []row{\n{" + wide + "},\n}", ""},
+		{"line length", "a.go", "var a = []row{\n{" + wide + "},\n}", "a.go:3: the line has"},
+		{"line length", "a_test.go", "var a = []row{{" + wide + "}}", "a_test.go:2: the line has"},
 		{"manual", "docs/README.md", "# A b\n[a](internals/contract.md) [b](#a-b)", ""},
 		{"manual", "docs/README.md", "[a](internals/contract.md#gone)", "docs/internals/contract.md#gone doesn't exist"},
 		{"manual", "docs/a.md", "", "docs/a.md: no other page links to it"},
