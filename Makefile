@@ -91,12 +91,12 @@ ifeq ($(HAS_RACE),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
 	$(TEST) -race -run '$(RACE_QUEUES)' ./sqlitestore ./pgstore ./mongostore
-	$(TEST) -race -skip '$(RACE_TOO_SLOW)' ./approvals ./test/gate
+	$(TEST) -race -parallel 6 -skip '$(RACE_TOO_SLOW)' ./approvals ./test/gate
 	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
 endif
 
 # Many tests wait for leases and servers, so four packages at a time keep two cores busy. The slowest come first.
-SLOWEST := ./test/released ./cmd/pawl ./mongostore ./test/console ./pgstore ./test/packages ./examples/agents \
+SLOWEST := ./test/released ./cmd/pawl ./mongostore ./test/console ./pgstore ./approvals ./test/packages ./examples/agents \
 	./test/torture ./test/stores ./test/mcp ./test/sdk ./test/sweep ./test/history ./test/install
 
 rest: ## the tests of the packages that make race leaves out
