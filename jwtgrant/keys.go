@@ -119,7 +119,7 @@ func (k *Keys) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
 		return "", err
 	}
 	payload, err := json.Marshal(claims{
-		Issuer: g.Issuer, Realm: audience(g.Realm), ID: g.ID,
+		Issuer: g.Issuer, Realm: audienceClaim(g.Realm), ID: g.ID,
 		Principal: g.For.Principal, Tenant: g.For.Tenant, IdentityProvider: g.For.IdentityProvider,
 		Kind: g.Intent.Kind, Details: json.RawMessage(g.Intent.Details),
 		IssuedAt: g.IssuedAt.Unix(), ExpiresAt: g.ExpiresAt.Unix(),

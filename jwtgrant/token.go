@@ -34,7 +34,7 @@ type header struct {
 
 type claims struct {
 	Issuer           string          `json:"iss"`
-	Realm            audience        `json:"aud"`
+	Realm            audienceClaim   `json:"aud"`
 	ID               string          `json:"jti"`
 	Principal        string          `json:"sub"`
 	Tenant           string          `json:"tenant,omitempty"`
@@ -46,11 +46,11 @@ type claims struct {
 	ExpiresAt        int64           `json:"exp"`
 }
 
-// An audience is an aud claim with exactly one value. Many libraries encode it as a one-element array.
-type audience string
+// An audienceClaim is an aud claim with exactly one value. Many libraries encode it as a one-element array.
+type audienceClaim string
 
 // UnmarshalJSON accepts a string, or an array of one string.
-func (a *audience) UnmarshalJSON(raw []byte) error {
+func (a *audienceClaim) UnmarshalJSON(raw []byte) error {
 	one := strings.TrimSuffix(strings.TrimPrefix(string(raw), "["), "]")
 	return json.Unmarshal([]byte(one), (*string)(a))
 }

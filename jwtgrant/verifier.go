@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/keyset"
 )
 
@@ -87,8 +88,9 @@ func (v *Verifier) Verify(ctx context.Context, token string) (driver.SignedGrant
 	}
 	source, ok := v.sources[t.grant.Issuer]
 	if !ok {
+		option := audience.Text{Go: "jwtgrant.NewVerifier", Command: "grant_issuers in the server's configuration"}
 		return driver.SignedGrant{}, driver.Errorf(driver.ErrRefused,
-			"grants of the issuer %q aren't accepted; add it to jwtgrant.NewVerifier", t.grant.Issuer)
+			"grants of the issuer %q aren't accepted; add it to %s", t.grant.Issuer, option.For(audience.Of(ctx)))
 	}
 	if err := source.Verify(ctx, t.grant.Issuer, token, t.jws); err != nil {
 		return driver.SignedGrant{}, err

@@ -7,6 +7,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -120,7 +121,8 @@ func (s *Store) createSettings(ctx context.Context, i driver.Identity) error {
 		return nil
 	}
 	if err == nil {
-		s.options.Logger.WarnContext(ctx, rules.CreatedStore, "realm", i.Realm, "collection", s.namespace())
+		s.options.Logger.WarnContext(ctx, rules.CreatedStore(audience.Of(ctx)),
+			"realm", i.Realm, "collection", s.namespace())
 	}
 	return err
 }

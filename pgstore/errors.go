@@ -39,7 +39,7 @@ const (
 var errUnreplicated = errors.New("the wait for a standby was canceled")
 
 // grantAdvice ends the errors about missing privileges on the tables.
-const grantAdvice = "run the GRANT statements at the end of the SQL of pgstore.Migration (pawl migrate --print)"
+const grantAdvice = "run the GRANT statements at the end of the migration's SQL (pawl migrate --print)"
 
 // rowSecurityAdvice ends the errors about row-level security. Pawl accepts no policy, because a hidden row
 // would look like an unused grant.

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 )
 
 // A setting is a PostgreSQL session setting that Pawl depends on, and the value that it needs.
@@ -261,8 +262,9 @@ func (s *Store) checkSession(ctx context.Context, sess session) error {
 	}
 	var problems []string
 	if s.replicated && standbys == "" {
+		option := audience.Text{Go: "Options.AdoptReplicated", Command: "pawl migrate --no-replicated"}
 		problems = append(problems, "synchronous_standby_names is empty, so no commit waits for a standby; "+
-			"list the standbys there, or stop requiring one with pawl migrate --no-replicated (in Go, AdoptReplicated)")
+			"list the standbys there, or stop requiring one with "+option.For(audience.Of(ctx)))
 	}
 	for i, p := range s.settings {
 		switch _, want := p.checkExpr(); {

@@ -220,7 +220,10 @@ func TestCase_CE14_Evidence(t *testing.T) {
 		t.Errorf("a success for another intent: %s", r.text)
 	}
 	s.advance(1 << 40)
-	s.want(409, root, at+"/resolution", resolution+`}`) // a provider call may have been sent
+	rejected := s.want(409, root, at+"/resolution", resolution+`}`) // a provider call may have been sent
+	if !strings.HasSuffix(rejected.str("detail"), "set may_still_run") {
+		t.Errorf("the error doesn't name the JSON field: %s", rejected.text)
+	}
 	s.want(400, root, at+"/resolution", `{"outcome":{"status":"failed"},"caller":{"principal":"carol"}}`)
 	s.want(400, root, at+"/resolution",
 		strings.Replace(resolution, `"failed"`, `"failed","reason":"r"`, 1)+`,"may_still_run":true}`)

@@ -36,7 +36,7 @@ func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
 			hint += loopbackHint(target.Hostname())
 		}
 		return nil, misconfigured("the URL of a webhook's receiver must begin with https://, "+
-			"or with http:// if allow_addresses or AllowAddresses has its private address%s", hint)
+			"or with http:// if the list of allowed addresses has its private address%s", hint)
 	}
 	allowed := slices.Clone(o.AllowAddresses)
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {

@@ -22,6 +22,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -86,6 +87,9 @@ func New(
 
 // A Session makes calls for one credential. It treats records outside the credential's limits as nonexistent.
 type Session struct {
+	// Audience selects how error messages spell options.
+	Audience audience.Audience
+
 	gates      Gates
 	credential Credential
 
@@ -134,9 +138,14 @@ func (s *Session) authorize(permission string, named *api.Caller) (driver.Caller
 			"this credential can't name a caller; leave it out, or use a credential with the %s permission", OnBehalf)
 	}
 	if caller.Principal == "" {
-		return caller, errInvalid(
-			"name the user: in the field caller, in the header Pawl-Principal, " +
-				"or on a command line with --by or --for")
+		option := audience.Text{
+			Go:         "the Principal of a pawl.Caller, or By",
+			Command:    "--by or --for",
+			HTTP:       "the field caller, or the header Pawl-Principal",
+			Python:     "user=",
+			TypeScript: "the option user",
+		}
+		return caller, errInvalid("the credential identifies no user; name the user with %s", option.For(s.Audience))
 	}
 	return rules.NormalCaller(caller)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -32,6 +33,7 @@ type DirectOptions struct {
 // the session can still inspect and resolve operations, and its other calls return the gate's error.
 func Direct(ctx context.Context, store driver.Store, o DirectOptions) *Session {
 	s := &Session{
+		Audience:   audience.Of(ctx),
 		gates:      Gates{store: store, signer: o.Signer},
 		credential: Credential{Caller: driver.Caller{Principal: o.User}},
 		direct:     true,

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -59,10 +60,11 @@ func (s *Session) findOperationByGrant(ctx context.Context, tenant, grant string
 		return o, driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation",
 			grant, rules.RequestStatus(known))
 	}
+	option := audience.Text{Go: "the tenant", Command: "--tenant", HTTP: "the parameter tenant"}
 	return o, driver.Errorf(driver.ErrNotFound,
-		"there is no operation and no grant %s in this store; check the ID, and add --tenant if the grant has one; "+
+		"there is no operation and no grant %s in this store; check the ID, and add %s if the grant has one; "+
 			"for a key, use the operation's ID from pawl operations",
-		rules.Named(grant))
+		rules.Named(grant), option.For(s.Audience))
 }
 
 // parseID parses an operation ID. For a malformed ID, it returns the same ErrNotFound as for a missing operation.

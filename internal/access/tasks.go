@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
@@ -106,8 +107,9 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 		return api.Task{}, driver.Errorf(driver.ErrUnavailable, "%s, and the call permit wasn't released: %v",
 			late, err)
 	}
+	source := audience.Text{Go: "RecoverTasks", Command: "pawl task recover", HTTP: "/v1/tasks/recover"}
 	return api.Task{}, driver.Errorf(driver.ErrNotOwner,
-		"%s; don't call the provider, and get the task again from /v1/tasks/recover or pawl task recover", late)
+		"%s; don't call the provider, and get the task again from %s", late, source.For(s.Audience))
 }
 
 // ConfirmTask is an idempotent StartTask for an owner that hasn't called the provider: a retry adds no second permit.

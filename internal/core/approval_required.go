@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -22,10 +23,12 @@ func (g *Gate) rejectIfApprovalRequired(ctx context.Context, kind string) error 
 	if kinds, err := g.approver.Guarded(ctx); err != nil || !slices.Contains(kinds, kind) {
 		return err
 	}
+	call := audience.Text{
+		Go: "Ask", Command: "pawl ask", HTTP: "POST /v1/approvals", Python: "ask()", TypeScript: "ask()",
+	}
 	return rules.Refused(rules.ReasonUnapproved,
-		"the kind %s has a rule for approvals, and nothing ran; "+
-			"request approval with Ask, POST /v1/approvals, or pawl ask, and run the action with the resulting grant",
-		rules.Quoted(kind))
+		"the kind %s has a rule for approvals, and nothing ran; first request approval with %s",
+		rules.Quoted(kind), call.For(audience.Of(ctx)))
 }
 
 // explainNotIssued returns an error if the store didn't issue a grant because only an approval request can create it.

@@ -117,7 +117,7 @@ func (g *Gate) readSignedGrant(
 ) (driver.SignedGrant, error) {
 	if g.verifier == nil {
 		return driver.SignedGrant{}, driver.Errorf(driver.ErrInvalid,
-			"this gate accepts no signed grants; set Config.Verifier")
+			"this gate accepts no signed grants; configure a verifier with signing keys or trusted issuers")
 	}
 	signed, err := decode(token)
 	if err != nil {

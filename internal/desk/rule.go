@@ -167,7 +167,7 @@ func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 	}
 	return rule{}, errRefused("no_rule",
 		"there is no rule for the kind %s, so it can't be approved; "+
-			"check its spelling, or add a rule under approvals in the configuration, with --ask, or to approvals.New",
+			"check its spelling, or add an approval rule for it",
 		i.Kind)
 }
 

@@ -18,6 +18,7 @@ import (
 	jsonv2 "github.com/go-json-experiment/json"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
@@ -160,6 +161,7 @@ func (c *Server) sendOnce(ctx context.Context, req call, body []byte) (r respons
 	if body != nil {
 		httpReq.Header.Set("Content-Type", "application/json")
 	}
+	httpReq.Header.Set("User-Agent", string(audience.Of(ctx)))
 	if c.token != "" {
 		httpReq.Header.Set("Authorization", "Bearer "+c.token)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 )
 
 // Values of driver.Error.Reason, which gives logs and metrics the exact cause of an error. Callers act on the error's
@@ -72,9 +73,12 @@ func NoStore(location string) string {
 		"if it had one, restore a backup, because a new store runs used approvals again"
 }
 
-// CreatedStore is the warning to log after creating a new store on a database server.
-const CreatedStore = "pawl: created a new store; if you expected an existing one, stop and restore it, " +
-	"because used keys and approvals would run again; Options.MustExist prevents that"
+// CreatedStore returns the warning to log after creating a new store on a database server.
+func CreatedStore(reader audience.Audience) string {
+	advice := audience.Text{Go: "Options.MustExist prevents that", Command: "check the store's URL and schema"}
+	return "pawl: created a new store; if you expected an existing one, stop and restore it, " +
+		"because used keys and approvals would run again; " + advice.For(reader)
+}
 
 // NotGranted returns the rejection for a grant or key that the caller can't use. It is the same whether the grant
 // doesn't exist or is hidden from the caller [S2].

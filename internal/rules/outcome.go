@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 )
 
 // This file is the state machine of an operation. No other code decides a change of status [M1]. An outcome comes from
@@ -283,6 +284,8 @@ type Resolution struct {
 	// MayStillRun acknowledges that a paused process could still call the provider, which no amount of waiting rules
 	// out. It is required to record a failure while a call permit is outstanding.
 	MayStillRun bool
+	// Audience selects how an error message spells MayStillRun.
+	Audience audience.Audience
 }
 
 // Resolve returns the change for an operator's resolution, or ErrInvalid if its outcome isn't final.
@@ -305,8 +308,14 @@ func Resolve(op driver.Operation, r Resolution, now time.Time) (driver.Change, e
 		return reject(fmt.Sprintf("can still be running under an active lease; resolve it in %v",
 			op.LeaseUntil.Sub(now).Round(time.Second)))
 	case r.Outcome.Type == OutcomeFailed && op.Standing > 0 && !r.MayStillRun:
+		option := audience.Text{
+			Go:      "set MayStillRun",
+			Command: "add --may-still-run",
+			HTTP:    "set may_still_run",
+			Console: "select the checkbox",
+		}
 		return reject("may have been called, and the call can still arrive; check with the provider first; " +
-			"only if it can't arrive any more, add MayStillRun (--may-still-run)")
+			"only if it can't arrive any more, " + option.For(r.Audience))
 	}
 	c := changeBuilder{next: op, now: now}
 	if op.Status == driver.Failed {

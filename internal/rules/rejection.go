@@ -124,7 +124,7 @@ func (v View) ExplainUsed(target Target, op driver.Operation) (driver.Operation,
 		return driver.Operation{}, WithTypes(op.Intent, target.Intent, KeyReused(target.Use)) // [B1]
 	case !same.Session: // [M5]
 		return driver.Operation{}, Refused(ReasonSession,
-			"the caller's session changed since operation %s was started; read it with Status", op.ID)
+			"the caller's session changed since operation %s was started; query its status instead", op.ID)
 	}
 	return op, nil // [A8] even if the grant has expired since
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -138,8 +139,9 @@ func (h *Holder) createRequest(
 	)
 	r, err := h.submitRequest(ctx, call.action, ask)
 	if err == nil && len(call.droppedMeta) > 0 {
+		option := audience.Text{Go: "Options.Meta", Command: "--meta"}
 		h.options.Logger.Warn("pawl: the tool won't receive these _meta fields; "+
-			"list those that it needs with --meta or Options.Meta",
+			"list those that it needs with "+option.For(audience.Of(h.lifetime)),
 			"request", r.ID, "names", formatNames(call.droppedMeta))
 	}
 	return r, err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/internal/audience"
 )
 
 // A tool is the part of a tools/list entry that the holder uses.
@@ -74,9 +76,10 @@ func (h *Holder) cacheTool(listed Object) (string, tool) {
 	defer h.mu.Unlock()
 	overruled := slices.Contains(h.options.AlwaysFree, name) || matchesAny(name, h.options.Refused...)
 	if t.destructive && !h.tools[name].destructive && matchesAny(name, h.options.Free...) && !overruled {
+		option := audience.Text{Go: "Options.AlwaysFree", Command: "--always-free"}
 		h.options.Logger.Warn("pawl: this tool requires approval although it is listed as exempt, "+
 			"because its server marks it as destructive; "+
-			"to exempt it anyway, use --always-free or Options.AlwaysFree", "tool", name)
+			"to exempt it anyway, use "+option.For(audience.Of(h.lifetime)), "tool", name)
 	}
 	h.tools[name] = t
 	return name, t

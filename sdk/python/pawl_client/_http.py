@@ -53,7 +53,7 @@ class Address:
             raise Misconfigured("tls= is set, so the server's URL must start with https://")
         self.url = url.rstrip("/")
         self._prefix = parts.path.rstrip("/")
-        self._headers = f"Host: {parts.netloc}\r\nAuthorization: Bearer {token}\r\nUser-Agent: pawl-client\r\n"
+        self._headers = f"Host: {parts.netloc}\r\nAuthorization: Bearer {token}\r\nUser-Agent: pawl-client (python)\r\n"
         self._host = parts.hostname
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self._port = port or (443 if self._tls else 80)

@@ -74,7 +74,7 @@ export class Address {
     this.#host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
     this.#port = port;
     this.#prefix = pathname.replace(/\/+$/, "");
-    this.#headers = ["Host", host, "Authorization", `Bearer ${token}`, "User-Agent", "pawl-client"];
+    this.#headers = ["Host", host, "Authorization", `Bearer ${token}`, "User-Agent", "pawl-client (typescript)"];
     this.#tls = tls;
   }
 

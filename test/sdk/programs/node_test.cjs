@@ -40,6 +40,11 @@ test("details that would change are refused", async (t) => {
   }
 });
 
+test("the server names the TypeScript option", async (t) => {
+  const nothing = action(t, () => {});
+  await assert.rejects(nothing.once(randomUUID(), {}, { user: null }), /name the user with the option user$/);
+});
+
 test("arguments are checked", async (t) => {
   const nothing = action(t, () => {});
   await assert.rejects(nothing.ask("a", {}, {}), Invalid);

@@ -153,6 +153,10 @@ class Tests(unittest.TestCase):
             self.assertRaises(KeyboardInterrupt, once, action, id)
         self.assertEqual(once(action, id).value, "ran")
 
+    def test_server_names_the_python_argument(self) -> None:
+        with self.assertRaisesRegex(Invalid, "name the user with user=$"):
+            self.action(lambda call: "ran").once(new_id(), {})
+
     def test_interrupt_in_the_call_is_unknown(self) -> None:
         @self.action
         def action(call: Call) -> None:
