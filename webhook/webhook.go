@@ -78,8 +78,8 @@ func New(gate *pawl.Gate, verify Verifier, read Reader, o *Options) http.Handler
 		} else {
 			select {
 			case largeSlots <- struct{}{}:
+				defer func() { <-largeSlots }() // also if verify or read panics
 				status, err = receiveWebhook(w, r, gate, verify, read)
-				<-largeSlots
 			default:
 				w.Header().Set("Connection", "close") // otherwise, net/http waits for the unread body
 			}

@@ -279,3 +279,24 @@ func TestLargeBodiesDoNotBlockSmallWebhooks(t *testing.T) {
 		t.Errorf("after them, the status is %d; %d were refused", got, refused.Load())
 	}
 }
+
+func TestPanicReleasesTheSlotOfALargeBody(t *testing.T) {
+	const requests = 100 // more than there are slots
+	verified := 0
+	handler := webhook.New(newWorld(t).gate, func(http.Header, []byte) error {
+		verified++
+		panic("a bug in the verifier")
+	}, nil, &webhook.Options{Logger: slog.New(slog.DiscardHandler)})
+	post := func() {
+		defer func() { _ = recover() }() // as net/http does
+		r := httptest.NewRequest("POST", "/", http.NoBody)
+		r.ContentLength = -1
+		handler.ServeHTTP(httptest.NewRecorder(), r)
+	}
+	for range requests {
+		post()
+	}
+	if verified != requests {
+		t.Errorf("%d of %d webhooks reached the verifier", verified, requests)
+	}
+}
