@@ -204,3 +204,22 @@ func TestReadObservedCaller(t *testing.T) {
 		}
 	}
 }
+
+func TestLateOutcomeAddsNoProviderTextToAnErasedOperation(t *testing.T) {
+	for _, status := range []driver.Status{driver.Failed, driver.Succeeded} {
+		for outcomeType := range rules.OutcomeAbsent + 1 {
+			op := driver.Operation{Status: status, Standing: 1, Erased: []byte("hashes")}
+			out := rules.Outcome{Type: outcomeType, Reason: "card 4242 is closed"}
+			reported, _ := rules.Report(op, rules.Owner{Fence: 1}, out, 0, time.Time{})
+			for source, change := range map[string]driver.Change{
+				"report":      reported,
+				"observation": rules.Observe(op, rules.Observation{Outcome: out}, true, time.Time{}),
+				"mismatch":    rules.Observe(op, rules.Observation{Outcome: out}, false, time.Time{}),
+			} {
+				if text := fmt.Sprint(change.Next.Reason, change.Entries); strings.Contains(text, "4242") {
+					t.Errorf("a late %s (%v) for a %v operation stores %s", source, outcomeType, status, text)
+				}
+			}
+		}
+	}
+}

@@ -78,6 +78,14 @@ func (o Outcome) Bounded() Outcome {
 	return o
 }
 
+// redactIfErased drops the provider's text if op is erased, so that a late outcome can't put it back in op's log.
+func (o Outcome) redactIfErased(op driver.Operation) Outcome {
+	if op.Erased != nil {
+		o.Reason = ""
+	}
+	return o
+}
+
 // truncateUTF8 cuts text, which must be valid UTF-8, at a character boundary.
 func truncateUTF8(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
@@ -114,6 +122,7 @@ func (owner Owner) Owns(op driver.Operation) bool {
 func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, now time.Time) (driver.Change, error) {
 	c := changeBuilder{next: op, now: now}
 	entry := driver.Entry{Type: "report", Fence: owner.Fence, Source: "owner"}
+	out = out.redactIfErased(op)
 	if !owner.Owns(op) || !op.Status.Open() {
 		if out.Type == OutcomeFailed && owner.hasInconclusiveFailure(op) { // [C3]
 			c.addEntry(entry, out, effectLogged)
@@ -243,7 +252,7 @@ func Observe(op driver.Operation, observed Observation, sameIntent bool, now tim
 	}
 	diff := observed.For.diffFrom(op)
 	if sameIntent && diff == (callerDiff{}) { // [M10]
-		c.applyObserved(observed.Outcome, entry)
+		c.applyObserved(observed.Outcome.redactIfErased(op), entry)
 		return c.build()
 	}
 	effect := effectLogged
