@@ -242,7 +242,7 @@ func (v *visit) showNoPermissions() error {
 }
 
 var allowedRedirect = regexp.MustCompile(
-	`^(requests|operations|approvals|health)(/[\w-]+){0,2}(\?[\w%&=+.*~-]{0,1000})?$`)
+	`^(requests|operations|approvals|grants|admin-log|health)(/[\w-]+){0,2}(\?[\w%&=+.*~-]{0,1000})?$`)
 
 // sanitizeRedirect prevents open redirects. It returns address if it matches allowedRedirect, and otherwise "", which
 // is the inbox.

@@ -1,0 +1,16 @@
+package console
+
+import "testing"
+
+func TestSignInReturnsOnlyToConsolePages(t *testing.T) {
+	for _, page := range []string{"requests/1", "operations?view=all", "approvals", "grants", "admin-log", "health"} {
+		if got := sanitizeRedirect(page); got != page {
+			t.Errorf("signing in from %q leads to %q", page, got)
+		}
+	}
+	for _, address := range []string{"//example.com", "https://example.com/grants", "grants/../..", "admin-log.csv"} {
+		if got := sanitizeRedirect(address); got != "" {
+			t.Errorf("signing in from %q leads to %q, want the inbox", address, got)
+		}
+	}
+}
