@@ -104,12 +104,13 @@ func (c *approvalsCommand) serveConsole(ctx context.Context) error {
 			return err
 		}
 		defer gate.Close()
-		stop, err := server.Browse(ctx, gate, desk,
-			pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role})
+		user := pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role}
+		link, stop, err := server.Browse(ctx, gate, desk, user)
 		if err != nil {
 			return err
 		}
 		defer stop()
+		display.SignInLink(user.Principal, link)
 		display.Printf("Press Ctrl-C to stop.\n")
 		<-ctx.Done()
 		return nil

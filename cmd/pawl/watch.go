@@ -63,7 +63,7 @@ func (c *approvalsCommand) watch(ctx context.Context) error {
 		case ctx.Err() != nil || class == driver.ErrInvalid || class == driver.ErrRefused:
 			return err
 		case err != nil:
-			w.printStatus(fmt.Sprintf("Cannot read the requests: %s. Pawl keeps trying; press Ctrl-C to stop.", err))
+			w.printStatus("Cannot read the requests: %s. Pawl keeps trying; press Ctrl-C to stop.", err)
 		}
 		if !wait.Sleep(ctx, watchRetryInterval) {
 			return ctx.Err()
@@ -74,9 +74,10 @@ func (c *approvalsCommand) watch(ctx context.Context) error {
 var errInputEnded = errors.New("the input has ended")
 
 // printStatus prints a status line, unless it duplicates the previous one.
-func (w *watcher) printStatus(line string) {
+func (w *watcher) printStatus(format string, args ...any) {
+	line := display.Sprintf(format, args...)
 	if line != w.lastStatus {
-		display.Printf("%s\n", line)
+		display.Printf(format+"\n", args...)
 	}
 	w.lastStatus = line
 }
@@ -110,7 +111,7 @@ func (w *watcher) pollOnce(ctx context.Context, b backend) error {
 		}
 		if r.Seen == "" && r.YourAnswer == "" && !w.explained {
 			w.explained = true
-			w.printStatus(fmt.Sprintf("You can't answer %q: %s. Such requests are left out.", r.ID, r.Note))
+			w.printStatus("You can't answer %q: %s. Such requests are left out.", r.ID, r.Note)
 		}
 	}
 	w.printStatus("Waiting for requests. Press Ctrl-C to stop.")

@@ -13,6 +13,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/toolcall"
@@ -127,11 +128,12 @@ func (s *approvalsDemo) decideRequests(ctx context.Context) error {
 
 func (s *approvalsDemo) continueInBrowser(ctx context.Context) error {
 	fmt.Printf("\nYou are Bob. Deny $2500.00, and approve $%s.\n", approvedCredit().Amount)
-	stop, err := server.Browse(ctx, s.gate, s.desk, bob())
+	link, stop, err := server.Browse(ctx, s.gate, s.desk, bob())
 	if err != nil {
 		return err
 	}
 	defer stop()
+	display.SignInLink(bob().Principal, link)
 	if err := runSteps(ctx, s.crashProxy, s.retryCall, s.printSummary); err != nil {
 		return errors.Unwrap(err)
 	}
@@ -216,7 +218,7 @@ func (s *approvalsDemo) printSummary(ctx context.Context) error {
 		fmt.Printf("\nThe record of $%s: %s\n",
 			toolcall.Read[credit](toolcall.Members(r.Details)["arguments"]).Amount, r.Status)
 		for _, e := range r.Events {
-			fmt.Println(strings.TrimRight(fmt.Sprintf("  %s  %-13s %-10s %s",
+			display.Printf("%s\n", strings.TrimRight(fmt.Sprintf("  %s  %-13s %-10s %s",
 				e.At.Local().Format(time.TimeOnly), e.What, e.Source, strings.TrimPrefix(e.Outcome, "unknown")), " "))
 		}
 	}

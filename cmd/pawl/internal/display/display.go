@@ -32,6 +32,12 @@ func Warn(warnings ...string) {
 	}
 }
 
+// SignInLink prints the link to a local console, which signs its user in as principal.
+func SignInLink(principal, link string) {
+	Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n",
+		principal, Token(link))
+}
+
 func printEscaped(w io.Writer, format string, args []any) {
 	_, _ = io.WriteString(w, Sprintf(format, args...)) // a message isn't worth failing the command for
 }
@@ -65,6 +71,18 @@ func JSON(v any) error {
 func Raw(text string) error {
 	_, err := os.Stdout.WriteString(text)
 	return err
+}
+
+// A LogWriter writes log lines to standard error, and escapes them. Package slog quotes control characters, but not
+// invisible letters such as U+3164.
+type LogWriter struct{}
+
+// Write implements io.Writer. Each call must contain whole lines, as those of package log do.
+func (LogWriter) Write(lines []byte) (int, error) {
+	if _, err := os.Stderr.WriteString(escapeLines(string(lines))); err != nil {
+		return 0, err
+	}
+	return len(lines), nil
 }
 
 // escape replaces line feeds and misleading characters with their code points. Escaping twice does no harm.

@@ -17,39 +17,38 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/console"
-	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/service"
 )
 
-// Browse serves the console on a random loopback port until stop is called. It prints a link that signs the user in as
+// Browse serves the console on a random loopback port until stop is called. It returns a link that signs the user in as
 // person, with the approve, operate, and revoke permissions, and tries to open the link in a browser. The link contains
 // a random token that only this process accepts.
-func Browse(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller) (stop func(), _ error) {
+func Browse(
+	ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller,
+) (link string, stop func(), _ error) {
 	token, rights := rand.Text(), []service.Right{service.Approve, service.Operate, service.Revoke}
 	tokens := service.Tokens{service.HashToken(token): {Name: "browser", Caller: person, Rights: rights}}
 	api, err := service.New(ctx, gate, tokens.Authenticate, &service.Options{Approvals: desk})
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
 	pages, err := console.New(api, console.Options{URL: "/console/", Tokens: true})
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
 	origin, start, mux := "http://"+listener.Addr().String(), "/"+rand.Text(), http.NewServeMux()
-	link := origin + pages.SignInLink(token)
+	link = origin + pages.SignInLink(token)
 	mux.Handle("/", pages)
 	mux.Handle(start, redirectOnce(link))
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 30 * time.Second}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
 	file := openBrowser(origin + start)
-	fmt.Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n",
-		spelling.Reveal(person.Principal), link)
-	return func() {
+	return link, func() {
 		api.Stop()
 		_ = server.Close()
 		_ = os.Remove(file)
