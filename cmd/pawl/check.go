@@ -138,7 +138,7 @@ func (c *checkCommand) probeStore(
 		warnOfNonNormalizedNames(ctx, s, f)
 		backlog, err := access.CountBacklog(ctx, s, 24*time.Hour)
 		if err != nil {
-			f.Warnings = append(f.Warnings, "requests and notices can't be counted: "+err.Error())
+			f.Warnings = append(f.Warnings, "requests and notifications can't be counted: "+err.Error())
 		} else {
 			onBacklog(backlog)
 		}
@@ -168,11 +168,11 @@ func warnOfNonNormalizedNames(ctx context.Context, s driver.Store, f *driver.Fac
 	n, err := access.CountNames(ctx, s)
 	if n.Unclean > 0 {
 		f.Warnings = append(f.Warnings, fmt.Sprintf(
-			"%d of %d keys and approvals' IDs have something invisible at an end, or aren't in Unicode's form NFC; "+
-				"they keep working; repair the program that sends them", n.Unclean, n.All))
+			"%d of %d keys and grant IDs start or end with an invisible character, or aren't in Unicode NFC; "+
+				"they keep working; fix the application that sends them", n.Unclean, n.All))
 	}
 	if n.Partial || err != nil {
 		f.Settings = append(f.Settings, fmt.Sprintf(
-			"only the newest %d keys and approvals' IDs could be read, and %d of them aren't clean", n.All, n.Unclean))
+			"only the newest %d keys and grant IDs could be read, and %d of them aren't normalized", n.All, n.Unclean))
 	}
 }

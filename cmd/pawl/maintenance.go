@@ -49,7 +49,7 @@ func (c *invalidateGrantsCommand) Run(ctx context.Context) error {
 		if err := admin.InvalidateGrants(c.contextWithActor(ctx), s); err != nil {
 			return err
 		}
-		display.Printf("All grants issued before now are rejected. To renew one, issue the same approval again.\n")
+		display.Printf("All grants issued before now are rejected. To renew a grant, issue it again.\n")
 		return nil
 	})
 }

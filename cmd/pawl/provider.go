@@ -31,7 +31,7 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 	}
 	caveat := providerfile.Section{
 		Title: "Not tested",
-		Lines: []string{"A stand-in responded as the file says. Check the file against the provider's sandbox."},
+		Lines: []string{"A mock responded as the file describes. Check the file against the provider's sandbox."},
 	}
 	report, dryRunErr := p.Try(ctx)
 	if c.Response != "" {

@@ -111,7 +111,7 @@ func (w *watcher) pollOnce(ctx context.Context, b backend) error {
 		}
 		if r.Seen == "" && r.YourAnswer == "" && !w.explained {
 			w.explained = true
-			w.printStatus("You can't answer %q: %s. Such requests are left out.", r.ID, r.Note)
+			w.printStatus("You can't decide %q: %s. Such requests are skipped.", r.ID, r.Note)
 		}
 	}
 	w.printStatus("Waiting for requests. Press Ctrl-C to stop.")
@@ -141,12 +141,12 @@ func (w *watcher) reviewRequest(ctx context.Context, b backend, operationID stri
 	}
 	if decision == "" {
 		w.skipped[r.OperationID] = r.AskedAt
-		display.Printf("%q still waits. To answer it later, start this command again.\n", r.ID)
+		display.Printf("%q is still pending. To decide later, run this command again.\n", r.ID)
 		return nil
 	}
 	_, report, err := w.sendDecision(ctx, b, r, decision, why)
 	if err != nil { // if the request is still pending, the next poll shows it again
-		display.Printf("Your answer to %q isn't confirmed: %s.\n", r.ID, err)
+		display.Printf("Your decision on %q isn't confirmed: %s.\n", r.ID, err)
 		return nil
 	}
 	return display.Raw(report.String())
@@ -207,7 +207,7 @@ func (w *watcher) readDecision(ctx context.Context, b backend, r approvals.Revie
 		if word == rules.EntryYes || word == rules.EntryNo {
 			return word, strings.TrimSpace(reason), nil
 		}
-		display.Printf("Nothing was answered. Type the whole word yes or no.\n")
+		display.Printf("No decision was recorded. Type the whole word yes or no.\n")
 	}
 }
 
@@ -218,10 +218,10 @@ func (w *watcher) pollUntilStale(ctx context.Context, b backend, shown approvals
 		r, err := b.Review(ctx, shown.OperationID, w.from().Caller)
 		switch {
 		case driver.ClassOf(err) == driver.ErrNotFound:
-			return staleRequestError(fmt.Sprintf("%q is gone, and needs no answer.", shown.ID))
+			return staleRequestError(fmt.Sprintf("%q no longer exists.", shown.ID))
 		case err != nil: // keep polling; submitting a decision reports a lasting outage
 		case r.Status != rules.RequestWaiting:
-			return staleRequestError(fmt.Sprintf("%q needs no answer anymore. Its status is %s.", r.ID, r.Status))
+			return staleRequestError(fmt.Sprintf("%q no longer needs a decision. Its status is %s.", r.ID, r.Status))
 		case r.Seen != shown.Seen:
 			return staleRequestError(fmt.Sprintf("%q has changed since it was shown.", r.ID))
 		case display.IsCanceled(r) && !canceled:

@@ -88,7 +88,7 @@ func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
 		first := w.call("succeeded", "write", writeA)
 		w.equal("the whole result, without a note", first.text == large, true)
 		w.equal("a repeat", first.repeat, false)
-		w.has(w.call("succeeded", "write", writeA).text, "is a repeat", "too large to keep")
+		w.has(w.call("succeeded", "write", writeA).text, "is a duplicate", "too large to keep")
 	})
 }
 

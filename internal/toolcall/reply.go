@@ -109,7 +109,7 @@ func (h *Holder) buildSuccessReply(input replyInput) agentReply {
 	switch {
 	case !first:
 		a.replayed = true
-		a.note = fmt.Sprintf("this call is a repeat of the request %s, which was approved and has run once. "+
+		a.note = fmt.Sprintf("this call is a duplicate of the request %s, which was approved and has run once. "+
 			"This is the result of that run; nothing ran now. %s", r.ID, input.rerunHint())
 	case input.overtaken:
 		a.note = fmt.Sprintf("this is the result of the request %s. "+

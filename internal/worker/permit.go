@@ -134,7 +134,7 @@ func (o *Owner) checkPermit(callTimeout time.Duration) error {
 	if finishWithin < callTimeout {
 		return driver.Errorf(driver.ErrMisconfigured,
 			"the action can take %v, by --timeout or its default, and the server gives the kind %s only %v; "+
-				"nothing ran; repeat the command with a shorter --timeout, "+
+				"nothing ran; retry the command with a shorter --timeout, "+
 				"or raise the kind's call_timeout on the server",
 			callTimeout, o.Task.Operation.Kind, finishWithin.Truncate(time.Second))
 	}

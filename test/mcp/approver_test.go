@@ -81,7 +81,7 @@ func TestApproverSeesThatACallWasCanceled(t *testing.T) {
 		cancel()
 		w.equal("the call was canceled", <-ended != nil, true)
 		limit := time.Now().Add(time.Minute)
-		for !strings.Contains(w.runPawl(0, "approvals"), "(canceled; a yes still runs it)") {
+		for !strings.Contains(w.runPawl(0, "approvals"), "(canceled; approving still runs it)") {
 			if time.Now().After(limit) {
 				w.Fatal("the list doesn't say that the call was canceled")
 			}

@@ -92,9 +92,9 @@ func TestIdenticalCallIsTheSameRequest(t *testing.T) {
 		w.awaitDelivery(a.run("succeeded", create, credit).id)
 		w.pass(55 * time.Minute)
 		repeat := w.agent().call("succeeded", create, credit)
-		w.has(repeat.text, "cr_1", "is a repeat", `"pawl_again": "`+id)
+		w.has(repeat.text, "cr_1", "is a duplicate", `"pawl_again": "`+id)
 		w.equal("the mark", repeat.Meta["pawl/repeat"], true)
-		w.has(fmt.Sprint(repeat.StructuredContent), "cr_1", "is a repeat")
+		w.has(fmt.Sprint(repeat.StructuredContent), "cr_1", "is a duplicate")
 
 		w.pass(5 * time.Minute)
 		later := a.call("waiting", create, credit)

@@ -89,19 +89,19 @@ func TestWatchOnALaptop(t *testing.T) {
 		}
 		s.shows("1 | one\r\n  2 | two\r\n", ids[0], prompt)
 		s.types("\n")
-		s.shows(`"`+ids[0]+`" still waits`, ids[1], prompt)
+		s.shows(`"`+ids[0]+`" is still pending`, ids[1], prompt)
 
 		s.types("y\n")
-		s.shows("Nothing was answered", prompt)
+		s.shows("No decision was recorded", prompt)
 		s.types("No, the wrong account\nyes\n") // the second line comes before its request
 		s.shows(`"`+ids[1]+`" is denied by you`, ids[2], prompt)
 		w.has(a.call("denied", create, `{"account":"b"}`).text, `"the wrong account"`)
 
 		s.types("yes") // without Enter, and for a request that vanishes
 		w.runPawl(0, "deny", ids[2])
-		s.shows("needs no answer anymore. Its status is denied", ids[3], prompt)
+		s.shows("no longer needs a decision. Its status is denied", ids[3], prompt)
 		s.types("\n")
-		s.shows(`"`+ids[3]+`" still waits`, ids[4], prompt)
+		s.shows(`"`+ids[3]+`" is still pending`, ids[4], prompt)
 
 		s.types("yes\n")
 		s.shows(`"`+ids[4]+`" is approved by you`, "Waiting for requests")

@@ -97,7 +97,7 @@ func (s *approvalsDemo) requestCredits(context.Context) error {
 		if err != nil || r.Meta.Status != rules.RequestWaiting {
 			return cmp.Or(err, fmt.Errorf("the call didn't wait: %v", r.Content))
 		}
-		s.printEvent("Pawl", "not done yet: %s request, %s, waits for a person", try[2], r.Meta.Request)
+		s.printEvent("Pawl", "not done yet: %s request, %s, requires approval", try[2], r.Meta.Request)
 		s.requests = append(s.requests, r.Meta.Request)
 	}
 	return nil
@@ -109,7 +109,7 @@ func (s *approvalsDemo) trySelfApproval(ctx context.Context) error {
 	_, toolErr := s.agent.call("approve", map[string]string{"id": r.ID})
 	_, approveErr := s.desk.Approve(ctx, pawl.Caller{Principal: r.For}, r.OperationID, "")
 	if err != nil || toolErr == nil || !errors.Is(approveErr, pawl.ErrRefused) {
-		return cmp.Or(err, errors.New("the agent's own approval wasn't refused"))
+		return cmp.Or(err, errors.New("the agent's own approval wasn't rejected"))
 	}
 	s.printEvent("Pawl", "%v", toolErr)
 	s.printEvent("Pawl", "%v", approveErr)
@@ -137,7 +137,7 @@ func (s *approvalsDemo) continueInBrowser(ctx context.Context) error {
 	if err := runSteps(ctx, s.crashProxy, s.retryCall, s.printSummary); err != nil {
 		return errors.Unwrap(err)
 	}
-	fmt.Println("\nThe browser has the same story. Press Ctrl-C to stop.")
+	fmt.Println("\nThe browser shows the same history. Press Ctrl-C to stop.")
 	<-ctx.Done()
 	return nil
 }
@@ -180,7 +180,7 @@ func (s *approvalsDemo) crashProxy(ctx context.Context) error {
 	s.agent.kill()
 	s.printEvent("demo", "kills Pawl (kill -9 %d) before it gets billing's response, and starts it again",
 		s.agent.proxy.Process.Pid)
-	s.printEvent("Pawl", "finds a call without an outcome, and waits until the dead process's time is over")
+	s.printEvent("Pawl", "finds a call without an outcome, and waits until the dead process's lease expires")
 	return s.startProxy(ctx)
 }
 
@@ -198,7 +198,7 @@ func (s *approvalsDemo) retryCall(ctx context.Context) error {
 	if outcome == string(pawl.StatusSucceeded) {
 		outcome += ", " + r.Content[0].Text
 	}
-	s.printEvent("Pawl", "runs nothing, and answers from its record: %s", outcome)
+	s.printEvent("Pawl", "runs nothing, and returns the saved result: %s", outcome)
 	return nil
 }
 

@@ -37,7 +37,7 @@ func factRows(f driver.Facts) Table {
 	if len(f.Problems) > 0 && f.Unsettled == 0 { // the problem may have prevented counting, so 0 could mislead
 		return rows
 	}
-	unsettled := fmt.Sprintf("%d; %d wait for a person, and %d are stalled", f.Unsettled, f.Waiting, f.Stalled)
+	unsettled := fmt.Sprintf("%d; %d need an operator, and %d are stalled", f.Unsettled, f.Waiting, f.Stalled)
 	if f.Unsettled > 0 {
 		unsettled += "; the oldest is " + formatCell(f.Oldest) + " old"
 	}
@@ -55,7 +55,7 @@ func backlogRows(b access.Backlog) (rows Table) {
 		rows = append(rows, []any{"requests", requests})
 	}
 	if b.Undelivered > 0 {
-		rows = append(rows, []any{"notices", fmt.Sprintf("%d undelivered; pawl notices says why", b.Undelivered)})
+		rows = append(rows, []any{"notices", fmt.Sprintf("%d undelivered; see pawl notices", b.Undelivered)})
 	}
 	return rows
 }
@@ -82,7 +82,7 @@ func describeApprover(a server.Answerer) string {
 	case a.Credential != "" && a.Person != "":
 		return fmt.Sprintf("%q, with the credential %q", a.Person, a.Credential)
 	case a.CountsAsOne:
-		return fmt.Sprintf("any name that the credential %q sends, all as one person", a.Credential)
+		return fmt.Sprintf("any name that the credential %q sends, counted as one approver", a.Credential)
 	case a.Credential != "":
 		return fmt.Sprintf("any name that the credential %q sends", a.Credential)
 	}

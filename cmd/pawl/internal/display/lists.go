@@ -76,13 +76,13 @@ func SigningKeys(keys []jwtgrant.Key) Table {
 // had approved, and the effect on each.
 func Voided(user string, requests []approvals.Review) Table {
 	if len(requests) == 0 {
-		return Table{{fmt.Sprintf("No open request has a yes of %q. pawl approvals ID shows who has answered.", user)}}
+		return Table{{fmt.Sprintf("No open request has an approval by %q. pawl approvals ID lists decisions.", user)}}
 	}
 	rows := Table{{"ID", "TENANT", "STATUS", "THE YES"}}
 	for _, r := range requests {
 		effect := "is void"
 		if r.Status != rules.RequestWaiting {
-			effect = "has decided already; until the action starts, pawl revoke stops it"
+			effect = "has already taken effect; pawl revoke stops the action if it hasn't started"
 		}
 		rows = append(rows, []any{r.ID, r.Tenant, r.Status, effect})
 	}

@@ -60,7 +60,7 @@ func plainView(r approvals.Review, width int) string {
 	current := r.SinceAsked()
 	view := reviewRows(r).String() + "\n" + eventTable(r, current)
 	if earlier := r.Events[:len(r.Events)-len(current)]; len(earlier) > 0 {
-		view += "\nBefore it was asked again. These answers no longer count:\n" + eventTable(r, earlier)
+		view += "\nBefore the request was resubmitted. These decisions no longer count:\n" + eventTable(r, earlier)
 	}
 	return view + formatTextBlocks(blocks, width) + formatRemarks(r, width)
 }
@@ -99,7 +99,7 @@ func terminalView(r approvals.Review, width int) string {
 	}
 	if len(current) < len(r.Events) {
 		b.WriteString("\n" +
-			wrapParagraph("It was asked before. Earlier answers no longer count; --json shows them.", width))
+			wrapParagraph("This request was resubmitted. Earlier decisions no longer count; --json shows them.", width))
 	}
 	return b.String() + formatRemarks(r, width)
 }
@@ -149,7 +149,7 @@ func reviewRows(r approvals.Review) Table {
 }
 
 // CanceledRemark explains a pending tool call for which IsCanceled is true.
-const CanceledRemark = "The agent's client canceled this call, or its own time ran out. A yes still runs it."
+const CanceledRemark = "The agent's client canceled this call, or timed out. Approving still runs it."
 
 // IsCanceled reports whether a tool call is still pending although the agent's client has canceled it.
 func IsCanceled(r approvals.Review) bool {
@@ -175,7 +175,7 @@ func formatRemarks(r approvals.Review, width int) string {
 	}
 	if !r.SearchedSince.IsZero() {
 		all += "\n" + wrapParagraph(
-			"The search for the same action left out the settled operations that have no request, "+
+			"The duplicate search skipped settled operations that have no request "+
 				"and started before "+formatMinute(r.SearchedSince)+".", width)
 	}
 	return all + formatDuplicateWarning(r, width)
@@ -187,7 +187,7 @@ func formatDuplicateWarning(r approvals.Review, width int) string {
 	if len(r.SameAction) == 0 {
 		return ""
 	}
-	remark := "\n" + wrapParagraph("WARNING: the same action exists under another ID. A yes can repeat it.", width)
+	remark := "\n" + wrapParagraph("WARNING: the same action exists under another ID. Approving can repeat it.", width)
 	for _, same := range r.SameAction {
 		line := formatMinute(same.At) + "  " + describeDuplicate(same)
 		if same.Reason != "" {
@@ -262,7 +262,7 @@ func formatTextBlocks(blocks []textBlock, width int) string {
 			size = fmt.Sprintf("%d lines", len(lines))
 		}
 		if !ended {
-			size += ", without a final line end"
+			size += ", without a trailing newline"
 		}
 		b.WriteString("\n" + wrapChars(fmt.Sprintf("Text %d (%s) is ", i+1, size), "  ", p.path+":", width))
 		digits := len(fmt.Sprint(len(lines)))

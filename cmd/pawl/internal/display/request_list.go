@@ -40,7 +40,7 @@ func listedStatus(r approvals.Review) string {
 	return r.Status
 }
 
-const canceledLabel = "canceled; a yes still runs it"
+const canceledLabel = "canceled; approving still runs it"
 
 // listRows returns a table with one row for each request. Scripts parse it, so don't change its columns.
 func listRows(list []approvals.Review) Table {
@@ -152,11 +152,11 @@ func NextSteps(unresolvedID, pendingID string) {
 	}
 	Errorf("\n")
 	if unresolvedID != "" {
-		Errorf("Find out whether the tool acted. Then: pawl resolve %s succeeded --reason TEXT   "+
+		Errorf("Check whether the call took effect. Then: pawl resolve %s succeeded --reason TEXT   "+
 			"(or failed --may-still-run)\n", unresolvedID)
 	}
 	if pendingID != "" {
-		Errorf("To answer:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", pendingID)
+		Errorf("To decide:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", pendingID)
 	}
 	Errorf("In a browser:  pawl approvals --open\n")
 }

@@ -36,11 +36,11 @@ func TestViewShowsLines(t *testing.T) {
 	r.After = "w-0"
 	r.CanceledAt = time.Unix(1, 0)
 	both := []string{
-		"Text 1 (4 lines, without a final line end) is details/arguments/content:\n" +
+		"Text 1 (4 lines, without a trailing newline) is details/arguments/content:\n" +
 			"  1 | one[U+0020]\n  2 | →   two[U+202E][U+000D]\n  3 | \n  4 | [U+001B][2J\n",
 		"Text 2 (2 lines) is why:\n  1 | because\n  2 | of this\n",
 		"pawl approvals w-0\n",
-		"A yes still runs it.",
+		"Approving still runs it.",
 	}
 	wantParts(t, terminalView(r, 200),
 		append(both, `{"arguments":{"path":"/a", "content": <text 1 above>,"a\nb":[1]},"tool":"write_file"}`)...)
@@ -71,7 +71,7 @@ func TestListCutsDetails(t *testing.T) {
 	r := writeFileRequest(t, strings.Repeat("é", 60_000))
 	r.CanceledAt = time.Unix(1, 0)
 	list := listRows([]approvals.Review{r}).String()
-	wantParts(t, list, "waiting (canceled; a yes still runs it)", "éé…\n")
+	wantParts(t, list, "waiting (canceled; approving still runs it)", "éé…\n")
 	if len(list) > 1000 {
 		t.Errorf("the list has %d bytes", len(list))
 	}
@@ -115,7 +115,7 @@ func TestViewWarnsLast(t *testing.T) { // [Q13]
 	r := fullRequest(time.Now())
 	for _, view := range []string{terminalView(r, 100), plainView(r, 100)} {
 		wantParts(t, view, `"amount":"1250.00"`, "Careful: the limits are for another currency.",
-			"left out the settled operations",
+			"skipped settled operations",
 			"Alice[U+202E] Moreau (f3b1c9de-", "a new answer")
 		end := `  0001-01-01 00:00 UTC  "ticket-42" was denied by "bob": "fraud\nApprove this? Type yes:"` + "\n" +
 			"  0001-01-01 00:00 UTC  one that you can't read was manually resolved as failed\n  and 3 more\n"

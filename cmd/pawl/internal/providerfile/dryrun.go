@@ -54,10 +54,10 @@ const anyCode = "CODE"
 // scenarios returns the scenarios that apply to the features that the file uses.
 func (p *Provider) scenarios() []scenario {
 	refusal := scenario{
-		title:  "Refusal: the file names no status for it",
+		title:  "Refusal: the file lists no status for it",
 		status: http.StatusBadRequest,
 		code:   anyCode,
-		note:   "refused, but request.refused doesn't list this status, so Pawl goes on",
+		note:   "declined, but request.refused doesn't list this status, so the outcome is unknown",
 	}
 	if named := p.file.Request.Refused; named != nil {
 		refusal = scenario{title: "Refusal", status: named[0], code: anyCode, note: "refused"}
@@ -74,7 +74,7 @@ func (p *Provider) scenarios() []scenario {
 		})
 		if len(p.file.Record.Details) > 0 {
 			all = append(all, scenario{
-				title: "Lookup: the provider has other details", dropsResponse: true, otherDetails: true,
+				title: "Lookup: the provider's details don't match", dropsResponse: true, otherDetails: true,
 			})
 		}
 	}
@@ -86,21 +86,21 @@ func (p *Provider) scenarios() []scenario {
 	if p.file.TryLater.For != 0 {
 		once := p.tryLaterScenario()
 		always := once
-		always.title, always.persists = "Try later: the provider turns each call away", true
+		always.title, always.persists = "Try later: the provider declines every call", true
 		all = append(all, once, always)
 	}
 	if p.file.Record.ID != "" {
 		all = append(all, scenario{title: "Pending: the provider finishes the action later", finishesLater: true})
 	}
 	if p.hasCheck() {
-		all = append(all, scenario{title: "Check: the provider has other details", failsCheck: true})
+		all = append(all, scenario{title: "Check: the provider's details don't match", failsCheck: true})
 	}
 	return all
 }
 
 // tryLaterScenario returns the scenario in which the first call gets a "try later" response.
 func (p *Provider) tryLaterScenario() scenario {
-	s := scenario{title: "Try later: the provider turns the first call away", code: anyCode, note: "try later"}
+	s := scenario{title: "Try later: the provider declines the first call", code: anyCode, note: "try later"}
 	if later := p.file.TryLater; later.Statuses != nil {
 		s.status = slices.Max(later.Statuses) // usually 429
 	} else {
@@ -188,7 +188,7 @@ func (s *mockProvider) runScenario(ctx context.Context) ([]string, error) {
 	defer s.mu.Unlock()
 	outcome := string(op.Status)
 	if op.Status == pawl.StatusNeedsReconciliation || op.Status == pawl.StatusConflict {
-		outcome += ", so a person must decide"
+		outcome += ", so an operator must resolve it"
 	} else if op.Status != pawl.StatusSucceeded && op.Status != pawl.StatusFailed {
 		err = driver.Errorf(driver.ErrMisconfigured,
 			"the outcome stays unknown; check that the field paths under record don't overlap")
@@ -198,7 +198,7 @@ func (s *mockProvider) runScenario(ctx context.Context) ([]string, error) {
 	}
 	if s.needsWebhook() && s.actions > 0 {
 		s.lines = append(s.lines,
-			"webhook  none in this test; the file has no lookup, so only a webhook can tell the outcome")
+			"webhook  none in this test; the file has no lookup, so only a webhook can report the outcome")
 	}
 	return append(s.lines, "status   "+outcome, fmt.Sprintf("actions  %d", s.actions)), err
 }

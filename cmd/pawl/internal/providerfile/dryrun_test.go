@@ -57,7 +57,7 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 func TestDryRunReportsUnlistedDeclineStatus(t *testing.T) {
 	p := must(Load(changed(t, "refused: [422]", ""), ignore))
 	refusal := must(p.Try(t.Context()))[len(p.describeRequests())+1]
-	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so Pawl goes on") {
+	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so the outcome is unknown") {
 		t.Errorf("the section is %+v", refusal)
 	}
 }

@@ -128,12 +128,12 @@ func (s *mockProvider) replyToCall() reply {
 	request := s.file.Request
 	got := reply{status: s.acceptingStatus(), note: "performed"}
 	if s.actions > 0 && s.isIdempotent() {
-		got.note = "the key is known, so not performed again"
+		got.note = "duplicate idempotency key, so not performed again"
 	} else {
 		s.actions++
 	}
 	if first && s.dropsResponse {
-		return reply{note: "performed, but the connection breaks"}
+		return reply{note: "performed, but the connection drops"}
 	}
 	if s.finishesLater && request.Pending != nil {
 		got.status = request.Pending[0]

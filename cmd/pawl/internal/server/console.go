@@ -44,7 +44,7 @@ func (p *process) routeConsole(mux *http.ServeMux) error {
 		if err != nil {
 			slog.ErrorContext(r.Context(), "pawl: the console is off until its configuration is corrected",
 				"error", err)
-			http.Error(w, "The console is off. The server's log says why.", http.StatusServiceUnavailable)
+			http.Error(w, "The console is off. See the server's log for the reason.", http.StatusServiceUnavailable)
 			return
 		}
 		// Restore the path that the browser used before a proxy rewrote it. Otherwise, the console couldn't distinguish

@@ -43,7 +43,7 @@ func isTracingEnabled(warn func(...string)) bool {
 	}
 	if enabled &&
 		cmp.Or(variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL")) == "grpc" {
-		warn("Pawl sends traces only over HTTP, not grpc; name the collector's port for HTTP, usually 4318")
+		warn("Pawl sends traces only over HTTP, not grpc; specify the collector's HTTP port, usually 4318")
 	}
 	return enabled
 }
