@@ -9,9 +9,12 @@ import (
 
 // Outcome is the result of one provider call or lookup. Create one with [Succeeded], [Failed], [NotSent], or [Absent].
 // The zero value means that the outcome is unknown.
+//
+// Pawl stores results and reasons unencrypted, and shows them to users who can read the operation. It truncates a
+// reason to 1 KiB.
 type Outcome struct{ sealedOutcome }
 
-type sealedOutcome = core.Sealed[rules.Outcome]
+type sealedOutcome = core.Sealed[rules.Outcome] // hides the fields from the public API; not encryption
 
 // Succeeded reports that the action happened. A string or []byte result is stored as is, and any other non-nil result
 // as JSON. A result over 64 KiB is replaced by its size and hash.
@@ -42,10 +45,12 @@ func Failed(reason string) Outcome {
 // earlier calls. The gate retries after a second, and then with backoff of up to 30 seconds.
 //
 // A refused connection or a 429 proves this only if your client never retries on its own. net/http does retry a request
-// that has an Idempotency-Key header, unless the request's GetBody is nil.
+// that has an Idempotency-Key header, unless the request has a body and its GetBody is nil. For a request without a
+// body, use idempotency.Transport.
 func NotSent(reason string) Outcome {
 	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason})}
 }
 
 // Absent reports that the provider responded and has no record of the call. Return it only from [Finder.Find].
+// From Perform, it counts as an unknown outcome.
 func Absent() Outcome { return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeAbsent})} }

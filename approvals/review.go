@@ -12,6 +12,9 @@ import (
 // Review is one user's view of an approval request.
 //
 // ID, Details, For, and Why are untrusted input from the requester. Display them in full, and only as plain text.
+// Escape the other fields too: Result, Reason, Events, and DisplayNames can contain text from providers and users.
+//
+// A tool call is an agent's call to an MCP tool, which Pawl holds until it is approved.
 type Review struct {
 	ID          string `json:"id"`
 	OperationID string `json:"operation_id"` // available even before the action starts
@@ -33,7 +36,8 @@ type Review struct {
 	Approved []string `json:"approved,omitempty"` // the approvers whose approvals count
 
 	// Seen is the token to pass to [Desk.Approve] or [Desk.Deny]. It binds the decision to what this user read. It is
-	// empty unless the request is awaiting this user's decision.
+	// empty unless the request is awaiting this user's decision. It contains an HMAC, so a requester can't forge it,
+	// but it doesn't replace authenticating the user.
 	Seen string `json:"seen,omitempty"`
 	// YourAnswer is "yes" if this user has approved the request, and "no" if they have denied it.
 	YourAnswer string `json:"your_answer,omitempty"`
@@ -52,7 +56,8 @@ type Review struct {
 	// SettledAt is when the action succeeded or failed.
 	SettledAt time.Time `json:"settled_at,omitzero"`
 	// After is the ID of an earlier request for the same MCP tool call. If the tool returned an error for that call, a
-	// final approval from a user with the operate permission resolves it as failed. [Desk.Approve] leaves it open.
+	// final approval from a user with the operate permission resolves that call's operation as failed. The server and
+	// the pawl command do this, but [Desk.Approve] doesn't.
 	After string `json:"after,omitempty"`
 	// CanceledAt is when the agent's client canceled a pending tool call. Approving the request still runs the call.
 	CanceledAt time.Time `json:"canceled_at,omitzero"`
@@ -102,7 +107,7 @@ type Filter struct {
 	Waiting bool     // only pending requests
 	Kinds   []string // nil matches all kinds
 	Cursor  string   // from the previous page
-	Limit   int      // at most 100; the default is 50; a page of large tool calls has fewer
+	Limit   int      // over 100 is an error; the default is 50; a page of large tool calls has fewer
 
 	Answerable bool   // only requests that await this user's decision
 	Status     string // only requests with this status, such as "denied"

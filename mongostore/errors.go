@@ -22,13 +22,13 @@ import (
 const (
 	codeUnauthorized   = 13
 	codeNoCommand      = 59
-	codeUnknownConcern = 79
-	codeUnsatisfiable  = 100
+	codeUnknownConcern = 79  // the write concern is unknown
+	codeUnsatisfiable  = 100 // the replica set can't satisfy the write concern
 	codeWriteConflict  = 112
-	codeValidation     = 121
-	codeAborted        = 251
+	codeValidation     = 121 // the collection's validator rejected the write; see seal
+	codeAborted        = 251 // NoSuchTransaction
 	codeDocumentDB     = 303 // "not supported" on Amazon DocumentDB, but an outage on MongoDB
-	codeOtherUUID      = 361
+	codeOtherUUID      = 361 // the collection no longer has the UUID that the write specified
 	codeWritesBlocked  = 371
 	codeAtlas          = 8000
 	codeDuplicateKey   = 11000
@@ -215,11 +215,14 @@ func (f outageError) Error() string { return string(f) }
 
 const errQueueTimeout = outageError("the request timed out in the queue for MongoDB, and nothing was written; retry it")
 
-// A callerError wraps the result of a caller's function, which can be nil. classify returns it unchanged.
+// A callerError wraps the error, possibly nil, from a callback such as a driver.Decision or the function passed to
+// InTx. classify returns the wrapped error unchanged.
 type callerError struct{ error }
 
 // classify converts an error to a driver.Error: ErrMisconfigured if a retry can't help, and otherwise the given
 // class. It omits the server's message, which can quote a document [S2]. A decoding error gets no class.
+//
+// class is ErrNotConfirmed for creating an operation or running InTx, and otherwise ErrUnavailable, even for a write.
 func classify(err error, class driver.Class) error {
 	if own, ok := err.(callerError); ok {
 		return own.error

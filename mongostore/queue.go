@@ -22,10 +22,14 @@ const (
 )
 
 // A queue combines concurrent requests of type Q into batches, and returns each caller its response of type A.
+// send must return one response per request, in order.
 //
 // If no batch is in flight, a request is sent immediately. Requests that arrive in the meantime form the next
 // batch. A sender is a goroutine that sends one batch after another, and exits when the queue is empty. If a batch
 // is slow, a new goroutine takes over its sender's role, so that one slow shard doesn't block the queue.
+//
+// An admission is the write that creates an operation. An owner holds the lease of an existing operation, and its
+// requests have priority.
 //
 // Unlike in pgstore, a batch isn't a transaction, so it needs neither a lock order nor a retry.
 type queue[Q, A any] struct {
@@ -53,6 +57,8 @@ func (m *batchItem[Q, A]) hasPriority() bool { return m.priority }
 
 // submit sends a request and waits for its response, or until ctx is done. In a transaction, it bypasses the
 // queue. The caller must be registered with beginCall.
+//
+// errQueueTimeout means that the request was never sent. After any other timeout or cancellation, it may take effect.
 func (q *queue[Q, A]) submit(ctx context.Context, request Q) (none A, _ error) {
 	if ctx.Err() != nil {
 		return none, ctx.Err()
@@ -163,7 +169,8 @@ func countPriority[Q, A any](items []*batchItem[Q, A]) (n int) {
 
 // batchTimeout returns how long a batch can take, including the wait for a majority. MongoDB must abort an
 // admission after AdmissionBound [P2]. A batch of only owners' writes gets longer, because those writes are
-// conditional on the row's state, and so are harmless however late they are.
+// conditional on the row's state, and so are harmless however late they are. The driver sends the
+// timeout to MongoDB as maxTimeMS.
 func (q *queue[Q, A]) batchTimeout(batch []*batchItem[Q, A]) time.Duration {
 	t := &q.store.identity.Timings
 	if countPriority(batch) == len(batch) {

@@ -54,6 +54,7 @@ func (s *Store) view(ctx context.Context) (v view, err error) {
 	}
 	switch {
 	case age >= limit:
+		// The nil session keeps the query out of the caller's transaction.
 		if r, err = s.snapshots.submit(mongo.NewSessionContext(ctx, nil), struct{}{}); err != nil {
 			return v, err
 		}
@@ -68,13 +69,14 @@ func (s *Store) viewOf(r *settingsSnapshot) view {
 	v := view{settings: &r.Settings, now: read.Add(time.Since(r.received)).Truncate(time.Microsecond)}
 	v.ahead = max(0, time.Unix(int64(r.Cluster.T), 0).Sub(read))
 	v.from, v.until = v.now.Add(-t.ClockStepBound), read.Add(v.ahead+t.AdmissionBound)
-	if s.options.now != nil {
+	if s.options.now != nil { // a test's clock
 		v.now = s.options.now()
 	}
 	return v
 }
 
 // viewFor returns a view that is at least as recent as the last write to r, which another instance may have made.
+// An epoch, which increases when an operator invalidates all grants, shows whether the snapshot is older than r.
 func (s *Store) viewFor(ctx context.Context, r *row) (view, error) {
 	v, err := s.view(ctx)
 	if err == nil &&
@@ -93,7 +95,7 @@ func (s *Store) notBefore(v view, r *row) view {
 	return v
 }
 
-// freshView returns a view from a new snapshot.
+// freshView returns a view from a new snapshot. Unlike view, it doesn't report the deployment's problems.
 func (s *Store) freshView(ctx context.Context) (view, error) {
 	r, err := s.snapshots.submit(mongo.NewSessionContext(ctx, nil), struct{}{})
 	if err != nil {
@@ -135,7 +137,7 @@ func (s *Store) refreshSnapshot(ctx context.Context, batch []struct{}) ([]*setti
 }
 
 // A seal is a document's version and the validity period of its last write. Every write sets a new seal, and the
-// collection's validator rejects the write unless From <= Stamp < Until [A4, P2].
+// collection's validator rejects the write unless From <= Stamp < Until [A4, P2]. No cryptography is involved.
 type seal struct {
 	// Version is compared by conditional writes. It is random, so that it also differs from the version of a
 	// purged row with the same ID. It is zero if the document doesn't exist.

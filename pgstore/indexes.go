@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file manages the optional indexes, which an existing store can lack. The server maintains them for the
+// This file manages the optional indexes, which an existing store can lack. PostgreSQL maintains them for the
 // writes of every version of Pawl. If an index is missing, the store runs a slower statement instead.
 
 // The names of the optional indexes.
@@ -34,7 +34,10 @@ type index struct{ name, table, keys, condition string }
 
 // optionalIndexes returns the definitions of the optional indexes. Each is a partial index whose condition only
 // its intended statements include. Otherwise, a plan that was made for an empty table could choose it for
-// another statement, and later scan all of it.
+// another statement, and later scan all of it. The tests against ” and '-infinity' serve only that purpose.
+//
+// The action indexes find duplicates by a hash of the tenant, kind, and details. The statements also compare the
+// values, so a collision can't cause a false match.
 func optionalIndexes() []index {
 	const (
 		details = `split_part(split_part(record, ',"Details":', 2), '},"Why":', 1)` // as in part_quoted.sql
@@ -128,7 +131,7 @@ func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error 
 	if len(s.server.missingIndexes(s.versionAtStart)) == 0 {
 		return nil
 	}
-	defer s.hostMonitor.start()()
+	defer s.hostMonitor.start()() // detects a dead host during the build
 	conn, err := s.connectDirectly(ctx, config)
 	if err != nil {
 		return err
@@ -156,6 +159,7 @@ func (s *Store) buildIndexes(ctx context.Context, config *pgxpool.Config) error 
 				"run pawl migrate as their owner", "realm", s.identity.Realm)
 			return nil
 		case code == "40P01" || code == "42P07" || code == "23505": // a concurrent migration started the same build
+			// Retry. The codes are deadlock_detected, duplicate_table, and unique_violation.
 		case err != nil || len(missing) == 0:
 			return classifyError(err, driver.ErrUnavailable)
 		}

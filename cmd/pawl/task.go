@@ -105,19 +105,20 @@ type admitCommand struct {
 }
 
 // Run creates the operation and prints the task. If the grant or key was already used, it prints the existing operation
-// and returns an error.
+// and returns an error. However, if the action never started and the lease has ended, Run takes the operation over.
 func (c *admitCommand) Run(ctx context.Context) error {
 	r, err := c.buildRequest()
 	if err = cmp.Or(err, checkTimeout(c.Timeout)); err != nil {
 		return err
 	}
-	surviveBrokenPipe()
+	surviveBrokenPipe() // stay alive to release the task if it can't be printed
 	c.callTimeout = c.Timeout
 	return c.withBackend(ctx, func(b backend) error {
 		t, err := worker.Admit(ctx, b, r)
 		if err != nil {
 			return cmp.Or(newTaskView(t).print(), ctx.Err(), err)
 		}
+		// A signal stops the retries, but doesn't cancel a request that acquires or releases the permit.
 		owner, detachedCtx := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())},
 			context.WithoutCancel(ctx)
 		if !c.NoStart {
@@ -154,7 +155,7 @@ func readTaskFromEnv() (body api.Task, _ error) {
 				`export PAWL_TASK="$(pawl task admit …)"`)
 	}
 	body.Operation, body.Task.Token = t.Operation, t.Token
-	body.Elapsed = wait.Start().Elapsed
+	body.Elapsed = wait.Start().Elapsed // not in the JSON; a new permit replaces this stopwatch
 	return body, nil
 }
 
@@ -176,6 +177,7 @@ func (c *startCommand) Run(ctx context.Context) error {
 	}
 	return c.withBackend(ctx, func(b backend) error {
 		owner := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())}
+		// Unlike Permit, Start allows for a task that another process has already used.
 		if err := owner.Start(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 )
 
 // A Rule specifies who must approve a kind of action. It is convertible to approvals.Rule, which documents the fields.
+// Free means auto-approval, and OnlyAsker means requester-only confirmation.
 type Rule struct {
 	Kind, UpTo, Amount, Currency string
 	Free                         bool
@@ -49,7 +50,7 @@ var plainAmount = regexp.MustCompile(`^(?:0|[1-9][0-9]{0,30})(?:\.([0-9]{1,9}))?
 
 const (
 	maxApprovers = 10
-	maxPerDay    = rules.MostPlaces
+	maxPerDay    = rules.MostPlaces // the maximum number of slots in a quota
 )
 
 func (r rule) requesterCanApprove() bool { return r.SelfApproval || r.OnlyAsker }
@@ -65,6 +66,7 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 	r.AnswerWithin = cmp.Or(r.AnswerWithin, min(24*time.Hour, maxLifetime)).Truncate(time.Microsecond)
 	r.StartWithin = cmp.Or(r.StartWithin, min(core.DefaultLifetime, maxLifetime)).Truncate(time.Microsecond)
 	amount, unit, _ := strings.Cut(r.UpTo, " ")
+	// Stray detects a quote or an invisible character at either end of the currency.
 	if form := plainAmount.FindStringSubmatch(amount); form != nil && spelling.Stray(unit) == "" {
 		r.maxAmount, _ = new(big.Rat).SetString(amount)
 		r.decimals, r.limitCurrency = len(form[1]), unit
@@ -138,7 +140,7 @@ func (r rule) checkCompatible(other rule) error {
 	case limited && (r.Amount != other.Amount || r.Currency != other.Currency):
 		return fmt.Errorf("the rule %q reads other fields; all limits of a kind must name the same amount and currency",
 			other)
-	case limited && r.limitCurrency != other.limitCurrency:
+	case limited && r.limitCurrency != other.limitCurrency: // no action can match both
 	case r.compare(other) == 0:
 		return fmt.Errorf("the rule %q is for the same actions; keep one", other)
 	case large.People < small.People,
@@ -153,6 +155,7 @@ func (r rule) checkCompatible(other rule) error {
 }
 
 // ruleFor returns the rule with the smallest limit that covers an action, or ErrRefused if none does [Q7].
+// IDs in square brackets cite the guarantees in docs/internals/contract.md.
 func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 	for _, r := range all {
 		if r.Kind == i.Kind && (r.maxAmount == nil || r.covers(i.Details)) {
@@ -177,7 +180,7 @@ func (all ruleSet) ruleAfterQuota(i driver.Intent) (rule, error) {
 }
 
 // needsCounter reports whether a rule has a daily quota or requester-only confirmation. Those need a driver.Counter,
-// which can lock out the older versions that don't enforce them.
+// which can lock out the older versions of Pawl that don't enforce them.
 func (all ruleSet) needsCounter() bool {
 	return slices.ContainsFunc(all, func(r rule) bool { return r.PerDay > 0 || r.OnlyAsker })
 }
@@ -234,6 +237,7 @@ func (r rule) amountIn(details string) *big.Rat {
 //
 // unambiguous is false if a parent isn't an object, or if a lenient parser could pick another field, such as "Amount"
 // or a literal "refund.amount". The provider could then act on a different amount than the rule checked.
+// Exact duplicates of a name need no check here, because rules.NewIntent rejects them.
 func jsonField(object, path string) (value string, unambiguous bool) {
 	stripSeparators := strings.NewReplacer("_", "", "-", "").Replace
 	for name := range strings.SplitSeq(path, ".") {

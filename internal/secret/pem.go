@@ -12,8 +12,8 @@ import (
 	"unicode/utf8"
 )
 
-// KeyPair reads a certificate chain and its private key from PEM files. Unlike tls.LoadX509KeyPair, it decodes the
-// files with [ReadText], and its errors explain common format problems.
+// KeyPair reads a certificate chain and its private key from PEM files. Unlike tls.LoadX509KeyPair, it accepts
+// UTF-16 and byte order marks (see [ReadText]), and its errors explain common format problems.
 func KeyPair(certificatePath, keyPath string) (tls.Certificate, error) {
 	certificate, err := ReadText(certificatePath)
 	key, keyErr := ReadText(keyPath)
@@ -79,6 +79,7 @@ func AuthorityHint(err error) string {
 			return "; SSL_CERT_FILE can't be used: " + err.Error()
 		}
 	}
+	// Certificates accepts UTF-16 and byte order marks, but crypto/x509 doesn't, so the advice names the encoding.
 	return "; to trust a private certificate authority, set SSL_CERT_FILE to its certificate, " +
 		"in PEM and UTF-8 without a byte order mark"
 }
