@@ -61,7 +61,7 @@ type Options struct {
 	// RepeatWithin is the deduplication window: how long identical calls return the recorded outcome, measured from its
 	// first delivery. After that, an identical call creates a new approval request. The default is one hour.
 	RepeatWithin time.Duration
-	// Timeout limits how long an approved tool call runs before its context is canceled. The default is 2 minutes.
+	// Timeout is how long an approved tool call runs before its context is canceled. The default is 2 minutes.
 	Timeout time.Duration
 
 	// Caller returns the user that a call runs for. Only the principal, tenant, and identity provider are used. By

@@ -23,7 +23,7 @@ import (
 // permit from "admit" or "start", and saves the outcome with "report". If the lease expires first, another script can
 // take over with "recover".
 type taskCommand struct {
-	Admit   admitCommand   `cmd:"" help:"Use a grant or key and print the task. Exits with 0 only if you may perform the action now."`
+	Admit   admitCommand   `cmd:"" help:"Use a grant or key and print the task. Unless you pass --no-start, exits with 0 only if you may perform the action now."`
 	Recover recoverCommand `cmd:"" help:"Take over one operation whose owner crashed, and print the task."`
 	Start   startCommand   `cmd:"" help:"Get a call permit to perform the action now."`
 	Report  reportCommand  `cmd:"" help:"Record the action's outcome."`

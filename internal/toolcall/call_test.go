@@ -69,7 +69,7 @@ func TestUnlistedMetaGetsAWarning(t *testing.T) {
 		w.approve(id)
 		w.pass(time.Minute)
 		w.stop()
-		w.has(w.log.String(), "--meta", "tenant")
+		w.has(w.log.String(), "Options.Meta", "tenant")
 		w.lacks(w.log.String()+w.firstMeta(), "secret")
 	})
 }

@@ -195,7 +195,7 @@ func TestCase_CB14_CF7_ANewSession(t *testing.T) {
 		r.Caller.Generation = "8"
 		_, err = p.Execute(w.Context(), r)
 		w.fails("the new session", err, pawl.ErrRefused)
-		if !strings.Contains(fmt.Sprint(err), "Status") {
+		if !strings.Contains(fmt.Sprint(err), "query its status") {
 			w.Errorf("%q doesn't say how to read the outcome", err)
 		}
 		w.ends(p, r, pawl.StatusSucceeded, 1) // [M5]
