@@ -104,7 +104,7 @@ func (f amountFormat) format(number, currency string) amount {
 }
 
 func (f amountFormat) decimalsOf(currency string) (decimals int, known bool) {
-	if !currencyCode.MatchString(currency) {
+	if !currencyCode.MatchString(currency) { // iso4217.Lookup would also accept a numeric code
 		return 0, false
 	}
 	currency = strings.ToUpper(currency)
@@ -120,6 +120,7 @@ func (f amountFormat) decimalsOf(currency string) (decimals int, known bool) {
 	return int(code.DecimalPlaces), known
 }
 
+// HTML renders the amount. renderText and renderInline escape the requester's text, so the conversions are safe.
 func (a amount) HTML() template.HTML {
 	switch {
 	case a.Formatted:

@@ -21,7 +21,7 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b drive
 	b.Expiring = len(s.findRequests(now, driver.StageWaiting, func(q *driver.Request) bool {
 		return !now.Before(rules.ExpiringFrom(q))
 	}))
-	abandoned := now.Add(-rules.AbandonedAfter)
+	abandoned := now.Add(-rules.AbandonedAfter) // a notification that was due before this is assumed to have no sender
 	for _, r := range s.rows {
 		for _, n := range r.notices {
 			if n.Problem != "" && n.DueAt.After(abandoned) {
@@ -31,7 +31,7 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (b drive
 		if r.request != nil && r.request.Problem != "" && r.request.NoticeAt.After(abandoned) {
 			b.Undelivered++
 		}
-		if r.request != nil && r.operation == nil {
+		if r.request != nil && r.operation == nil { // a denied or withdrawn request has a revoked operation
 			deadline := r.request.AnswerBy
 			if r.grant != nil {
 				deadline = r.grant.ExpiresAt

@@ -51,8 +51,11 @@ const (
 // Run runs the command at most once for its grant or idempotency key. It returns nil only if the action succeeded, now
 // or in an earlier run.
 //
-// It first checks that the command can start and is approved. Only then does it use up the grant or key by creating
-// ("admitting") the operation. The one process that receives the operation's owner token runs the command.
+// It first checks that the command can start and, with --ask, waits for approval. Only then does it use up the grant or
+// key by creating ("admitting") the operation. The process that owns the operation runs the command.
+//
+// The command line is restricted only if the grant comes from an approval request whose details list the arguments in
+// "command", as with --ask. Any other grant, or a key, allows any command.
 func (c *runCommand) Run(ctx context.Context) error {
 	if c.Command[0] == "--" {
 		c.Command = c.Command[1:]
@@ -91,7 +94,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 			return reportEarlierRun(newTaskView(admitted))
 		}
 		if c.Ask {
-			err = rules.KeepUncertain(err) // [C2] the request is approved, and can still run
+			err = rules.KeepUncertain(err) // [C2] the approved request can still run, so don't imply that it never will
 		}
 		if rules.IsTemporary(err) {
 			return fmt.Errorf("this run didn't start the command: %w", err)
@@ -99,6 +102,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// Compare the command with the approved one again, because awaitApproval can miss the approval request.
 		if err := c.recheckAdmittedTask(ctx, b, admitted, request.Caller); err != nil {
 			return err
 		}
@@ -132,7 +136,7 @@ func reportEarlierRun(t taskView) error {
 	case pawl.StatusSucceeded:
 		display.Errorf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
 	case pawl.StatusAdmitted:
-		if t.Reason != "" {
+		if t.Reason != "" { // the earlier run reported "not sent"; a new call permit clears Reason
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; "+
 				"retry the same command in a few seconds", t.ID)
 		}

@@ -39,6 +39,7 @@ type Task struct {
 //
 // attempt is an optional random ID that the caller reuses when it retries after a lost response. If a request with the
 // same ID created the operation, the caller gets that task, and must call ConfirmTask for the permit [G3].
+// The ID alone isn't enough: the request must also have the same caller, and the same grant or key.
 func (g *Gate) AdmitTask(ctx context.Context, r Request, start bool, attempt string) (t Task, fresh bool, err error) {
 	return g.newTaskExecution(attempt).handleTaskRequest(ctx, r, start)
 }
@@ -90,13 +91,13 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 		}
 		return g.taskHandler(t.Intent.Kind), g.checkKind(t.Intent.Kind)
 	})
-	if x.handler == nil {
+	if x.handler == nil { // the request was rejected, or is a retry
 		return x.replayTask(op, err)
 	}
 	if x.rowExists { // skip the insert: on a slow store, the worker would time out during two writes
 		return x.takeOverTask(ctx, start)
 	}
-	if err := x.acquireTicket(ctx); err != nil {
+	if err := x.acquireTicket(ctx); err != nil { // waits for the concurrency limiter
 		return Task{}, false, err
 	}
 	admitCtx, cancel := context.WithTimeout(ctx, g.writeTimeout())
@@ -113,7 +114,7 @@ func (x *execution) admitTask(ctx context.Context, r Request, start bool) (t Tas
 	case !fresh:
 		return x.takeOverTask(ctx, start)
 	}
-	if g.reporter != nil {
+	if g.reporter != nil { // the store lets ReportTask save a success without reading the row
 		g.taskCache.add(op)
 	}
 	return g.newTask(op, x.handler, start, op.OwnedSince), true, nil
@@ -164,7 +165,7 @@ func (x *execution) takeOverTask(ctx context.Context, start bool) (t Task, fresh
 	}
 	o := g.newOwner(taken, x.handler)
 	t, err = g.StartTask(ctx, t.Token)
-	if err != nil && !rules.IsVerdict(err) {
+	if err != nil && !rules.IsVerdict(err) { // not a definite rejection
 		// The permit may have been written, but no caller will receive this token, so release the permit.
 		detachedCtx := context.WithoutCancel(ctx)
 		g.startWork(func() { o.applyStep(detachedCtx, rules.WithoutPermission(rules.Situation{Holds: true}, err)) })
@@ -190,7 +191,8 @@ func (x *execution) replayTask(op driver.Operation, err error) (_ Task, fresh bo
 	return t, true, nil
 }
 
-// RegisterTasks sets the timings of kinds that workers perform. Call it on a passive gate, before any other method.
+// RegisterTasks sets the timings of kinds that workers perform. Call it before any other method, on a gate that runs
+// no background work (Config.Passive).
 func (g *Gate) RegisterTasks(kinds map[string]timings.Kind) error {
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		if err := g.registerHandler(Handler{Kind: kind, Timings: kinds[kind]}); err != nil {
@@ -268,7 +270,7 @@ func (g *Gate) permitTask(ctx context.Context, token rules.Token, permit permitR
 			c, _ = rules.Report(o, ownership,
 				rules.Outcome{Type: rules.OutcomeFailed, Reason: rules.NeverStarted(o.Reason)}, 0, now)
 		}
-		return c, err
+		return c, err // the store writes c despite the error
 	})
 	if err != nil {
 		return Task{}, err
@@ -325,7 +327,8 @@ func (g *Gate) HandOverTask(ctx context.Context, token rules.Token, reason strin
 	return op, err
 }
 
-// changeVisible is like applyDecision, but returns ErrNotFound for an operation outside the gate's limits.
+// changeVisible is like applyDecision, but returns ErrNotFound for an operation outside the gate's limits: the
+// tenants, kinds, and issuers that it may access.
 func (g *Gate) changeVisible(
 	ctx context.Context, id driver.OperationID, decide driver.Decision,
 ) (driver.Operation, time.Time, error) {
@@ -377,7 +380,7 @@ func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limi
 }
 
 // ResumeTask takes over found.Operation, which must not be nil, if it is due for recovery and workers may perform its
-// kind.
+// kind. The caller must already have checked that the requester may access the operation.
 func (g *Gate) ResumeTask(ctx context.Context, found driver.Known) (_ Task, taken bool) {
 	op, h := *found.Operation, g.taskHandler(found.Operation.Intent.Kind)
 	_, kindErr := g.filterTaskKinds(op.Intent.Kind)

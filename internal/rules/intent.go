@@ -19,7 +19,7 @@ func NewIntent(kind string, details []byte) (driver.Intent, error) {
 		return driver.Intent{}, err
 	}
 	limit := MaxDetails
-	if IsToolKind(kind) {
+	if IsToolKind(kind) { // an MCP tool call carries its content inline
 		limit = MaxToolDetails
 	}
 	object, err := canonical.Object(details, limit)
@@ -35,7 +35,8 @@ func NewIntent(kind string, details []byte) (driver.Intent, error) {
 	return driver.Intent{Kind: kind, Details: string(object)}, err
 }
 
-// A RawIntent is an intent whose details are already encoded as JSON. [Encode] returns its Record unchanged.
+// A RawIntent is an intent whose details are already encoded as JSON. [Encode] returns its Record without
+// validation, so Record must come from [NewIntent] or the store.
 type RawIntent struct{ Record driver.Intent }
 
 // Kind returns the intent's kind.
@@ -74,7 +75,8 @@ func WithTypes(recorded, requested driver.Intent, err error) error {
 }
 
 // ExplainTypes wraps err with the name of a field that has different JSON types in the details a and b. If there is no
-// such field, it returns err. Logs show only the wrapped error, because field names are part of the details [S2].
+// such field, it returns err. Field names are part of the details, and must not be logged [S2], so the hint stays
+// outside the driver.Error, whose text the gate logs.
 func ExplainTypes(err error, a, labelA, b, labelB string) error {
 	field, inA, inB := canonical.OtherType([]byte(a), []byte(b))
 	if field == "" {

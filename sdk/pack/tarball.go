@@ -12,7 +12,7 @@ import (
 )
 
 // buildClientTarball builds the TypeScript client's npm package. It compiles a fresh copy of the source, so that the
-// package can't include files from an earlier build.
+// package can't include files from an earlier build. The working directory must be the repository root.
 func (r release) buildClientTarball(ctx context.Context) error {
 	dir := filepath.Join(r.tempDir, "client")
 	if err := copySource("sdk/typescript", dir); err != nil {
@@ -65,6 +65,7 @@ func copySource(from, to string) error {
 
 // buildCommandTarball builds the pawl command's npm package for one platform. Its "bin" entry is the binary itself,
 // because a JavaScript launcher would receive the signals that are meant for the command.
+// The license identifier comes from the Python client's pyproject.toml.
 func (r release) buildCommandTarball(ctx context.Context, p platform, binary []byte) error {
 	name := "pawl-cli-" + p.npmOS + "-" + p.npmArch
 	dir := filepath.Join(r.tempDir, name)

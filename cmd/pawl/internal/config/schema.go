@@ -36,13 +36,13 @@ func schemaOf(t reflect.Type) map[string]any {
 		return map[string]any{"type": "object", "properties": properties, "additionalProperties": false}
 	case reflect.Map:
 		return map[string]any{"type": "object", "additionalProperties": schemaOf(t.Elem())}
-	case reflect.Slice:
+	case reflect.Slice: // Load also rejects an empty list; omitting the key selects the default
 		return map[string]any{"type": "array", "minItems": 1, "items": schemaOf(t.Elem())}
 	case reflect.Bool:
 		return map[string]any{"type": "boolean"}
 	case reflect.Uint:
 		return map[string]any{"type": "integer", "minimum": 0}
-	case reflect.Array: // Hash is the only array type
+	case reflect.Array: // Hash, a token's SHA-256, is the only array type
 		return map[string]any{"type": "string", "pattern": "^[0-9a-f]{64}$"}
 	default:
 		return map[string]any{"type": "string"}

@@ -31,9 +31,10 @@ type eligibility struct {
 func (a approvers) eligibilityFor(approval desk.Yes) (result eligibility) {
 	request, entry := approval.Request, approval.Entry
 	sender := desk.Sender(request, entry)
+	// entry.Holder is the credential's own principal. entry.By is the approver, for whom the holder may have acted.
 	if c, found := a.credentials[entry.Credential]; found && c.Principal == entry.Holder {
 		result.credential = rules.Limits(c.Limits).Allow(request.For.Tenant, request.Intent.Kind, request.Use.Issuer)
-		// If the holder approved personally, use the credential's scopes, which desk.Sender omits.
+		// If the holder approved personally, use the credential's scopes, which desk.Sender omits. They count as roles.
 		if c.Principal == entry.By {
 			sender = c.Caller()
 		}

@@ -22,8 +22,9 @@ const (
 )
 
 // reloadUntil runs the reload loop until ctx is done. On SIGHUP, it rereads the configuration file. If that file is
-// invalid, it still applies the access settings that it can salvage, so that removed access ends. Between signals, it
-// periodically rereads only the files used for authentication, such as tokens and certificates.
+// invalid, it still applies the access settings that it can salvage, so that removed access ends. Valid new entries can
+// also add access. Between signals, it periodically rereads only the files used for authentication, such as tokens and
+// certificates.
 func (p *process) reloadUntil(ctx context.Context) {
 	var loadErr, applyErr error // loadErr persists until the next signal
 	for {
@@ -42,7 +43,7 @@ func (p *process) reloadUntil(ctx context.Context) {
 				logFailedReload(applyErr)
 			}
 		case <-p.hangups:
-			p.warnings = nil
+			p.warnings = nil // makes p.warn log each warning again
 			var next config.Config
 			next, loadErr = p.load()
 			if loadErr != nil {
@@ -85,7 +86,7 @@ func (p *process) reload(ctx context.Context, c config.Config) error {
 		p.replaced = append(p.replaced, replacedApprovers{approvers: before, at: time.Now()})
 	}
 	if surveyed := p.latestSurvey.Load(); surveyed != nil && !last.hasSameAccess(p.auth.Load()) {
-		p.updateSurvey(surveyed.realm)
+		p.updateSurvey(surveyed.realm) // recomputes who can approve under each rule
 	}
 	p.warnOfUnlistedApprovers()
 	return errors.Join(applyErr, p.invalidateStaleApprovals(ctx, after))
@@ -114,6 +115,8 @@ type replacedApprovers struct {
 //
 // An approval that was authenticated before the reload can be written after this scan. A replaced configuration
 // therefore stays in p.replaced, and later reloads scan again, until no such approval can still be in flight.
+//
+// p.replaced is only in memory. If a restart removes access, the operator must run pawl void.
 func (p *process) invalidateStaleApprovals(ctx context.Context, current approvers) error {
 	if len(p.replaced) == 0 {
 		return nil
