@@ -93,7 +93,7 @@ type Observation struct {
 	OperationID string // the idempotency key of the call
 	Intent      Intent // as the provider recorded it
 	Outcome     Outcome
-	Source      string         // where the report came from, for the operation's history
+	Source      string         // where the report came from, for the operation's history; required
 	For         ObservedCaller // the caller, as the provider recorded it; optional
 }
 
