@@ -143,7 +143,8 @@ func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, err
 // is idempotent.
 //
 // Errors:
-//   - ErrRefused: the user is the requester or lacks the role, or the request is already decided.
+//   - ErrRefused: the user lacks the role, the user is the requester and the rule doesn't allow that, or the request
+//     is already decided.
 //   - ErrExpired: the request has expired, or the review is stale because the request was resubmitted, its rule
 //     changed, or its duplicate warning ([Review.SameAction]) has new information. Read the request again.
 //   - ErrNotFound: the user's tenant has no such request.
