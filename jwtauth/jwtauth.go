@@ -152,7 +152,7 @@ func authenticate(
 	if err != nil {
 		return none, err
 	}
-	// Check typ, so that other JWTs signed with the same keys, such as grants or logout tokens, aren't credentials.
+	// Reject JWTs that declare another typ, such as grants or logout tokens, which can be signed with the same keys.
 	typ, _ := jws.Signatures[0].Protected.ExtraHeaders["typ"].(string)
 	if !slices.Contains([]string{"", "jwt", "at+jwt"}, strings.TrimPrefix(strings.ToLower(typ), "application/")) {
 		return none, driver.Errorf(driver.ErrRefused,
