@@ -80,9 +80,9 @@ type Hooks struct {
 // handler.
 //
 // The middleware stores the response, whatever its status, unless the handler called [NotSent]. While the handler runs,
-// a retry gets 409. If the handler panics or its process crashes, retries get 500, and the handler never runs again for
-// that key. The handler keeps running if the client disconnects. If the response was larger than 64 KiB, or was erased,
-// a retry gets 410.
+// a retry gets 409. If the handler panics or its process crashes, the handler never runs again for that key, and
+// retries get 500 once the operation's lease has ended. The handler keeps running if the client disconnects. If the
+// response was larger than 64 KiB, timed out while streaming, or was erased, a retry gets 410.
 //
 // New panics if gate or caller is nil, or if an option is invalid.
 func New(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *Options) func(http.Handler) http.Handler {
