@@ -40,7 +40,7 @@ type SenderOptions struct {
 	// [driver.EventSettled].
 	Events []string
 	// AllowAddresses lists the private address ranges that the sender may connect to. If it is nil, the receiver must
-	// have a public address and an https URL.
+	// have a public address and an https URL. Any non-nil list also permits an http URL, even to a public address.
 	AllowAddresses []netip.Prefix
 	Logger         *slog.Logger // the default is slog.Default
 
