@@ -10,7 +10,8 @@
 // A call becomes an approval request of the kind "mcp.call", whose details have the fields server, tool, and arguments.
 // If there is no outcome within Options.Wait, the result instructs the agent to call again. Identical calls are
 // deduplicated: they map to the same request. An approved call runs even if the agent has disconnected or the server
-// has restarted. Each caller's approved calls run sequentially, in the order in which they were requested.
+// has restarted. Each caller's approved calls run sequentially, in the order in which they were requested, but a
+// handler that runs past Options.Timeout can overlap with the next call.
 //
 // # Writing a tool handler
 //
@@ -87,8 +88,8 @@ type Options struct {
 // must have been created for gate, and needs a rule for the kind "mcp.call". Add any access control middleware after
 // calling New, so that it also sees the calls for which Pawl replays a recorded result.
 //
-// Close the returned Closer before you close the gate. Close waits for running tools. After that, only exempt tools
-// run.
+// Close the returned Closer before you close the gate. Close waits for running tools, for up to Options.Timeout plus a
+// minute. After that, only exempt tools can start.
 //
 // New returns [pawl.ErrMisconfigured] if an option is invalid, or if server, gate, or desk is nil.
 func New(ctx context.Context, server *mcp.Server, gate *pawl.Gate, desk *approvals.Desk, o Options) (io.Closer, error) {
