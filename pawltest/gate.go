@@ -1,7 +1,7 @@
 // Package pawltest helps you test your handlers, and application code that uses a gate.
 //
-// [Run] injects faults into a handler's calls to your fake provider or sandbox, and fails the test if the handler could
-// perform an action twice. [NewGate] returns an in-memory gate with a fake clock.
+// [Run] injects faults into a handler's calls to your fake provider or sandbox, and fails the test if one of them
+// causes a duplicate action or a false outcome. [NewGate] returns an in-memory gate with a fake clock.
 //
 // For a walkthrough, see https://github.com/pawl-go/pawl/blob/main/docs/guides/test-a-handler.md.
 package pawltest
