@@ -17,4 +17,6 @@
 //     performs the action. Standing counts the outstanding permits.
 //   - The call window is the period after admission in which a provider call may start. It ends at CallBy.
 //   - An observation is an outcome from a source other than the owner's call, such as a webhook or a lookup.
+//
+// IDs such as [G3] refer to docs/internals/contract.md.
 package rules

@@ -10,7 +10,7 @@ import (
 )
 
 // OperationID derives the ID of the operation that uses a grant or an idempotency key. The ID is the row's primary key,
-// so a second use collides with the first [A2].
+// so a second use collides with the first until that row is purged [A2].
 //
 // For a grant, the ID doesn't depend on the caller. A key is scoped to the caller's identity.
 func OperationID(secret [32]byte, use driver.Use, c driver.Caller) driver.OperationID {

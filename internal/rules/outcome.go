@@ -21,7 +21,7 @@ import (
 //
 // A failure implies that the action can be approved again, so it counts only if no other call can have succeeded. That
 // depends on op.Standing, the number of outstanding call permits, each of which represents a call that may have been
-// sent.
+// sent. Only an operator can override this check (Resolution.MayStillRun).
 
 // OutcomeType classifies the result of a provider call or a lookup. The zero value is OutcomeUnknown.
 type OutcomeType uint8
@@ -240,7 +240,8 @@ type Observation struct {
 // Observe returns the change for an observation. sameIntent is whether the observed intent matches op's.
 //
 // An observation with a different intent or caller never settles op. If it is a success, it marks op as a suspected
-// duplicate, unless op is revoked, and moves an unsettled op to Conflict.
+// duplicate, unless op is revoked, and moves an unsettled op to Conflict. During a conflict, a lookup that reports no
+// caller is only logged.
 func Observe(op driver.Operation, observed Observation, sameIntent bool, now time.Time) driver.Change {
 	c := changeBuilder{next: op, now: now}
 	entry := driver.Entry{Type: "observation", Source: observed.Source}

@@ -21,7 +21,7 @@ const (
 	MoveHandOver Move = iota // escalate to an operator, with the reason in the step's outcome
 	MoveLeave                // write nothing, because the operation isn't this owner's to change
 	MoveReport               // report the step's outcome
-	MoveObserve              // record the step's outcome, if the provider reported the approved intent
+	MoveObserve              // record the step's outcome with CompareAndObserve
 	MoveLookUp               // query the provider for the outcome
 	MoveCall                 // acquire a call permit, and call the provider
 )

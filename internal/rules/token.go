@@ -15,7 +15,7 @@ import (
 // A Token is a bearer token that lets a worker act as the owner of one operation. It must be kept secret.
 type Token string
 
-// String hides the token, so that no log shows it by accident [S2].
+// String hides the token in formatted output [S2]. JSON encoding still reveals it.
 func (Token) String() string { return "owner token" }
 
 // GoString hides the token.

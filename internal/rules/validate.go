@@ -134,7 +134,7 @@ func Named(name string) string {
 	return Quoted(name)
 }
 
-// IsNil reports whether v is nil or holds a nil pointer, which would panic later.
+// IsNil reports whether v is nil, or holds a nil pointer, map, slice, function, or channel.
 func IsNil(v any) bool {
 	r := reflect.ValueOf(v)
 	switch r.Kind() {
