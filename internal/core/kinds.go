@@ -48,8 +48,9 @@ func (g *Gate) filterTaskKinds(kinds ...string) ([]string, error) {
 	return left, nil
 }
 
-// AllowOnly makes this gate, and gates joined to it, reject new grants and tasks whose kind isn't in kinds. Nil allows
-// all kinds. Existing operations can still be read, retried, and recovered. Call it before any request.
+// AllowOnly makes this gate, and gates joined to it, reject Issue and new tasks if the kind isn't in kinds. Nil allows
+// all kinds. Execute and approval requests don't check the list, and existing operations can still be read, retried,
+// and recovered. Call it before any request.
 func (g *Gate) AllowOnly(kinds []string) { g.allowedKinds = kinds }
 
 func (g *Gate) checkKind(kind string) error {

@@ -20,10 +20,10 @@ const (
 // A limiter is the gate's concurrency limiter. It lets new operations start only as fast as the store completes writes,
 // and sheds the excess load before anything is written [G2].
 //
-// Each write holds a ticket while it is in flight. With maxWrites in flight, the limiter is busy, and new requests wait
-// in a FIFO queue (acquire). Writes for existing operations count, but never wait (acquireNow), so they have priority
-// over new work. When the queue is at its limit, or too many inserts are unconfirmed, the limiter is full, and rejects
-// new requests immediately.
+// A write holds a ticket while it is in flight. With maxWrites in flight, the limiter is busy, and new requests wait
+// in a FIFO queue (acquire). Writes for existing operations, and background inserts of approved actions, count but
+// never wait (acquireNow). ExecuteTx and recovery's bulk takeovers take no ticket. When the queue is at its limit, or
+// too many inserts are unconfirmed, the limiter is full, and rejects new requests immediately.
 //
 // The queue's limit adapts to about the number of requests that can be served in a quarter of the timeout. It shrinks
 // when requests wait too long or are rejected, and grows with each request that doesn't have to wait.

@@ -19,7 +19,7 @@ func SealInto[T any](s interface{ seal(T) }, value T) { s.seal(value) }
 // Seal wraps value for embedding in a public type.
 func Seal[T any](value T) Sealed[T] { return Sealed[T]{value} }
 
-// Unseal returns the value inside a pawl.Gate, a pawl.Handler, or a pawl.Outcome.
+// Unseal returns the value inside a public type, such as pawl.Gate or approvals.Desk.
 func Unseal[T any](s interface{ unseal() T }) T { return s.unseal() }
 
 // Outcome is the return type of the deprecated pawl.Outcome.Core, whose signature must stay compatible.
