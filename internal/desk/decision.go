@@ -13,8 +13,9 @@ import (
 
 // Answer records a user's approval or denial, and returns the updated request. It is idempotent.
 //
-// seen is the token from the Review that the user read. It identifies the request, and proves what the user saw. If the
-// request has changed since, or an approver hasn't read its current duplicate warning, Answer returns ErrExpired.
+// seen is the token from the Review that the user read. It identifies the request, and the version that was shown. If
+// the request was resubmitted or its rule has changed since, or an approver hasn't read its current duplicate warning,
+// Answer returns ErrExpired. A denial after the user's own approval needs only the ID in seen.
 func (d *Desk) Answer(ctx context.Context, user Person, seen, why string, approve bool) (Review, error) {
 	user, err := user.validate(why)
 	if err != nil {

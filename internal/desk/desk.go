@@ -20,6 +20,8 @@
 //   - Guard: make the store require approval for a kind of action.
 //   - Void: invalidate an approval.
 //   - Notice: a notification.
+//
+// IDs such as [G3] refer to docs/internals/contract.md.
 package desk
 
 import (

@@ -52,7 +52,7 @@ var storedRulePattern = regexp.MustCompile(
 		`( \(the asker counts\))?(?: with the role (.+))?$`)
 
 // parseStoredRule is the inverse of storedText, for rules that require approvers. It fails closed: text that it can't
-// parse becomes a rule with a role that nobody has.
+// parse becomes a rule with the placeholder role "(unknown)".
 func parseStoredRule(text string, people int) rule {
 	var r rule
 	r.People = people

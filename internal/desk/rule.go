@@ -129,7 +129,7 @@ func (r rule) compare(other rule) int {
 
 // checkCompatible returns an error if it is ambiguous which of two rules applies, or if the rule for larger amounts is
 // weaker. An ambiguous amount falls through to a later rule, so a requester could otherwise get the weaker rule by
-// obscuring the amount.
+// obscuring the amount. It can't compare two different roles, and assumes that the one for larger amounts is stricter.
 func (r rule) checkCompatible(other rule) error {
 	small, large, limited := r, other, r.maxAmount != nil && other.maxAmount != nil
 	if r.compare(other) > 0 {
@@ -155,7 +155,6 @@ func (r rule) checkCompatible(other rule) error {
 }
 
 // ruleFor returns the rule with the smallest limit that covers an action, or ErrRefused if none does [Q7].
-// IDs in square brackets cite the guarantees in docs/internals/contract.md.
 func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 	for _, r := range all {
 		if r.Kind == i.Kind && (r.maxAmount == nil || r.covers(i.Details)) {

@@ -34,8 +34,8 @@ func (all ruleSet) requiredRules(req *driver.Request) ([]rule, error) {
 }
 
 // ruleForReopening returns the rule for an expired request that is resubmitted. The stored rule still applies if it is
-// stricter than the current one. A stored rule with an unrelated role is dropped, so that a request can recover from a
-// mistyped role.
+// stricter than the current one. A stored rule that isn't comparable is dropped, even if it requires more approvers, so
+// that a request can recover from a mistyped role.
 func (all ruleSet) ruleForReopening(req *driver.Request, current rule) rule {
 	// A request that once required approvers isn't auto-approved just because quota is available again.
 	if current.PerDay > 0 && rules.LastRuled(req.Log).People > 0 {

@@ -36,7 +36,7 @@ const maxLogEntries = 100
 //
 // The error is nil if the request has a grant or its action has started. It is ErrPending if the request still needs
 // approval after input.Wait, ErrKeyReused if the ID belongs to another intent or caller, and ErrRefused if the request
-// was rejected, denied, or withdrawn.
+// was rejected, denied, or withdrawn. It is ErrExpired if the request expires during the wait.
 func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.OperationID, error) {
 	user, err := user.validate(input.Why)
 	use := driver.Use{Issuer: d.identity.Realm, Namespace: user.Tenant, Name: input.ID}
