@@ -1,5 +1,5 @@
-// Package access is Pawl's authorization layer. The HTTP API, the console, and the commands translate their input into
-// calls on a [Session], and never call a store themselves.
+// Package access is Pawl's authorization layer. The HTTP API, the console, and most commands translate their input into
+// calls on a [Session]. Functions that take a store instead, such as [Release], check no permission.
 //
 // A server creates [Gates] once. For each request, it authenticates a [Credential] and gets a Session from [Gates.As].
 // A command that opens the store itself gets a session with all permissions from [Direct]. Read access.go first.
@@ -9,6 +9,8 @@
 //
 // Many methods accept a named caller: the user on whose behalf the call is made. It defaults to the credential's own
 // caller, and acting as another one requires the OnBehalf permission.
+//
+// IDs such as [G3] refer to docs/internals/contract.md.
 package access
 
 import (
@@ -85,7 +87,8 @@ func New(
 	return g, g.tasks.RegisterTasks(kinds)
 }
 
-// A Session makes calls for one credential. It treats records outside the credential's limits as nonexistent.
+// A Session makes calls for one credential. It treats records outside the credential's limits as nonexistent, except
+// that the people list can add tenants for approval requests (see approvalLimits).
 type Session struct {
 	// Audience selects how error messages spell options.
 	Audience audience.Audience
@@ -106,8 +109,8 @@ func (g Gates) As(c Credential) *Session {
 	return &Session{gates: g, credential: c}
 }
 
-// Need returns ErrRefused unless the credential has a permission. Each method checks its own permission, so call Need
-// only to reject a request early, before reading its body.
+// Need returns ErrRefused unless the credential has a permission. Each method that uses the store checks its own
+// permission, so call Need only to reject a request early, before reading its body.
 //
 // A direct session has all permissions. If its gate failed to start, Need returns that error for all but Audit and
 // Operate.

@@ -14,7 +14,7 @@ import (
 // proxy, and the other commands all build their gates from a Policy, so that each of them enforces every setting.
 type Policy struct {
 	StrictNames bool         // reject new keys and grant IDs that aren't normalized
-	OnlyKinds   []string     // reject new actions of other kinds; nil allows all kinds
+	OnlyKinds   []string     // reject new tasks, and Issue, for other kinds; nil allows all kinds
 	ServerKinds []string     // the kinds that only the server performs, which therefore have no tasks
 	Rules       []desk.Rule  // the approval rules
 	People      *desk.People // the approvers' aliases and roles; nil lists nobody

@@ -23,8 +23,10 @@ var attemptIDPattern = regexp.MustCompile(`^[\w-]{22,64}$`)
 
 // AdmitTask creates an operation for the caller to perform, with a call permit unless body.Start is false.
 //
-// If an earlier request created the operation, even one from the same client, its provider call may be in flight.
-// AdmitTask then returns ErrRefused, and a task that has only the operation.
+// If the operation exists, its provider call may be in flight, so AdmitTask returns ErrRefused, and a task that has
+// only the operation. There are two exceptions. The caller takes over an operation that has no outstanding permit and
+// is due for recovery. A retry with the same body.Attempt gets the original task again, unless its owner has reported.
+// With body.Attempt, both require ConfirmTask before the call.
 func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
 	r, err := s.parseTaskRequest(ctx, body)
 	if err == nil {
@@ -41,8 +43,8 @@ func (s *Session) AdmitTask(ctx context.Context, body api.TaskRequest) (api.Task
 	return viewAdmitted(task, created, watch)
 }
 
-// ReclaimTask recovers the task of an AdmitTask attempt whose response was lost. It never creates an operation, and the
-// returned task doesn't yet allow a provider call. If the operation doesn't exist, it returns ErrNotFound.
+// ReclaimTask recovers the task of an AdmitTask attempt whose response was lost. It can take over an operation as
+// AdmitTask does, but returns ErrNotFound instead of creating one. The returned task doesn't yet allow a provider call.
 func (s *Session) ReclaimTask(ctx context.Context, body api.TaskRequest) (api.Task, error) {
 	r, err := s.parseTaskRequest(ctx, body)
 	if err != nil {
@@ -75,8 +77,8 @@ func (s *Session) parseTaskRequest(ctx context.Context, body api.TaskRequest) (r
 	return r, nil
 }
 
-// viewAdmitted returns the response for a new task. If an earlier request created the operation, it returns only the
-// operation, with ErrRefused.
+// viewAdmitted returns the task if created is true, meaning that this request created, took over, or reclaimed it.
+// Otherwise, it returns only the operation, with ErrRefused.
 func viewAdmitted(task core.Task, created bool, watch wait.Stopwatch) (v api.Task, err error) {
 	if created {
 		return viewTask(task, watch), nil
@@ -203,8 +205,9 @@ func (s *Session) checkTaskToken(operationID string, token rules.Token) error {
 	return nil
 }
 
-// RecoverTasks takes over stalled operations of all callers, so it also requires OnBehalf. The caller owns the returned
-// tasks, even if there is also an error.
+// RecoverTasks starts approved actions that their requesters haven't started, and takes over operations that are due
+// for recovery. It covers all callers, so it also requires OnBehalf. The caller owns the returned tasks, even if there
+// is also an error.
 func (s *Session) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
 	worker := *s
 	// Recovery doesn't act for a user, so the credential's name can stand in for a missing principal.

@@ -11,8 +11,8 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// ResumeTask takes over the caller's own MCP tool call if it has stalled. If the call has ended, the result reports
-// that instead, and how long ago the client received the outcome. It requires Execute.
+// ResumeTask takes over the caller's own MCP tool call if it is due for recovery. If the call has ended, the result
+// reports that instead, and how long ago the client received the outcome. It requires Execute.
 //
 // It returns ErrNotFound for other kinds. Their operations can belong to a handler or a worker, and a takeover would
 // let the caller report an outcome for them.
