@@ -11,7 +11,8 @@ const (
 	draftLifetime = time.Hour
 )
 
-// FormToken returns a CSRF token that is valid only for the current path and user.
+// FormToken returns a CSRF token that is valid only for the current path and caller. Credentials that have no caller
+// share their CSRF tokens.
 func (v *visit) FormToken() string {
 	return v.console.sealer.seal(v.formPurpose(), true, v.console.options.Lifetime)
 }

@@ -119,7 +119,7 @@ func (v *visit) findEarlierCall(later requestView) (earlierCall, error) {
 
 // MustConfirm reports whether the user reached this page by skipping a request or submitting a decision, even a
 // rejected one. The form then requires a checkbox, so that a double click or a held key can't decide a request that the
-// user hasn't read.
+// user hasn't read. The server enforces it only if the request has "previous"; otherwise, the browser does.
 func (v *visit) MustConfirm() bool { return v.Value("previous") != "" || v.Problem != "" }
 
 // submitDecision records an approval or a denial, and redirects to the next request in the user's inbox.

@@ -41,8 +41,8 @@ type OpenID struct {
 	// from which the console then derives the user's permissions on each request. Use at least 32 random bytes, share
 	// them among all instances, and keep them out of the store.
 	//
-	// Without CookieSecret, the cookie contains the whole ID token, of at most 8 KiB. Either kind of cookie stops
-	// granting access when the ID token expires.
+	// Without CookieSecret, the cookie contains the whole ID token, which fits up to about 8 KiB. Either kind of cookie
+	// stops granting access when the ID token expires.
 	CookieSecret string
 
 	// UserInfo makes the console read a user's groups from the userinfo endpoint if the ID token has none. It requires
