@@ -23,8 +23,8 @@ type quotas struct {
 	byAccount map[account]*quota
 }
 
-// An account identifies the requests that share a quota: by credential name, or else by caller, or else by token. A
-// user therefore can't get a larger quota by obtaining more tokens.
+// An account identifies the requests that share a quota: by credential name, or else by caller, or else by token.
+// Obtaining more tokens for the same name, or unnamed tokens for the same caller, therefore doesn't enlarge the quota.
 type account struct {
 	name, identityProvider, tenant, principal, tokenHash string
 
