@@ -22,7 +22,8 @@ import (
 // Each decision carries a "seen" value (Review.Seen), which starts with the request's operation ID and identifies the
 // content that the approver reviewed. The backend uses it to reject a decision on a request that has changed since.
 // Either the command displays the request and prompts for confirmation, or a script passes the value with --seen.
-// Review.Seen is empty if the user can't decide the request now.
+// Review.Seen is empty unless the request awaits this user's decision. If it is empty, the command doesn't prompt, even
+// for a denial that retracts the user's approval.
 type decisionFlags struct {
 	backendFlags
 	outputFlags
@@ -201,7 +202,7 @@ func (a approverFlags) sendDecision(
 	ctx context.Context, b backend, shown approvals.Review, decision, why string,
 ) (_ approvals.Review, report display.Table, _ error) {
 	r, err := b.Answer(ctx, api.Answer{
-		Seen:    cmp.Or(shown.Seen, shown.OperationID), // without Seen, the backend's rejection explains why
+		Seen:    cmp.Or(shown.Seen, shown.OperationID), // the operation ID alone can't add an approval
 		Approve: new(decision == rules.EntryYes),
 		Why:     why,
 		From:    a.from(),

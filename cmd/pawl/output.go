@@ -20,8 +20,8 @@ func (o outputFlags) printFields(v any) error { return o.print(v, display.Fields
 // printReview prints an approval request in full.
 func (o outputFlags) printReview(r approvals.Review) error { return o.printText(r, display.Request(r)) }
 
-// printText prints v with --json, and text otherwise. Package display must already have escaped the text. Printing is a
-// command's last step, so a write error states that the command's changes were made.
+// printText prints v with --json, and text otherwise. Package display must already have escaped the text. Printing is
+// usually a command's last step, so a write error states that the command's changes were made.
 func (o outputFlags) printText(v any, text string) error {
 	const done = "the command has done its work"
 	if o.JSON {

@@ -177,7 +177,8 @@ func (c *startCommand) Run(ctx context.Context) error {
 	}
 	return c.withBackend(ctx, func(b backend) error {
 		owner := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())}
-		// Unlike Permit, Start allows for a task that another process has already used.
+		// An earlier process may hold a permit for this task. Unlike Permit, Start checks for one before it releases a
+		// permit whose response was lost.
 		if err := owner.Start(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
