@@ -34,8 +34,9 @@ const (
 // An endpoint is the transport to an MCP server that uses streamable HTTP. If the server's session expires, the
 // endpoint starts a new one by replaying the client's initialize.
 //
-// A tool call must not run twice, so it follows no redirects, and net/http's automatic retries are disabled for it. It
-// is resent in only one case: its first POST got a 404 for the session, which proves that no tool started.
+// A tool call must not run twice, so it follows no redirects, and net/http's automatic retries are disabled for it. The
+// endpoint resends it in only one case: its first POST got a 404 for the session. That relies on MCP, under which this
+// status means that the server rejected the request without starting a tool.
 type endpoint struct {
 	link       *link
 	client     *http.Client

@@ -24,7 +24,8 @@ var (
 )
 
 // Identify derives the name and the origin of a server for which the operator gave no --name. Arguments and environment
-// variables can contain secrets, so both results include only a short hash of them.
+// variables can contain secrets, so both results include only a short hash of them, apart from the name of the program
+// that a launcher starts.
 //
 // The name determines whether two calls are duplicates. The origin determines whether this process runs a call that
 // another process requested. Variables and headers can select a different account, but can also change on every start,

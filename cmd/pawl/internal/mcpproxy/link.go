@@ -17,7 +17,7 @@ import (
 
 // A transport sends messages to an MCP server, and passes the server's messages to link.receive.
 type transport interface {
-	send(ctx context.Context, m message) error // must not start sending after ctx has ended
+	send(ctx context.Context, m message) error // a process ignores ctx, so sendRequest checks it first
 	close()
 }
 

@@ -1,6 +1,6 @@
 // Package mcpproxy implements pawl mcp, a proxy between Model Context Protocol (MCP) clients and an unmodified MCP
-// server. It passes tool calls to a toolcall.Holder, which holds them until they are approved, and forwards all other
-// messages. Each side can use standard input and output (stdio) or streamable HTTP.
+// server. It passes tool calls that require approval to a toolcall.Holder, which holds them until they are approved,
+// and forwards all other messages. Each side can use standard input and output (stdio) or streamable HTTP.
 //
 // Start with [Serve] for a stdio client or [Listen] for HTTP clients, and then read session.go. A client's message
 // passes through three layers:

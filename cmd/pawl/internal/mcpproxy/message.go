@@ -18,9 +18,9 @@ import (
 // maxMessageBytes limits the size of a message in both directions.
 const maxMessageBytes = 16 << 20
 
-// A message is a JSON-RPC request, notification, or response. The proxy never forwards the bytes that it received. It
-// encodes the parsed message again on one line, so that a server with a different parser can't find a smuggled call in
-// it.
+// A message is a JSON-RPC request, notification, or response. The proxy encodes each parsed message again, on one line
+// and with only these fields, so that a server with a different parser can't find a smuggled call in it. Nested values
+// keep their original spelling.
 type message struct {
 	Version string          `json:"jsonrpc"`
 	ID      jsontext.Value  `json:"id,omitzero"`
