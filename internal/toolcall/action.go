@@ -11,8 +11,9 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// An action is what identical tool calls have in common. Its name includes a hash of the caller and the call, so every
-// process derives the same IDs for its approval requests: NAME, and for reruns NAME/2, NAME/3, and so on.
+// An action is what identical tool calls have in common. Its name includes a hash of the call and of any caller that it
+// names, so every process derives the same IDs for its approval requests: NAME, and for reruns NAME/2, NAME/3, and so
+// on.
 type action struct {
 	name   string
 	tool   string

@@ -51,7 +51,8 @@ func (d *dialog) askClient(ctx context.Context, operation string, question Objec
 }
 
 // acceptAnswer passes a call's params to askClient if they answer the pending question. A call with no requestState, or
-// with that of an earlier question, is only a retry. Any other state gets an *Error, as MCP requires.
+// with that of an earlier question, is only a retry. Any other state gets an *Error, as MCP requires, but only while a
+// question is pending.
 func (d *dialog) acceptAnswer(params Object) error {
 	state := Read[string](params["requestState"])
 	d.mu.Lock()

@@ -30,7 +30,8 @@ type Options struct {
 	Command string // shell command that lists the requests, for messages to the user
 
 	// Origin identifies the proxy's directory and environment, or its HTTP headers, and is appended to each request's
-	// Why. A request from another origin runs in this process only if the agent retries the call here.
+	// Why. A request from another origin runs in this process only if the agent retries the call here. An empty Origin
+	// matches every request.
 	Origin string
 
 	// OnWaiting is called when this holder receives its first call for a pending approval request. It must not block.

@@ -13,7 +13,8 @@ import (
 
 // This file runs each caller's approved tool calls sequentially, in the order in which they were requested [T1]. A job
 // must hold its caller's turn, an in-process lock, to call a tool. It gets the turn only if no earlier job is ready to
-// run, so a request that is still pending doesn't block later ones.
+// run, so a request that is still pending doesn't block later ones. Neither does a tool that has timed out, awaits the
+// client's input, or runs in another process.
 
 // An identity identifies the caller of a request.
 type identity struct {

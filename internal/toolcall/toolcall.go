@@ -1,6 +1,7 @@
 // Package toolcall holds Model Context Protocol (MCP) tool calls until they are approved, and runs each approved call
-// once. It is the transport-independent part of the pawl mcp proxy and of package mcpgate. All state that must survive
-// a crash is stored with the approval requests.
+// at most once. Only a tool in Options.Idempotent is retried after a lost response, and it must deduplicate the calls.
+// The package is the transport-independent part of the pawl mcp proxy and of package mcpgate. All state that must
+// survive a crash is stored with the approval requests.
 //
 // The main type is [Holder]. Start with [Holder.Call] in call.go, which maps a call to an approval request (resolve.go,
 // rerun.go), waits for the request's job (job.go, perform.go), and builds the reply (reply.go).
