@@ -89,8 +89,8 @@ type call struct {
 }
 
 // send sends a request, and retries temporary errors for up to retryTimeout. Retries are safe, because no request
-// starts an action twice [A8]. If any attempt may have taken effect, the error reports that, whatever the last attempt
-// got [C2].
+// starts an action twice [A8]. If any attempt may have taken effect, the error reports that, unless the last response
+// describes the stored state, such as a used grant [C2].
 func (c *Server) send(ctx context.Context, req call) (r response, err error) {
 	var body []byte
 	if req.body != nil {

@@ -87,7 +87,8 @@ func (c *Server) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.
 	return fetch[api.WaitingList](ctx, c, req)
 }
 
-// ReportTask records the outcome of a task. It retries even while the client closes, so that the outcome isn't lost.
+// ReportTask records the outcome of a task. Closing the client doesn't stop its retries, because that could lose the
+// outcome. They still end after retryTimeout.
 func (c *Server) ReportTask(ctx context.Context, operationID string, body api.TaskReport) (api.Operation, error) {
 	req := post("/v1/tasks/{id}/report", body, isOperation)
 	req.retryAfterClose = true
@@ -100,7 +101,7 @@ func (c *Server) ResumeTask(ctx context.Context, operationID string, from api.Fr
 	return fetchByID[api.Resumed](ctx, c, operationID, req)
 }
 
-// RecoverTasks takes over stalled operations. An empty result proves that none was stalled: if an earlier attempt may
+// RecoverTasks takes over stalled operations. An empty result means that it took over none: if an earlier attempt may
 // have taken some over, the error is ErrNotConfirmed [C2].
 func (c *Server) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
 	tasks, uncertain, err := c.recoverTasks(ctx, body, false)
