@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -204,6 +206,21 @@ func renderMarkdown(markdown string) template.HTML {
 		b.WriteString("<p>" + html + "</p>\n")
 	}
 	return template.HTML(b.String())
+}
+
+// newDocsHandler returns the handler of the documentation pages. It renders them on the first request, because that
+// takes far longer than the rest of New, and most servers never show them.
+func (a *API) newDocsHandler() http.Handler {
+	render := sync.OnceValues(renderDocPages)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		pages, err := render()
+		if err != nil {
+			a.logFailure(r.Context(), r.Pattern, err)
+			writeResponse(w, pawl.Operation{}, err)
+			return
+		}
+		pages.serve(w, r)
+	})
 }
 
 func (p docPages) serve(w http.ResponseWriter, r *http.Request) {

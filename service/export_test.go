@@ -13,4 +13,4 @@ func (a *API) Quotas() int {
 }
 
 // Routes returns the calls that an API serves.
-func Routes() []string { return slices.Sorted(maps.Keys(new(API).routes(nil))) }
+func Routes() []string { return slices.Sorted(maps.Keys(new(API).routes())) }
