@@ -133,6 +133,30 @@ func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
 	}
 }
 
+func TestLateSuccessOfAnIdempotentToolCountsUnlessARetrySucceeds(t *testing.T) { // [M3]
+	for want, retryResult := range map[string]jsontext.Value{"late": toolError("busy"), "retried": text("retried")} {
+		for _, delay := range []time.Duration{0, 10 * time.Minute} { // before the retry, and after it
+			inWorld(t, func(w *world) {
+				w.options.Idempotent = []string{"write"}
+				w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+					w.respond(retryResult, nil)
+					<-ctx.Done()
+					return nil, &Late{Wait: func(context.Context) (jsontext.Value, error) {
+						time.Sleep(delay)
+						return text("late"), nil
+					}}
+				})
+				id := w.call("waiting", "write", writeA).id
+				w.approve(id)
+				w.pass(15 * time.Minute)
+				w.equal("the result", w.call("succeeded", "write", writeA).text, want)
+				op := must(w.gate.Get(w.Context(), w.review(id).OperationID, pawl.Caller{Principal: Agent}))
+				w.equal("a suspected duplicate", op.DuplicateSuspected, false)
+			})
+		}
+	}
+}
+
 func TestErrorKeepsItsCodeAndData(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.respond(nil, &Error{Code: 4711, Message: "no account", Data: []byte(`{"field":"account"}`)})

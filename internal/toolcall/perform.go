@@ -99,25 +99,40 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 const maxLateCalls = 100
 
 // awaitLateResponse saves a success that arrives after the timeout, which avoids manual reconciliation [M3]. It ignores
-// a late error, which proves nothing because the call was canceled. It also ignores idempotent tools, which are retried
-// anyway.
+// a late error, which proves nothing because the call was canceled.
 func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
 	ctx, cancel := context.WithCancel(h.lifetime)
 	defer cancel()
 	defer h.lateCalls.Add(-1)
-	if h.lateCalls.Add(1) > maxLateCalls || matchesAny(j.tool, h.options.Idempotent...) {
+	if h.lateCalls.Add(1) > maxLateCalls {
 		cancel()
 	}
 	result, err := late.Wait(ctx)
 	res := callResult{result: result, err: err}
 	out := h.classifyResult(j.tool, true, res)
-	if out.Status != api.Succeeded || matchesAny(j.tool, h.options.Idempotent...) {
+	if out.Status != api.Succeeded {
+		return
+	}
+	// A retry's success is preferred, because it can be worded differently, and two different results would mark the
+	// operation as a suspected duplicate.
+	if matchesAny(j.tool, h.options.Idempotent...) && h.awaitRetries(ctx, j) {
 		return
 	}
 	h.cacheResponse(j, res)
 	if _, err := h.newOwner(t).Report(context.WithoutCancel(ctx), out); err != nil {
 		h.options.Logger.Warn("pawl: cannot record the success of a tool that responded after its timeout",
 			"operation", j.operation, "error", err)
+	}
+}
+
+// awaitRetries waits until j's operation is no longer retried, or until ctx ends, and reports whether it has succeeded.
+func (h *Holder) awaitRetries(ctx context.Context, j *job) (succeeded bool) {
+	for {
+		r, err := h.backend.Review(context.WithoutCancel(ctx), j.operation, j.from.Caller)
+		ended := err == nil && !inProgress(r) || rules.IsVerdict(err)
+		if ended || !wait.Sleep(ctx, idlePollInterval) {
+			return r.Status == api.Succeeded
+		}
 	}
 }
 
