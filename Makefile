@@ -14,7 +14,7 @@ RACE = $(shell go list ./... | grep -vE '$(NO_RACE)')
 HAS_RACE = $(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL))
 RACE_QUEUES := Group|Queue_|OneCommit|LockedRow|CallerLeaves|BusyProcess|RequestsDontWait|HandlesComeAndGo
 RACE_PROXY := HeldCall|Simultaneous|ToolAsksTheUser|CanceledCall|TestListen|TestURL|SessionExpires|ServerDies|KeepsUsersApart
-RACE_TOO_SLOW := TestReleasedServer|TestHistories|TestBrokenLayers|TestWrongDesks
+RACE_TOO_SLOW := TestReleasedServer|TestEveryEntryPoint|TestWrongDesks
 
 # Where fetched test engines are kept.
 export PAWL_CACHE ?= $(CURDIR)/.cache
@@ -23,12 +23,12 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities rest full generated long routers libraries short torture torture-sql torture-mongodb bench pages site fuzz format clean $(PLATFORMS)
+.PHONY: help test setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities rest full simulation simulate generated long routers libraries short torture torture-sql torture-mongodb bench pages site fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-test: setup check platforms demo race race-selection rest generated routers libraries ## everything that must pass before a change lands; names the tests that this machine must skip
+test: setup check platforms demo race race-selection rest simulation generated routers libraries ## everything that must pass before a change lands; names the tests that this machine must skip
 
 setup: ## get the servers and tools that the tests need and this machine lacks
 	test/setup
@@ -86,12 +86,12 @@ else
 	$(TEST) -p 3 -race $(RACE)
 endif
 
-race-selection: ## some tests of the stores' queues, approvals, test/gate, and the MCP proxy, with the race detector
+race-selection: ## some tests of the stores' queues, approvals, test/gate, the simulation, and the MCP proxy, with the race detector
 ifeq ($(HAS_RACE),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
 	$(TEST) -race -run '$(RACE_QUEUES)' ./sqlitestore ./pgstore ./mongostore
-	$(TEST) -race -parallel 6 -skip '$(RACE_TOO_SLOW)' ./approvals ./test/gate
+	$(TEST) -race -parallel 6 -skip '$(RACE_TOO_SLOW)' ./approvals ./test/gate ./test/simulation
 	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
 endif
 
@@ -104,6 +104,30 @@ rest: ## the tests of the packages that make race leaves out
 
 full: ## the tests of all packages, without the race detector
 	$(TEST) -p 4 $(SLOWEST) ./...
+
+# An overlay seeds Go's runtime, so that a seed reproduces its history. See test/simulation/runtime_patches.go.
+OVERLAYS = $(PAWL_CACHE)/simulation
+SIMULATE = go test ./test/simulation -count=1 -vet=off -v -overlay
+
+simulation: ## the simulation with fixed seeds, and with the planted bugs that it must detect
+	go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
+	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestSeed
+	$(MAKE) --no-print-directory -j 2 simulation-seeds simulation-bugs
+
+# Each of these uses one core.
+.PHONY: simulation-seeds simulation-bugs
+simulation-seeds:
+	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestHistories -seeds 2000
+simulation-bugs:
+	go run ./test/simulation/overlay -bugs '$(OVERLAYS)/bugs'
+	$(SIMULATE) '$(OVERLAYS)/bugs/overlay.json' -run TestPlanted -planted -timeout 25m
+
+simulate: ## the simulation with fresh seeds for TIME (default 1m), and its coverage; SEED=N replays one history
+	go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
+	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestHistories -timeout 0 \
+		-coverpkg ./internal/rules,./internal/core,./internal/desk,./internal/worker -coverprofile '$(OVERLAYS)/coverage' \
+		$(if $(SEED),-seed $(SEED) -seeds $(or $(SEEDS),1),-seed 0 -for $(or $(TIME),1m))
+	@awk -f test/simulation/coverage.awk '$(OVERLAYS)/coverage' | sort
 
 generated: ## generated requests to the HTTP API, from 120 random seeds
 	go test -count=3 -vet=off ./service -run FuzzGenerated

@@ -1,0 +1,243 @@
+package simulation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
+)
+
+// This file defines what must hold in every history. It compares the store and the callers' responses with what the
+// simulation itself has recorded, and never calls package rules, which would share that package's bugs.
+//
+// checkResponse and the functions after it take the world's lock. The others need it to be held.
+
+// checkLedger compares the provider's ledger with the operation and with the responses so far.
+func (w *world) checkLedger(o *order) {
+	switch effects, status := o.effects(), o.status(); {
+	case effects > 1: // [A2, E5]
+		w.violatef(o, "the action happened %d times", effects)
+	case o.falseReports:
+	case effects == 0 && status == driver.Succeeded:
+		w.violatef(o, "the operation succeeded without an effect")
+	case effects == 0:
+	case status == driver.Failed || status == driver.Revoked && !w.restored.Load(): // [M3, R1]
+		w.violatef(o, "the action happened, but its operation is %v", status)
+	case o.usesHandlers() && status == driver.Succeeded && !o.hasResult(string(o.records.Operation.Result)):
+		w.violatef(o, "the operation's result isn't the provider's")
+	case o.rejection != "":
+		w.violatef(o, "the action happened despite %s", o.rejection)
+	}
+}
+
+// recordRejection records a response after which a user may assume that the action will never happen.
+func (w *world) recordRejection(o *order, response string) {
+	if !w.restored.Load() { // a restored store has forgotten what happened
+		o.rejection = response
+		w.checkLedger(o)
+	}
+}
+
+// checkCallStart checks that a provider call may start now under its process's permit p, and counts it.
+func (w *world) checkCallStart(ctx context.Context, o *order, p permit, details string) {
+	o.sentCalls++
+	op, slack := o.records.Operation, time.Duration(0)
+	if w.scenario.clockSteps {
+		slack = w.timings.ClockStepBound
+	}
+	timeout, _ := ctx.Deadline()
+	switch age := time.Since(p.at); {
+	case op == nil || op.Standing < o.sentCalls: // [A3, O5]
+		w.violatef(o, "a call starts without its own permit")
+	case age > w.timings.CallWithin:
+		w.violatef(o, "a call starts with an expired permit, which is %v old", age)
+	case w.storeTime().After(op.CallBy.Add(slack)):
+		w.violatef(o, "a call starts after the call window")
+	case timeout.IsZero() || timeout.After(p.leaseUntil): // [O4]
+		w.violatef(o, "a call can outlast its lease")
+	case details != detailsOf(o.amount):
+		w.violatef(o, "a call has other details: %s", details)
+	case o.needsApproval() && !o.autoApproved && len(o.approvers) < 2: // [Q3, Q5, Q11]
+		w.violatef(o, "a call starts without the required approvals")
+	}
+}
+
+// checkAdmission checks a new operation.
+func (w *world) checkAdmission(ctx context.Context, op driver.Operation) {
+	o := w.byID[op.ID]
+	validFor := op.GrantExpiry.Sub(op.CreatedAt)
+	switch {
+	case o.purged: // [P1]
+		w.violatef(o, "a grant is used again after its purge")
+	case op.Caller.IdentityProvider != "": // [A5]
+		w.violatef(o, "another caller has used the grant")
+	case op.Use.IsKey():
+	case validFor < -w.timings.AdmissionLeeway || validFor > w.timings.MaxGrantLifetime+w.timings.IssueSkew: // [A4]
+		w.violatef(o, "a grant is used outside its lifetime")
+	}
+	if c := callOf(ctx); c != nil {
+		c.admitted = true
+		w.checkCall(c)
+	}
+}
+
+func (w *world) checkCall(c *call) {
+	if c.admitted && c.rejected { // [A9, C2]
+		w.violatef(c.order, "a call created the operation, but returned a final rejection")
+	}
+}
+
+// checkOperationChange checks a write that has replaced the row before.
+func (w *world) checkOperationChange(o *order, before *driver.Operation) {
+	w.checkLedger(o)
+	switch op := o.records.Operation; {
+	case before == nil:
+	case op == nil:
+		o.purged = true
+		if !before.Status.Settled() || w.storeTime().Sub(before.SettledAt) < w.timings.RetainOperations { // [P1, P3]
+			w.violatef(o, "the operation is purged too early")
+		}
+	case op.Status < before.Status: // [M2]
+		w.violatef(o, "the status goes back from %v to %v", before.Status, op.Status)
+	case op.Standing < o.sentCalls && !w.restored.Load(): // [C3]
+		w.violatef(o, "a used permit is released")
+	case op.Status == driver.Conflict && !o.mismatchReported:
+		w.violatef(o, "the operation has a conflict without a cause")
+	case op.Status == driver.NeedsReconciliation && before.Status.Open():
+		w.checkEscalation(o)
+	case op.Status == driver.Failed && before.Status != driver.Failed:
+		if op.SettledBy == "" && !o.wasDeclined() && w.isInCallWindow(op) {
+			w.violatef(o, "the operation fails needlessly: nothing declined it, and it could still run")
+		}
+	case op.Takeovers > before.Takeovers && before.Permitted == before.Fence:
+		o.ownerDisrupted = o.ownerDisrupted || w.isOwnerDisrupted(o)
+	}
+}
+
+// isInCallWindow reports whether op's call window is certainly still open, even for a decision before a clock step.
+func (w *world) isInCallWindow(op *driver.Operation) bool {
+	return w.storeTime().Add(w.timings.ClockStepBound).Before(op.CallBy)
+}
+
+// checkEscalation checks that an operator is really needed.
+func (w *world) checkEscalation(o *order) {
+	canRetry := w.scenario.provider.deduplicates && !w.scenario.undeclaredKeys && o.authority != byHTTPKey
+	switch {
+	case o.mismatchReported:
+	case o.sentCalls == 0 && !o.ownerDisrupted: // [G1, G3] the owner knew that, and could have released its permit
+		w.violatef(o, "the operation is escalated needlessly: no call was sent, and nothing disrupted its owner")
+	case canRetry && !o.wasDeclined() && w.isInCallWindow(o.records.Operation):
+		w.violatef(o, "the operation is escalated needlessly: another call would be safe")
+	}
+}
+
+// isOwnerDisrupted reports whether something has kept the holder of o's last permit from the store since it was
+// requested. Faults of unrelated processes and orders are no excuse, and neither are lost messages.
+func (w *world) isOwnerDisrupted(o *order) bool {
+	p := o.lastPermit
+	disruptions := []*deadline{&w.storeDown, &o.delayed, &p.holder.paused, &p.holder.delayed}
+	if p.holder.runsTasks { // its requests can reach any node
+		disruptions = append(disruptions, &w.nodePaused)
+	}
+	return p.unowned || p.holder.exiting.Load() ||
+		slices.ContainsFunc(disruptions, func(d *deadline) bool { return !d.time().Before(p.requestedAt) })
+}
+
+// checkRequestChange follows the new entries in the log of o's approval request, and tracks which approvals count.
+func (w *world) checkRequestChange(o *order, before driver.Known) {
+	request, seen := o.records.Request, 0
+	if request == nil {
+		return
+	}
+	if before.Request != nil {
+		seen = min(len(before.Request.Log), len(request.Log))
+	}
+	for _, entry := range request.Log[seen:] {
+		w.logf(o.name, "the request's log gets %q by %s", entry.Type, entry.By)
+		switch {
+		case entry.Type == "asked": // [Q7] approvals don't survive a renewal
+			clear(o.approvers)
+		case entry.Type == "voided":
+			delete(o.approvers, formerEmployee)
+		case entry.By == o.name || entry.By == "eve": // [Q3] they may not approve
+		case entry.Type == "yes" && slices.Contains(o.sentApprovals, entry.By):
+			o.approvers[entry.By] = true
+		}
+	}
+	if before.Request == nil && o.records.Grant != nil && o.authority == byApproval && o.amount == smallAmount {
+		o.autoApproved = true
+		w.autoApprovals++
+		if w.autoApprovals > dailyQuota { // [Q12]
+			w.violatef(o, "the daily quota is exceeded")
+		}
+	}
+}
+
+// checkResponse checks the result that a caller received for a valid request.
+func (w *world) checkResponse(ctx context.Context, what string, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c := callOf(ctx)
+	o := c.order
+	w.logf(o.name, "%s returns %s", what, describeError(err))
+	switch class := driver.ClassOf(err); {
+	case err == nil:
+		if o.effects() == 0 { // [C1]
+			w.violatef(o, "a caller got a success without an effect")
+		}
+	case class == pawl.ErrFailed || class == pawl.ErrExpired || driver.ReasonOf(err) == "revoked":
+		w.recordRejection(o, "the response "+describeError(err))
+	case class == pawl.ErrKeyReused || class == pawl.ErrInvalid:
+		w.violatef(o, "a valid request is rejected: %v", err)
+	case class == pawl.ErrRefused || class == pawl.ErrMisconfigured || class == pawl.ErrNotFound:
+		c.rejected = true
+		w.checkCall(c)
+	}
+}
+
+// isInProgress reports whether Pawl still has work to do for o.
+func (w *world) isInProgress(o *order) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	stage, _ := w.readRecords(o.id).Stage()
+	return stage == driver.StageApproved || o.status().Open() && !o.awaitsOperator() || o.hasUnsavedSuccess()
+}
+
+// hasUnsavedSuccess reports whether a running process knows of a success that the store doesn't have.
+func (o *order) hasUnsavedSuccess() bool {
+	if o.sawSuccess == nil || o.sawSuccess.exiting.Load() || o.purged {
+		return false
+	}
+	// During a conflict, a task's late report is only logged, because it could be the result of a lookup [M10].
+	onlyLogged := o.status() == driver.Conflict && o.sawSuccess.runsTasks
+	return o.status() != driver.Succeeded && !onlyLogged
+}
+
+// checkProgress checks o after the faults have stopped, and recovery has had time to finish.
+func (w *world) checkProgress(o *order) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch request := o.records.Request; {
+	case o.hasUnsavedSuccess(): // [M3]
+		w.violatef(o, "a success is lost, although %s received it and is still running", o.sawSuccess.name)
+	case o.status().Open() && o.awaitsOperator():
+		o.ownerDisrupted = w.isOwnerDisrupted(o)
+		w.checkEscalation(o)
+	case o.status().Open():
+		w.violatef(o, "the operation is neither settled nor escalated")
+	case request == nil || request.ApprovedAt.IsZero():
+	case o.status() == 0 && w.disrupted.time().Before(request.ApprovedAt): // [Q9]
+		w.violatef(o, "an approved action never started")
+	}
+}
+
+// checkLookupsSettled checks that o doesn't await an operator although a lookup would find its success [G5].
+func (w *world) checkLookupsSettled(o *order) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.scenario.provider.lookups && o.usesHandlers() && o.effects() > 0 && o.status() == driver.NeedsReconciliation {
+		w.violatef(o, "the operation stays escalated needlessly: a lookup finds its success")
+	}
+}

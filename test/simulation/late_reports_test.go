@@ -1,0 +1,74 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// sendLateReports sends false and contradictory outcomes for a settled operation, which it sometimes erases first. The
+// operation can disagree with the ledger afterward, so this happens only at the end of a history.
+func (w *world) sendLateReports(gate *pawl.Gate, o *order) {
+	ctx := context.Background()
+	w.locked(func() { o.falseReports = true })
+	if w.rng.chance(40) {
+		w.logf(o.name, "the operation is erased")
+		must(admin.Erase(ctx, gate.Store(), o.id.String()))
+	}
+	reports := 3
+	if w.rng.chance(2) {
+		reports = rules.MaxEntries + 10
+	}
+	for range reports {
+		before := w.readRecords(o.id).Operation
+		amount, user := pick(w.rng, o.amount, o.amount, "other"), pick(w.rng, o.name, o.name, "other")
+		outcome := pick(w.rng, pawl.Succeeded("other"), pawl.Failed(providerText), pawl.Absent(), pawl.Outcome{})
+		err := gate.Observe(ctx, pawl.Observation{
+			OperationID: o.id.String(),
+			Intent:      o.intent(amount),
+			For:         pawl.ObservedCaller{Principal: &user},
+			Outcome:     outcome,
+			Source:      "webhook",
+		})
+		w.logf(o.name, "a late report of %s for %s returns %s", amount, user, describeError(err))
+		w.checkLateReport(o, before, amount == o.amount && user == o.name)
+	}
+	before := w.readRecords(o.id).Operation
+	_, err := admin.Resolve(ctx, gate.Store(), o.id.String(), admin.Resolution{
+		Succeeded: w.rng.chance(50), MayStillRun: true, By: "operator", Reason: "a correction",
+	})
+	w.logf(o.name, "a late resolution returns %s", describeError(err))
+	w.checkLateReport(o, before, true)
+}
+
+const providerText = "the card is closed"
+
+// checkLateReport checks what a report has changed in the settled operation before. matches is whether the report had
+// the operation's details and caller.
+func (w *world) checkLateReport(o *order, before *driver.Operation, matches bool) {
+	op := w.readRecords(o.id).Operation
+	entries, err := w.store.Entries(context.Background(), o.id)
+	must(err)
+	hasText := slices.ContainsFunc(entries, func(e driver.Entry) bool {
+		return strings.Contains(e.Reason, providerText)
+	})
+	corrected := matches && before.Status == driver.Failed && op.Status == driver.Succeeded && op.Marks != 0
+	switch {
+	case op.Status != before.Status && !corrected: // [M2, M10]
+		w.violatef(o, "a late report changes the status from %v to %v", before.Status, op.Status)
+	case len(before.Result) > 0 && !bytes.Equal(op.Result, before.Result): // [M4]
+		w.violatef(o, "a late report replaces the result")
+	case op.Marks&before.Marks != before.Marks: // [M7]
+		w.violatef(o, "a late report clears the mark of a suspected duplicate")
+	case op.Erased != nil && (hasText || len(op.Result) > 0):
+		w.violatef(o, "a late report restores erased data")
+	case len(entries) > rules.MaxEntries+5: // [M6] only the few entries that change something can exceed the limit
+		w.violatef(o, "the log has %d entries", len(entries))
+	}
+}

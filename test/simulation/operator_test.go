@@ -1,0 +1,135 @@
+package simulation
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
+)
+
+// runOperator resolves random operations while the faults last.
+func (w *world) runOperator() {
+	operator := &process{world: w, name: "operator"}
+	for !w.healed.Load() {
+		time.Sleep(w.rng.upTo(10 * time.Second))
+		operator.resolve(pick(w.rng, w.orders...))
+	}
+}
+
+// resolve records what the provider's ledger shows now. The operator overrides Pawl's warning that the action may still
+// run only if it really can't, and otherwise relies on Pawl to reject a premature failure.
+func (p *process) resolve(o *order) {
+	w := p.world
+	op := w.recordsOf(o).Operation
+	if op == nil {
+		return
+	}
+	resolution := admin.Resolution{By: "operator", Reason: "checked the ledger"}
+	w.locked(func() {
+		resolution.Succeeded = o.effects() > 0
+		resolution.MayStillRun = o.awaitsOperator() && !o.inFlight.isActive() &&
+			time.Since(o.lastPermit.at) > w.timings.CallWithin && (o.authority != byHTTPKey || w.healed.Load())
+	})
+	ctx := withCall(context.Background(), o)
+	_, err := admin.Resolve(ctx, storeLink{Store: w.store, from: p}, op.ID.String(), resolution)
+	w.logf(o.name, "the resolution (succeeded: %v) returns %s", resolution.Succeeded, describeError(err))
+}
+
+// awaitsOperator reports whether Pawl has left the operation to an operator. Nothing can recover an interrupted request
+// of the middleware, so it is listed as stalled instead of being escalated.
+func (o *order) awaitsOperator() bool {
+	if o.authority == byHTTPKey && o.status().Open() {
+		return o.records.Operation.Standing > 0
+	}
+	return o.status() == driver.NeedsReconciliation || o.status() == driver.Conflict
+}
+
+const lastProcess = "last"
+
+// finishOrders runs after all other processes have stopped. A last gate looks up the escalated operations, an operator
+// resolves the rest, and all grants are used again while purge deletes their rows.
+func (w *world) finishOrders() {
+	ctx := context.Background()
+	p := &process{world: w, name: lastProcess}
+	defer w.background.Wait()
+	defer p.stop()
+	gate := p.openGate(true, p.handlers()...)
+	time.Sleep(3 * time.Minute) // until leases have expired, and lookups have caught up
+	must(gate.Recover(ctx))
+	for _, o := range w.orders {
+		w.checkLookupsSettled(o)
+		o.inFlight.await()
+		if op := w.recordsOf(o).Operation; op != nil && !op.Status.Settled() && w.rng.chance(80) {
+			p.resolve(o)
+		}
+		if o.usesHandlers() && o.status().Settled() && w.rng.chance(20) {
+			w.sendLateReports(gate, o)
+		}
+	}
+	for range 3 {
+		time.Sleep(w.timings.RetainOperations/4 + w.rng.upTo(w.timings.RetainOperations/3))
+		_, err := admin.Purge(ctx, gate.Store())
+		must(err)
+		for _, o := range w.orders {
+			if o.usesHandlers() && o.authority != byKey { // a key can run again after its purge [B3]
+				_, err := gate.Execute(ctx, o.request())
+				w.logf(o.name, "a late retry returns %s", describeError(err))
+			}
+		}
+	}
+}
+
+// backUpAndRestore takes a backup, and later follows the documented procedure to restore it: it stops all nodes,
+// replaces the operations, and invalidates all grants.
+func (w *world) backUpAndRestore() {
+	time.Sleep(w.rng.upTo(time.Minute))
+	var backup []*driver.Operation
+	for _, o := range w.orders {
+		backup = append(backup, w.recordsOf(o).Operation)
+	}
+	w.logf(everyone, "the store is backed up")
+	time.Sleep(w.rng.upTo(time.Minute))
+	for i := range w.nodes {
+		w.nodes[i].Load().crash()
+	}
+	w.locked(func() {
+		w.restored.Store(true)
+		for i, o := range w.orders {
+			w.restoreOperation(o, backup[i])
+		}
+		must(admin.InvalidateGrants(context.Background(), w.store))
+		for _, o := range w.orders {
+			o.records = w.readRecords(o.id)
+		}
+	})
+	w.logf(everyone, "the backup is restored")
+	for i := range w.nodes {
+		w.startNode(i)
+	}
+}
+
+// restoreOperation replaces o's row with saved, or deletes it if saved is nil. It keeps o's grant.
+func (w *world) restoreOperation(o *order, saved *driver.Operation) {
+	ctx := context.Background()
+	if o.records.Operation == nil {
+		return
+	}
+	o.rejection, o.sawSuccess = "", nil // a restore loses outcomes
+	o.ownerDisrupted = true
+
+	row := cmp.Or(saved, &driver.Operation{ID: o.id, Status: driver.Failed}) // the latter is long overdue for a purge
+	must(w.store.Change(ctx, o.id, func(driver.Operation, time.Time) (driver.Change, error) {
+		return driver.Change{Write: true, Next: *row}, nil
+	}))
+	_, err := w.store.Purge(ctx, 1)
+	must(err)
+	if g := o.records.Grant; g != nil && saved == nil {
+		_, err := w.store.Issue(ctx, driver.Issuance{
+			StoreID: w.store.Identity().StoreID,
+			ID:      g.ID, Use: g.Use, By: g.By, For: g.For, Intent: g.Intent, Lifetime: o.lifetime,
+		})
+		must(err)
+	}
+}

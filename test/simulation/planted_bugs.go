@@ -1,0 +1,188 @@
+package simulation
+
+import (
+	"slices"
+)
+
+// BugVariable is the environment variable that enables one planted bug by its name, so that one build can contain all.
+const BugVariable = "PAWL_PLANTED_BUG"
+
+// A Bug is a [Patch] that disables one of the product's guards, to prove that the simulation notices. File is relative
+// to the repository. In New, BUG stands for a condition that is true while this bug is enabled.
+type Bug struct {
+	Name           string
+	File, Old, New string
+	DetectedAs     string // a part of the expected violation
+}
+
+// PlantedBugs returns the bugs that the simulation must detect.
+func PlantedBugs() []Bug { return slices.Concat(ownerBugs(), clientBugs(), authorizationBugs()) }
+
+func ownerBugs() []Bug {
+	return []Bug{
+		{
+			Name:       "no call window",
+			File:       "internal/rules/owner.go",
+			Old:        "case !now.Before(op.CallBy):",
+			New:        "case !BUG && !now.Before(op.CallBy):",
+			DetectedAs: "after the call window",
+		},
+		{
+			Name:       "no second time check",
+			File:       "internal/core/owner.go",
+			Old:        "err == nil && sinceAdmission.Elapsed() <= validFor",
+			New:        "err == nil && (BUG || sinceAdmission.Elapsed() <= validFor)",
+			DetectedAs: "expired permit",
+		},
+		{
+			Name:       "a retried attempt takes over with a permit",
+			File:       "internal/core/task.go",
+			Old:        "!start || x.hasAttemptID",
+			New:        "!start || x.hasAttemptID && !BUG",
+			DetectedAs: "escalated needlessly",
+		},
+		{
+			Name:       "a quarter of admissions aren't reclaimed",
+			File:       "internal/core/reclaim.go",
+			Old:        "if x.fence == 0 ||",
+			New:        "if x.fence == 0 || BUG && x.fence%4 == 0 ||",
+			DetectedAs: "escalated needlessly",
+		},
+		{
+			Name:       "a report is retried only during an outage",
+			File:       "internal/core/owner.go",
+			Old:        "if rules.IsVerdict(err) {",
+			New:        "if rules.IsVerdict(err) || BUG && driver.ClassOf(err) != driver.ErrUnavailable {",
+			DetectedAs: "a success is lost",
+		},
+		{
+			Name:       "a takeover forgets the permits",
+			File:       "internal/rules/owner.go",
+			Old:        "c.next.Takeovers++",
+			New:        "c.next.Takeovers++; if BUG { c.next.Standing = 0 }",
+			DetectedAs: "happened 2 times",
+		},
+		{
+			Name:       "a failure counts after several calls",
+			File:       "internal/rules/outcome.go",
+			Old:        "case op.Standing > 1:",
+			New:        "case op.Standing > 1 && !BUG:",
+			DetectedAs: "its operation is failed",
+		},
+		{
+			Name:       "an empty lookup is a failure",
+			File:       "internal/rules/recovery.go",
+			Old:        "case s.Young:",
+			New:        `case BUG: return newReportStep(OutcomeFailed, ""); case s.Young:`,
+			DetectedAs: "its operation is failed",
+		},
+		{
+			Name:       "a mismatched webhook settles",
+			File:       "internal/rules/outcome.go",
+			Old:        "if sameIntent && diff",
+			New:        "if BUG || sameIntent && diff",
+			DetectedAs: "succeeded without an effect",
+		},
+		{
+			Name:       "a former owner's failure settles",
+			File:       "internal/rules/outcome.go",
+			Old:        "&& owner.hasInconclusiveFailure(op)",
+			New:        "&& owner.hasInconclusiveFailure(op) && !BUG",
+			DetectedAs: "its operation is failed",
+		},
+	}
+}
+
+func clientBugs() []Bug {
+	return []Bug{
+		{
+			Name:       "the client trusts any JSON",
+			File:       "internal/remote/response.go",
+			Old:        "!req.shape(top)",
+			New:        "!BUG && !req.shape(top)",
+			DetectedAs: "a success without an effect",
+		},
+		{
+			Name:       "the client reports only its last attempt",
+			File:       "internal/remote/http.go",
+			Old:        "if uncertain {",
+			New:        "if uncertain && !BUG {",
+			DetectedAs: "returned a final rejection",
+		},
+		{
+			Name:       "a second start releases the permit",
+			File:       "internal/worker/permit.go",
+			Old:        "o.Holds = knownUnused &&",
+			New:        "o.Holds = (BUG || knownUnused) &&",
+			DetectedAs: "a used permit is released",
+		},
+		{
+			Name:       "an attempt keeps its task after a report",
+			File:       "internal/core/task.go",
+			Old:        "!ownership.OwesReport(op)",
+			New:        "!BUG && !ownership.OwesReport(op)",
+			DetectedAs: "got its task again",
+		},
+		{
+			Name:       "an idempotent tool's late success is dropped",
+			File:       "internal/toolcall/perform.go",
+			Old:        "h.awaitRetries(ctx, j)",
+			New:        "(BUG || h.awaitRetries(ctx, j))",
+			DetectedAs: "a success is lost",
+		},
+		{
+			Name:       "a worker's report is retried only during an outage",
+			File:       "internal/worker/worker.go",
+			Old:        "if rules.IsVerdict(err) ||",
+			New:        "if rules.IsVerdict(err) || BUG && !rules.IsTemporary(err) ||",
+			DetectedAs: "a success is lost",
+		},
+	}
+}
+
+func authorizationBugs() []Bug {
+	return []Bug{
+		{
+			Name:       "a grant is admitted twice",
+			File:       "internal/rules/terms.go",
+			Old:        "if known.Operation != nil {",
+			New:        "if known.Operation != nil && !BUG {",
+			DetectedAs: "happened 2 times",
+		},
+		{
+			Name:       "a grant covers any details",
+			File:       "internal/rules/terms.go",
+			Old:        "case grant.Intent != op.Intent:",
+			New:        "case grant.Intent != op.Intent && !BUG:",
+			DetectedAs: "other details",
+		},
+		{
+			Name:       "a signed grant never expires",
+			File:       "internal/rules/terms.go",
+			Old:        "case isPastDeadline(op.ExpiresAt,",
+			New:        "case !BUG && isPastDeadline(op.ExpiresAt,",
+			DetectedAs: "used again after its purge",
+		},
+		{
+			Name:       "a grant survives a restore",
+			File:       "internal/rules/terms.go",
+			Old:        "case grant.Epoch != known.Epoch.Number:",
+			New:        "case grant.Epoch != known.Epoch.Number && !BUG:",
+			DetectedAs: "happened 2 times",
+		},
+		{
+			Name:       "an invalidated approval counts",
+			File:       "internal/desk/invalidate.go",
+			Old:        `step.Request.Log[i].Rule = ""`,
+			New:        `if !BUG { step.Request.Log[i].Rule = "" }`,
+			DetectedAs: "without the required approvals",
+		},
+		{
+			Name:       "an exhausted quota approves",
+			File:       "internal/desk/quota.go",
+			Old:        "case taken:",
+			New:        "case taken || BUG:",
+			DetectedAs: "quota is exceeded",
+		},
+	}
+}

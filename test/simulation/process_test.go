@@ -1,0 +1,221 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/service"
+	"github.com/pawl-go/pawl/timings"
+)
+
+const (
+	serverURL   = "http://pawl.test" // never dialed; see proxy
+	bearerToken = "a-bearer-token-that-only-the-simulation-uses"
+	dailyQuota  = 2
+)
+
+// A process is a unit that crashes and pauses as a whole. Goroutines can't be killed or suspended, so a dead process
+// loses all of its messages instead, and a paused process blocks whenever it sends or receives one.
+type process struct {
+	world     *world
+	name      string
+	starting  atomic.Bool // store calls don't fail yet, because a process that can't start does nothing
+	exiting   atomic.Bool // it has crashed, or has begun to shut down
+	dead      atomic.Bool
+	paused    deadline
+	delayed   deadline // until when a message of its background work is delayed
+	closers   []func()
+	runsTasks bool           // it calls the provider with permits from a server
+	client    *client.Client // nil in a node
+}
+
+// A node is a process with a gate, which also serves the HTTP API, webhooks, the middleware, and an MCP tool.
+type node struct {
+	process
+	gate  *pawl.Gate
+	desk  *approvals.Desk
+	mux   *http.ServeMux
+	agent *mcp.ClientSession
+}
+
+func (p *process) crash() {
+	p.world.logf(everyone, "%s crashes", p.name)
+	p.world.disrupted.extend(0)
+	p.exiting.Store(true)
+	p.dead.Store(true)
+	p.world.background.Go(p.stop)
+}
+
+// exit ends p with a crash, or with a graceful shutdown as in a rolling deployment.
+func (p *process) exit() {
+	if p.world.rng.chance(70) {
+		p.crash()
+		return
+	}
+	p.world.logf(everyone, "%s shuts down", p.name)
+	p.exiting.Store(true)
+	p.world.disrupted.extend(0)
+	p.world.background.Go(func() {
+		p.stop()
+		p.dead.Store(true)
+	})
+}
+
+func (p *process) pause(length time.Duration) {
+	p.world.logf(everyone, "%s pauses for %v", p.name, length)
+	p.paused.extend(length)
+	if !p.runsTasks {
+		p.world.nodePaused.extend(length)
+	}
+	p.world.disrupted.extend(length)
+}
+
+func (p *process) stop() {
+	for _, closeOne := range slices.Backward(p.closers) {
+		closeOne()
+	}
+}
+
+func (p *process) closeAtStop(c io.Closer) {
+	p.closers = append(p.closers, func() { _ = c.Close() }) // Close times out if the process is paused
+}
+
+func (p *process) httpClient() *http.Client { return &http.Client{Transport: proxy{from: p}} }
+
+func (w *world) anyNode() *node { return w.nodes[w.rng.below(len(w.nodes))].Load() }
+
+func (w *world) anyWorker() *process { return w.workers[w.rng.below(len(w.workers))].Load() }
+
+func quietLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
+
+func approvalRules() []approvals.Rule {
+	return []approvals.Rule{
+		{Kind: guardedKind, UpTo: smallAmount, Free: true, PerDay: dailyQuota, StartWithin: 2 * time.Minute},
+		{Kind: guardedKind, People: 2, Role: approverRole, AnswerWithin: 20 * time.Second},
+		{Kind: "mcp.call", People: 2, Role: approverRole, AnswerWithin: 15 * time.Minute},
+	}
+}
+
+func (p *process) openGate(passive bool, handlers ...pawl.Handler) *pawl.Gate {
+	w := p.world
+	config := pawl.Config{Passive: passive, Verifier: w.issuer.verifier, Logger: quietLogger()}
+	gate, err := pawl.New(context.Background(), storeLink{Store: w.store, from: p}, &config, handlers...)
+	must(err)
+	p.closeAtStop(gate)
+	return gate
+}
+
+func (w *world) startNode(i int) {
+	n := &node{process: process{world: w, name: fmt.Sprint("node-", i)}, mux: http.NewServeMux()}
+	n.starting.Store(true)
+	defer n.starting.Store(false)
+	var handlers []pawl.Handler
+	if w.scenario.uses(viaGate, viaServer, viaScript) {
+		handlers = n.handlers()
+	}
+	n.gate = n.openGate(false, handlers...)
+	var err error
+	n.desk, err = approvals.New(context.Background(), n.gate, approvalRules()...)
+	must(err)
+	n.serveWebhooks()
+	if w.scenario.uses(viaServer, viaWorker, viaScript) {
+		n.serveAPI()
+	}
+	if w.scenario.uses(viaMiddleware) {
+		n.serveMiddleware()
+	}
+	if w.scenario.uses(viaTool) {
+		n.serveTool()
+	}
+	w.nodes[i].Store(n)
+}
+
+func (n *node) serveAPI() {
+	rights := append(service.AllRights(), service.Approve)
+	tokens := service.Tokens{service.HashToken(bearerToken): {Rights: rights, SignsPeopleIn: true}}
+	kind := n.world.scenario.provider.timings()
+	if n.world.scenario.undeclaredKeys && !n.world.scenario.uses(viaGate, viaServer, viaScript) {
+		kind = timings.Kind{}
+	}
+	api, err := service.New(context.Background(), n.gate, tokens.Authenticate, &service.Options{
+		Verifier:  n.world.issuer.verifier,
+		Tasks:     map[string]timings.Kind{plainKind: kind, guardedKind: kind},
+		Approvals: n.desk,
+		Logger:    quietLogger(),
+	})
+	must(err)
+	n.closers = append(n.closers, api.Stop)
+	n.mux.Handle("/v1/", api)
+}
+
+// newClientProcess returns a process whose Go client has no handlers, and so no goroutines to stop.
+func (w *world) newClientProcess(name string) *process {
+	p := &process{world: w, name: name}
+	p.openClient()
+	return p
+}
+
+func (p *process) openClient(handlers ...pawl.Handler) {
+	options := client.Options{HTTP: p.httpClient(), Passive: p.world.scenario.passiveWorkers, Logger: quietLogger()}
+	var err error
+	p.client, err = client.Open(serverURL, bearerToken, &options, handlers...)
+	must(err)
+	p.closeAtStop(p.client)
+}
+
+// startWorker starts a process that calls the provider outside a gate, with the Go client or in scripts.
+func (w *world) startWorker(i int) {
+	p := &process{world: w, name: fmt.Sprint("worker-", i), runsTasks: true}
+	defer w.workers[i].Store(p)
+	if !w.scenario.uses(viaWorker) {
+		return
+	}
+	p.openClient(p.handlers()...)
+	if !w.scenario.passiveWorkers {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	p.closers = append(p.closers, cancel)
+	w.background.Go(func() {
+		for wait.Sleep(ctx, 10*time.Second+w.rng.upTo(20*time.Second)) {
+			_ = p.client.Recover(ctx) // the next pass retries
+		}
+	})
+}
+
+// handlers returns p's handler for each kind. They use the engine's types, as provider files do, because only those
+// can carry a provider's ID or Retry-After.
+func (p *process) handlers() []pawl.Handler {
+	traits := p.world.scenario.provider
+	var handlers []pawl.Handler
+	for _, kind := range []string{plainKind, guardedKind} {
+		inner := core.Handler{Kind: kind, Timings: traits.timings(), Check: func(core.Call) error { return nil }}
+		inner.Perform = func(ctx context.Context, c core.Call) (rules.Outcome, error) {
+			return p.callProvider(ctx, c.Operation.ID, c.Operation.Intent.Details)
+		}
+		if traits.lookups {
+			inner.Find = func(ctx context.Context, c core.Call) (driver.Intent, rules.Outcome, error) {
+				return p.lookUp(ctx, c.Operation.ID)
+			}
+		}
+		var handler pawl.Handler
+		core.SealInto(&handler, inner)
+		handlers = append(handlers, handler)
+	}
+	return handlers
+}

@@ -1,0 +1,222 @@
+package simulation
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/timings"
+)
+
+const (
+	realm            = "simulation"
+	ordersPerHistory = 6
+	faultPeriod      = 150 * time.Second // outlasts the call window of an early order
+	recoveryLimit    = 15 * time.Minute  // three times recovery's longest backoff
+)
+
+// storeTimings keeps the default leases, and shortens the periods that a history must outlast.
+func storeTimings() timings.Timings {
+	return timings.Timings{
+		RecoveryInterval: 5 * time.Second,
+		CallWindow:       90 * time.Second,
+		MaxGrantLifetime: 19 * time.Minute,
+		RetainOperations: 20 * time.Minute,
+	}
+}
+
+// A world is one history's store, processes, provider, and orders.
+type world struct {
+	*history
+	rng      *random
+	scenario scenario
+	issuer   *issuer
+	store    *memstore.Store
+	timings  timings.Timings
+	orders   []*order
+
+	nodes   [2]atomic.Pointer[node]
+	workers [2]atomic.Pointer[process]
+
+	healed       atomic.Bool // no new fault starts
+	restored     atomic.Bool
+	clockOffset  atomic.Int64 // how far the store's clock is ahead
+	storeDown    deadline
+	nodePaused   deadline // the end of the latest pause of any node
+	providerDown deadline
+	disrupted    deadline // the end of the latest crash, pause, outage, or delay anywhere
+
+	users      sync.WaitGroup // callers and approvers
+	background sync.WaitGroup // everything else, such as messages in flight
+
+	// mu guards the mutable fields of all orders. It is held during each store call, so that the invariants see every
+	// state of a row.
+	mu            sync.Mutex
+	byID          map[driver.OperationID]*order
+	autoApprovals int
+}
+
+// playHistory plays the history that seed selects.
+func playHistory(t *testing.T, seed uint64, issuer *issuer) *world {
+	w := &world{
+		history: &history{},
+		rng:     &random{source: rand.New(rand.NewPCG(seed, 0))},
+		issuer:  issuer,
+		byID:    map[driver.OperationID]*order{},
+	}
+	synctest.Test(t, func(t *testing.T) {
+		cryptotest.SetGlobalRandom(t, seed)
+		w.setUp()
+		w.runWithFaults()
+		w.awaitRecovery()
+		w.shutDown()
+		w.finishOrders()
+	})
+	return w
+}
+
+func (w *world) setUp() {
+	time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // jwtgrant rejects synctest's year 2000
+	var err error
+	w.store, err = memstore.New(&memstore.Options{Realm: realm, Timings: storeTimings(), Now: w.storeTime})
+	must(err)
+	w.timings = w.store.Identity().Timings
+	time.Sleep(2 * w.timings.IssueSkew) // a new store rejects signed grants that could be older than itself
+	w.start = time.Now()
+	w.scenario = chooseScenario(w.rng)
+	w.logf(everyone, "scenario %+v", w.scenario)
+	for i := range ordersPerHistory {
+		w.orders = append(w.orders, w.newOrder(i))
+	}
+	for i := range w.nodes {
+		w.startNode(i)
+	}
+	for i := range w.workers {
+		w.startWorker(i)
+	}
+}
+
+func (w *world) runWithFaults() {
+	for _, o := range w.orders {
+		w.startUsers(o)
+	}
+	if w.scenario.operator {
+		w.users.Go(w.runOperator)
+	}
+	if w.scenario.restore {
+		w.backUpAndRestore()
+	}
+	for time.Since(w.start) < faultPeriod {
+		time.Sleep(w.rng.upTo(15 * time.Second))
+		w.injectFault()
+	}
+	w.healed.Store(true)
+	w.logf(everyone, "no new faults start")
+	w.users.Wait()
+}
+
+// injectFault starts at most one of the faults that affect more than a single message.
+func (w *world) injectFault() {
+	s, i, length := w.scenario, w.rng.below(2), w.rng.upTo(time.Minute)
+	switch choice := w.rng.below(10); {
+	case choice == 0 && s.crashes:
+		w.nodes[i].Load().exit()
+		w.startNode(i)
+	case choice == 1 && s.crashes:
+		w.workers[i].Load().exit()
+		w.startWorker(i)
+	case choice == 2 && s.pauses:
+		w.nodes[i].Load().pause(length)
+	case choice == 3 && s.pauses:
+		w.workers[i].Load().pause(length)
+	case choice == 4 && s.storeOutages:
+		w.logf(everyone, "the store is down for %v", length)
+		w.storeDown.extend(length)
+		w.disrupted.extend(length)
+	case choice == 5 && s.provider.outages:
+		w.logf(everyone, "the provider is down for %v", 2*length)
+		w.providerDown.extend(2 * length)
+	case choice >= 6 && s.clockSteps:
+		offset := w.rng.upTo(w.timings.ClockStepBound)
+		w.logf(everyone, "the store's clock steps by %v", offset-time.Duration(w.clockOffset.Swap(int64(offset))))
+	}
+}
+
+// awaitRecovery waits until Pawl has nothing left to do, for at most recoveryLimit.
+func (w *world) awaitRecovery() {
+	for waited := time.Now(); time.Since(waited) < recoveryLimit; {
+		w.disrupted.await()
+		time.Sleep(w.timings.RecoveryInterval)
+		if !slices.ContainsFunc(w.orders, w.isInProgress) {
+			break
+		}
+	}
+	for _, o := range w.orders {
+		w.checkProgress(o)
+	}
+}
+
+func (w *world) shutDown() {
+	for i := range w.workers {
+		w.workers[i].Load().stop()
+	}
+	for i := range w.nodes {
+		w.nodes[i].Load().stop()
+	}
+	w.background.Wait()
+	w.providerDown.await()
+}
+
+func (w *world) storeTime() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }
+
+// faultChance is true with the given probability, until the faults stop.
+func (w *world) faultChance(percent int) bool { return !w.healed.Load() && w.rng.chance(percent) }
+
+func (w *world) locked(do func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	do()
+}
+
+// A deadline is the end of a condition, such as an outage. The zero value has passed.
+type deadline struct {
+	mu  sync.Mutex
+	end time.Time
+}
+
+// extend makes the condition last for at least length from now.
+func (d *deadline) extend(length time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if end := time.Now().Add(length); end.After(d.end) {
+		d.end = end
+	}
+}
+
+func (d *deadline) time() time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.end
+}
+
+func (d *deadline) isActive() bool { return time.Now().Before(d.time()) }
+
+func (d *deadline) await() {
+	for d.isActive() {
+		time.Sleep(time.Until(d.time()))
+	}
+}
+
+// must panics after an error in the simulation's own setup. Unlike t.Fatal, it works on any goroutine.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
