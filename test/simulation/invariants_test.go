@@ -126,7 +126,8 @@ func (w *world) checkEscalation(o *order) {
 	canRetry := w.scenario.provider.deduplicates && !w.scenario.undeclaredKeys && o.authority != byHTTPKey
 	switch {
 	case o.mismatchReported:
-	case o.sentCalls == 0 && !o.ownerDisrupted: // [G1, G3] the owner knew that, and could have released its permit
+	case o.sentCalls == 0 && !o.ownerDisrupted && !o.proxyAddedPermit:
+		// The owner knew that it made no call, and could have released its permit [G1, G3].
 		w.violatef(o, "the operation is escalated needlessly: no call was sent, and nothing disrupted its owner")
 	case canRetry && !o.wasDeclined() && w.isInCallWindow(o.records.Operation):
 		w.violatef(o, "the operation is escalated needlessly: another call would be safe")
@@ -141,7 +142,7 @@ func (w *world) isOwnerDisrupted(o *order) bool {
 	if p.holder.runsTasks { // its requests can reach any node
 		disruptions = append(disruptions, &w.nodePaused)
 	}
-	return p.unowned || p.holder.exiting.Load() ||
+	return p.holder.exiting.Load() ||
 		slices.ContainsFunc(disruptions, func(d *deadline) bool { return !d.time().Before(p.requestedAt) })
 }
 

@@ -56,6 +56,7 @@ type order struct {
 	permits          map[*process]permit // the latest one of each process
 	lastPermit       permit
 	ownerDisrupted   bool     // an owner has lost its permit to a takeover, and a disruption explains that
+	proxyAddedPermit bool     // a proxy's duplicate has added a permit, which its sender may not know about
 	gaveUp           bool     // a script or a tool has reported a failure that isn't in the ledger
 	sentApprovals    []string // who has tried to approve
 	sawSuccess       *process // received the provider's success

@@ -218,10 +218,6 @@ type permit struct {
 	requestedAt time.Time
 	at          time.Time
 	leaseUntil  time.Time
-
-	// unowned is true if a proxy's duplicate added the permit. The holder can have received a rejection of the original
-	// request, and then doesn't know that it has a permit.
-	unowned bool
 }
 
 // observePermit records that the store has added a call permit to op, or has confirmed one.
@@ -231,7 +227,7 @@ func (l storeLink) observePermit(ctx context.Context, op driver.Operation, added
 	p := permit{holder: l.from, requestedAt: time.Now(), at: time.Now(), leaseUntil: op.LeaseUntil}
 	if sender, ok := ctx.Value(originKey{}).(origin); ok && sender.process.runsTasks {
 		p.holder, p.requestedAt = sender.process, sender.sentAt
-		p.unowned = sender.duplicate && (added || o.lastPermit.unowned)
+		o.proxyAddedPermit = o.proxyAddedPermit || sender.duplicate && added
 	}
 	o.permits[p.holder], o.lastPermit = p, p
 	if !w.storeTime().Before(op.CallBy) { // [O5]
