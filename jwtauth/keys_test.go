@@ -53,12 +53,14 @@ func withKeyServer(t *testing.T, test func(*testing.T, *keyServer, service.Authe
 	defer func() { http.DefaultTransport = before }()
 	synctest.Test(t, func(t *testing.T) {
 		s := &keyServer{connections: make(chan net.Conn)}
-		transport := &http.Transport{DisableKeepAlives: true,
+		transport := &http.Transport{
+			DisableKeepAlives: true,
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				ours, theirs := net.Pipe()
 				s.connections <- theirs
 				return ours, nil
-			}}
+			},
+		}
 		http.DefaultTransport = transport
 		go http.Serve(s, s)
 		defer close(s.connections)

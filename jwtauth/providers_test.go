@@ -83,10 +83,12 @@ func TestProviderClaimsMapToCredentials(t *testing.T) {
 			},
 		},
 		"Kubernetes": {
-			jwtauth.IdentityProvider{Issuer: "https://kubernetes.default.svc",
+			jwtauth.IdentityProvider{
+				Issuer: "https://kubernetes.default.svc",
 				Scopes: "sub", Rights: map[string][]service.Right{
 					"system:serviceaccount:billing:worker": {service.Execute, service.Evidence},
-				}},
+				},
+			},
 			`{"aud":["pawl"],"iss":"https://kubernetes.default.svc","kubernetes.io":{"namespace":"billing","serviceaccount":{"name":"worker","uid":"14ee"}},
 			"sub":"system:serviceaccount:billing:worker"}`,
 			service.Credential{
