@@ -12,7 +12,8 @@ import (
 // This file defines what must hold in every history. It compares the store and the callers' responses with what the
 // simulation itself has recorded, and never calls package rules, which would share that package's bugs.
 //
-// checkResponse and the functions after it take the world's lock. The others need it to be held.
+// checkResponse, isInProgress, checkProgress, and checkLookupsSettled take the world's lock. The other functions need
+// it to be held.
 
 // checkLedger compares the provider's ledger with the operation and with the responses so far.
 func (w *world) checkLedger(o *order) {
