@@ -165,6 +165,9 @@ func (s *Store) assumedServerInfo() serverInfo {
 
 // checkVersion returns an error unless this instance can enforce all rules of a store with this schema version.
 func (s *Store) checkVersion(v serverInfo, version int) error {
+	if version == rules.ReservedVersion {
+		return misconfigured("%s", rules.MoveUnfinished)
+	}
 	if newest, obstacle := s.maxSupportedVersion(v); version < 1 || version > newest {
 		return misconfigured("the tables have the version %d: %s", version, obstacle)
 	}

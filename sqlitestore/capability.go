@@ -186,13 +186,22 @@ func (a storedTimings) encode(version int) (string, error) {
 	return string(text), err
 }
 
-// decodeTimings reverses encode. It returns ErrMisconfigured for a schema version that this build doesn't support.
+// decodeTimings reverses encode. It returns ErrMisconfigured for a schema version that this build doesn't support, and
+// for a store that has moved.
 func decodeTimings(text string, h hooks) (a storedTimings, version int, err error) {
 	wrapped := struct {
 		Version   int
 		Agreement json.RawMessage
+		MovedTo   string // written by pawl migrate --from
 	}{Agreement: []byte(text)}
 	err = json.Unmarshal([]byte(text), &wrapped)
+	if wrapped.MovedTo != "" { // [A15]
+		return a, 0, &driver.Error{
+			Class: driver.ErrMisconfigured,
+			Text:  rules.StoreMoved(wrapped.MovedTo),
+			Cause: rules.ErrSealed,
+		}
+	}
 	if version = wrapped.Version; version != 0 &&
 		!slices.ContainsFunc(h.capabilities(), func(c capability) bool { return c.ruleVersion == version }) {
 		return a, 0, driver.Errorf(driver.ErrMisconfigured,

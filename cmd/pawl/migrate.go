@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/move"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -18,13 +20,14 @@ import (
 type migrateCommand struct {
 	storeFlags
 	actorFlags
+	From         *string                  `placeholder:"sqlite:PATH" help:"Move this SQLite store into an empty PostgreSQL schema, and seal the file. Stop all instances first. If the move is interrupted, run it again."`
 	Print        bool                     `help:"Print the SQL that creates the tables, without changing anything."`
 	AdoptTimings map[string]time.Duration `placeholder:"FIELD=DURATION" help:"Change a stored duration that all instances share, such as PurgeMargin=1m. Stop all instances first."`
 	AdoptClock   bool                     `help:"SQLite only. Accept the host's clock even though it is behind the store's last write, and invalidate all grants issued before now."`
 	Replicated   *bool                    `negatable:"" help:"PostgreSQL only. Start or stop requiring that a standby has each write before Pawl confirms it. Stop all instances first."`
 }
 
-// Run creates the store if it doesn't exist, adds missing tables, and checks that the store can create operations. It
+// Run creates or moves the store, adds missing tables, and checks that the store can create operations. It
 // changes a stored setting only if a flag specifies it.
 func (c *migrateCommand) Run(ctx context.Context) error {
 	ctx = c.contextWithActor(ctx)
@@ -33,10 +36,19 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		return err
 	}
 	adopted, err := timings.Agreed(c.AdoptTimings).Timings()
+	if err != nil {
+		return driver.Errorf(driver.ErrInvalid, "--adopt-timings: %w", err)
+	}
+	if c.From != nil {
+		if err := c.moveTo(ctx, store); err != nil {
+			return err
+		}
+	}
+	if c.AdoptClock && store.URL != "" {
+		display.Warn("--adopt-clock has no effect, because this isn't a SQLite store")
+	}
 	replicated := c.Replicated != nil && *c.Replicated
 	switch {
-	case err != nil:
-		return driver.Errorf(driver.ErrInvalid, "--adopt-timings: %w", err)
 	case store.Mongo() && replicated:
 		return driver.Errorf(driver.ErrInvalid,
 			"--replicated needs a PostgreSQL store; on MongoDB, a majority always confirms each write")
@@ -60,7 +72,7 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 	default:
 		err = pgstore.Migrate(ctx, store.URL, &pgstore.Options{
 			Schema: store.Schema, Timings: adopted, AdoptTimings: true,
-			Replicated: replicated, AdoptReplicated: c.Replicated != nil,
+			Replicated: replicated, AdoptReplicated: c.Replicated != nil, MustExist: c.From != nil,
 		})
 	}
 	if err != nil {
@@ -75,4 +87,20 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		return nil
 	})
 	return rules.After("the migration is complete", err)
+}
+
+// moveTo moves the store that --from names. An empty --from, as from an unset variable, is an error, because the command
+// would otherwise create an empty store.
+func (c *migrateCommand) moveTo(ctx context.Context, target storeurl.Address) error {
+	source, err := storeurl.Parse(*c.From, "")
+	switch {
+	case err != nil || source.Path == "":
+		return driver.Errorf(driver.ErrInvalid, "--from must be sqlite:PATH; only a SQLite store can be moved")
+	case target.URL == "" || target.Mongo():
+		return driver.Errorf(driver.ErrInvalid,
+			"--from moves a store only to PostgreSQL; specify a postgres:// URL with --store or in the configuration")
+	case c.Print:
+		return driver.Errorf(driver.ErrInvalid, "--print can't be combined with --from")
+	}
+	return move.Run(ctx, source.Path, target, func(line string) { display.Errorf("%s\n", line) })
 }

@@ -64,6 +64,7 @@ func TestBinariesStayCompatible(t *testing.T) {
 		t.Run("configuration values", v.testConfigurationValues)
 		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
 		t.Run("side by side", v.mixed(v.testRollingUpgrade))
+		t.Run("move", v.testMove)
 		if release == releasedtest.First {
 			return
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
@@ -141,16 +142,26 @@ func (a Address) Beside() (_ Address, remove func() (location string, err error)
 	return a, func() (string, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // clean up even after Ctrl-C
 		defer cancel()
-		config, err := pgxpool.ParseConfig(a.URL) // strip the pool's parameters and Pawl's, which the server rejects
-		if err != nil {
-			return "schema " + a.Schema, err
-		}
-		delete(config.ConnConfig.RuntimeParams, "pawl_durable_storage")
-		conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
+		conn, err := a.ConnectPostgres(ctx)
 		if err == nil {
 			defer conn.Close(ctx)
 			_, err = conn.Exec(ctx, "DROP SCHEMA IF EXISTS "+a.Schema+" CASCADE")
 		}
 		return "schema " + a.Schema, err
 	}, nil
+}
+
+// ConnectPostgres opens a plain connection to a PostgreSQL store's database. The caller must close it.
+func (a Address) ConnectPostgres(ctx context.Context) (*pgx.Conn, error) {
+	config, err := pgxpool.ParseConfig(a.URL) // strip the pool's parameters and Pawl's, which the server rejects
+	if err != nil {
+		return nil, err
+	}
+	c := config.ConnConfig
+	delete(c.RuntimeParams, "pawl_durable_storage")
+	c.RuntimeParams["client_encoding"] = "UTF8"
+	c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // a pooler may be in between
+	c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 10*time.Second)
+	return pgx.ConnectConfig(ctx, c)
 }

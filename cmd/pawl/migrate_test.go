@@ -1,0 +1,34 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+)
+
+func TestMovePage(t *testing.T) {
+	d := newReader(t)
+	target := "'" + pgtest.NewDatabase(t) + "'"
+	d.run("pawl migrate; pawl run --key k --kind mail.send --for ci -- true")
+	move := blocksIn(t, "operating/move-to-postgres.md", "sh")[0]
+	for range 2 {
+		d.run(strings.Replace(move, "postgres://pawl@db.example.com/pawl", target, 1))
+	}
+	d.run("! pawl check")
+	if listed := d.run("pawl operations --store " + target); !strings.Contains(listed, "mail.send") {
+		t.Errorf("the operation didn't arrive:\n%s", listed)
+	}
+}
+
+func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
+	target := pgtest.NewDatabase(t)
+	file := "sqlite:" + filepath.Join(t.TempDir(), "pawl.db")
+	wantExit(t, target, "migrate --from=", 2, "sqlite:PATH")
+	wantExit(t, target, "migrate --from pawl.db", 2, "sqlite:PATH")
+	wantExit(t, target, "migrate --print --from "+file, 2, "--print")
+	wantExit(t, file, "migrate --from "+file, 2, "only to PostgreSQL")
+	wantExit(t, target, "migrate --from "+file, 78, "doesn't exist")
+	wantExit(t, target, "check", 78, "has no store")
+}

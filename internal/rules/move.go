@@ -1,0 +1,24 @@
+package rules
+
+import (
+	"errors"
+	"math"
+)
+
+// This file has what the stores need to recognize the two ends of a move from SQLite to PostgreSQL.
+
+// ReservedVersion is the schema version of a PostgreSQL store whose rows haven't arrived yet. No version of Pawl
+// supports it, so no instance can use the store, or create an empty one in its place [A15].
+const ReservedVersion = math.MaxInt32
+
+// MoveUnfinished is the problem that a store with [ReservedVersion] reports.
+const MoveUnfinished = "a move from SQLite to this schema hasn't finished; " +
+	"wait for pawl migrate --from, or if it was interrupted, run it again"
+
+// ErrSealed is the cause of the errors of a SQLite store that has moved.
+var ErrSealed = errors.New("the file is sealed")
+
+// StoreMoved returns the message for a user of a sealed SQLite file.
+func StoreMoved(destination string) string {
+	return "this store has moved to " + destination + "; use that store, and don't delete or replace this file"
+}
