@@ -284,18 +284,27 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 			return d.Facts, err
 		}
 		problem, err := s.probeValidator(ctx, v)
-		if appendIf(&d.Problems, problem != "", "%s", problem); err == nil {
-			err = s.collectCounts(ctx, &d.Facts, v)
+		if err != nil {
+			return d.Facts, err
 		}
+		appendIf(&d.Problems, problem != "", "%s", problem)
+		if d.routed { // the probe reached only one shard
+			if err := s.writeNothing(ctx, majority()); err != nil {
+				return d.Facts, err
+			}
+		}
+		err = s.collectCounts(ctx, &d.Facts, v)
 		return d.Facts, err
 	})
 }
 
-// collectCounts adds the counts and ages of unsettled operations to f. Its first query is linearizable, so it
-// also proves that every shard has a majority.
+// collectCounts adds the counts and ages of unsettled operations to f.
 func (s *Store) collectCounts(ctx context.Context, f *driver.Facts, v view) (err error) {
 	appendIf(&f.Warnings, s.describeClockSkew(v) != "", "%s", s.describeClockSkew(v))
 	f.Settings = append(f.Settings, "realm = "+v.Realm)
+	if !rules.WantsCounts(ctx) {
+		return nil
+	}
 	f.Unsettled, f.Oldest, err = s.countWithAge(ctx, linearizable, v, createdAt, unsettled())
 	if err != nil {
 		return err

@@ -35,9 +35,11 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 		_, _ = s.currentServerInfo(ctx)
 		return nil
 	}
-	// All kinds are already guarded. Check waits until a standby has what was read [A13]. Unlike enableRule, it
+	// All kinds are already guarded. The commit waits until a standby has what was read [A13]. Unlike enableRule, it
 	// doesn't block admissions each time an instance starts.
-	_, err = s.Check(ctx)
+	_, err = withSession(ctx, s, driver.ErrUnavailable, func(ctx context.Context, sess session) (any, error) {
+		return nil, s.probeCommit(ctx, sess)
+	})
 	return err
 }
 

@@ -82,7 +82,7 @@ func (s *Store) tables() []string {
 }
 
 // findDisabled records in v.disabled each capability whose tables are missing or unusable. It removes those
-// tables from v.forbidden and v.rowSecured, so that they don't prevent the store from opening.
+// tables from v.keyless, v.forbidden, and v.rowSecured, so that they don't prevent the store from opening.
 func (v *serverInfo) findDisabled(all []capability) {
 	v.disabled = map[string]string{}
 	for _, c := range all {
@@ -91,6 +91,8 @@ func (v *serverInfo) findDisabled(all []capability) {
 			case !slices.Contains(v.tables, table):
 				v.disabled[c.name] = "the table " + table +
 					" is missing; run pawl migrate as the owner of the other tables"
+			case slices.Contains(v.keyless, table):
+				v.disabled[c.name] = "the table " + table + " has no primary key; " + keylessAdvice
 			case slices.Contains(v.forbidden, table):
 				v.disabled[c.name] = "the role may not read and write the table " + table + "; " + grantAdvice
 			case slices.Contains(v.rowSecured, table):
@@ -101,6 +103,7 @@ func (v *serverInfo) findDisabled(all []capability) {
 	}
 	optional := func(table string) bool { return !slices.Contains(baseTables(), table) }
 	v.forbidden, v.rowSecured = slices.DeleteFunc(v.forbidden, optional), slices.DeleteFunc(v.rowSecured, optional)
+	v.keyless = slices.DeleteFunc(v.keyless, optional)
 }
 
 // checkCapability returns ErrMisconfigured if a capability is disabled.
@@ -145,7 +148,7 @@ func (s *Store) maxSupportedVersion(v serverInfo) (version int, obstacle string)
 	for _, c := range s.capabilities {
 		if c.ruleVersion > 0 && v.disabled[c.name] != "" {
 			return version, fmt.Sprintf("the rule for %s is enabled, but this instance can't use its tables %s; "+
-				"restore a backup if they are lost, or else %s, and restart",
+				"restore a backup if they are lost or lack a primary key, or else %s, and restart",
 				c.name, strings.Join(c.tables, ", "), grantAdvice)
 		}
 		version = max(version, c.ruleVersion)

@@ -31,6 +31,7 @@ var errReadOnly = errors.New("the database is read-only, by default_transaction_
 func isNotPrimary(err error) bool { return errors.Is(err, errStandby) || errors.Is(err, errReadOnly) }
 
 const (
+	diskFullCode = "53100"
 	readOnlyCode = "25006"
 	readOnlyExpr = "pg_catalog.current_setting('default_transaction_read_only')"
 )
@@ -40,6 +41,9 @@ var errUnreplicated = errors.New("the wait for a standby was canceled")
 
 // grantAdvice ends the errors about missing privileges on the tables.
 const grantAdvice = "run the GRANT statements at the end of the migration's SQL (pawl migrate --print)"
+
+// keylessAdvice ends the errors about missing primary keys, which a restore creates last.
+const keylessAdvice = "if a restore was interrupted, restore the backup again"
 
 // rowSecurityAdvice ends the errors about row-level security. Pawl accepts no policy, because a hidden row
 // would look like an unused grant.
@@ -195,6 +199,8 @@ func summarizeError(err error) string {
 		return errStandby.Error()
 	case server != nil && (strings.HasPrefix(server.Code, "28") || isPoolerLoginError(server)):
 		return "the login was rejected, SQLSTATE " + server.Code
+	case server != nil && server.Code == diskFullCode:
+		return "the disk is full, SQLSTATE " + server.Code
 	case server != nil:
 		return "SQLSTATE " + server.Code
 	case errors.Is(err, errStandby):

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -31,6 +30,7 @@ type serverInfo struct {
 	tables          []string // the store's tables that exist
 	indexes         []string // the valid indexes of those tables
 	unlogged        []string // tables that aren't written to the WAL
+	keyless         []string // base tables without a primary key
 	forbidden       []string // base tables that the role may not read or write
 	rowSecured      []string // base tables whose row-level security applies to the role
 	database        string
@@ -48,7 +48,7 @@ func (s *Store) readServerInfo(ctx context.Context, sess session) (v serverInfo,
 		scanRow: func(rows pgx.Rows) error {
 			return rows.Scan(&v.version, &v.versionText, &v.pid, &v.standby, &v.encoding, &v.fsync, &v.fullPages,
 				&v.userValues, &v.canReadCatalogs, &v.canCreate, &v.tables, &v.unlogged, &v.forbidden,
-				&v.rowSecured, &v.database, &v.isolation, &v.indexes)
+				&v.rowSecured, &v.database, &v.isolation, &v.indexes, &v.keyless)
 		},
 	})
 	// A pooler reports a process ID of its own when a client connects, which differs from the backend's.
@@ -94,6 +94,7 @@ func (v serverInfo) findProblems(schema string) (all []string) {
 			"restore a backup, or use another schema", schema, strings.Join(v.tables, ", "))
 	problem(len(v.unlogged) > 0, "a crash empties the unlogged tables %s; run ALTER TABLE … SET LOGGED for each",
 		strings.Join(v.unlogged, ", "))
+	problem(len(v.keyless) > 0, "the tables %s have no primary key; "+keylessAdvice, strings.Join(v.keyless, ", "))
 	problem(len(v.forbidden) > 0, "the role may not read and write the tables %s; "+grantAdvice,
 		strings.Join(v.forbidden, ", "))
 	problem(len(v.rowSecured) > 0, "row-level security applies to the role in the tables %s; "+rowSecurityAdvice,
@@ -101,7 +102,7 @@ func (v serverInfo) findProblems(schema string) (all []string) {
 	return all
 }
 
-// collectFacts returns the problems, warnings, settings, and operation counts of an existing store.
+// collectFacts returns the problems, warnings, and settings of an existing store.
 func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts, err error) {
 	v, err := s.readServerInfo(ctx, sess)
 	if err != nil {
@@ -151,16 +152,6 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 	if standbyMissing {
 		f.Warnings = append(f.Warnings, noStandbyWarning)
 	}
-	err = sess.run(ctx, statement{
-		sql:  s.sql["count"],
-		args: []any{rules.StalledAfter(t)},
-		scanRow: func(rows pgx.Rows) error {
-			return rows.Scan(&f.Unsettled, &f.Waiting, &f.Stalled, &f.Oldest, &f.OldestWaiting, &f.OldestOpen)
-		},
-	})
-	if err != nil {
-		return f, err
-	}
 	m, err := s.readMeta(ctx, sess)
 	if err != nil {
 		return f, err
@@ -177,25 +168,6 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 		f.Problems = append(f.Problems, problem)
 	}
 	return f, err
-}
-
-// Check verifies that the store can commit a write, and reports the deployment's settings, problems, and
-// warnings. It implements [driver.Store].
-func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
-	return withSession(ctx, s, driver.ErrUnavailable, func(ctx context.Context, sess session) (driver.Facts, error) {
-		written := false
-		err := sess.run(ctx, statement{
-			sql:     s.sql["confirm"],
-			scanRow: func(pgx.Rows) error { written = true; return nil },
-		})
-		if err == nil && !written {
-			err = s.checkSession(ctx, sess)
-		}
-		if err != nil {
-			return driver.Facts{}, err
-		}
-		return s.collectFacts(ctx, sess)
-	})
 }
 
 // Stats returns statistics about the store's connections, in the format of database/sql. Package telemetry

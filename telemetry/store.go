@@ -32,11 +32,14 @@ type storeCollector struct {
 
 	mu     sync.Mutex // guards the cached result below
 	readAt time.Time
-	err    error
 	facts  storeFacts
 }
 
 type storeFacts struct {
+	up       bool
+	problems int
+	counted  bool // the fields below are set
+
 	driver.Facts
 	backlog access.Backlog
 	overdue time.Duration // how far the purge is behind
@@ -48,7 +51,7 @@ func newStoreCollector(store driver.Store) *storeCollector {
 	}
 	return &storeCollector{
 		store:    store,
-		up:       desc("pawl_store_up", "1 if this instance can write to the store and read from it, otherwise 0."),
+		up:       desc("pawl_store_up", "1 if the store accepts new operations from this instance, otherwise 0."),
 		problems: desc("pawl_store_problems", "Settings of the store that break a guarantee."),
 		open: desc("pawl_operations_open",
 			"Operations that an instance works on, or that recovery will take over."),
@@ -105,13 +108,18 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 		send(s.waits, prometheus.CounterValue, float64(stats.WaitCount))
 		send(s.waited, prometheus.CounterValue, stats.WaitDuration.Seconds())
 	}
-	facts, err := s.readCachedFacts()
-	if err != nil { // omit the other gauges instead of reporting stale values
-		send(s.up, prometheus.GaugeValue, 0)
+	facts := s.readCachedFacts()
+	up := 0.0
+	if facts.up {
+		up = 1
+	}
+	send(s.up, prometheus.GaugeValue, up)
+	if facts.responded() {
+		send(s.problems, prometheus.GaugeValue, float64(facts.problems))
+	}
+	if !facts.counted { // omit the other gauges instead of reporting stale values
 		return
 	}
-	send(s.up, prometheus.GaugeValue, 1)
-	send(s.problems, prometheus.GaugeValue, float64(len(facts.Problems)))
 	send(s.open, prometheus.GaugeValue, float64(facts.Unsettled-facts.Waiting))
 	send(s.oldestOpen, prometheus.GaugeValue, facts.OldestOpen.Seconds())
 	send(s.stalled, prometheus.GaugeValue, float64(facts.Stalled))
@@ -125,18 +133,33 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	send(s.undelivered, prometheus.GaugeValue, float64(facts.backlog.Undelivered))
 }
 
-// readCachedFacts runs the store's health check, and caches the result or error for storeCacheTTL.
-func (s *storeCollector) readCachedFacts() (storeFacts, error) {
+// readCachedFacts caches the result of readFacts for storeCacheTTL.
+func (s *storeCollector) readCachedFacts() storeFacts {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.readAt.IsZero() || time.Since(s.readAt) >= storeCacheTTL {
-		ctx, cancel := context.WithTimeout(context.Background(), storeCheckTimeout)
-		defer cancel()
-		s.facts.Facts, s.facts.overdue, s.err = access.Check(ctx, s.store)
-		if s.err == nil {
-			s.facts.backlog, s.err = access.CountBacklog(ctx, s.store, time.Hour)
-		}
+		s.facts = s.readFacts()
 		s.readAt = time.Now()
 	}
-	return s.facts, s.err
+	return s.facts
 }
+
+// readFacts probes the store, and then counts. A count that fails doesn't mean that the store is down.
+func (s *storeCollector) readFacts() storeFacts {
+	ctx, cancel := context.WithTimeout(context.Background(), storeCheckTimeout)
+	defer cancel()
+	probed, err := access.Probe(ctx, s.store)
+	f := storeFacts{up: err == nil, problems: len(probed.Problems)}
+	if !f.responded() {
+		return f
+	}
+	f.Facts, f.overdue, err = access.Check(ctx, s.store)
+	if err != nil {
+		return f
+	}
+	f.backlog, err = access.CountBacklog(ctx, s.store, time.Hour)
+	f.counted = err == nil
+	return f
+}
+
+func (f storeFacts) responded() bool { return f.up || f.problems > 0 }

@@ -18,7 +18,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -166,13 +165,9 @@ func Check(ctx context.Context, s driver.Store) (facts driver.Facts, purgeOverdu
 // Realm returns the name of a store.
 func Realm(s driver.Store) string { return s.Identity().Realm }
 
-// Ready returns an error unless the store confirms a write and reports no problem that would break Pawl's guarantees.
+// Ready returns the error of [Probe] for the gates' store.
 func (g Gates) Ready(ctx context.Context) error {
-	facts, err := g.store.Check(ctx)
-	if err == nil && len(facts.Problems) > 0 {
-		err = driver.Errorf(driver.ErrMisconfigured, "the store can't provide its guarantees: %s",
-			strings.Join(facts.Problems, "; "))
-	}
+	_, err := Probe(ctx, g.store)
 	return err
 }
 

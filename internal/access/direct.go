@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -58,13 +57,9 @@ func CanAdmit(ctx context.Context, s driver.Store) (driver.Facts, error) {
 	t := s.Identity().Timings
 	writeCtx, cancel := context.WithTimeout(ctx, rules.WriteBound(&t))
 	defer cancel()
-	facts, err := s.Check(writeCtx)
+	facts, err := Probe(writeCtx, s)
 	if err != nil {
 		return facts, fmt.Errorf("the store can't admit operations: %w", err)
-	}
-	if len(facts.Problems) > 0 {
-		return facts, driver.Errorf(driver.ErrMisconfigured, "the store can't admit operations: %s",
-			strings.Join(facts.Problems, "; "))
 	}
 	// Starting a gate detects rows that were written with another secret [A2].
 	gate, err := core.New(ctx, s, core.Config{Passive: true}, nil)

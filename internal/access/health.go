@@ -2,10 +2,13 @@ package access
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Unsettled counts the operations without a final outcome that are within a credential's limits.
@@ -80,4 +83,15 @@ func (s *Session) Health(ctx context.Context) (health Health, err error) {
 		health.Since = scannedSince(end)
 	}
 	return health, err
+}
+
+// Probe returns an error unless the store confirms a test write, and reports no problem that would break Pawl's
+// guarantees. It is the one test behind /readyz, pawl_store_up, and pawl check. It overtakes queued admissions and counts
+// nothing, so that neither overload nor a slow query looks like an outage.
+func Probe(ctx context.Context, s driver.Store) (driver.Facts, error) {
+	facts, err := s.Check(wait.WithPriority(rules.WithoutCounts(ctx)))
+	if err == nil && len(facts.Problems) > 0 {
+		err = driver.Errorf(driver.ErrMisconfigured, "%s", strings.Join(facts.Problems, "; "))
+	}
+	return facts, err
 }

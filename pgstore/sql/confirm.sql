@@ -1,4 +1,4 @@
--- Succeeds if an admission would. The row lock is written to the WAL, so the commit waits for the disk and for
+-- Commits as an admission does. The row lock is written to the WAL, so the commit waits for the disk and for
 -- any standby. An UPDATE would leave a dead row version, and while any long transaction is open, every
 -- admission would have to read past it.
 SELECT m.one FROM pawl.meta AS m

@@ -51,8 +51,22 @@ func Parse(name, schema string) (Address, error) {
 	return Address{URL: name, Schema: cmp.Or(schema, "pawl")}, nil
 }
 
-// Inspect reports an existing store's guarantees, settings, and problems, without opening it for use.
-func (a Address) Inspect(ctx context.Context) (facts driver.Facts, err error) {
+// Inspect reports an existing store's guarantees, settings, and problems, without opening it for use. If it can't
+// count the unsettled operations, it only adds a warning.
+func (a Address) Inspect(ctx context.Context) (driver.Facts, error) {
+	facts, err := a.inspect(rules.WithoutCounts(ctx))
+	if err != nil {
+		return facts, err
+	}
+	counted, err := a.inspect(ctx)
+	if err != nil {
+		facts.Warnings = append(facts.Warnings, "unsettled operations can't be counted, and show as 0: "+err.Error())
+		return facts, nil
+	}
+	return counted, nil
+}
+
+func (a Address) inspect(ctx context.Context) (facts driver.Facts, err error) {
 	if a.URL == "" {
 		return sqlitestore.Inspect(ctx, a.Path)
 	}
@@ -72,7 +86,7 @@ func (a Address) Inspect(ctx context.Context) (facts driver.Facts, err error) {
 // With opens an existing store, calls do, and closes the store. It fails if Inspect finds a problem. It never creates a
 // store, because a typo would then select an empty one with no record of earlier actions.
 func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
-	facts, err := a.Inspect(ctx)
+	facts, err := a.inspect(rules.WithoutCounts(ctx))
 	if err != nil {
 		return err
 	}
