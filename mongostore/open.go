@@ -242,6 +242,7 @@ func connect(uri string, o *Options) (*Store, error) {
 	config.SetWriteConcern(&writeconcern.WriteConcern{W: "majority", Journal: new(true)}) // [A3, A11]
 	config.SetReadConcern(readconcern.Majority()).SetReadPreference(readpref.Primary())
 	config.Timeout = nil
+	refreshTLSOnConnect(config, uri, o.Logger)
 	s.txSlots = newTxSlots(config)
 	if s.txSlots != nil {
 		s.listSlots = make(chan struct{}, max(1, cap(s.txSlots)/2))

@@ -3,7 +3,9 @@ package pgstore
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -18,7 +20,8 @@ import (
 // isn't saved in the store, because a backup would carry the declaration to a server for which it is false.
 const durableStorageParam = "pawl_durable_storage"
 
-// buildPoolConfig parses dsn, removes Pawl's own parameter from it, and sets up password rotation.
+// buildPoolConfig parses dsn, removes Pawl's own parameter from it, and sets up the rotation of passwords and
+// certificates.
 func (s *Store) buildPoolConfig(ctx context.Context, dsn string) (*pgxpool.Config, error) {
 	config, err := parseDSN(dsn, s.options.dial)
 	if err != nil {
@@ -51,7 +54,60 @@ func (s *Store) buildPoolConfig(ctx context.Context, dsn string) (*pgxpool.Confi
 			return now.Password, nil
 		})
 	}
+	s.refreshTLSOnConnect(config, dsn)
 	return config, nil
+}
+
+// refreshTLSOnConnect makes the pool reread the CA file and the client's certificate before each new connection. If
+// they can't be read, as while they are being replaced, the connection uses the previous ones.
+func (s *Store) refreshTLSOnConnect(config *pgxpool.Config, dsn string) {
+	usesFiles := func(h *pgconn.FallbackConfig) bool {
+		return h.TLSConfig != nil && (h.TLSConfig.RootCAs != nil || h.TLSConfig.Certificates != nil)
+	}
+	original := hostsOf(&config.ConnConfig.Config)
+	if !slices.ContainsFunc(original, usesFiles) {
+		return
+	}
+	// The environment or a service file may have changed too, which must not redirect or weaken the connection.
+	same := func(a, b *pgconn.FallbackConfig) bool {
+		return a.Host == b.Host && a.Port == b.Port && tlsModeOf(a.TLSConfig) == tlsModeOf(b.TLSConfig)
+	}
+	var last atomic.Pointer[pgconn.Config]
+	last.Store(config.ConnConfig.Config.Copy())
+	next := config.BeforeConnect
+	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
+		if now, err := pgconn.ParseConfig(dsn); err == nil && slices.EqualFunc(original, hostsOf(now), same) {
+			last.Store(now)
+		} else { // don't log err, which quotes the connection string
+			s.options.Logger.WarnContext(ctx, "cannot reread the store's TLS files; using the previous ones")
+		}
+		current := last.Load()
+		c.TLSConfig, c.Fallbacks = current.TLSConfig, current.Fallbacks
+		if next == nil {
+			return nil
+		}
+		return next(ctx, c)
+	}
+}
+
+// hostsOf returns the addresses that a connection tries, in order.
+func hostsOf(c *pgconn.Config) []*pgconn.FallbackConfig {
+	return append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
+}
+
+// A tlsMode is how a connection verifies the server. The zero value is a connection without TLS.
+type tlsMode struct{ encrypted, verifiesHost, verifiesOnlyCA, hasCAFile bool }
+
+func tlsModeOf(c *tls.Config) tlsMode {
+	if c == nil {
+		return tlsMode{}
+	}
+	return tlsMode{
+		encrypted:      true,
+		verifiesHost:   !c.InsecureSkipVerify,
+		verifiesOnlyCA: c.VerifyPeerCertificate != nil,
+		hasCAFile:      c.RootCAs != nil,
+	}
 }
 
 // refreshPasswordOnConnect makes the pool call read before each new connection. If read fails, the connection

@@ -94,7 +94,7 @@ func classifyError(err error, lostClass driver.Class) error {
 			server.Message)
 	case errors.As(err, &server) && server.SeverityUnlocalized == "ERROR" && !isTransient(server):
 		return fmt.Errorf("PostgreSQL rejected one of the store's statements: %w", err)
-	case server == nil && !isOutage(err):
+	case server == nil && !isOutage(err) && !errors.As(err, new(*pgconn.ConnectError)):
 		return fmt.Errorf("the driver rejected one of the store's statements: %w", err)
 	}
 	return &driver.Error{
