@@ -136,6 +136,12 @@ func isStatementCanceled(err error) bool {
 	return ok && server.Code == "57014"
 }
 
+// isConnectionLimit reports whether the server, or PgBouncer, rejected a connection because it has too many.
+func isConnectionLimit(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (e.Code == "53300" || e.Code == "08P01" && strings.Contains(e.Message, "max_client_conn"))
+}
+
 // isOutage reports whether an error that didn't come from the server is a network failure, a timeout, a
 // cancellation, or the lack of a primary.
 func isOutage(err error) bool {

@@ -126,19 +126,17 @@ func (s *Store) release(conn pooledConn, w workload) {
 	s.running.Done()
 }
 
-func (s *Store) acquireForUserTx(ctx context.Context, source connSource) (pooledConn, error) {
+func (s *Store) acquireForUserTx(ctx context.Context, source connSource) (conn pooledConn, err error) {
 	if err := s.acquireSlot(ctx, s.userTxSlots, false); err != nil {
 		return nil, err
 	}
 	if s.userTxPool == s.pool {
-		if err := s.acquireSlot(ctx, s.poolSlots, false); err != nil {
-			s.userTxSlots.release()
-			return nil, err
-		}
+		conn, err = acquireFromPool(ctx, s, false, source)
+	} else {
+		conn, err = source(ctx)
 	}
-	conn, err := source(ctx)
 	if err != nil {
-		s.releaseUserTxSlots()
+		s.userTxSlots.release()
 	}
 	return conn, err
 }
@@ -181,14 +179,37 @@ func (s *Store) releaseListSlots() {
 // acquireInternal waits for a connection for the store's own statements. If it succeeds, the caller must call
 // releaseInternal.
 func (s *Store) acquireInternal(ctx context.Context, urgent bool) (*pgxpool.Conn, error) {
-	if err := s.acquireSlot(ctx, s.poolSlots, urgent); err != nil {
-		return nil, err
+	return acquireFromPool(ctx, s, urgent, s.pool.Acquire)
+}
+
+// connectionLimitBackoff is how long the pool stays smaller after the server has rejected one more connection.
+const connectionLimitBackoff = 5 * time.Second
+
+// acquireFromPool takes one of s.poolSlots, and then a connection from source.
+//
+// If the server allows no more connections, but the pool already has some, the slot stays taken for a while. The number
+// of usable slots then matches the pool's real size, so calls queue for the existing connections as usual.
+func acquireFromPool[C any](
+	ctx context.Context, s *Store, urgent bool, source func(context.Context) (C, error),
+) (none C, _ error) {
+	for {
+		if err := s.acquireSlot(ctx, s.poolSlots, urgent); err != nil {
+			return none, err
+		}
+		conn, err := source(ctx)
+		if err == nil {
+			return conn, nil
+		}
+		if !isConnectionLimit(err) || s.pool.Stat().TotalConns() == 0 {
+			s.poolSlots.release()
+			return none, err
+		}
+		time.AfterFunc(connectionLimitBackoff, s.poolSlots.release)
+		s.connectionLimitWarning.Do(func() {
+			s.options.Logger.WarnContext(ctx, "PostgreSQL allows fewer connections than pool_max_conns, "+
+				"so calls wait for the existing ones; raise the server's limit, or lower pool_max_conns")
+		})
 	}
-	conn, err := s.pool.Acquire(ctx)
-	if err != nil {
-		s.poolSlots.release()
-	}
-	return conn, err
 }
 
 func (s *Store) releaseInternal(conn pooledConn) {

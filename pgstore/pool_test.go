@@ -186,3 +186,31 @@ func TestChangeOnNewConnection(t *testing.T) { // [G1]
 		}
 	}
 }
+
+func TestCallsWaitIfServerAllowsFewerConnections(t *testing.T) {
+	t.Parallel()
+	server := pgtest.Shared(t, pgtest.Newest(t))
+	role := server.Role(t)
+	p := newPlace(t, pgtest.With(server.Database(t, "OWNER", role), role))
+	s := p.open(t, Options{}, "pool_max_conns=8")
+	mustAdmit(t, s, keyed(s))
+	server.Exec(t, "ALTER ROLE "+role+" CONNECTION LIMIT 1")
+	var callers sync.WaitGroup
+	for range 8 {
+		callers.Go(func() {
+			_, _, err := s.Admit(t.Context(), keyed(s))
+			wantError(t, err, "")
+		})
+		callers.Go(func() {
+			_, err := s.Operations(t.Context(), driver.Filter{})
+			wantError(t, err, "")
+		})
+		callers.Go(func() {
+			wantError(t, s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error {
+				_, err := tx.Exec(ctx, "SELECT pg_sleep(0.01)")
+				return err
+			}), "")
+		})
+	}
+	callers.Wait()
+}
