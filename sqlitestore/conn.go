@@ -108,6 +108,10 @@ func (f connector) checkWALFilesExist(ctx context.Context) error {
 	return nil // the caller's own dial reports any other error
 }
 
+// walSizeLimit is the size to which SQLite truncates the write-ahead log after a long read has made it grow. It is twice
+// the log's usual size, so that normal use never truncates it.
+const walSizeLimit = 8 << 20
+
 // dial opens a driver connection with the given pragmas, followed by those that the guarantees depend on.
 func (f connector) dial(ctx context.Context, settings ...string) (sqldriver.Conn, error) {
 	q := url.Values{
@@ -118,6 +122,7 @@ func (f connector) dial(ctx context.Context, settings ...string) (sqldriver.Conn
 			"synchronous(FULL)", // flush each commit to disk before acknowledging it [A3]
 			"fullfsync(ON)",     // macOS needs this to flush
 			"checkpoint_fullfsync(ON)",
+			fmt.Sprintf("journal_size_limit(%d)", walSizeLimit),
 		),
 	}
 	if f.modeTemplate != "" {

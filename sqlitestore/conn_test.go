@@ -1,0 +1,36 @@
+package sqlitestore
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+func TestWALShrinksAfterLongRead(t *testing.T) {
+	path := newPath(t)
+	s := openStore(t, path, nil, hooks{})
+	walSizeAfter := func(admissions int) int64 {
+		for range admissions {
+			n := rules.ProbeOperation(s.identity.StoreID)
+			n.Intent.Details = strings.Repeat("x", 1<<20)
+			if _, _, err := s.Admit(t.Context(), n); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wal, err := os.Stat(path + "-wal")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return wal.Size()
+	}
+	var during int64
+	err := s.read(t.Context(), func(*txn) error {
+		during = walSizeAfter(12)
+		return nil
+	})
+	if after := walSizeAfter(2); err != nil || during <= walSizeLimit || after > walSizeLimit {
+		t.Errorf("the log had %d bytes during the read, and %d after it: %v", during, after, err)
+	}
+}
