@@ -82,7 +82,7 @@ func (q *quotas) release(usage *quota) {
 	usage.running--
 }
 
-// isBusy reports whether an account is using more than half of its concurrency limit. Long polls for decisions must
+// isBusy reports whether an account is using more than half of its concurrency limit. Long polls must
 // leave the other half for requests that start actions and report outcomes.
 func (q *quotas) isBusy(acct account) bool {
 	q.mu.Lock()

@@ -141,7 +141,7 @@ func (s *Session) readPermission() string {
 func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	d, by, err := s.authorizeApprovals(Execute, body.Caller)
 	intent, intentErr := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
-	wait, waitErr := api.ParseDuration("wait", body.Wait)
+	wait, waitErr := api.ParseWait(body.Wait)
 	if err = cmp.Or(err, intentErr, waitErr); err == nil {
 		err = s.enableRules(ctx)
 	}

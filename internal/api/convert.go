@@ -171,11 +171,18 @@ var durationPattern = regexp.MustCompile(`^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
 // ParseDuration parses a positive duration such as "30s", and returns zero for an empty string. Otherwise, it returns
 // an ErrInvalid that refers to the field or parameter by name.
 func ParseDuration(name, text string) (time.Duration, error) {
+	return parseDuration(name, text, time.Nanosecond)
+}
+
+// ParseWait is like [ParseDuration] for the timeout of a long poll, which can be zero.
+func ParseWait(text string) (time.Duration, error) { return parseDuration("wait", text, 0) }
+
+func parseDuration(name, text string, shortest time.Duration) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
 	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 || !durationPattern.MatchString(text) {
+	if err != nil || d < shortest || !durationPattern.MatchString(text) {
 		return 0, driver.Errorf(driver.ErrInvalid, "%s is %q; it must be a duration such as 30s", name, text)
 	}
 	return d, nil
