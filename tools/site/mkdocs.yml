@@ -56,6 +56,7 @@ nav:
       - docs/guides/monitor.md
       - docs/guides/resolve-operations.md
       - docs/operating/backup-and-restore.md
+      - docs/operating/move-to-postgres.md
       - docs/operating/upgrade.md
   - Reference:
       - docs/reference/command-line.md
