@@ -8,6 +8,7 @@ spec:
   template:
     metadata: {labels: {app: pawl}}
     spec:
+      terminationGracePeriodSeconds: 180 # See "Graceful shutdown" in docs/reference/server.md.
       automountServiceAccountToken: false
       securityContext: {runAsNonRoot: true, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:

@@ -22,7 +22,7 @@ services:
       - {source: approvals-app.token, target: /etc/pawl/approvals-app.token}
       - {source: support-app.token, target: /etc/pawl/support-app.token}
     depends_on: {postgres: {condition: service_healthy}}
-    stop_grace_period: 30s
+    stop_grace_period: 180s # See "Graceful shutdown" in docs/reference/server.md.
     restart: unless-stopped
 
   pawl-2: *pawl
