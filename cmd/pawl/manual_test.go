@@ -149,7 +149,11 @@ func newReader(t *testing.T) *deployment {
 store: sqlite:pawl.db
 listen: 127.0.0.1:0
 credentials:
-  bob: {token_file: bob.token, principal: bob, rights: [issue, revoke, execute, on_behalf, evidence, approve]}
+  bob:
+    token_file: bob.token
+    principal: bob
+    rights: [issue, revoke, execute, on_behalf, evidence, approve]
+    requests_per_second: 1000000 # the backup tests write as fast as they can
 approvals: [{kind: payout.send}]
 `)
 	return d
@@ -260,38 +264,4 @@ func TestPostgresPage(t *testing.T) {
 			d.run("pawl check --store '" + server.DSN("app", "app") + "'")
 		}
 	}
-}
-
-// TestBackupPage makes a backup, uses a grant, and restores the backup. The grant must not run a second time.
-func TestBackupPage(t *testing.T) {
-	blocks := blocksIn(t, "operating/backup-and-restore.md", "")
-	if len(blocks) != 5 {
-		t.Fatalf("the page has %d blocks, and this test knows 5", len(blocks))
-	}
-	backUpPostgres, backUpSQLite, restorePostgres, restoreSQLite, invalidate := blocks[0], blocks[1],
-		blocks[2], blocks[3], blocks[4]
-	try := func(d *deployment, backup, restore string) {
-		d.run("pawl migrate; pawl issue t-1 --by bob --for alice --kind k --details '{}'")
-		d.run(backup)
-		d.run("pawl run --grant t-1 -- true")
-		d.run(restore)
-		if unused := d.run("pawl grants --status open"); !strings.Contains(unused, "t-1") {
-			d.Errorf("the restore didn't bring the unused grant back:\n%s", unused)
-		}
-		d.run(invalidate)
-		d.run("! pawl run --grant t-1 -- true")
-	}
-	t.Run("SQLite", func(t *testing.T) {
-		needtest.Programs(t, "sqlite3")
-		try(newReader(t), backUpSQLite, restoreSQLite)
-	})
-	t.Run("PostgreSQL", func(t *testing.T) {
-		d := newReader(t)
-		database := pgtest.Start(t, pgtest.Newest(t), nil).Database(t)
-		t.Setenv("PATH", pgtest.Programs(pgtest.Newest(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
-		t.Setenv("PAWL_STORE", database)
-		d.run("mkdir secrets; echo unused > secrets/store-password")
-		here := strings.NewReplacer("postgres://pawl@db.example.com/pawl", "'"+database+"'")
-		try(d, here.Replace(backUpPostgres), here.Replace(restorePostgres))
-	})
 }

@@ -35,6 +35,17 @@ const timeout = 3 * time.Minute
 // needtest.Missing if MongoDB isn't installed.
 func Programs(tb testing.TB) string {
 	tb.Helper()
+	return findPackage(tb, "mongodb-8.3")
+}
+
+// Tools is like [Programs] for mongodump and mongorestore.
+func Tools(tb testing.TB) string {
+	tb.Helper()
+	return findPackage(tb, "mongo-tools-100.13")
+}
+
+func findPackage(tb testing.TB, name string) string {
+	tb.Helper()
 	if testing.Short() {
 		tb.Skip("MongoDB takes seconds to start")
 	}
@@ -43,9 +54,9 @@ func Programs(tb testing.TB) string {
 	for !exists(top+"/test/setup") && top != filepath.Dir(top) {
 		top = filepath.Dir(top)
 	}
-	dir := cmp.Or(os.Getenv("PAWL_CACHE"), top+"/.cache") + "/mongodb-8.3"
+	dir := cmp.Or(os.Getenv("PAWL_CACHE"), top+"/.cache") + "/" + name
 	if !exists(dir + "/installed") {
-		needtest.Missing(tb, "MongoDB isn't installed; run make setup")
+		needtest.Missing(tb, "%s isn't installed; run make setup", name)
 	}
 	return dir + "/bin"
 }

@@ -1,0 +1,237 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/mongostore"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// operationsBeforeBackup is the number of operations, of 15 kB each, that every backup must contain.
+const operationsBeforeBackup = 500
+
+// backupBlock returns the first block of the backup page that contains text.
+func backupBlock(t *testing.T, text string) string {
+	t.Helper()
+	for _, block := range blocksIn(t, "operating/backup-and-restore.md", "") {
+		if strings.Contains(block, text) {
+			return block
+		}
+	}
+	t.Fatalf("the page has no block with %q", text)
+	return ""
+}
+
+// runFailing runs a script that must fail and print want. As in a reader's shell, an error doesn't end the script.
+func (d *deployment) runFailing(script, want string) {
+	d.Helper()
+	out := d.run("! (\n" + script + "\n)")
+	if !strings.Contains(out, want) {
+		d.Fatalf("%s\nprinted %q, want %q", script, out, want)
+	}
+}
+
+// admitNumbered creates the operation with the key key-N, and with about size bytes of details.
+func (d *deployment) admitNumbered(n, size int) {
+	d.Helper()
+	const body = `{"under": {"key": "key-%d"}, "intent": {"kind": "k", "details": {"text": %q}}}`
+	r := d.request("/v1/tasks", fmt.Sprintf(body, n, strings.Repeat("x", size)))
+	r.Header.Set("Authorization", "Bearer the-token-of-the-reader")
+	status, text := d.send(http.DefaultClient, r)
+	if status != http.StatusCreated {
+		d.Fatalf("operation %d: status %d: %s", n, status, text)
+	}
+}
+
+// backUpUnderLoad fills the store, and runs script while a server keeps writing. It then uses the grant t-1, which is
+// unused in the backup, and kills the server, which leaves SQLite's write-ahead log behind.
+func (d *deployment) backUpUnderLoad(script string) {
+	d.Helper()
+	d.start()
+	go func() {
+		for d.log.Scan() { // a full pipe would block the server
+		}
+	}()
+	d.run("pawl issue t-1 --by bob --for alice --kind k --details '{}'")
+	for n := range operationsBeforeBackup {
+		d.admitNumbered(n, 15000)
+	}
+	backup := exec.CommandContext(d.Context(), "sh", "-euc", script)
+	backup.Dir = d.dir
+	var out strings.Builder
+	backup.Stderr = &out
+	done := make(chan error, 1)
+	go func() { done <- backup.Run() }()
+	for n := operationsBeforeBackup; len(done) == 0; n++ {
+		if n == 50_000 {
+			d.Fatal("the backup doesn't finish while the server writes")
+		}
+		d.admitNumbered(n, 0)
+	}
+	if err := <-done; err != nil {
+		d.Fatalf("%v\n%s\n%s", err, script, &out)
+	}
+	d.run("pawl run --grant t-1 -- true")
+	d.signal(os.Kill)
+	if _, err := d.Process.Wait(); err != nil {
+		d.Fatal(err)
+	}
+}
+
+// finishRestore checks that the store has the backup's state, and that the page's next step invalidates the grant t-1.
+func (d *deployment) finishRestore() {
+	d.Helper()
+	d.run("pawl grants --status open | grep t-1")
+	keys := map[string]bool{}
+	for _, key := range regexp.MustCompile(`key-\d+`).FindAllString(d.run("pawl operations --csv"), -1) {
+		keys[key] = true
+	}
+	for n := range max(len(keys), operationsBeforeBackup) {
+		if !keys[fmt.Sprint("key-", n)] {
+			d.Fatalf("the restored store has %d keys, but lacks key-%d", len(keys), n)
+		}
+	}
+	d.run(backupBlock(d.T, "invalidate-grants"))
+	d.runFailing("pawl run --grant t-1 -- true", "invalidated")
+	d.run("pawl run --key after-restore --kind k --for alice -- true")
+	d.run("pawl check")
+}
+
+func TestBackupPage_SQLite(t *testing.T) {
+	needtest.Programs(t, "sqlite3")
+	d := newReader(t)
+	backup := backupBlock(t, "sqlite3")
+	verify := backupBlock(t, "integrity_check")
+	restore := backupBlock(t, "pawl.db-wal")
+
+	d.runFailing(backup, "unable to open") // as with a mistyped path
+	d.run("test ! -e pawl.db")
+	d.run("pawl migrate")
+	// At this size, the server's writes would restart .backup forever.
+	d.run("sqlite3 pawl.db 'CREATE TABLE padding AS SELECT zeroblob(4000) FROM generate_series(1, 25000)'")
+	d.backUpUnderLoad(backup)
+	d.runFailing(backup, "already exists")
+	d.run(verify)
+
+	d.run("mv backup.db complete")
+	const checksum = "cksum pawl.db pawl.db-wal"
+	before := d.run(checksum)
+	for size, want := range map[string]string{
+		"0":                            "no such table",
+		"1000000":                      "malformed",
+		"$(($(wc -c < complete) - 1))": "", // integrity_check alone accepts this file
+	} {
+		d.run("head -c " + size + " complete > backup.db")
+		d.runFailing(verify, want)
+		d.runFailing(restore, want)
+	}
+	if d.run(checksum) != before {
+		t.Fatal("a failed restore changed the store")
+	}
+
+	d.run("mv complete backup.db")
+	d.run(restore)
+	d.finishRestore()
+	d.run("ls -l backup.db | grep ^-rw-------")
+	d.run("ls -l pawl.db | grep ^-rw-------")
+	d.run("sqlite3 pawl.db 'PRAGMA journal_mode' | grep -x wal")
+}
+
+func TestBackupPage_PostgreSQL(t *testing.T) {
+	d := newReader(t)
+	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server.Exec(t, "CREATE ROLE app LOGIN")
+	server.Exec(t, "CREATE ROLE owner LOGIN")
+	server.Exec(t, "CREATE DATABASE app OWNER owner")
+	t.Setenv("PATH", pgtest.Programs(pgtest.Newest(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	t.Setenv("PAWL_STORE", server.DSN("app", "app"))
+	t.Setenv("OWNER", server.DSN("owner", "app"))
+	as := func(role, text string) string {
+		dsn := "'" + server.DSN(role, "app") + "'"
+		return strings.ReplaceAll(backupBlock(t, text), "postgres://pawl@db.example.com/pawl", dsn)
+	}
+	sql := func(statement string) string {
+		return d.run(`psql -XAt "$OWNER" -c '` + statement + "'")
+	}
+	migrate := func() {
+		d.run(`pawl migrate --store "$OWNER"`)
+		sql(blocksIn(t, "reference/postgres.md", "sql")[0]) // the GRANT statements
+	}
+	restore := as("owner", "--clean")
+	restoreOlder := as("owner", "RENAME")
+	d.run("mkdir secrets")
+	d.write("secrets/store-password", "unused")
+	migrate()
+	sql("DROP TABLE pawl.admin_log") // as in a store of version 0.2
+	d.backUpUnderLoad(as("app", "pg_dump"))
+
+	t.Log("the wrong role, and a truncated dump")
+	d.runFailing(as("app", "--clean"), "must be owner")
+	d.run("mv pawl.dump complete")
+	d.run("head -c $(($(wc -c < complete) / 2)) complete > pawl.dump")
+	d.runFailing(restore, "end of file")
+	d.runFailing(restoreOlder, "end of file")
+	d.run("pawl check")
+	d.run("pawl operations --csv | grep ,t-1,") // created after the backup
+
+	t.Log("a complete dump")
+	d.run("mv complete pawl.dump")
+	d.run(restore)
+	d.finishRestore()
+
+	t.Log("a dump from before a migration")
+	migrate()
+	d.run("pawl invalidate-grants") // adds a row to the newer table
+	d.runFailing(restore, "cannot drop schema pawl because other objects depend on it")
+	d.run(restoreOlder)
+	d.finishRestore()
+	migrate()
+	counts := sql("SELECT (SELECT count(*) FROM pawl_replaced.admin_log), count(*) FROM pawl.admin_log")
+	if counts != "1|0\n" {
+		t.Errorf("the replaced and the restored audit log have %q rows, want 1 and 0", counts)
+	}
+
+	t.Log("an empty database")
+	sql("DROP SCHEMA pawl, pawl_replaced CASCADE")
+	d.run(restore)
+	d.finishRestore()
+}
+
+func TestBackupPage_MongoDB(t *testing.T) {
+	needtest.Programs(t, "gzip")
+	t.Setenv("PATH", mongotest.Tools(t)+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	d := newReader(t)
+	lab := mongotest.Lab{TB: t}
+	source := "mongodb://" + lab.Set("source", 1).Members[0].Address
+	target := "mongodb://" + lab.Set("target", 1).Members[0].Address
+	here := strings.NewReplacer("mongodb://db.example.com", source, "mongodb://new-db.example.com", target)
+	restore := here.Replace(backupBlock(t, "mongorestore"))
+	// pawl invalidate-grants waits for these bounds.
+	quick := timings.Timings{AdmissionBound: 2 * time.Second, ClockStepBound: timings.None}
+	if err := mongostore.Migrate(t.Context(), source+"/app", &mongostore.Options{Timings: quick}); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PAWL_STORE", source+"/app")
+	d.backUpUnderLoad(here.Replace(backupBlock(t, "mongodump")))
+
+	t.Setenv("PAWL_STORE", target+"/app")
+	d.run("mv pawl.archive.gz complete")
+	d.run("head -c $(($(wc -c < complete) / 2)) complete > pawl.archive.gz")
+	d.runFailing(restore, "end of file")
+	d.runFailing("pawl check", "no store")
+
+	d.run("mv complete pawl.archive.gz")
+	d.run(restore)
+	d.finishRestore()
+}
