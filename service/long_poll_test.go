@@ -28,8 +28,10 @@ func TestLongPollsLeaveRoomForActions(t *testing.T) {
 			method, path, _ := strings.Cut(fill(poll.route), " ")
 			r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(fill(poll.body)))
 			r.Header.Set("Authorization", "Bearer "+office)
-			r.Header.Set("Pawl-Principal", "alice")
-			r.Header.Set("Pawl-Tenant", "a")
+			if poll.body == "" {
+				r.Header.Set("Pawl-Principal", "alice")
+				r.Header.Set("Pawl-Tenant", "a")
+			}
 			w := httptest.NewRecorder()
 			s.api.ServeHTTP(w, r)
 			return w

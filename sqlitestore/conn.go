@@ -108,8 +108,8 @@ func (f connector) checkWALFilesExist(ctx context.Context) error {
 	return nil // the caller's own dial reports any other error
 }
 
-// walSizeLimit is the size to which SQLite truncates the write-ahead log after a long read has made it grow. It is twice
-// the log's usual size, so that normal use never truncates it.
+// walSizeLimit is the size to which SQLite truncates the write-ahead log after a long read has made it grow. It is
+// twice the log's usual size, so that normal use never truncates it.
 const walSizeLimit = 8 << 20
 
 // dial opens a driver connection with the given pragmas, followed by those that the guarantees depend on.

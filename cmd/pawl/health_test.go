@@ -29,8 +29,8 @@ type fault struct {
 	cause          string // what pawl check must say; empty if the fault isn't an outage
 }
 
-// TestHealthSignalsFollowTheStore injects each fault, and checks /readyz, pawl_store_up, and pawl check. It then repairs
-// the store, and the signals must recover without any traffic.
+// TestHealthSignalsFollowTheStore injects each fault, and checks /readyz, pawl_store_up, and pawl check. It then
+// repairs the store, and the signals must recover without any traffic.
 func TestHealthSignalsFollowTheStore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the readiness checks")

@@ -89,8 +89,8 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 	return rules.After("the migration is complete", err)
 }
 
-// moveTo moves the store that --from names. An empty --from, as from an unset variable, is an error, because the command
-// would otherwise create an empty store.
+// moveTo moves the store that --from names. An empty --from, as from an unset variable, is an error, because the
+// command would otherwise create an empty store.
 func (c *migrateCommand) moveTo(ctx context.Context, target storeurl.Address) error {
 	source, err := storeurl.Parse(*c.From, "")
 	switch {

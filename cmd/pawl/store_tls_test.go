@@ -18,7 +18,7 @@ import (
 
 // newAuthority writes a new self-signed certificate to db.crt, and together with its key, to db.pem.
 func newAuthority(d *deployment, ip string) {
-	needtest.Programs(d, "sh", "openssl")
+	needtest.Programs(d.T, "sh", "openssl")
 	d.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test/CN=db " +
 		"-addext subjectAltName=IP:" + ip + " -keyout db.key -out db.crt; cat db.key db.crt > db.pem")
 }
@@ -27,12 +27,12 @@ func newAuthority(d *deployment, ip string) {
 // the current db.pem.
 func checkRotation(d *deployment, url, ip string, restart func()) {
 	d.run("cp db.crt ca.crt")
-	store := enginetest.Open(d, url)
+	store := enginetest.Open(d.T, url)
 	find := func() error {
 		_, err := store.Find(context.Background(), driver.OperationID{1})
 		return err
 	}
-	waiter := mongotest.Lab{TB: d}
+	waiter := mongotest.Lab{TB: d.T}
 	newAuthority(d, ip)
 	restart()
 	waiter.Await("the store rejects the unknown authority", func() error {
@@ -64,7 +64,8 @@ func TestPostgresRereadsCAFile(t *testing.T) {
 	}
 	newAuthority(d, ip)
 	restart()
-	checkRotation(d, "postgres://postgres@"+ip+"/postgres?sslmode=verify-full&sslrootcert="+d.dir+"/ca.crt", ip, restart)
+	url := "postgres://postgres@" + ip + "/postgres?sslmode=verify-full&sslrootcert=" + d.dir + "/ca.crt"
+	checkRotation(d, url, ip, restart)
 }
 
 func TestMongoDBRereadsCAFile(t *testing.T) {

@@ -86,8 +86,8 @@ func (s *Session) Health(ctx context.Context) (health Health, err error) {
 }
 
 // Probe returns an error unless the store confirms a test write, and reports no problem that would break Pawl's
-// guarantees. It is the one test behind /readyz, pawl_store_up, and pawl check. It overtakes queued admissions and counts
-// nothing, so that neither overload nor a slow query looks like an outage.
+// guarantees. It is the one test behind /readyz, pawl_store_up, and pawl check. It overtakes queued admissions and
+// counts nothing, so that neither overload nor a slow query looks like an outage.
 func Probe(ctx context.Context, s driver.Store) (driver.Facts, error) {
 	facts, err := s.Check(wait.WithPriority(rules.WithoutCounts(ctx)))
 	if err == nil && len(facts.Problems) > 0 {

@@ -53,7 +53,7 @@ func reachesStore(entryPoint string, f *types.Func) bool {
 	from, receiver := path.Base(f.Pkg().Path()), f.Signature().Recv()
 	if receiver == nil { // the user of a command can open the store anyway
 		return entryPoint != "main" && (from == "admin" ||
-			from == "access" && !slices.Contains([]string{"New", "Check", "CountBacklog", "Realm"}, f.Name()))
+			from == "access" && !slices.Contains([]string{"New", "Check", "Probe", "CountBacklog", "Realm"}, f.Name()))
 	}
 	return from == "driver" && types.IsInterface(receiver.Type()) ||
 		strings.HasSuffix(from, "store") || strings.HasSuffix(receiver.Type().String(), ".Gate")
