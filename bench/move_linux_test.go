@@ -26,7 +26,10 @@ func BenchmarkMove(b *testing.B) {
 		}
 		return c.ProcessState
 	}
-	const config = "{store: 'sqlite:pawl.db', approvals: [{kind: refund, up_to: 9.00 USD, free: true}, {kind: refund}]}"
+	const config = `
+store: sqlite:pawl.db
+credentials: {app: {token_file: unused.token, principal: app, rights: [execute]}}
+approvals: [{kind: refund, free: true}]`
 	check(b, os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
 	pawl("migrate")
 	pawl("ask", "ticket-1", "--for", "alice", "--kind", "refund", "--details", `{"amount":"5.00","currency":"USD"}`)
