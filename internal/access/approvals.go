@@ -13,6 +13,9 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
+// UnnamedCredential is what a request's history records for a credential without a name, such as a sign-in.
+const UnnamedCredential = "(unnamed)"
+
 // WithDesk returns a copy of g that uses the approvals API d, which can be nil. Without one, sessions can only read and
 // withdraw requests.
 func (g Gates) WithDesk(d *approvals.Desk) Gates {
@@ -29,7 +32,7 @@ func (s *Session) authorizeApprovals(permission string, named *api.Caller) (d *d
 	by = desk.Person{
 		Answers:         s.Need(Approve) == nil,
 		Audits:          s.Need(Audit) == nil,
-		Credential:      cmp.Or(cred.Name, "(unnamed)"),
+		Credential:      cmp.Or(cred.Name, UnnamedCredential),
 		Holder:          cred.Caller.Principal,
 		SignsIn:         cred.SignsPeopleIn,
 		Unverified:      cred.Unverified,

@@ -2,6 +2,7 @@ package desk
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -41,9 +42,10 @@ func (d *Desk) Rulings() (list []Ruling) {
 
 // A Trial is a simulated approval request that exists only in memory.
 type Trial struct {
-	rule      rule
-	known     driver.Known
-	approvals int
+	rules        ruleSet
+	anyRequester bool // the requester is a placeholder
+	known        driver.Known
+	approvals    int
 }
 
 // Try starts a simulation of a rule in a tenant. The requester is a placeholder that differs from all approvers. Under
@@ -62,7 +64,37 @@ func (d *Desk) Try(r Ruling, tenant string) *Trial {
 		},
 	}
 	// The rule gets no maxAmount, so that it covers the empty details.
-	return &Trial{rule: rule{Rule: r.Rule}, known: driver.Known{Request: req, Now: now}}
+	return &Trial{rules: ruleSet{{Rule: r.Rule}}, anyRequester: true, known: driver.Known{Request: req, Now: now}}
+}
+
+// TryPending starts a simulation from a real pending request, with its requester, approvals, and stored rules.
+func (d *Desk) TryPending(known driver.Known) *Trial { return &Trial{rules: d.rules, known: known} }
+
+// Approved reports whether the simulated request has all its approvals.
+func (t *Trial) Approved() bool { return !t.known.Request.ApprovedAt.IsZero() }
+
+// NextRule returns the rule that the simulated request must satisfy next, or false if no rule covers its action.
+func (d *Desk) NextRule(t *Trial) (Ruling, bool) {
+	r, err := d.forTrial(t).nextRule(t.known.Request)
+	if err != nil {
+		return Ruling{}, false
+	}
+	return Ruling{Rule: r.Rule, Text: r.storedText()}, true
+}
+
+// NextApprover returns a user for a path that is open to anyone: the real requester if only they can confirm, and
+// otherwise a made-up user who hasn't approved yet.
+func (d *Desk) NextApprover(t *Trial) driver.Caller {
+	if r, _ := d.NextRule(t); r.OnlyAsker && !t.anyRequester {
+		return t.known.Request.For
+	}
+	return driver.Caller{Principal: fmt.Sprintf("(person %d)", t.approvals)}
+}
+
+func (d *Desk) forTrial(t *Trial) *Desk {
+	simulated := *d
+	simulated.rules = t.rules
+	return &simulated
 }
 
 // Yeses returns the number of approvals that the simulation has accepted.
@@ -74,13 +106,16 @@ func (d *Desk) TryYes(t *Trial, user Person) bool {
 	if err != nil {
 		return false
 	}
-	singleRule, known := *d, t.known
-	singleRule.rules = ruleSet{t.rule}
-	if t.rule.OnlyAsker && t.approvals == 0 {
+	simulated, known := d.forTrial(t), t.known
+	r, err := simulated.nextRule(known.Request)
+	if err != nil {
+		return false
+	}
+	if r.OnlyAsker && t.anyRequester && t.approvals == 0 {
 		known.Request.For.Principal = user.Principal
 		known.Request.For.IdentityProvider = user.IdentityProvider
 	}
-	step, err := singleRule.planDecision(known, user, d.seenToken(known.Request, t.rule, user),
+	step, err := simulated.planDecision(known, user, d.seenToken(known.Request, r, user),
 		d.newEntry(user, known, rules.EntryYes, ""), &warning{})
 	if err != nil || step.Request == nil {
 		return false

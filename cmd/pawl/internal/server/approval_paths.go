@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -27,9 +26,6 @@ type approvalPath struct {
 	approve func(t *desk.Trial, tenant string) bool
 }
 
-// newApproverName returns a made-up username that hasn't approved t yet.
-func newApproverName(t *desk.Trial) string { return fmt.Sprintf("(person %d)", t.Yeses()) }
-
 // findPaths returns the paths whose approvals count under rule r. Applications come last, because an approval sent
 // through an application can block the personal approval of that credential's holder.
 func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
@@ -51,9 +47,10 @@ func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
 		application := approvalPath{
 			Answerer: Answerer{Credential: name, CountsAsOne: !c.SignsPeopleIn},
 			approve: func(t *desk.Trial, tenant string) bool {
-				return session.TryYes(t, &api.Caller{
-					Principal: newApproverName(t), Tenant: tenant, Scopes: []string{cmp.Or(r.Role, "any")},
-				})
+				user := api.Caller(s.desk.NextApprover(t))
+				user.Tenant = tenant
+				user.Scopes = []string{cmp.Or(r.Role, "any")}
+				return session.TryYes(t, &user)
 			},
 		}
 		if s.probeTenants(&application, r, nil) {
@@ -203,7 +200,7 @@ func (s surveyor) newSignInPath(method signInMethod, person *desk.Listed, groups
 		path.Person = person.Name
 	}
 	path.approve = func(t *desk.Trial, tenant string) bool {
-		name := newApproverName(t)
+		name := s.desk.NextApprover(t).Principal
 		if person != nil {
 			name, tenant = person.Name, person.Tenant
 		}

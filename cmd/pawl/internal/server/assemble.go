@@ -82,6 +82,7 @@ func (p *process) assemble(ctx context.Context, s driver.Store, run func() error
 	defer p.api.Stop()
 	p.updateSurvey(s.Identity().Realm)
 	p.warnOfUnlistedApprovers()
+	p.warnOfOpenRequests(ctx)
 	if err := p.buildHandler(gate); err != nil {
 		return err
 	}

@@ -20,6 +20,9 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
+// browserCredential names the temporary credential of a local console in the history of requests.
+const browserCredential = "browser"
+
 // Browse serves the console on a random loopback port until stop is called. It returns a link that signs the user in as
 // person, with the approve, operate, and revoke permissions, and tries to open the link in a browser. The link contains
 // a random token that only this process accepts.
@@ -27,7 +30,7 @@ func Browse(
 	ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller,
 ) (link string, stop func(), _ error) {
 	token, rights := rand.Text(), []service.Right{service.Approve, service.Operate, service.Revoke}
-	tokens := service.Tokens{service.HashToken(token): {Name: "browser", Caller: person, Rights: rights}}
+	tokens := service.Tokens{service.HashToken(token): {Name: browserCredential, Caller: person, Rights: rights}}
 	api, err := service.New(ctx, gate, tokens.Authenticate, &service.Options{Approvals: desk})
 	if err != nil {
 		return "", nil, err

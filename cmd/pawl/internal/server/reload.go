@@ -85,11 +85,13 @@ func (p *process) reload(ctx context.Context, c config.Config) error {
 		p.warn(before.delistedUserWarnings(after)...)
 		p.replaced = append(p.replaced, replacedApprovers{approvers: before, at: time.Now()})
 	}
+	invalidateErr := p.invalidateStaleApprovals(ctx, after)
 	if surveyed := p.latestSurvey.Load(); surveyed != nil && !last.hasSameAccess(p.auth.Load()) {
 		p.updateSurvey(surveyed.realm) // recomputes who can approve under each rule
+		p.warnOfOpenRequests(ctx)
 	}
 	p.warnOfUnlistedApprovers()
-	return errors.Join(applyErr, p.invalidateStaleApprovals(ctx, after))
+	return errors.Join(applyErr, invalidateErr)
 }
 
 // applyConfig replaces the authentication state and the log level. Even if it returns an error, it has applied the
@@ -116,7 +118,7 @@ type replacedApprovers struct {
 // An approval that was authenticated before the reload can be written after this scan. A replaced configuration
 // therefore stays in p.replaced, and later reloads scan again, until no such approval can still be in flight.
 //
-// p.replaced is only in memory. If a restart removes access, the operator must run pawl void.
+// p.replaced is only in memory. If a restart removes access, warnOfOpenRequests asks the operator to run pawl void.
 func (p *process) invalidateStaleApprovals(ctx context.Context, current approvers) error {
 	if len(p.replaced) == 0 {
 		return nil

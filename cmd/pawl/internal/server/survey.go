@@ -58,8 +58,7 @@ type surveyor struct {
 	tenants    []string            // all tenants in the configuration, sorted
 }
 
-// updateSurvey recomputes p.latestSurvey, and warns about each rule that has too few eligible approvers.
-func (p *process) updateSurvey(realm string) {
+func (p *process) newSurveyor() surveyor {
 	internalAPI := core.Unseal(p.api)
 	gates := internalAPI.Gates.WithDesk(p.approvals) // in pawl check, the API is built without approvals
 	s := surveyor{
@@ -69,6 +68,12 @@ func (p *process) updateSurvey(realm string) {
 	}
 	s.people, s.groups = p.desk().People().Sorted()
 	s.tenants = s.namedTenants()
+	return s
+}
+
+// updateSurvey recomputes p.latestSurvey, and warns about each rule that has too few eligible approvers.
+func (p *process) updateSurvey(realm string) {
+	s := p.newSurveyor()
 	found := Survey{Rules: []SurveyedRule{}, realm: realm}
 	rulings := p.desk().Rulings()
 	for _, r := range rulings {

@@ -1,0 +1,128 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+)
+
+const (
+	maxRequestWarnings    = 20  // for each type of warning
+	maxSimulatedApprovals = 100 // for each request
+)
+
+// warnOfOpenRequests compares the requests that haven't started with the current configuration. It only warns, because
+// another server or an application may know approvers that this configuration doesn't.
+func (p *process) warnOfOpenRequests(ctx context.Context) {
+	s := p.newSurveyor()
+	pathsByRule := map[string][]approvalPath{}
+	var stranded, orphaned []string
+	cut, err := p.desk().ForEachOpen(ctx, func(known driver.Known, approvals []driver.RequestEntry) {
+		if obstacle := s.findObstacle(known, pathsByRule); obstacle != "" {
+			stranded = append(stranded, fmt.Sprintf("no one can approve a pending request here, because %s; "+
+				"restore its approvers, let it expire, or end it with: %s", obstacle, revokeCommand(known.Request)))
+		}
+		for _, approval := range approvals {
+			if p.lacksCredential(approval) {
+				orphaned = append(orphaned, removedCredentialWarning(known.Request, approval))
+			}
+		}
+	})
+	p.warnOfFirst(stranded, "pending requests can't be approved here")
+	p.warnOfFirst(orphaned, "approvals came from credentials that are gone")
+	switch {
+	case err != nil:
+		p.warn("pending requests can't be checked against the configuration: " + err.Error())
+	case cut:
+		p.warn("only the newest pending requests were checked against the configuration")
+	}
+}
+
+// warnOfFirst logs up to maxRequestWarnings distinct warnings, and the number of the others.
+func (p *process) warnOfFirst(warnings []string, others string) {
+	slices.Sort(warnings)
+	warnings = slices.Compact(warnings)
+	p.warn(warnings[:min(len(warnings), maxRequestWarnings)]...)
+	if more := len(warnings) - maxRequestWarnings; more > 0 {
+		p.warn(fmt.Sprintf("%d more %s; after you handle these, pawl check lists the next", more, others))
+	}
+}
+
+// findObstacle simulates the approvals that a request still needs. It returns why they can't be given, or "".
+func (s surveyor) findObstacle(known driver.Known, pathsByRule map[string][]approvalPath) string {
+	trial := s.desk.TryPending(known)
+	approves := func(path approvalPath) bool { return path.approve(trial, known.Request.For.Tenant) }
+	for !trial.Approved() && trial.Yeses() < maxSimulatedApprovals {
+		r, ok := s.desk.NextRule(trial)
+		if !ok {
+			return "no rule covers its amount any more"
+		}
+		if _, found := pathsByRule[r.Text]; !found {
+			pathsByRule[r.Text] = s.findPaths(r)
+		}
+		if !slices.ContainsFunc(pathsByRule[r.Text], approves) {
+			return fmt.Sprintf("too few approvers are eligible under its rule %q", r.Text)
+		}
+	}
+	return ""
+}
+
+// lacksCredential reports whether an approval came from a named credential that is gone, or has another holder now.
+func (p *process) lacksCredential(approval driver.RequestEntry) bool {
+	if slices.Contains([]string{"", access.UnnamedCredential, browserCredential}, approval.Credential) {
+		return false // direct access, a sign-in, or the local console
+	}
+	c, found := p.latestConfig.Credentials[approval.Credential]
+	return !found || c.Principal != approval.Holder
+}
+
+func removedCredentialWarning(req *driver.Request, approval driver.RequestEntry) string {
+	const format = "%q approved %s with the credential %q, which this configuration no longer has for that user; " +
+		"if that shouldn't count, run: %s"
+	if req.ApprovedAt.IsZero() {
+		return fmt.Sprintf(format, approval.By, "pending requests", approval.Credential,
+			"pawl void "+lastArgument(approval.By))
+	}
+	return fmt.Sprintf(format, approval.By, "an action that hasn't started", approval.Credential, revokeCommand(req))
+}
+
+func revokeCommand(req *driver.Request) string {
+	command := "pawl revoke --reason 'approvers changed' "
+	if req.For.Tenant != "" {
+		command += "--tenant=" + quoteForShell(req.For.Tenant) + " "
+	}
+	return command + lastArgument(req.Use.Name)
+}
+
+// lastArgument quotes a positional argument, and keeps it from being read as a flag.
+func lastArgument(text string) string {
+	if strings.HasPrefix(text, "-") {
+		return "-- " + quoteForShell(text)
+	}
+	return quoteForShell(text)
+}
+
+var (
+	plainWord = regexp.MustCompile(`^\w[\w.:@/-]*$`)
+
+	// quotableText excludes the characters that would end a quotation in some shell, or that the log would escape.
+	quotableText = regexp.MustCompile(`^[\pL\pN_ .,:@/#+=|-]+$`)
+)
+
+// quoteForShell quotes text that a requester may have chosen, for a command that an operator will paste. Text that
+// can't be quoted safely becomes a placeholder, percent-encoded so that the operator can still identify it.
+func quoteForShell(text string) string {
+	switch {
+	case plainWord.MatchString(text):
+		return text
+	case quotableText.MatchString(text):
+		return "'" + text + "'"
+	}
+	return "'(decode " + url.QueryEscape(text) + ")'"
+}

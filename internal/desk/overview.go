@@ -1,0 +1,163 @@
+package desk
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// The limits of a scan that summarizes requests.
+const (
+	maxSummarizedRequests = 5000
+	maxSummarizedBytes    = 32 << 20 // of details
+	maxUnstartedShown     = 5
+)
+
+// AutoApproved is the outcome, in an [Overview], of a request that needed no approver.
+const AutoApproved = "auto-approved"
+
+// An Overview summarizes how the requests of a period ended.
+type Overview struct {
+	// Submitted has the times of submission by outcome: approved, denied, expired, or AutoApproved.
+	Submitted map[string][]time.Time
+	Since     time.Time
+	Cut       bool // Since is later than requested, because of the scan's limits or the retention period
+
+	Decided        int           // the requests that approvers approved or denied
+	MedianDecision time.Duration // from the submission to the final approval or the denial
+
+	Unstarted       int      // the approved actions that can still start, of any age
+	MoreUnstarted   bool     // Unstarted is a lower bound
+	OldestUnstarted []Review // the first few, oldest first
+}
+
+// Overview summarizes the requests that a user can read, and that were last submitted between since and now.
+func (d *Desk) Overview(ctx context.Context, user Person, since, now time.Time) (Overview, error) {
+	query, err := newListQuery(user, Filter{})
+	if err != nil {
+		return Overview{}, err
+	}
+	o := Overview{Submitted: map[string][]time.Time{}, Since: since}
+	if retained := now.Add(-d.identity.Timings.RetainOperations); retained.After(since) {
+		o.Since, o.Cut = retained, true
+	}
+	var waits []time.Duration
+	cutAt, err := d.scanBounded(ctx, indexedPart(d.storeFilter(query)), o.Since, func(known driver.Known) {
+		if !d.canRead(query.user, known) {
+			return
+		}
+		outcome, decidedAt := outcomeOf(known)
+		if outcome != "" {
+			o.Submitted[outcome] = append(o.Submitted[outcome], known.Request.AskedAt)
+		}
+		if !decidedAt.IsZero() {
+			waits = append(waits, decidedAt.Sub(known.Request.AskedAt))
+		}
+	})
+	if err != nil {
+		return Overview{}, err
+	}
+	if !cutAt.IsZero() { // round up, because the last row can belong to another tenant [S1]
+		o.Since, o.Cut = cutAt.Truncate(time.Second).Add(time.Second), true
+	}
+	o.Decided = len(waits)
+	if o.Decided > 0 {
+		slices.Sort(waits)
+		o.MedianDecision = (waits[(o.Decided-1)/2] + waits[o.Decided/2]) / 2
+	}
+	err = d.addUnstarted(ctx, query, &o)
+	return o, err
+}
+
+// outcomeOf returns how a request ended, or "" if it is pending or was withdrawn undecided. decidedAt is zero unless
+// approvers decided it.
+func outcomeOf(known driver.Known) (outcome string, decidedAt time.Time) {
+	req := known.Request
+	automatic := rules.LastRuled(req.Log).People == 0
+	if !automatic {
+		decidedAt = req.ApprovedAt
+	}
+	switch status := rules.RequestStatus(known); {
+	case status == rules.RequestDenied:
+		return status, rules.LastEntry(req).At
+	case status == rules.RequestExpired:
+		return status, decidedAt
+	case req.ApprovedAt.IsZero():
+		return "", decidedAt
+	case automatic:
+		return AutoApproved, decidedAt
+	}
+	return rules.RequestApproved, decidedAt
+}
+
+func (d *Desk) addUnstarted(ctx context.Context, query listQuery, o *Overview) error {
+	filter := d.storeFilter(query)
+	filter.Stage = driver.StageApproved
+	var oldest []driver.Known
+	cutAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
+		if d.canRead(query.user, known) {
+			o.Unstarted++
+			oldest = slices.Insert(oldest[:min(len(oldest), maxUnstartedShown-1)], 0, known)
+		}
+	})
+	o.MoreUnstarted = !cutAt.IsZero()
+	for _, known := range oldest {
+		o.OldestUnstarted = append(o.OldestUnstarted, d.buildReview(query.user, known))
+	}
+	return err
+}
+
+// ForEachOpen calls visit for the pending requests, and then for the approved ones that haven't started, with their
+// approvals. It skips the kinds that have no rule here, and reports whether it stopped at the limits of a scan.
+func (d *Desk) ForEachOpen(
+	ctx context.Context, visit func(known driver.Known, approvals []driver.RequestEntry),
+) (cut bool, _ error) {
+	if len(d.rules) == 0 {
+		return false, nil
+	}
+	for _, stage := range []driver.Stage{driver.StageWaiting, driver.StageApproved} {
+		filter := driver.RequestFilter{Stage: stage, Kinds: d.rules.kinds()}
+		cutAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
+			var approvals []driver.RequestEntry
+			for _, i := range selectApprovals(known, func(Yes) bool { return true }) {
+				approvals = append(approvals, known.Request.Log[i])
+			}
+			visit(known, approvals)
+		})
+		if err != nil {
+			return false, err
+		}
+		cut = cut || !cutAt.IsZero()
+	}
+	return cut, nil
+}
+
+// scanBounded calls visit for the requests that match a filter, newest first, back to since. If it reaches a limit
+// first, it returns the submission time of the first request that it omits.
+func (d *Desk) scanBounded(
+	ctx context.Context, filter driver.RequestFilter, since time.Time, visit func(driver.Known),
+) (cutAt time.Time, _ error) {
+	stop := errors.New("the scan has ended")
+	requests, size := 0, 0
+	err := d.forEachInStore(ctx, filter, func(known driver.Known) error {
+		requests++
+		size += len(known.Request.Intent.Details)
+		switch {
+		case known.Request.AskedAt.Before(since):
+			return stop
+		case requests > maxSummarizedRequests || size > maxSummarizedBytes:
+			cutAt = known.Request.AskedAt
+			return stop
+		}
+		visit(known)
+		return nil
+	})
+	if errors.Is(err, stop) {
+		return cutAt, nil
+	}
+	return cutAt, err
+}
