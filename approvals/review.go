@@ -46,7 +46,8 @@ type Review struct {
 
 	Result string `json:"result,omitempty"` // the action's result, with invalid UTF-8 replaced
 	Reason string `json:"reason,omitempty"` // why it was denied, was withdrawn, expired, or failed
-	// Events lists each submission, decision, and expiry, oldest first. See also [Review.SinceAsked].
+	// Events lists each submission, decision, expiry, and revocation, oldest first. Only auditors see who revoked. See
+	// also [Review.SinceAsked].
 	Events []admin.Event `json:"events,omitempty"`
 
 	// DisplayNames maps the principals in For, Approved, Candidates, and the sources of Events to display names. A name

@@ -122,7 +122,7 @@ type backend interface {
 	History(ctx context.Context, id string) (api.History, error)
 	Resolve(ctx context.Context, id string, r api.Resolution) (api.OperatorOperation, error)
 	AdminLog(context.Context, admin.LogFilter) (api.AdminLog, error)
-	ReportExport(context.Context, api.Export) error
+	ReportExport(context.Context, api.Export) (api.Coverage, error)
 
 	Ask(context.Context, api.Ask) (api.Waiting, error)
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)

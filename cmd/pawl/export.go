@@ -42,8 +42,12 @@ func (a actorFlags) exportCSV(
 	entry.From = api.By(pawl.Caller{Principal: a.By})
 	reportCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if reportErr := b.ReportExport(reportCtx, entry); reportErr != nil {
+	coverage, reportErr := b.ReportExport(reportCtx, entry)
+	if reportErr != nil {
 		display.Warn(fmt.Sprintf("the log may have no entry for this export of %d rows: %v", rows, reportErr))
+	}
+	if err == nil {
+		printCoverage(entry, coverage)
 	}
 	if errors.Is(err, syscall.EPIPE) {
 		// Scripts expect termination by SIGPIPE. Restore the default handling, and trigger it with another write.
@@ -51,4 +55,23 @@ func (a actorFlags) exportCSV(
 		display.Printf("\n")
 	}
 	return err
+}
+
+// printCoverage says on standard error whether an export has all rows of its period [L4].
+func printCoverage(e api.Export, c api.Coverage) {
+	from := api.Time(c.CompleteFrom)
+	if e.Of == api.OfRequests {
+		from += ", except for erased requests"
+	}
+	since, _ := time.Parse(time.RFC3339, e.Since) // zero if the period has no start
+	switch {
+	case c.CompleteFrom.IsZero():
+		display.Warn("Pawl can't tell whether this export is complete; " +
+			"that needs a readable audit log, and any server must be version 0.4 or later")
+	case since.Before(c.CompleteFrom):
+		display.Warn("this export is complete only from " + from +
+			"; earlier rows may have been purged, or lost in a restore")
+	default:
+		display.Errorf("pawl: this export covers its whole period; exports are complete from %s\n", from)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -26,7 +27,11 @@ func (s *Session) Operations(ctx context.Context, f admin.Filter) (api.Operation
 	operations, next, err := admin.List(ctx, s.gates.store, f)
 	list := api.OperationList{Operations: []api.OperatorOperation{}, Next: next}
 	for _, o := range operations {
-		list.Operations = append(list.Operations, api.ViewForOperator(o))
+		view := api.ViewForOperator(o)
+		if d := s.gates.desk; d != nil {
+			view.Amount, view.Currency = d.AmountOf(driver.Intent{Kind: o.Kind, Details: string(o.Details)})
+		}
+		list.Operations = append(list.Operations, view)
 	}
 	return list, err
 }

@@ -12,24 +12,28 @@ import (
 
 // ReportExport logs a data export that a command assembled from the pages of a list. The server can't tell those reads
 // from ordinary ones, so the command reports the export. It requires the same permission as the list.
-func (s *Session) ReportExport(ctx context.Context, e api.Export) error {
-	permission := Audit
-	if e.Of == api.OfRequests {
-		permission = s.readPermission()
-	}
-	if err := s.Need(permission); err != nil {
-		return err
+// It returns the export's [Session.Coverage].
+func (s *Session) ReportExport(ctx context.Context, e api.Export) (none api.Coverage, _ error) {
+	if err := s.Need(s.exportPermission(e)); err != nil {
+		return none, err
 	}
 	if err := e.Validate(); err != nil {
-		return err
+		return none, err
 	}
 	if e.Caller != nil {
 		if _, err := rules.NormalCaller(driver.Caller(*e.Caller)); err != nil {
-			return err
+			return none, err
 		}
 	}
 	s.logExport(ctx, e, "command")
-	return nil
+	return s.Coverage(ctx, e), nil
+}
+
+func (s *Session) exportPermission(e api.Export) string {
+	if e.Of == api.OfRequests {
+		return s.readPermission()
+	}
+	return Audit
 }
 
 // Export calls write, which returns the number of exported rows, and then logs the export, unless it was rejected

@@ -53,7 +53,7 @@ func WriteCSV(
 		"id", "status", "kind", "grant", "key", "issuer", "approved_by", "approved_at",
 		"principal", "tenant", "identity_provider",
 		"created_at", "settled_at", "settled_by", "result", "result_base64", "reason",
-		"duplicate_suspected", "erased", "details")
+		"duplicate_suspected", "erased", "details", "amount", "currency")
 	for {
 		page, err := list(ctx, f)
 		if err != nil {
@@ -69,6 +69,7 @@ func WriteCSV(
 				escapeCell(o.Result), escapeCell(base64.StdEncoding.EncodeToString(o.ResultBase64)),
 				escapeCell(o.Reason),
 				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), formatDetailsCell(o.Details),
+				formatAmountCell(o.Amount), escapeCell(o.Currency),
 			})
 		}
 		if err := table.writePage(rows); err != nil || page.Next == "" {
@@ -105,7 +106,7 @@ func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (Re
 	table := newCSVWriter(w,
 		"operation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
 		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details",
-		"by_identity_provider", "by_subject")
+		"by_identity_provider", "by_subject", "by_person", "by_display_name", "amount", "currency")
 	written := map[string]bool{}
 	var earliestStart time.Time // lower bound on the export's start: the latest AskedAt on the first page
 	writePages := func(shouldStop func(approvals.Review) bool) error {
@@ -151,6 +152,8 @@ func formatEventRows(r approvals.Review, events []admin.Event) (rows [][]string)
 			Time(e.At), e.What, escapeCell(e.Source), escapeCell(e.Credential),
 			e.Outcome, strconv.FormatBool(e.Own), e.Effect,
 			escapeCell(e.Reason), escapeCell(e.Rule), details, escapeCell(e.IdentityProvider), escapeCell(e.Subject),
+			escapeCell(e.Person), escapeCell(r.DisplayNames[e.Source]),
+			formatAmountCell(r.Amount), escapeCell(r.Currency),
 		})
 	}
 	return rows
@@ -186,6 +189,8 @@ var (
 	// innerFormulaPattern matches a formula in the middle of a value. It would start a new cell in a spreadsheet that
 	// splits on semicolons or tabs, as is common in Europe.
 	innerFormulaPattern = regexp.MustCompile(`([;\t\r\n][\s"]*)([-+=@])`)
+	amountPattern       = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
+
 	// controlPattern matches control characters other than tabs and line breaks. They could manipulate a terminal.
 	controlPattern = regexp.MustCompile(`[^\P{Cc}\t\n\r]`)
 )
@@ -197,6 +202,15 @@ func escapeCell(text string) string {
 		text = "'" + text
 	}
 	return innerFormulaPattern.ReplaceAllString(controlPattern.ReplaceAllString(text, "\ufffd"), "$1'$2")
+}
+
+// formatAmountCell returns an amount without an apostrophe, so that a spreadsheet can sum it. The cell is therefore
+// empty for anything but a plain number.
+func formatAmountCell(amount string) string {
+	if !amountPattern.MatchString(amount) {
+		return ""
+	}
+	return amount
 }
 
 // formatDetailsCell escapes an intent's JSON details. It truncates the details of a large tool call, because an Excel

@@ -1,7 +1,10 @@
 package api
 
 import (
+	"cmp"
+	"net/http"
 	"slices"
+	"time"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
@@ -31,6 +34,16 @@ type Export struct {
 	Rows     int  `json:"rows"`
 	BrokeOff bool `json:"broke_off,omitempty"` // an error interrupted the export
 	From          // who exported, if that isn't the credential's own caller
+}
+
+// Coverage says how far back an export is complete. Erased requests are missing regardless.
+type Coverage struct {
+	CompleteFrom time.Time `json:"complete_from,omitzero"` // zero if Pawl can't tell
+}
+
+// SetHeader adds the coverage to the headers of an export's response.
+func (c Coverage) SetHeader(h http.Header) {
+	h.Set("Pawl-Complete-From", cmp.Or(Time(c.CompleteFrom), "unknown"))
 }
 
 // ExportOfOperations describes an export by WriteCSV.

@@ -25,6 +25,10 @@ type Operation struct {
 type OperatorOperation struct {
 	admin.Operation
 	ResultBase64 []byte `json:"result_base64,omitempty"`
+
+	// Amount and Currency are as in an approvals.Review. Only a list sets them, for its export.
+	Amount   string `json:"amount,omitempty"`
+	Currency string `json:"currency,omitempty"`
 }
 
 // View converts an operation to its JSON form.

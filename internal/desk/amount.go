@@ -17,6 +17,13 @@ type parsedAmount struct {
 	amount, currency, unclear string // unclear, if set, explains why no rule's limit can be compared with the amount
 }
 
+// AmountOf returns the amount and currency of an action, as in its Review. They are empty if no rule names their
+// fields, or if the amount is ambiguous.
+func (d *Desk) AmountOf(intent driver.Intent) (amount, currency string) {
+	parsed := d.rules.parseAmount(intent)
+	return parsed.amount, parsed.currency
+}
+
 // parseAmount returns an action's amount, or an explanation of why it is ambiguous. If none of the kind's rules has an
 // amount limit, nothing depends on the amount, so an ambiguous one is omitted without an explanation.
 func (all ruleSet) parseAmount(intent driver.Intent) parsedAmount {

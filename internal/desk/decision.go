@@ -182,7 +182,8 @@ func (d *Desk) checkCanDecide(user Person, known driver.Known) (rule, error) {
 		return r, errRevoked(req.Use.Name, known)
 	case status != rules.RequestWaiting:
 		return r, errRefused(rules.ReasonUsed,
-			"%q is already approved, so this decision changed nothing; until it starts, you can revoke its grant",
+			"%q is already approved, so this decision changed nothing; "+
+				"until it starts, its requester can withdraw it, and a user with the revoke permission can stop it",
 			req.Use.Name)
 	}
 	return r, d.checkIndependent(user, req, r)

@@ -206,9 +206,7 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 	for _, approval := range d.validApprovals(req, review.Rule) {
 		review.Approved = append(review.Approved, approval.By)
 	}
-	for _, e := range rules.RequestEvents(known, review.Rule) {
-		review.Events = append(review.Events, admin.Event(e))
-	}
+	review.Events = d.buildEvents(known, review.Rule)
 	switch op := known.Operation; {
 	case review.Status == rules.RequestExpired:
 		review.Reason = review.Events[len(review.Events)-1].Reason
@@ -232,7 +230,41 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 		review.Can = append(review.Can, CanWithdraw)
 	}
 	review.DisplayNames = d.displayNames(req, candidates)
+	d.addRevocationEvent(&review, user, known)
 	return review
+}
+
+// buildEvents returns the events of a request's log. The listed name that an entry recorded takes precedence over the
+// current list.
+func (d *Desk) buildEvents(known driver.Known, rule string) (events []admin.Event) {
+	log := rules.RequestLog(known)
+	for i, e := range rules.RequestEvents(known, rule) {
+		e.Person = log[i].Person
+		if listed := d.People().Find(Sender(known.Request, log[i])); listed != nil && e.Person == "" {
+			e.Person = listed.Name
+		}
+		events = append(events, admin.Event(e))
+	}
+	return events
+}
+
+// addRevocationEvent adds an operator's stop, which only the operation records. As in the operation's history, the
+// operator's name is only for auditors.
+func (d *Desk) addRevocationEvent(review *Review, user Person, known driver.Known) {
+	if !rules.WasStopped(known) {
+		return
+	}
+	op := known.Operation
+	event := admin.Event{At: op.SettledAt, What: driver.Revoked.String(), Reason: review.Reason}
+	if user.canAudit(review.Tenant) {
+		event.Source = op.SettledBy
+	}
+	if listed := d.People().Find(driver.Caller{Principal: event.Source, Tenant: review.Tenant}); listed != nil {
+		event.Person = listed.Name
+		alias := Listed{Name: event.Source, Tenant: listed.Tenant}
+		review.DisplayNames = d.displayNames(known.Request, []*Listed{&alias})
+	}
+	review.Events = append(review.Events, event)
 }
 
 // offerDecisions fills in the decisions available to the user on a pending request (Can and Seen), or the reason why

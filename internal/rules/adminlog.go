@@ -38,11 +38,11 @@ func TimingsEntry(ctx context.Context, from, to timings.Agreed, others ...string
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		if from[name] != to[name] {
-			changes = append(changes, fmt.Sprintf("%s from %v to %v", name, from[name], to[name]))
+			changes = append(changes, fmt.Sprintf(changeFormat, name, from[name], to[name]))
 		}
 	}
 	e := driver.NewAdminEntry(ctx, AdminTimings)
-	e.Change = strings.Join(append(changes, others...), "; ")
+	e.Change = strings.Join(append(changes, others...), changeSeparator)
 	return e
 }
 

@@ -104,6 +104,13 @@ func RequestStatus(known driver.Known) string {
 	return RequestWaiting
 }
 
+// WasStopped reports whether an operator ended known.Request by revoking its ID. Its status is then RequestWithdrawn,
+// as if the requester had ended it.
+func WasStopped(known driver.Known) bool {
+	return RequestStatus(known) == RequestWithdrawn && known.Operation.Status == driver.Revoked &&
+		LastEntry(known.Request).Type != EntryWithdrawn
+}
+
 // RequestLog returns a copy of the log of known.Request. A request expires without a write, so RequestLog appends an
 // entry for the expiry if none is stored yet.
 func RequestLog(known driver.Known) []driver.RequestEntry {
@@ -177,7 +184,7 @@ type HistoryEvent = struct {
 	At                                                      time.Time
 	What, Source, Outcome, Effect, Reason, Rule, Credential string
 	Own                                                     bool
-	IdentityProvider, Subject                               string
+	IdentityProvider, Subject, Person                       string
 }
 
 // RequestEvents converts the log of known.Request to history events, and labels the approvals that were invalidated or

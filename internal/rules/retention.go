@@ -3,6 +3,7 @@ package rules
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -34,10 +35,30 @@ func CheckRetention(kind string, retention time.Duration, t timings.Timings) err
 func RetentionEntry(ctx context.Context, kind string, from, to time.Duration) driver.AdminEntry {
 	name := func(retention time.Duration) string {
 		if retention == 0 {
-			return "RetainOperations"
+			return storeRetention
 		}
 		return retention.String()
 	}
 	return TimingsEntry(ctx, nil, nil,
-		fmt.Sprintf("the retention of keys of %s from %s to %s", kind, name(from), name(to)))
+		fmt.Sprintf(changeFormat, keyRetentionPrefix+kind, name(from), name(to)))
+}
+
+// FormerRetention returns the retention period that an AdminTimings entry replaced, and false if it replaced none. kind
+// is empty for the store's own period. If the entry can't be read, the period is zero, which is the safe assumption.
+func FormerRetention(e driver.AdminEntry) (kind string, retention time.Duration, ok bool) {
+	for change := range strings.SplitSeq(e.Change, changeSeparator) {
+		change, isKind := strings.CutPrefix(change, keyRetentionPrefix)
+		var name, from, to string
+		if _, err := fmt.Sscanf(change, changeFormat, &name, &from, &to); err != nil {
+			return "", 0, true
+		}
+		former, _ := time.ParseDuration(from) // zero after an error
+		switch {
+		case isKind && from != storeRetention:
+			return name, former, true
+		case !isKind && name == storeRetention:
+			return "", former, true
+		}
+	}
+	return "", 0, false
 }

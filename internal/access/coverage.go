@@ -1,0 +1,101 @@
+package access
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// maxCoverageEntries limits the audit log entries that one call of Coverage reads.
+const maxCoverageEntries = 5000
+
+// Coverage returns the time from which the store certainly has every row of an export [L4]. It returns the zero value,
+// which means "unknown", if the store has no audit log or can't be read. It requires the export's permission.
+func (s *Session) Coverage(ctx context.Context, e api.Export) api.Coverage {
+	now, err := s.storeTime(ctx, s.exportPermission(e))
+	if err != nil {
+		return api.Coverage{}
+	}
+	c := coverage{of: e.Of, kinds: s.credential.Limits.Within(rules.Limits{Kinds: e.Kinds}).Kinds}
+	// The purge continues while the export runs.
+	if err := c.addCurrentRetentions(ctx, s.gates.store, now.Add(api.RequestTimeout)); err != nil {
+		return api.Coverage{}
+	}
+	if err := c.addEarlierChanges(ctx, s.gates.store); err != nil {
+		return api.Coverage{}
+	}
+	return api.Coverage{CompleteFrom: c.from.Truncate(time.Minute).Add(time.Minute).UTC()}
+}
+
+// A coverage finds the latest time before which an export may lack rows.
+type coverage struct {
+	of    string   // as in api.Export
+	kinds []string // nil for all
+	from  time.Time
+}
+
+func (c *coverage) mayLackRowsBefore(t time.Time) {
+	if t.After(c.from) {
+		c.from = t
+	}
+}
+
+// addRetention accounts for a retention period that applied until a time. kind is empty for the store's own period. A
+// kind's period deletes only operations with idempotency keys, which have no approval requests.
+func (c *coverage) addRetention(kind string, retention time.Duration, until time.Time) {
+	if kind != "" && (c.of != api.OfOperations || !rules.Includes(c.kinds, kind)) {
+		return
+	}
+	if c.of == api.OfAdminLog {
+		retention = max(retention, driver.MinAdminLogRetention)
+	}
+	c.mayLackRowsBefore(until.Add(-retention))
+}
+
+func (c *coverage) addCurrentRetentions(ctx context.Context, store driver.Store, until time.Time) error {
+	c.addRetention("", store.Identity().Timings.RetainOperations, until)
+	retainer, ok := store.(driver.Retainer)
+	if !ok || c.of != api.OfOperations {
+		return nil
+	}
+	byKind, err := retainer.KeyRetentions(ctx)
+	for kind, retention := range byKind {
+		c.addRetention(kind, retention, until)
+	}
+	return err
+}
+
+// addEarlierChanges reads the audit log back to c.from. An older change can't have deleted a newer row.
+func (c *coverage) addEarlierChanges(ctx context.Context, store driver.Store) error {
+	log, err := rules.AdminLogOf(store)
+	if err != nil {
+		return err
+	}
+	read := 0
+	for filter := (driver.AdminFilter{Limit: 250}); ; {
+		page, err := log.AdminLog(ctx, filter)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Items {
+			read++
+			switch {
+			// Grants are invalidated after a restore, which loses an unknown period before it.
+			case e.At.Before(c.from), e.Type == rules.AdminInvalidate, read == maxCoverageEntries:
+				c.mayLackRowsBefore(e.At)
+				return nil
+			case e.Type == rules.AdminTimings:
+				if kind, retention, ok := rules.FormerRetention(e); ok {
+					c.addRetention(kind, retention, e.At)
+				}
+			}
+		}
+		if page.Next == "" {
+			return nil
+		}
+		filter.Cursor = page.Next
+	}
+}
