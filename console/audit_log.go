@@ -39,7 +39,7 @@ func serveAuditLog(v *visit) error {
 	}
 	p.Next = v.sealCursor(p.Next)
 	v.Section = "admin-log"
-	return v.render("admin-log", "Admin log", p)
+	return v.render("admin-log", "Audit log", p)
 }
 
 // exportAuditLog sends every entry that matches the filters as CSV, whichever page the user was on.

@@ -2,10 +2,8 @@ package console
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
-	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
@@ -15,10 +13,10 @@ import (
 // A requestPage is the data for the page on which an approver reviews and decides one approval request.
 type requestPage struct {
 	requestView
-	Follows   earlierCall
-	Previous  *requestView // the request that the user just decided or skipped
-	Steps     []step
-	StoppedBy string // who revoked the request, if this user is allowed to see that
+	Follows    earlierCall
+	Previous   *requestView // the request that the user just decided or skipped
+	Steps      []step
+	LateDenial bool // the user has just tried to deny a request that was already approved
 }
 
 // readRequest returns the approval request whose operation ID is in the URL.
@@ -62,9 +60,9 @@ func serveRequest(v *visit) error {
 	if err != nil {
 		return err
 	}
-	p.StoppedBy, err = v.findRevoker(r)
-	if err != nil {
-		return err
+	p.LateDenial = v.Problem != "" && v.Value("decision") == "deny" && r.isApproved()
+	if p.LateDenial {
+		v.Problem = "This request was approved before your denial arrived."
 	}
 	// Read the previous decision from the store, so that a crafted link can't display a false confirmation.
 	p.Previous, err = v.findRequest(v.Value("previous"))
@@ -79,27 +77,6 @@ func serveRequest(v *visit) error {
 	tone := r.State().Tone
 	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off"
 	return v.render("request", "Request for approval", p)
-}
-
-// findRevoker returns who revoked the request, or "" if that isn't available. Only the operation's history records it,
-// and reading the history requires the audit permission.
-func (v *visit) findRevoker(r requestView) (string, error) {
-	if !r.Stopped() || !v.May(access.Audit) {
-		return "", nil
-	}
-	story, err := v.session.Story(v.ctx, r.OperationID)
-	if errors.Is(err, driver.ErrNotFound) { // an approver may be unable to read this tenant's operations
-		return "", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	for _, e := range story.Events {
-		if e.What == "revoked" {
-			return e.Source, nil
-		}
-	}
-	return "", nil
 }
 
 // An earlierCall is the previous tool call that a request refers to in its After field. It is the zero value if the
@@ -141,7 +118,8 @@ func submitDecision(v *visit) error {
 	if !retracts {
 		// Find the next request before the decision removes this one from the inbox. A failed lookup must not block the
 		// decision.
-		next, _ = v.nextRequestID(id)
+		q, _ := v.readQueue()
+		next = q.afterDecision(id, v.sharesQueue())
 	}
 	_, err := v.session.Answer(v.ctx, api.Answer{
 		Seen: seen, Approve: new(decision == "approve"), Why: v.Value("reason"),
@@ -150,47 +128,42 @@ func submitDecision(v *visit) error {
 		err = rejected("the duplicate warning changed while your page was open; read it, and then decide")
 	}
 	if err != nil {
-		return v.redisplayForm(serveRequest, err)
+		return v.handleRejectedDecision(err)
 	}
 	if next == "" {
 		return v.redirectWithFilters("requests/" + id)
 	}
-	return v.redirectWithFilters("requests/"+next, "previous", id)
+	return v.openNext(next, v.sharesQueue())
+}
+
+// handleRejectedDecision shows why a decision wasn't recorded. If a colleague was faster, it moves on to another part
+// of the queue instead, unless the user denied what the colleague approved, and may still want to stop it.
+func (v *visit) handleRejectedDecision(rejection error) error {
+	if !errors.Is(rejection, driver.ErrRefused) {
+		return v.redisplayForm(serveRequest, rejection)
+	}
+	r, err := v.readRequest()
+	if err != nil || r.OthersDecision() == nil || r.isApproved() && v.Value("decision") == "deny" {
+		return v.redisplayForm(serveRequest, rejection)
+	}
+	q, err := v.readQueue()
+	if err != nil || len(q.requests) == 0 {
+		return v.redisplayForm(serveRequest, rejection)
+	}
+	return v.openNext(q.afterCollision(), true)
 }
 
 // skipRequest redirects to the next request without recording a decision.
 func skipRequest(v *visit) error {
-	next, err := v.nextRequestID(v.r.PathValue("id"))
+	q, err := v.readQueue()
 	if err != nil {
 		return err
 	}
+	next := q.afterSkip(v.r.PathValue("id"), v.sharesQueue())
 	if next == "" {
 		return v.redirectWithFilters("")
 	}
-	return v.redirectWithFilters("requests/"+next, "previous", v.r.PathValue("id"))
-}
-
-// nextRequestID returns the operation ID of the request after id in the user's inbox, so that a skipped request doesn't
-// reappear immediately. If id is last, or isn't among the first 100, it returns the most urgent request. It returns ""
-// if no other request is pending.
-func (v *visit) nextRequestID(id string) (string, error) {
-	f, err := v.parseRequestFilter()
-	if err != nil {
-		return "", err
-	}
-	f.Waiting = true
-	f.Answerable = true
-	f.Limit = 100
-	list, err := v.session.Reviews(v.ctx, f, nil)
-	if err != nil || len(list.Approvals) == 0 {
-		return "", err
-	}
-	at := slices.IndexFunc(list.Approvals, func(r approvals.Review) bool { return r.OperationID == id })
-	next := list.Approvals[(at+1)%len(list.Approvals)].OperationID
-	if next == id {
-		return "", nil
-	}
-	return next, nil
+	return v.openNext(next, v.sharesQueue())
 }
 
 // A cancelForm is a confirmation form that ends a request without a decision. The requester can withdraw a request, and

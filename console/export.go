@@ -35,6 +35,7 @@ func (d *download) Write(b []byte) (int, error) {
 // sendCSV streams the export that e describes. If an error occurs after the response has started, sendCSV aborts the
 // connection, so that the browser doesn't save a truncated file as if it were complete.
 func (v *visit) sendCSV(e api.Export, write func(io.Writer) (int, error)) error {
+	v.session.Coverage(v.ctx, e).SetHeader(v.w.Header())
 	d := &download{w: v.w, name: e.Of + ".csv"}
 	err := v.session.Export(v.ctx, e, "console", func() (int, error) { return write(d) })
 	if err != nil && d.started {
@@ -42,6 +43,11 @@ func (v *visit) sendCSV(e api.Export, write func(io.Writer) (int, error)) error 
 		panic(http.ErrAbortHandler)
 	}
 	return err
+}
+
+// Coverage returns how far back an export of the page's list is complete. of is a value of api.Export.Of.
+func (v *visit) Coverage(of string) api.Coverage {
+	return v.session.Coverage(v.ctx, api.Export{Of: of, Kinds: listOfNonEmpty(v.Value("kind"))})
 }
 
 // exportOperations sends all operations that match the filters, regardless of age.

@@ -1,86 +1,66 @@
 package console
 
 import (
-	"time"
-
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// serveHealth shows the store's problems and warnings, the backlog, and a chart of recent operations.
-func serveHealth(v *visit) error {
-	h, err := v.session.Health(v.ctx)
+// overviewDays is the number of calendar days, including today, that the overview of approvals covers.
+const overviewDays = 30
+
+// A healthPage is the data for the page that shows the store's problems, and how approvals and operations are going.
+type healthPage struct {
+	access.Health
+	Unsettled access.Unsettled
+	Chart     chart
+
+	Approvals     access.Overview
+	ApprovalChart chart
+	Unstarted     []requestView
+}
+
+func serveHealth(v *visit) (err error) {
+	var p healthPage
+	p.Health, err = v.session.Health(v.ctx)
 	if err != nil {
 		return err
 	}
-	unsettled, err := v.session.Unsettled(v.ctx)
+	v.Now, v.Section = p.Now, "health"
+	p.Unsettled, err = v.session.Unsettled(v.ctx)
 	if err != nil {
 		return err
 	}
-	v.Now, v.Section = h.Now, "health"
-	return v.render("health", "Health", struct {
-		access.Health
-		Unsettled access.Unsettled
-		Chart     chart
-	}{h, unsettled, buildChart(h)})
-}
-
-const chartColumns = 24
-
-// A chart is a stacked bar chart of operations, with one column per interval of start times and one series per current
-// outcome. Coordinates are percentages of the SVG's size.
-type chart struct {
-	Series         []tab
-	Columns        [chartColumns]column
-	Step           time.Duration // the interval that one column covers
-	Total, Highest int           // number of operations in all columns, and in the tallest
-}
-
-type column struct {
-	From   time.Time
-	X      float64
-	Total  int
-	Blocks []block // one for each series
-}
-
-type block struct {
-	tab
-	Count     int
-	Y, Height float64
-}
-
-func buildChart(h access.Health) chart {
-	c := chart{
-		Series: []tab{
-			{"succeeded", "succeeded"},
-			{"failed", "failed"},
-			{access.InProgress, "in progress"},
-			{access.NeedsPerson, "needs a person"},
-		},
-		Step: max(h.Now.Sub(h.Since)/chartColumns, time.Millisecond),
+	p.Chart = newEvenChart(p.Since, p.Now, v.Zone)
+	p.Chart.fill("operations that started", p.Started, []tab{
+		{View: "succeeded", Name: "succeeded"},
+		{View: "failed", Name: "failed"},
+		{View: access.InProgress, Name: "in progress"},
+		{View: access.NeedsPerson, Name: "needs an operator"},
+	})
+	if err := p.readApprovals(v); err != nil {
+		return err
 	}
-	for _, series := range c.Series {
-		var counts [chartColumns]int
-		for _, at := range h.Started[series.View] {
-			if !at.Before(h.Since) {
-				counts[min(at.Sub(h.Since)/c.Step, chartColumns-1)]++
-			}
-		}
-		for i, n := range counts {
-			col := &c.Columns[i]
-			col.Blocks, col.Total = append(col.Blocks, block{tab: series, Count: n}), col.Total+n
-			c.Total, c.Highest = c.Total+n, max(c.Highest, col.Total)
-		}
+	return v.render("health", "Health", p)
+}
+
+func (p *healthPage) readApprovals(v *visit) (err error) {
+	p.ApprovalChart = newDailyChart(overviewDays, p.Now, v.Zone)
+	p.Approvals, err = v.session.Overview(v.ctx, p.ApprovalChart.Columns[0].From, p.Now)
+	if err != nil {
+		return err
 	}
-	for i := range c.Columns {
-		col, y := &c.Columns[i], 100.0
-		col.From, col.X = h.Since.Add(time.Duration(i)*c.Step), 0.4+100*float64(i)/chartColumns
-		for j := range col.Blocks {
-			if b := &col.Blocks[j]; b.Count > 0 {
-				b.Height = max(2, 94*float64(b.Count)/float64(c.Highest)) // one failure among thousands stays visible
-				y -= b.Height
-				b.Y = y
-			}
-		}
+	if p.Approvals.Cut {
+		p.ApprovalChart = newEvenChart(p.Approvals.Since, p.Now, v.Zone)
 	}
-	return c
+	var series []tab
+	outcomes := []string{access.AutoApproved, rules.RequestApproved, rules.RequestDenied, rules.RequestExpired}
+	for _, name := range outcomes {
+		series = append(series, tab{View: name, Name: name})
+	}
+	p.ApprovalChart.fill("requests that were submitted", p.Approvals.Submitted, series)
+	for _, r := range p.Approvals.OldestUnstarted {
+		p.Unstarted = append(p.Unstarted, requestView{approvals.Review(r)})
+	}
+	return nil
 }

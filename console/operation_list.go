@@ -22,11 +22,11 @@ type tab struct{ View, Name string }
 func operationTabs() []tab {
 	return []tab{
 		{"", "All"},
-		{access.NeedsPerson, "Needs a person"},
+		{access.NeedsPerson, "Needs an operator"},
 		{access.InProgress, "In progress"},
 		{"succeeded", "Succeeded"},
 		{"failed", "Failed"},
-		{"revoked", "Revoked"},
+		{"revoked", "Never started"},
 		{access.Disputed, "Reports disagree"},
 	}
 }

@@ -20,7 +20,7 @@ func requestTabs() []tab {
 		{"failed", "Failed"},
 		{rules.RequestDenied, "Denied"},
 		{rules.RequestExpired, "Expired"},
-		{rules.RequestWithdrawn, "Withdrawn"},
+		{rules.RequestWithdrawn, "Withdrawn or stopped"},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -60,17 +61,34 @@ func (r requestView) HasPast() bool { return len(r.Events) > 1+len(r.Answers()) 
 // Urgent reports whether the request expires soon.
 func (r requestView) Urgent(now time.Time) bool { return r.AnswerBy.Sub(now) < 10*time.Minute }
 
-// Stopped reports whether the request was revoked. A revoked request has the status "withdrawn", but its history has no
-// withdrawal by the requester.
-func (r requestView) Stopped() bool {
-	byAsker := slices.ContainsFunc(r.Events, func(e admin.Event) bool { return e.What == rules.EntryWithdrawn })
-	return r.Status == rules.RequestWithdrawn && len(r.Events) > 0 && !byAsker
+// Stopped returns the event of an operator who stopped the request, or nil. Its status is then "withdrawn".
+func (r requestView) Stopped() *admin.Event {
+	if n := len(r.Events); n > 0 && r.Events[n-1].What == driver.Revoked.String() {
+		return &r.Events[n-1]
+	}
+	return nil
+}
+
+// isApproved reports whether the request has all its approvals, and its action has started or still can.
+func (r requestView) isApproved() bool {
+	return !r.Waits() &&
+		!slices.Contains([]string{rules.RequestDenied, rules.RequestExpired, rules.RequestWithdrawn}, r.Status)
+}
+
+// OthersDecision returns the decision with which another approver completed or denied the request, or nil.
+func (r requestView) OthersDecision() *admin.Event {
+	answers := r.Answers()
+	decided := r.isApproved() || r.Status == rules.RequestDenied
+	if !decided || r.YourAnswer != "" || len(answers) == 0 {
+		return nil
+	}
+	return &answers[len(answers)-1]
 }
 
 func (r requestView) State() state {
 	s := requestState(r.Status)
-	if r.Stopped() {
-		s.Word = "stopped"
+	if r.Stopped() != nil {
+		s.Word = access.Stopped
 	}
 	return s
 }
@@ -86,7 +104,7 @@ func requestState(status string) state {
 	case rules.RequestExpired:
 		return state{Word: status, Tone: "off", Headline: "The action didn't start"}
 	case "admitted", "unknown":
-		return state{Word: "started", Tone: "live", Headline: "The outcome isn't known yet"}
+		return state{Word: describeState(access.InProgress).Word, Tone: "live", Headline: "The outcome isn't known yet"}
 	case "succeeded": // a request doesn't record conflicting reports, so its page can't claim "once"
 		return state{Word: status, Tone: "done", Headline: "The action happened"}
 	}

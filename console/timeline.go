@@ -55,6 +55,12 @@ func buildSteps(events []admin.Event, names map[string]string, zone *time.Locati
 			continue // saved in the same write as the preceding decision, which already has a step
 		}
 		next := step{eventText: describeEvent(e), At: e.At, Last: e.At, Day: day(e.At)}
+		if e.What == "revoked" && events[0].What == rules.EntryAsked {
+			next.Text = "stopped the request"
+			if next.Who == "" {
+				next.Text = "An operator " + next.Text
+			}
+		}
 		next.By = namedUser{Name: cmp.Or(names[next.Who], next.Who), Principal: next.Who}
 		if len(steps) > 0 {
 			last := &steps[len(steps)-1]
@@ -165,7 +171,7 @@ func phaseAfter(e admin.Event) phase {
 	case e.What == "takeover":
 		return phase{Name: "In recovery", Tone: "live"}
 	case e.What == "hand over", beginsConflict(e):
-		return phase{Name: "Waiting for a person", Tone: "ask"}
+		return phase{Name: "Waiting for an operator", Tone: "ask"}
 	}
 	return phase{}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -76,6 +77,7 @@ func (c *Console) authenticated(handle pageHandler, permission string) http.Hand
 			v.status = http.StatusTooManyRequests
 			return v.render("problem", "Too many requests", "Nothing was recorded. Wait a moment, and try again.")
 		}
+		session.Audience = audience.Console
 		if v.hasNoPermissions() {
 			return v.showNoPermissions()
 		}

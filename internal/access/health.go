@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
@@ -83,6 +84,21 @@ func (s *Session) Health(ctx context.Context) (health Health, err error) {
 		health.Since = scannedSince(end)
 	}
 	return health, err
+}
+
+// AutoApproved is the outcome, in an [Overview], of a request that needed no approver.
+const AutoApproved = desk.AutoApproved
+
+// Overview summarizes how approval requests ended, and which approved actions haven't started.
+type Overview = desk.Overview
+
+// Overview summarizes the readable requests that were submitted between since and now. It requires Audit.
+func (s *Session) Overview(ctx context.Context, since, now time.Time) (Overview, error) {
+	d, by, err := s.authorizeApprovals(Audit, nil)
+	if err != nil {
+		return Overview{}, err
+	}
+	return d.Overview(ctx, by, since, now)
 }
 
 // Probe returns an error unless the store confirms a test write, and reports no problem that would break Pawl's

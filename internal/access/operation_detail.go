@@ -12,10 +12,12 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Values of Row.State. A state can also be InProgress, a status that isn't open, or a result of rules.GrantStatus.
+// Values of Row.State. A state can also be InProgress, a status that isn't open, the status of a request that never
+// started, or a result of rules.GrantStatus.
 const (
 	Stalled      = "stalled"      // open, and no process has taken it over
 	Rejected     = "rejected"     // the provider's credentials don't work; only a Story has this state
+	Stopped      = "stopped"      // an operator revoked an approval request
 	Twice        = "twice"        // two successes with different results
 	Mismatched   = "mismatched"   // settled, and a success was reported for another intent or caller
 	Reversed     = "reversed"     // the provider reported a failure after its success
@@ -48,11 +50,11 @@ func briefOf(known driver.Known) (b driver.Brief, ok bool) {
 }
 
 // buildRows converts scan results into rows. It reads the full record only where the summary isn't enough: for grants,
-// for operations with conflicting reports, and for omitted details.
+// for revocations, for operations with conflicting reports, and for omitted details.
 func (s *Session) buildRows(ctx context.Context, briefs []driver.Brief, now time.Time) (rows []Row, err error) {
 	for _, b := range briefs {
 		row := Row{Brief: b, State: s.stateOf(b, now)}
-		if b.Status == 0 || b.Marks != 0 || b.Intent.Details == "" {
+		if b.Status == 0 || b.Status == driver.Revoked || b.Marks != 0 || b.Intent.Details == "" {
 			if row, _, err = s.readRow(ctx, b.ID); driver.ClassOf(err) == driver.ErrNotFound {
 				continue // purged or erased after the scan
 			} else if err != nil {
@@ -71,8 +73,14 @@ func (s *Session) readRow(ctx context.Context, id driver.OperationID) (Row, driv
 		return Row{}, known, cmp.Or(err, rules.NotFound())
 	}
 	row := Row{Brief: b, State: s.stateOf(b, known.Now), Grant: known.Grant}
-	if known.Operation == nil {
+	switch {
+	case known.Operation == nil:
 		row.State = rules.GrantStatus(s.gates.store.Identity(), known)
+	case b.Status != driver.Revoked || b.Marks != 0 || known.Request == nil:
+	case rules.WasStopped(known):
+		row.State = Stopped
+	default: // a denial and a withdrawal are also stored as revocations
+		row.State = rules.RequestStatus(known)
 	}
 	if b.Marks == 0 {
 		return row, known, nil

@@ -30,6 +30,10 @@ func TestConsoleWorksInChromium(t *testing.T) {
 		switch r.URL.Path {
 		case "/busy":
 			s.withBusyDay()
+		case "/queue":
+			s.withQueue()
+		case "/month":
+			s.withMonth()
 		case "/unruly":
 			s.withStories().withHostileText()
 		default:
@@ -62,7 +66,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "inbox", "signin")
+	scripts(t, "", "pages", "actions", "inbox", "team", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must(exec.LookPath("nginx")), "actions", "signin")

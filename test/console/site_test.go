@@ -84,6 +84,7 @@ func newSite(t *testing.T) *site {
 		approvals.Rule{Kind: "credit.create", AnswerWithin: time.Hour, MaxWaiting: 200},
 		approvals.Rule{Kind: "card.refund", UpTo: "50000 eur", Role: "lead", AnswerWithin: 50 * time.Minute},
 		approvals.Rule{Kind: "card.refund", People: 2, Role: "lead", AnswerWithin: 50 * time.Minute},
+		approvals.Rule{Kind: "coupon.send", Free: true},
 		approvals.Rule{Kind: "limit.raise", Role: "finance"},
 		approvals.Rule{Kind: "mcp.call"},
 		approvals.Rule{Kind: "mcp.urgent", AnswerWithin: time.Hour},

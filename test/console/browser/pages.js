@@ -42,6 +42,20 @@ async function violations(onlyColors) {
   return found.violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.html} ${n.failureSummary}`));
 }
 
+// inspect returns what is wrong with the open page, at both widths and in both color schemes.
+async function inspect(page, title, javaScriptEnabled = true) {
+  const wrong = [];
+  if (javaScriptEnabled) await page.evaluate(axe.source); // axe itself needs JavaScript
+  for (const viewport of [phone, desktop]) for (const colorScheme of ["light", "dark"]) {
+    const name = `${viewport.width} ${colorScheme} ${title}`;
+    await Promise.all([page.setViewportSize(viewport), page.emulateMedia({ colorScheme })]);
+    if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) wrong.push(`${name}: too wide`);
+    if (javaScriptEnabled) wrong.push(...(await page.evaluate(violations, colorScheme === "dark")).map(v => `${name}: ${v}`));
+    if (javaScriptEnabled) await screenshot(page, name);
+  }
+  return wrong;
+}
+
 const runs = [["unruly", pages, true], ["unruly", pages, false], ["busy", busyPages, true]];
 for (const [stories, list, javaScriptEnabled] of runs) test(`${stories} pages, JavaScript ${javaScriptEnabled}`, async t => {
   const { page, go, origin } = await open(t, { javaScriptEnabled }, stories);
@@ -58,27 +72,31 @@ for (const [stories, list, javaScriptEnabled] of runs) test(`${stories} pages, J
     await says(page, text);
     assert.equal(await page.locator(".injected").count(), 0, address);
     assert.doesNotMatch(await page.content(), /[\u202e\u200b]/, address);
-    if (javaScriptEnabled) await page.evaluate(axe.source); // axe itself needs JavaScript
-    for (const viewport of [phone, desktop]) for (const colorScheme of ["light", "dark"]) {
-      const name = `${viewport.width} ${colorScheme} ${javaScriptEnabled} ${stories} ${address}`;
-      await Promise.all([page.setViewportSize(viewport), page.emulateMedia({ colorScheme })]);
-      if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) wrong.push(`${name}: too wide`);
-      if (javaScriptEnabled) wrong.push(...(await page.evaluate(violations, colorScheme === "dark")).map(v => `${name}: ${v}`));
-      if (javaScriptEnabled || address === "") await screenshot(page, name);
-    }
+    wrong.push(...await inspect(page, `${stories} ${address}`, javaScriptEnabled));
   }
   assert.deepEqual(wrong, []);
 });
 
-if (process.env.PAWL_SCREENSHOTS) test("the health of all tenants", async t => {
-  const { page, go, url } = await open(t);
-  await page.request.post(url("sign-in"), { form: { token: "root" } });
-  await go("health");
-  await says(page, "Undelivered notifications");
-  for (const viewport of [phone, desktop]) {
-    await page.setViewportSize(viewport);
-    await screenshot(page, `${viewport.width} health of all tenants`);
+test("a month of requests, and decisions that come too late", async t => {
+  const { page, go, url, origin } = await open(t, {}, "month");
+  const wrong = [];
+  for (const [name, button, text] of [["open-1", "Approve", "had already approved"], ["open-2", "Deny", "stop the request"]]) {
+    await go(`requests/{${name}}`);
+    const headers = { Authorization: "Bearer carol" };
+    const { seen } = await (await fetch(`${origin}/v1/approvals/${name}`, { headers })).json();
+    await fetch(`${origin}/v1/answers`, { method: "POST", headers, body: JSON.stringify({ seen, approve: true }) });
+    await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: button }).press("Enter")]);
+    await says(page, text);
+    wrong.push(...await inspect(page, `month late ${button}`));
   }
+  await page.request.post(url("sign-in"), { form: { token: "root" } });
+  for (const address of ["health", "requests", ...(long || process.env.PAWL_SCREENSHOTS ? ["operations", "operations/{denied}", "admin-log", "grants"] : [])]) {
+    await go(address);
+    await page.evaluate(() => document.getElementById("pause").click());
+    if (address === "requests") await page.getByText("Export requests and decisions").click();
+    wrong.push(...await inspect(page, `month ${address}`));
+  }
+  assert.deepEqual(wrong, []);
 });
 
 if (process.env.PAWL_SCREENSHOTS) test("the picture in the manual", async t => {
