@@ -21,7 +21,7 @@ func laterVersion() Options {
 	return Options{extraCapabilities: []capability{{
 		name:        "limits",
 		tables:      []string{"limits"},
-		schema:      "CREATE TABLE pawl.limits (kind text);",
+		schema:      "CREATE TABLE pawl.limits (kind text PRIMARY KEY);",
 		ruleVersion: limitsRule,
 	}}}
 }
