@@ -102,6 +102,12 @@ func (m *mover) finish(ctx context.Context) error {
 	sameStore := found.storeID == m.src.meta.storeID()
 	switch {
 	case sealed && sameStore && !found.reserved:
+		// A backup that was moved as a rehearsal has the same identity, but lacks the later actions.
+		if m.src.seal.MovedTo != m.dst.location {
+			return misconfigured("the file has moved to %s, so %s may be an outdated copy; correct --store and "+
+				"--schema, or if both name the same store, run pawl migrate without --from",
+				m.src.seal.MovedTo, m.dst.location)
+		}
 		m.report("The store has already moved.")
 		return nil
 	// Only the reservation that the seal names proves that the rows have never been in use elsewhere.

@@ -236,3 +236,23 @@ func TestMoveWorksThroughPoolerAndWarnsOfOwnTables(t *testing.T) {
 		t.Errorf("the target has %d operations", len(got))
 	}
 }
+
+// A rehearsal with a backup creates a store with the same identity, but without the actions since the backup.
+func TestSealedFileRejectsMovedBackup(t *testing.T) { // [A15]
+	f := newFixture(t)
+	backup := f.path + ".backup"
+	src, err := openSource(t.Context(), f.path)
+	f.check(err)
+	_, err = src.db.ExecContext(t.Context(), "VACUUM INTO ?", backup)
+	src.close()
+	f.check(err)
+	rehearsal := storeurl.Address{URL: f.to.URL, Schema: "rehearsal"}
+	f.check(Run(t.Context(), backup, rehearsal, func(string) {}))
+	f.check(f.run())
+
+	f.to = rehearsal
+	err = f.run()
+	if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), "has moved to the schema pawl") {
+		t.Errorf("a move to the rehearsal's schema returned %v", err)
+	}
+}
