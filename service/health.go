@@ -25,20 +25,40 @@ func (a *API) watchStore() {
 	}
 }
 
+// An outage is what has been logged about the current series of failed checks.
+type outage struct {
+	checks int
+	cause  string
+}
+
+// isNewCause counts a failed check, and reports whether to log it. The first error is often only a closed connection,
+// so a later, different one is logged too: at once at the start of an outage, and then about once a minute.
+func (o *outage) isNewCause(err error) bool {
+	o.checks++
+	if err.Error() == o.cause || o.checks > 5 && o.checks%30 != 0 {
+		return false
+	}
+	o.cause = err.Error()
+	return true
+}
+
 // checkStore updates a.ready, which is true if the store confirms a write and meets its guarantees. It logs only
-// changes in readiness, and includes the store's error.
+// changes, and includes the store's error.
 func (a *API) checkStore() {
 	ctx, cancel := context.WithTimeout(a.running, storeCheckTimeout)
 	defer cancel()
 	err := a.gates.Ready(ctx)
-	if a.running.Err() != nil || a.ready.Swap(err == nil) == (err == nil) {
+	if a.running.Err() != nil {
 		return
 	}
-	if err != nil {
+	wasReady := a.ready.Swap(err == nil)
+	switch {
+	case err != nil && a.outage.isNewCause(err):
 		a.log.LogAttrs(ctx, slog.LevelError, "pawl: the store can't admit operations", errorChainAttrs(err)...)
-		return
+	case err == nil && !wasReady:
+		a.outage = outage{}
+		a.log.LogAttrs(ctx, slog.LevelInfo, "pawl: the store admits operations again")
 	}
-	a.log.LogAttrs(ctx, slog.LevelInfo, "pawl: the store admits operations again")
 }
 
 type healthBody struct {

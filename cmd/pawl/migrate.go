@@ -99,8 +99,10 @@ func (c *migrateCommand) moveTo(ctx context.Context, target storeurl.Address) er
 	case target.URL == "" || target.Mongo():
 		return driver.Errorf(driver.ErrInvalid,
 			"--from moves a store only to PostgreSQL; specify a postgres:// URL with --store or in the configuration")
-	case c.Print:
-		return driver.Errorf(driver.ErrInvalid, "--print can't be combined with --from")
+	case c.Print || c.AdoptClock || len(c.AdoptTimings) > 0 || c.Replicated != nil: // they could fail after the seal
+		return driver.Errorf(driver.ErrInvalid,
+			"--from can't be combined with --print, --adopt-clock, --adopt-timings, or --replicated; "+
+				"run them separately")
 	}
 	return move.Run(ctx, source.Path, target, func(line string) { display.Errorf("%s\n", line) })
 }

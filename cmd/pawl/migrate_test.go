@@ -28,6 +28,7 @@ func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
 	wantExit(t, target, "migrate --from=", 2, "sqlite:PATH")
 	wantExit(t, target, "migrate --from pawl.db", 2, "sqlite:PATH")
 	wantExit(t, target, "migrate --print --from "+file, 2, "--print")
+	wantExit(t, target, "migrate --replicated --from "+file, 2, "separately")
 	wantExit(t, file, "migrate --from "+file, 2, "only to PostgreSQL")
 	wantExit(t, target, "migrate --from "+file, 78, "doesn't exist")
 	wantExit(t, target, "check", 78, "has no store")

@@ -20,5 +20,5 @@ var ErrSealed = errors.New("the file is sealed")
 
 // StoreMoved returns the message for a user of a sealed SQLite file.
 func StoreMoved(destination string) string {
-	return "this store has moved to " + destination + "; use that store, and don't delete or replace this file"
+	return "this store has moved to " + destination + "; use that store, and keep this file while anything points to it"
 }
