@@ -91,6 +91,14 @@ type Review struct {
 	// Can lists what this user can do now: "approve", "deny", "withdraw", and on a server, "revoke". A user who has
 	// approved a request that is still pending can deny it, which ends the request.
 	Can []string `json:"can,omitempty"`
+
+	// Agent is the name and version of the MCP client that first made a tool call, and Directory is the working
+	// directory of its proxy. Both are untrusted input from the requester, and can be empty.
+	Agent     string `json:"agent,omitempty"`
+	Directory string `json:"directory,omitempty"`
+	// ExitedAt is when the agent exited or disconnected while its tool call was pending. CanceledAt is then set too.
+	// Approving the request still runs the call, but possibly not until the agent's next start.
+	ExitedAt time.Time `json:"exited_at,omitzero"`
 }
 
 // SinceAsked returns the events from the request's latest submission onward. Earlier decisions no longer count.

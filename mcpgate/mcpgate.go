@@ -10,8 +10,8 @@
 // A call becomes an approval request of the kind "mcp.call", whose details have the fields server, tool, and arguments.
 // If there is no outcome within Options.Wait, the result instructs the agent to call again. Identical calls are
 // deduplicated: they map to the same request. An approved call runs even if the agent has disconnected or the server
-// has restarted. Each caller's approved calls run sequentially, in the order in which they were requested, but a
-// handler that runs past Options.Timeout can overlap with the next call.
+// has restarted. Each caller's approved calls run sequentially, in the order in which they were requested, even on
+// several instances. A handler that keeps running after its context is canceled can overlap with the next call.
 //
 // # Writing a tool handler
 //
@@ -62,7 +62,8 @@ type Options struct {
 	// RepeatWithin is the deduplication window: how long identical calls return the recorded outcome, measured from its
 	// first delivery. After that, an identical call creates a new approval request. The default is one hour.
 	RepeatWithin time.Duration
-	// Timeout is how long an approved tool call runs before its context is canceled. The default is 2 minutes.
+	// Timeout is how long an approved tool call runs before its context is canceled, unless ForwardCancel is set. The
+	// default is 2 minutes.
 	Timeout time.Duration
 
 	// Caller returns the user that a call runs for. Only the principal, tenant, and identity provider are used. By
@@ -82,6 +83,12 @@ type Options struct {
 	// Meta lists the fields of a call's _meta to pass to the handler. Approvers see and approve them along with the
 	// arguments. Pawl drops other fields that it doesn't recognize, logs a warning, and warns the approver.
 	Meta []string
+
+	// ForwardCancel cancels a running handler's context when the client cancels its call, instead of at Timeout. It is
+	// recommended. Unless a canceled handler reports success, an operator must determine the outcome, even if the tool
+	// is in Idempotent or ErrorMeansFailed. A handler that exceeds Timeout has an unknown outcome until it returns, and
+	// the caller's later calls wait for it.
+	ForwardCancel bool
 }
 
 // New adds the approval middleware to server, using a gate in this process. desk, which manages the approval requests,
@@ -127,6 +134,7 @@ func (o Options) holderOptions() toolcall.Options {
 		Wait:             o.Wait,
 		RepeatWithin:     o.RepeatWithin,
 		Timeout:          o.Timeout,
+		ForwardCancel:    o.ForwardCancel,
 		Console:          o.Console,
 		Logger:           o.Logger,
 	}

@@ -59,7 +59,7 @@ func (m *middleware) handle(ctx context.Context, method string, r mcp.Request) (
 }
 
 // handleToolCall runs an exempt tool directly, and passes any other call to the holder. The holder may run the tool
-// after this request has ended, so the tool gets the values of ctx, but not its cancellation.
+// after this request has ended, so the tool gets the values of ctx, but only the holder can cancel it.
 func (m *middleware) handleToolCall(ctx context.Context, r *mcp.CallToolRequest) (mcp.Result, error) {
 	values := context.WithoutCancel(ctx)
 	server := func(callCtx context.Context, method string, params toolcall.Object) (jsontext.Value, error) {

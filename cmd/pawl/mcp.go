@@ -41,6 +41,7 @@ type mcpCommand struct {
 	Wait             time.Duration     `placeholder:"45s" help:"How long a call blocks before the agent is asked to retry. The default is longer for MCP hosts that are known to wait longer."`
 	RepeatWithin     time.Duration     `placeholder:"1h" help:"How long identical calls return the recorded outcome, from its first delivery."`
 	Timeout          time.Duration     `placeholder:"2m" help:"The timeout for a tool call. A server's call_timeout also applies."`
+	ForwardCancel    bool              `help:"Cancel a running tool when the client cancels its call, instead of at the timeout. Recommended. Unless a canceled tool reports success, its call requires manual reconciliation."`
 	Console          string            `placeholder:"URL" help:"The URL of the server's console, which the agent passes on to the user."`
 	NoDesktop        bool              `help:"Don't show a desktop notification when a call requires approval. Same as setting PAWL_NO_DESKTOP. Notifications appear only if no store, server, or configuration file is set."`
 
@@ -155,10 +156,12 @@ func (c *mcpCommand) buildOptions(t mcpproxy.Target) toolcall.Options {
 		Wait:             c.Wait,
 		RepeatWithin:     c.RepeatWithin,
 		Timeout:          c.Timeout,
+		ForwardCancel:    c.ForwardCancel,
 		Console:          c.Console,
 		Command:          "`pawl approvals`",
 	}
-	if !c.isUnset() { // don't reveal the backend's location to the agent
+	o.Directory, _ = os.Getwd() // if this fails, approvers see no directory
+	if !c.isUnset() {           // don't reveal the backend's location to the agent
 		o.Command += " with this proxy's store or server"
 	}
 	if c.Name == "" {

@@ -161,6 +161,9 @@ func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 		After:     body.After,
 		Canceled:  body.Canceled,
 		Delivered: body.Delivered,
+		Exited:    body.Exited,
+		Agent:     body.Agent,
+		Directory: body.Directory,
 	})
 	if driver.ClassOf(err) != driver.ErrPending {
 		return api.Waiting{}, err

@@ -23,6 +23,12 @@ type Ask struct {
 
 	// Delivered reports the status of the outcome that the client received. It creates no request.
 	Delivered string `json:"delivered,omitzero"`
+	// Exited reports that the client has disconnected. It creates no request.
+	Exited bool `json:"exited,omitzero"`
+
+	// Agent and Directory describe the source of a tool call to approvers.
+	Agent     string `json:"agent,omitempty"`
+	Directory string `json:"directory,omitempty"`
 
 	Stop <-chan struct{} `json:"-"` // lets the server end the long poll early
 }

@@ -42,6 +42,9 @@ type Review struct {
 	WaitsFor   string
 	Candidates []string
 	Can        []string
+
+	Agent, Directory string
+	ExitedAt         time.Time
 }
 
 // The values in Review.Can, which lists the actions available to the user.
@@ -201,6 +204,9 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 		YourAnswer:       d.decisionOf(user, known),
 		After:            req.After,
 		CanceledAt:       req.CanceledAt,
+		Agent:            req.Agent,
+		Directory:        req.Directory,
+		ExitedAt:         req.ExitedAt,
 	}
 	review.Rule, review.People = d.effectiveRule(known)
 	for _, approval := range d.validApprovals(req, review.Rule) {

@@ -23,7 +23,10 @@ type Request struct {
 	// The remaining fields are only for MCP tool calls. See driver.Request.
 	Ordered   string // the details in their original field order
 	After     string // the ID of an earlier request for the same call; disables auto-approval
+	Agent     string // the name that the client reports
+	Directory string // the proxy's working directory
 	Canceled  bool   // if true, Ask only sets the stored request's CanceledAt
+	Exited    bool   // like Canceled, but also sets ExitedAt
 	Delivered string // an operation status; if set, Ask only sets DeliveredAt or ErrorDeliveredAt
 }
 
@@ -41,13 +44,15 @@ func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.Oper
 	user, err := user.validate(input.Why)
 	use := driver.Use{Issuer: d.identity.Realm, Namespace: user.Tenant, Name: input.ID}
 	req := &driver.Request{
-		ID:      rules.OperationID(d.identity.Secret, use, user.Caller),
-		Use:     use,
-		For:     user.Caller,
-		Intent:  input.Intent,
-		Why:     input.Why,
-		Ordered: input.Ordered,
-		After:   input.After,
+		ID:        rules.OperationID(d.identity.Secret, use, user.Caller),
+		Use:       use,
+		For:       user.Caller,
+		Intent:    input.Intent,
+		Why:       input.Why,
+		Ordered:   input.Ordered,
+		After:     input.After,
+		Agent:     input.Agent,
+		Directory: input.Directory,
 	}
 	if err != nil {
 		return req.ID, err
@@ -55,8 +60,10 @@ func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.Oper
 	if err := cmp.Or(d.checkRequest(req), checkToolCall(input)); err != nil {
 		return req.ID, err
 	}
-	if input.Canceled {
-		return req.ID, d.annotate(ctx, req, d.markCanceled)
+	if input.Canceled || input.Exited {
+		return req.ID, d.annotate(ctx, req, func(known driver.Known) driver.Step {
+			return d.markCanceled(known, input.Exited)
+		})
 	}
 	if input.Delivered != "" {
 		return req.ID, d.annotate(ctx, req, func(known driver.Known) driver.Step {
@@ -139,7 +146,7 @@ func (d *Desk) planSubmission(
 	case err != nil:
 		return none, err
 	case status == rules.RequestWaiting: // [Q7] it stays pending, even if the current rule would auto-approve it
-		return d.setCanceledAt(known, time.Time{}), nil
+		return d.clearCanceled(known), nil
 	case existing != nil:
 		r = d.rules.ruleForReopening(existing, r)
 	}
@@ -157,6 +164,7 @@ func (d *Desk) planSubmission(
 	next.For, next.AskedAt, next.Epoch, next.AnswerBy =
 		req.For, known.Now, known.Epoch.Number, known.Now.Add(r.AnswerWithin)
 	next.CanceledAt = time.Time{}
+	next.ExitedAt = time.Time{}
 	if !r.Free {
 		step.Grant, next.ApprovedAt, step.MaxWaiting = nil, time.Time{}, r.MaxWaiting
 		return step, nil

@@ -14,10 +14,15 @@ import (
 
 // checkToolCall validates the tool call fields, and rejects them in a request of any other kind.
 func checkToolCall(r Request) error {
-	if (r.After != "" || r.Canceled || r.Delivered != "") && !rules.IsToolKind(r.Intent.Kind) {
+	used := r.After != "" || r.Canceled || r.Delivered != "" || r.Exited || r.Agent != "" || r.Directory != ""
+	if used && !rules.IsToolKind(r.Intent.Kind) {
 		return driver.Errorf(driver.ErrInvalid,
-			"after, canceled, and delivered are only for tool calls, whose kinds begin with %q; leave them out",
-			rules.ToolKinds)
+			"agent, directory, exited, after, canceled, and delivered are only for tool calls, "+
+				"whose kinds begin with %q; leave them out", rules.ToolKinds)
+	}
+	if r.Agent != rules.ToolLabel(r.Agent) || r.Directory != rules.ToolLabel(r.Directory) {
+		return driver.Errorf(driver.ErrInvalid,
+			"agent and directory must each be at most %d bytes of UTF-8, without NUL", rules.MaxToolLabel)
 	}
 	if r.Delivered != "" &&
 		r.Delivered != driver.Succeeded.String() && r.Delivered != driver.NeedsReconciliation.String() {
@@ -56,12 +61,19 @@ func (d *Desk) annotate(ctx context.Context, req *driver.Request, mark func(driv
 	return d.resultOf(req, known)
 }
 
-// markCanceled records that the client of a pending request has canceled its call.
-func (d *Desk) markCanceled(known driver.Known) driver.Step {
-	if rules.RequestStatus(known) != rules.RequestWaiting {
+// markCanceled records that the client of a pending request has canceled its call, or has exited. It adds no log entry,
+// because a client that times out every minute would fill the log and trigger a notification each time.
+func (d *Desk) markCanceled(known driver.Known, exited bool) driver.Step {
+	req := *known.Request
+	marked := !req.ExitedAt.IsZero() || !exited && !req.CanceledAt.IsZero()
+	if marked || rules.RequestStatus(known) != rules.RequestWaiting {
 		return driver.Step{}
 	}
-	return d.setCanceledAt(known, known.Now)
+	req.CanceledAt = known.Now // older versions show only this mark
+	if exited {
+		req.ExitedAt = known.Now
+	}
+	return driver.Step{StoreID: d.identity.StoreID, Request: &req, Grant: known.Grant}
 }
 
 // markDelivered records when the client first received the outcome that has this status [T3]. It ignores a report about
@@ -82,14 +94,13 @@ func (d *Desk) markDelivered(known driver.Known, status string) driver.Step {
 	return driver.Step{StoreID: d.identity.StoreID, Request: &req, Grant: known.Grant}
 }
 
-// setCanceledAt returns the step that sets or clears a request's CanceledAt, or an empty step if it is already set or
-// clear. It adds no log entry, because a client that times out every minute would fill the log and trigger a
-// notification each time.
-func (d *Desk) setCanceledAt(known driver.Known, at time.Time) driver.Step {
-	if known.Request.CanceledAt.IsZero() == at.IsZero() {
+// clearCanceled returns the step that undoes markCanceled, or an empty step if the request isn't marked.
+func (d *Desk) clearCanceled(known driver.Known) driver.Step {
+	if known.Request.CanceledAt.IsZero() {
 		return driver.Step{}
 	}
 	req := *known.Request
-	req.CanceledAt = at
+	req.CanceledAt = time.Time{}
+	req.ExitedAt = time.Time{}
 	return driver.Step{StoreID: d.identity.StoreID, Request: &req, Grant: known.Grant}
 }

@@ -46,3 +46,16 @@ func OrderedDetails(intent driver.Intent, written []byte) string {
 	}
 	return string(ordered)
 }
+
+// MaxToolLabel is the maximum size, in bytes, of the agent's name and the directory that are stored with a tool call.
+const MaxToolLabel = 500
+
+// ToolLabel makes s valid as an agent's name or a directory. It replaces NUL and invalid UTF-8, and truncates s.
+func ToolLabel(s string) string {
+	const cut = "…"
+	s = strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\ufffd"), "\ufffd")
+	if len(s) <= MaxToolLabel {
+		return s
+	}
+	return strings.ToValidUTF8(s[:MaxToolLabel-len(cut)], "") + cut
+}

@@ -2,6 +2,7 @@ package toolcall
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -48,6 +49,7 @@ func (h *Holder) actionOf(from api.From, d details) (action, error) {
 // A parsedCall is a call's action, plus the parts of the call that don't affect deduplication.
 type parsedCall struct {
 	action
+	agent       string   // the name and version that the client reports
 	rerunOf     string   // the request ID in the pawl_again argument, if any
 	droppedMeta []string // the _meta fields that the tool won't receive
 }
@@ -62,6 +64,7 @@ func (h *Holder) parseCall(c Call) (call parsedCall, err error) {
 	if _, err := rules.NewIntent(h.options.kindOf(d.Tool), d.Arguments); err != nil {
 		return call, err
 	}
+	call.agent = strings.TrimSpace(c.Client.Name + " " + c.Client.Version)
 	call.rerunOf = Read[string](Members(d.Arguments)[againArgument])
 	d.Arguments = withoutField(d.Arguments, againArgument)
 	d.Meta, call.droppedMeta = h.splitMeta(Members(c.Params["_meta"]))

@@ -3,6 +3,8 @@ package toolcall
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -22,6 +24,9 @@ type Call struct {
 	Client   Client
 	Progress *Progress
 
+	// Session is a comparable value that identifies the client's connection for [Holder.Disconnected]. It can be nil.
+	Session any
+
 	// Asked, if not nil, is called once the approval request has been submitted, or submitting it has failed. The
 	// call's position in the execution order is then fixed, so the next call can be submitted.
 	Asked func()
@@ -29,7 +34,7 @@ type Call struct {
 
 // Call finds or creates the approval request for c, and waits up to Options.Wait for its outcome. It returns the tool's
 // result, the tool's question for the client, or a result that explains why there is neither. If ctx ends, the request
-// stays open, because clients also cancel calls on timeout.
+// stays open, because clients also cancel calls on timeout. With Options.ForwardCancel, a running tool is canceled.
 //
 // The error is an [*Error] that the client must handle itself, such as the server's error with a sign-in URL.
 func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
@@ -38,6 +43,7 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 		holdTimeout: cmp.Or(h.options.Wait, c.Client.holdTimeout(c.Progress != nil)),
 		server:      c.Server,
 		params:      c.Params,
+		session:     c.Session,
 	}
 	waiting, cancel := context.WithTimeout(ctx, attempt.holdTimeout)
 	defer cancel()
@@ -51,6 +57,8 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	}
 	if err == nil && inProgress(resolved.Review) {
 		j = h.ensureJob(parsed.action, resolved.Review, attempt)
+	} else if err == nil && isOverdue(resolved.Review) {
+		j = h.jobOf(resolved.OperationID) // exists while this process waits for the tool
 	}
 	if c.Asked != nil {
 		c.Asked()
@@ -66,6 +74,7 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 		if question := h.awaitJob(waiting, j, c); question != nil {
 			return question, nil
 		}
+		h.forwardCancellation(ctx, j)
 		s = j.status()
 	}
 	return h.deliver(ctx, parsed, s, resolved.rerunErr).encode(c.Params)
@@ -102,13 +111,13 @@ func (h *Holder) deliver(ctx context.Context, call parsedCall, s jobStatus, reru
 	r, canceled := s.request, ctx.Err() != nil
 	if canceled && r.Status == rules.RequestWaiting {
 		// Show the approver that the client has stopped waiting.
-		h.annotate(h.lifetime, call.action, api.Ask{ID: r.ID, Canceled: true})
+		_ = h.annotate(h.lifetime, call.action, api.Ask{ID: r.ID, Canceled: true})
 	}
-	if inProgress(r) {
+	if s.isUnfinished() {
 		h.deliveries.markPending(r.OperationID)
 	}
 	input := replyInput{jobStatus: s, rerunErr: rerunErr}
-	if inProgress(r) || canceled { // a client doesn't read the reply to a call that it has canceled
+	if s.isUnfinished() || canceled { // a client doesn't read the reply to a call that it has canceled
 		return h.buildReply(input)
 	}
 	input.toolResponse = h.deliveries.takeResponse(r.OperationID, statusOf(r) == driver.Succeeded)
@@ -131,7 +140,30 @@ func (h *Holder) recordDelivery(a action, r approvals.Review) {
 	defer h.mu.Unlock()
 	if h.lifetime.Err() == nil {
 		h.goroutines.Go(func() {
-			h.annotate(context.WithoutCancel(h.lifetime), a, api.Ask{ID: r.ID, Delivered: r.Status})
+			_ = h.annotate(context.WithoutCancel(h.lifetime), a, api.Ask{ID: r.ID, Delivered: r.Status})
 		})
+	}
+}
+
+// disconnectTimeout limits how long an unavailable store can delay the end of a session.
+const disconnectTimeout = 2 * time.Second
+
+// Disconnected records for approvers that the agent has exited, in each pending request whose latest call had this
+// Call.Session. The requests stay open, and an identical call removes the mark.
+func (h *Holder) Disconnected(session any) {
+	h.mu.Lock()
+	jobs := slices.Collect(maps.Values(h.jobs))
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(h.lifetime, disconnectTimeout)
+	defer cancel()
+	for _, j := range jobs {
+		r := j.status().request
+		if r.Status != rules.RequestWaiting || j.lastAttempt().session != session {
+			continue
+		}
+		err := h.annotate(ctx, j.action, api.Ask{ID: r.ID, Exited: true})
+		if driver.ClassOf(err) == driver.ErrInvalid { // an older server can only record a cancellation
+			_ = h.annotate(ctx, j.action, api.Ask{ID: r.ID, Canceled: true})
+		}
 	}
 }

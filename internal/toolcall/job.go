@@ -24,24 +24,31 @@ type job struct {
 	operation string // operation ID
 	caller    identity
 	sequence  int           // orders jobs whose requests have the same creation time
-	yielded   int           // polls skipped so far; see headStartPolls
 	wake      chan struct{} // interrupts the sleep between polls
 	done      chan struct{}
 	dialog    dialog
+
+	// nextSince measures how long no other call has blocked this one, or is nil. Only the job's goroutine uses it.
+	nextSince *wait.Stopwatch
+
+	// uncanceled ends when the client's cancellation is forwarded to the tool. See Options.ForwardCancel.
+	uncanceled context.Context
+	cancelTool context.CancelCauseFunc
 
 	mu      sync.Mutex
 	attempt clientAttempt
 	latest  jobStatus
 }
 
-// A clientAttempt is the client's latest call for a job. If the job was adopted from another process and has had no
-// call, only server is set.
+// A clientAttempt is the client's latest call for a job. If only another process has received the call, only server
+// is set. Even that is nil if the call must not run in this process, and the job exists only to keep calls in order.
 type clientAttempt struct {
 	waiting     context.Context // ends when the call stops waiting
 	waited      wait.Stopwatch
 	holdTimeout time.Duration
 	server      Server
 	params      Object
+	session     any
 }
 
 func (a clientAttempt) isWaiting() bool { return a.waiting != nil && a.waiting.Err() == nil }
@@ -50,6 +57,16 @@ func (a clientAttempt) isWaiting() bool { return a.waiting != nil && a.waiting.E
 type jobStatus struct {
 	request approvals.Review
 	lastErr error // why the last poll made no progress, or nil
+
+	started       bool // this process has started the operation
+	awaitingInput bool // the tool waits for an answer from this process's client
+	overdue       bool // the tool has exceeded its timeout, and this process still waits for it
+	skipped       bool // the call can't run in this process, and no other process has started it in time
+}
+
+// isUnfinished reports whether the agent should call again for the outcome.
+func (s jobStatus) isUnfinished() bool {
+	return inProgress(s.request) || s.overdue && isOverdue(s.request)
 }
 
 // setRequest replaces the request with a newer copy. It keeps the original details, because version 0.2 loses their
@@ -93,16 +110,24 @@ func (h *Holder) ensureJob(a action, r approvals.Review, attempt clientAttempt) 
 		attempt:   attempt,
 		latest:    jobStatus{request: r},
 	}
+	j.uncanceled, j.cancelTool = context.WithCancelCause(context.WithoutCancel(h.lifetime))
 	if h.lifetime.Err() != nil {
 		close(j.done)
 		return j
 	}
-	if r.Status == rules.RequestWaiting {
+	if r.Status == rules.RequestWaiting && attempt.server != nil {
 		h.options.Logger.Info("pawl: a tool call waits for approval", "request", r.ID, "operation", r.OperationID)
 	}
 	h.jobs[j.operation] = j
 	h.goroutines.Go(func() { h.runJob(j) })
 	return j
+}
+
+// jobOf returns the job for an operation, or nil.
+func (h *Holder) jobOf(operation string) *job {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.jobs[operation]
 }
 
 // runJob polls until the job's request has ended or the holder is closed.
@@ -120,6 +145,7 @@ func (h *Holder) runJob(j *job) {
 func (h *Holder) advanceJob(j *job) bool {
 	r, err := h.readRequest(j)
 	if err == nil {
+		h.recordIfOverdue(r)
 		j.update(func(s *jobStatus) { s.setRequest(r) })
 		err = h.performIfReady(j, r)
 	}
@@ -162,10 +188,6 @@ func isSameError(err, before error) bool {
 	return text == earlier
 }
 
-// headStartPolls is the number of polls that an adopted job skips after the approval. That lets the process that
-// created the request go first, because its MCP server may have state that the call depends on.
-const headStartPolls = 2
-
 // performIfReady calls the tool if the request is approved or its operation has stalled, and it is the job's turn among
 // its caller's jobs.
 func (h *Holder) performIfReady(j *job, r approvals.Review) error {
@@ -173,8 +195,7 @@ func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 	if !approved && !statusOf(r).Open() {
 		return nil
 	}
-	if approved && j.lastAttempt().waiting == nil && j.yielded < headStartPolls {
-		j.yielded++
+	if j.status().skipped && !isRunning(r) && j.lastAttempt().server == nil {
 		return nil
 	}
 	turn, err := h.takeTurn(j)
@@ -189,20 +210,22 @@ func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 	if err != nil || resumed.Task == nil {
 		return err
 	}
-	return h.perform(j, *resumed.Task)
+	return h.perform(j, *resumed.Task, h.probeTool)
 }
 
 // admitAndPerform uses the approval's grant to create the operation, and calls the tool. It returns nil without a call
 // if another process has used the grant first.
 func (h *Holder) admitAndPerform(j *job, id string) error {
-	if _, err := h.probeTool(j); err != nil { // the grant stays unused, and can still be revoked
+	described, err := h.probeTool(j)
+	if err != nil { // the grant stays unused, and can still be revoked
 		return err
 	}
 	request := api.Request{Under: api.Under{"grant": id}, Intent: &j.intent, From: j.from}
 	t, err := worker.Admit(h.lifetime, h.backend, request)
 	switch {
 	case err == nil:
-		return h.perform(j, t)
+		// A second probe would use up the lease if the server lists its tools slowly.
+		return h.perform(j, t, func(*job) (tool, error) { return described, nil })
 	case t.Operation.ID != "":
 		return nil
 	}
@@ -212,7 +235,11 @@ func (h *Holder) admitAndPerform(j *job, id string) error {
 // probeTool checks that the MCP server responds and still lists the job's tool, and returns the tool. The error
 // contains none of the server's text [S2].
 func (h *Holder) probeTool(j *job) (tool, error) {
-	t, err := h.fetchTool(h.lifetime, j.lastAttempt().server, j.tool)
+	server := j.lastAttempt().server
+	if server == nil {
+		return tool{}, api.Unavailable("the proxy that received the call has stopped")
+	}
+	t, err := h.fetchTool(h.lifetime, server, j.tool)
 	if rpcErr, ok := errors.AsType[*Error](err); ok && rpcErr.Status != 0 {
 		return t, api.Unavailable(
 			fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", rpcErr.Status))
@@ -231,10 +258,13 @@ func (h *Holder) awaitNextPoll(j *job) bool {
 	h.mu.Lock()
 	delay := max(idlePollInterval, time.Duration(len(h.jobs))*pollIntervalPerJob)
 	h.mu.Unlock()
-	if j.status().lastErr != nil {
+	switch s := j.status(); {
+	case s.lastErr != nil:
 		delay = max(delay, errorRetryDelay)
-	} else if j.lastAttempt().isWaiting() {
+	case j.lastAttempt().isWaiting():
 		delay = heldPollInterval
+	case s.blocksAll() || s.blocksLater() && j.nextSince != nil: // the caller's other jobs wait for this one
+		delay = idlePollInterval
 	}
 	wait.SleepUnless(h.lifetime, j.wake, delay)
 	return h.lifetime.Err() == nil
@@ -251,18 +281,21 @@ func (j *job) setAttempt(attempt clientAttempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.attempt = attempt
+	j.latest.skipped = false
 	j.wakeUp()
 }
 
-// refreshRequest wakes the job. If the job's request still appears pending, it first applies r, which another goroutine
-// has read.
+// refreshRequest applies r, which another goroutine has read, and wakes the job, if r shows that the request has been
+// approved or started in the meantime. It ignores any other r, which may be older than the job's own copy.
 func (j *job) refreshRequest(r approvals.Review) {
 	j.update(func(s *jobStatus) {
-		if s.request.Status == rules.RequestWaiting && inProgress(r) {
+		approved := s.request.Status == rules.RequestWaiting && r.Status != rules.RequestWaiting && inProgress(r)
+		started := s.request.Status == rules.RequestApproved && statusOf(r).Open()
+		if approved || started {
 			s.setRequest(r)
+			j.wakeUp()
 		}
 	})
-	j.wakeUp()
 }
 
 func (j *job) lastAttempt() clientAttempt {

@@ -23,11 +23,13 @@ type Options struct {
 	Kinds                        map[string]string
 	Meta                         []string
 	Wait, RepeatWithin, Timeout  time.Duration
+	ForwardCancel                bool
 	Console                      string
 	Logger                       *slog.Logger
 
-	Kind    string // kind of the tools that aren't in Kinds; the default is mcp.call
-	Command string // shell command that lists the requests, for messages to the user
+	Kind      string // kind of the tools that aren't in Kinds; the default is mcp.call
+	Directory string // the proxy's working directory, for approvers
+	Command   string // shell command that lists the requests, for messages to the user
 
 	// Origin identifies the proxy's directory and environment, or its HTTP headers, and is appended to each request's
 	// Why. A request from another origin runs in this process only if the agent retries the call here. An empty Origin

@@ -12,9 +12,11 @@ import (
 )
 
 // This file runs each caller's approved tool calls sequentially, in the order in which they were requested [T1]. A job
-// must hold its caller's turn, an in-process lock, to call a tool. It gets the turn only if no earlier job is ready to
-// run, so a request that is still pending doesn't block later ones. Neither does a tool that has timed out, awaits the
-// client's input, or runs in another process.
+// must hold its caller's turn, an in-process lock, to call a tool. It gets the turn only if no other call is running
+// and no earlier call is due, so a request that is still pending doesn't block later ones.
+//
+// Processes share no lock. Instead, each has a job for the others' requests too, and derives the same order from their
+// stored statuses. adoption.go decides when such a job may run its call.
 
 // An identity identifies the caller of a request.
 type identity struct {
@@ -31,14 +33,37 @@ func isDue(r approvals.Review) bool {
 	return r.Status == rules.RequestApproved || statusOf(r) == driver.Admitted && r.Reason != ""
 }
 
-// blocksOthers reports whether later jobs must wait for this one. A job that can't run in this process doesn't block,
-// because it would hold up the others until it expired.
-func (s jobStatus) blocksOthers() bool {
-	return isDue(s.request) && (s.lastErr == nil || rules.IsTemporary(s.lastErr) || rules.IsSetupError(s.lastErr))
+// isRunning reports whether a process has started a request's operation, and hasn't reported on it. If that process has
+// crashed, this remains true until the lease expires.
+func isRunning(r approvals.Review) bool {
+	return statusOf(r) == driver.Admitted && r.Reason == ""
 }
 
-func anyBlocks(jobs []*job) bool {
-	return slices.ContainsFunc(jobs, func(j *job) bool { return j.status().blocksOthers() })
+// blocksLater reports whether the job is due, so that later jobs must wait for it. A job that can't run in this process
+// doesn't block, because it would hold up the others until it expired.
+func (s jobStatus) blocksLater() bool {
+	return isDue(s.request) && !s.skipped && s.canProgress()
+}
+
+// blocksAll reports whether the job's tool is running, so that earlier jobs must wait for it too.
+func (s jobStatus) blocksAll() bool {
+	return s.overdue || isRunning(s.request) && !s.awaitingInput && s.canProgress()
+}
+
+func (s jobStatus) canProgress() bool {
+	return s.lastErr == nil || rules.IsTemporary(s.lastErr) || rules.IsSetupError(s.lastErr)
+}
+
+// isBlocked reports whether j must wait for another job in its caller's queue, judging by their last known statuses.
+func isBlocked(j *job, queue []*job) bool {
+	position := slices.Index(queue, j)
+	for i, other := range queue {
+		s := other.status()
+		if i != position && s.blocksAll() || i < position && s.blocksLater() {
+			return true
+		}
+	}
+	return false
 }
 
 // jobsOf returns a caller's jobs, oldest request first.
@@ -64,41 +89,50 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	if err := h.awaitScan(h.lifetime); err != nil { // without a scan, earlier requests may be unknown
 		return false, err
 	}
-	queue := h.jobsOf(j.caller)
-	earlier := queue[:slices.Index(queue, j)]
-	if anyBlocks(earlier) {
-		return false, nil
+	// All other jobs wait for a running call, so its recovery after a crash must not wait for them.
+	if isRunning(j.status().request) {
+		return h.claimTurn(j), nil
 	}
-	if !h.claimTurn(j) {
-		return false, nil
+	next, err := h.isNext(j)
+	if !next {
+		j.nextSince = nil
+		return false, err
 	}
-	first, err := h.confirmNoneDue(earlier)
-	if !first {
-		h.endTurn(j)
+	if j.nextSince == nil {
+		j.nextSince = new(wait.Start())
 	}
-	return first, err
-}
-
-// confirmNoneDue rereads the requests that appear to be pending, and reports whether none of the jobs blocks later
-// ones. Jobs poll independently, so without this check a later job could see its approval first and run out of order.
-func (h *Holder) confirmNoneDue(jobs []*job) (bool, error) {
-	for _, earlier := range jobs {
-		if earlier.status().request.Status != rules.RequestWaiting {
-			continue
-		}
-		r, err := h.backend.Review(h.lifetime, earlier.operation, earlier.from.Caller)
-		if isNotFound(err) {
-			continue
-		}
-		if err != nil {
+	if j.lastAttempt().waiting == nil {
+		if adopt, err := h.mayAdopt(j); !adopt {
 			return false, err
 		}
-		if isDue(r) {
-			earlier.refreshRequest(r)
+	}
+	return h.claimTurn(j), nil
+}
+
+// isNext reports whether no other call blocks j. Jobs poll independently, and another process may have received a call
+// since the last scan, so isNext consults the store before it returns true.
+func (h *Holder) isNext(j *job) (bool, error) {
+	if isBlocked(j, h.jobsOf(j.caller)) {
+		return false, nil
+	}
+	read, err := h.scanCaller(j)
+	if err != nil {
+		return false, err
+	}
+	queue := h.jobsOf(j.caller)
+	for _, other := range queue {
+		r, found := read[other.operation]
+		if !found && other != j && other.status().request.Status == rules.RequestWaiting {
+			r, err = h.backend.Review(h.lifetime, other.operation, other.from.Caller)
+			if err != nil && !isNotFound(err) {
+				return false, err
+			}
+		}
+		if other != j {
+			other.refreshRequest(r)
 		}
 	}
-	// Check every job, because its own poll may have seen an approval in the meantime.
-	return !anyBlocks(jobs), nil
+	return !isBlocked(j, queue), nil
 }
 
 // claimTurn gives j its caller's turn, regardless of order. It returns false if the turn is taken.
@@ -130,7 +164,7 @@ func (h *Holder) endTurn(j *job) {
 	}
 	h.mu.Unlock()
 	for _, next := range h.jobsOf(j.caller) {
-		if !next.status().blocksOthers() {
+		if !next.status().blocksLater() {
 			continue
 		}
 		if next != j {

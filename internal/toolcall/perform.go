@@ -34,13 +34,16 @@ type callResult struct {
 }
 
 // perform runs an operation that this process owns: it calls the tool if the store issues a call permit, and saves the
-// outcome. Close doesn't interrupt the call [E1].
-func (h *Holder) perform(j *job, task api.Task) error {
+// outcome. Close doesn't interrupt the call before its timeout [E1]. probe checks that the tool can be called.
+func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) error {
 	j.update(func(s *jobStatus) {
 		s.request.Status = string(task.Operation.Status)
 		s.request.Reason = ""
 		s.lastErr = nil
+		s.started = true
 	})
+	running, endCall := context.WithCancel(j.uncanceled)
+	defer endCall()
 	var described tool
 	var res callResult
 	owner := h.newOwner(task)
@@ -49,30 +52,37 @@ func (h *Holder) perform(j *job, task api.Task) error {
 		Promise: matchesAny(j.tool, h.options.Idempotent...),
 		Doubt:   lostResponse,
 		Ready: func() (err error) {
-			described, err = h.probeTool(j)
+			described, err = probe(j)
 			return err
 		},
-		Call: func(ctx context.Context, limit time.Duration) api.Outcome {
-			ctx, cancel := context.WithTimeout(ctx, limit)
+		Call: func(_ context.Context, limit time.Duration) api.Outcome {
+			ctx, cancel := context.WithTimeout(running, limit)
 			defer cancel()
-			res = h.callTool(ctx, j, task, described)
+			res = h.callTool(ctx, running, j, task, described)
 			// Cache the response first, because a client's call can see the outcome as soon as the store has it.
 			h.cacheResponse(j, res)
-			return h.classifyResult(j.tool, task.Task.MayHaveBeenCalled, res)
+			return h.outcomeOf(j, task, res)
 		},
 	})
+	if err == nil {
+		j.setOutcome(ended)
+	}
+	if overdue, ok := errors.AsType[*overdueError](res.err); ok {
+		defer context.AfterFunc(h.lifetime, endCall)()
+		res = h.awaitOverdue(j, task, res, overdue)
+	}
 	if late, ok := errors.AsType[*Late](res.err); ok {
 		h.goroutines.Go(func() { h.awaitLateResponse(j, task, late) })
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+func (j *job) setOutcome(ended worker.Result) {
 	j.update(func(s *jobStatus) {
 		s.request.Status = string(ended.Operation.Status)
 		s.request.Result = ended.Operation.Result
 		s.request.Reason = ended.Operation.Reason
 	})
-	return nil
 }
 
 // newOwner returns an owner that retries saving the outcome until Close, because only this process has the outcome.
@@ -95,45 +105,18 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 	h.deliveries.saveResponse(j.operation, j.caller, toolResponse{ranHere: true, result: res.result, rpcError: rpcErr})
 }
 
-// maxLateCalls limits the number of timed-out calls whose responses the holder waits for at once.
-const maxLateCalls = 100
-
-// awaitLateResponse saves a success that arrives after the timeout, which avoids manual reconciliation [M3]. It ignores
-// a late error, which proves nothing because the call was canceled.
-func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
-	ctx, cancel := context.WithCancel(h.lifetime)
-	defer cancel()
-	defer h.lateCalls.Add(-1)
-	if h.lateCalls.Add(1) > maxLateCalls {
-		cancel()
+// outcomeOf returns the outcome of j's tool call. A call that the client canceled may have been interrupted halfway, so
+// it never counts as failed. Neither it nor an overdue call is retried, because the client couldn't stop a retry in
+// another process [T4].
+func (h *Holder) outcomeOf(j *job, task api.Task, res callResult) api.Outcome {
+	if _, overdue := errors.AsType[*overdueError](res.err); overdue {
+		return newOutcome(api.NeedsReconciliation, overdueReason)
 	}
-	result, err := late.Wait(ctx)
-	res := callResult{result: result, err: err}
-	out := h.classifyResult(j.tool, true, res)
-	if out.Status != api.Succeeded {
-		return
+	out := h.classifyResult(j.tool, task.Task.MayHaveBeenCalled, res)
+	if j.isCanceled() && out.Status != api.Succeeded {
+		return newOutcome(api.NeedsReconciliation, canceledReason)
 	}
-	// A retry's success is preferred, because it can be worded differently, and two different results would mark the
-	// operation as a suspected duplicate.
-	if matchesAny(j.tool, h.options.Idempotent...) && h.awaitRetries(ctx, j) {
-		return
-	}
-	h.cacheResponse(j, res)
-	if _, err := h.newOwner(t).Report(context.WithoutCancel(ctx), out); err != nil {
-		h.options.Logger.Warn("pawl: cannot record the success of a tool that responded after its timeout",
-			"operation", j.operation, "error", err)
-	}
-}
-
-// awaitRetries waits until j's operation is no longer retried, or until ctx ends, and reports whether it has succeeded.
-func (h *Holder) awaitRetries(ctx context.Context, j *job) (succeeded bool) {
-	for {
-		r, err := h.backend.Review(context.WithoutCancel(ctx), j.operation, j.from.Caller)
-		ended := err == nil && !inProgress(r) || rules.IsVerdict(err)
-		if ended || !wait.Sleep(ctx, idlePollInterval) {
-			return r.Status == api.Succeeded
-		}
-	}
+	return out
 }
 
 // classifyResult returns the outcome that a call of the named tool proves. A tool can take effect and then return an
@@ -197,9 +180,10 @@ func (j *job) approvedDetails(t api.Task) details {
 }
 
 // callTool calls the tool with the stored, approved arguments. It fetches the result of a tool that must run as an MCP
-// task, and relays the tool's questions to the client.
-func (h *Holder) callTool(ctx context.Context, j *job, task api.Task, described tool) (res callResult) {
+// task, and relays the tool's questions to the client. running is like ctx, but has no timeout.
+func (h *Holder) callTool(ctx, running context.Context, j *job, task api.Task, described tool) (res callResult) {
 	attempt, approved := j.lastAttempt(), j.approvedDetails(task)
+	server := h.toolServer(running, j)
 	params := Object{
 		"name":      JSON(approved.Tool),
 		"arguments": approved.Arguments,
@@ -208,10 +192,10 @@ func (h *Holder) callTool(ctx context.Context, j *job, task api.Task, described 
 	if described.needsTask {
 		params["task"] = JSON(Object{})
 	}
-	res.result, res.err = attempt.server(ctx, "tools/call", params)
+	res.result, res.err = server(ctx, "tools/call", params)
 	if id := Members(Members(res.result)["task"])["taskId"]; id != nil && described.needsTask {
 		res = callResult{continued: true, task: true}
-		res.result, res.err = attempt.server(ctx, "tasks/result", Object{"taskId": id})
+		res.result, res.err = server(ctx, "tasks/result", Object{"taskId": id})
 	}
 	for res.err == nil && asksForInput(Members(res.result)) {
 		question := Members(res.result)
@@ -220,8 +204,9 @@ func (h *Holder) callTool(ctx context.Context, j *job, task api.Task, described 
 			break
 		}
 		attempt = j.lastAttempt()
+		server = h.toolServer(running, j)
 		params["_meta"] = attempt.buildMeta(task, approved.Meta)
-		res.result, res.err = attempt.server(ctx, "tools/call", params)
+		res.result, res.err = server(ctx, "tools/call", params)
 	}
 	return res
 }
@@ -237,6 +222,8 @@ func (h *Holder) relayQuestion(ctx context.Context, j *job, question, params Obj
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.lifetime, cancel)() // no answer can come after Close
+	j.update(func(s *jobStatus) { s.awaitingInput = true })
+	defer j.update(func(s *jobStatus) { s.awaitingInput = false })
 	h.endTurn(j)
 	answer, err := j.dialog.askClient(ctx, j.operation, question)
 	if err != nil {

@@ -83,7 +83,7 @@ func (h *Holder) buildReply(input replyInput) agentReply {
 	switch status := statusOf(input.request); {
 	case status == driver.Succeeded:
 		a = h.buildSuccessReply(input)
-	case inProgress(input.request):
+	case input.isUnfinished():
 		a.note = h.describePending(input.request)
 	default:
 		a.replayed = status == driver.Failed && !input.ranHere

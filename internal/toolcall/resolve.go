@@ -124,7 +124,12 @@ func (h *Holder) resubmitRequest(ctx context.Context, a action, number int) (app
 func (h *Holder) createRequest(
 	ctx context.Context, call parsedCall, number int, next successor,
 ) (approvals.Review, error) {
-	ask := api.Ask{ID: requestID(call.name, number), After: next.after.ID}
+	ask := api.Ask{
+		ID:        requestID(call.name, number),
+		After:     next.after.ID,
+		Agent:     rules.ToolLabel(call.agent),
+		Directory: rules.ToolLabel(h.options.Directory),
+	}
 	if ask.After != "" && (next.previous.People == 0 || hasRerunSuffix(next.previous.ID)) {
 		ask.ID += rerunSuffix
 	}
@@ -153,6 +158,12 @@ func (h *Holder) submitRequest(ctx context.Context, a action, ask api.Ask) (appr
 	ask.Intent = a.intent
 	ask.From = a.from
 	_, askErr := h.backend.Ask(ctx, ask)
+	if driver.ClassOf(askErr) == driver.ErrInvalid && (ask.Agent != "" || ask.Directory != "") {
+		// An older server rejects these fields, which only inform the approver.
+		ask.Agent = ""
+		ask.Directory = ""
+		_, askErr = h.backend.Ask(ctx, ask)
+	}
 	rejected := driver.ClassOf(askErr) == driver.ErrRefused && !rules.IsSetupError(askErr)
 	if askErr != nil && driver.ClassOf(askErr) != driver.ErrPending && !rejected {
 		return approvals.Review{}, askErr
@@ -174,12 +185,13 @@ func (h *Holder) submitRequest(ctx context.Context, a action, ask api.Ask) (appr
 	return r, nil
 }
 
-// annotate records a fact about an existing request. It ignores errors, such as an older server's rejection of the
-// field, because a missing annotation never makes a tool run.
-func (h *Holder) annotate(ctx context.Context, a action, annotation api.Ask) {
+// annotate records a fact about an existing request. Callers can ignore errors, such as an older server's rejection of
+// the field, because a missing annotation never makes a tool run.
+func (h *Holder) annotate(ctx context.Context, a action, annotation api.Ask) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	annotation.Intent = a.intent
 	annotation.From = a.from
-	_, _ = h.backend.Ask(ctx, annotation)
+	_, err := h.backend.Ask(ctx, annotation)
+	return err
 }

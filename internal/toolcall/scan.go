@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pawl-go/pawl/driver"
+
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
@@ -95,9 +97,44 @@ func (h *Holder) scan(ctx context.Context) error {
 	return nil
 }
 
-// adoptRequest starts a job for r if it is in progress, and this holder would have created an identical request with
-// the same origin. Any other request may be for another server, or have a kind whose approval rules aren't those of its
-// tool, so it must not run here.
+// callerScanPageSize is small, because scanCaller runs before every tool call.
+const callerScanPageSize = 20
+
+// scanCaller passes the newest requests of j's caller to adoptRequest, and returns them by operation ID. Calls run in
+// order, so it stops at the first page that ends with a finished request. The periodic scan finds any older ones.
+func (h *Holder) scanCaller(j *job) (map[string]approvals.Review, error) {
+	read := map[string]approvals.Review{}
+	f := approvals.Filter{Kinds: h.options.kinds(), For: j.caller.principal, Limit: callerScanPageSize}
+	for {
+		page, err := h.backend.Reviews(h.lifetime, f, nil)
+		if driver.ClassOf(err) == driver.ErrInvalid && f.For != "" { // an older server lacks this filter
+			f.For = ""
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		finished := false
+		for _, r := range page.Approvals {
+			finished = !inProgress(r)
+			if identityOf(r) != j.caller {
+				continue
+			}
+			read[r.OperationID] = r
+			if (!finished || isOverdue(r)) && h.jobOf(r.OperationID) == nil {
+				h.adoptRequest(r)
+			}
+		}
+		if finished || page.Next == "" {
+			return read, nil
+		}
+		f.Cursor = page.Next
+	}
+}
+
+// adoptRequest starts a job for r if it is in progress, and this holder would have created an identical request. The
+// job can run the call only if the origin is the same too. Any other request may be for another server, or have a kind
+// whose approval rules aren't those of its tool, so it must not run here.
 //
 // adoptRequest also records request numbers, and identical calls to the same program in other directories.
 func (h *Holder) adoptRequest(r approvals.Review) {
@@ -122,8 +159,13 @@ func (h *Holder) adoptRequest(r approvals.Review) {
 		case err != nil:
 		case a.name == name:
 			h.recordNumber(name, number)
-			if inProgress(r) && hasOrigin(r, h.options.Origin) && !matchesAny(a.tool, h.options.Refused...) {
-				h.ensureJob(a, r, clientAttempt{server: h.server})
+			h.recordIfOverdue(r)
+			var attempt clientAttempt
+			if hasOrigin(r, h.options.Origin) && !matchesAny(a.tool, h.options.Refused...) {
+				attempt.server = h.server
+			}
+			if inProgress(r) {
+				h.ensureJob(a, r, attempt)
 			}
 		case h.options.Origin != "" && d.Server != ours.Server && programOf(d.Server) == programOf(ours.Server):
 			h.recordForeignRequest(a.name, r)

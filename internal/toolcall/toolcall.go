@@ -11,6 +11,7 @@
 //   - A retry is an identical call that maps to an existing approval request. A rerun is one that creates a new
 //     request.
 //   - A job is the goroutine that polls one approval request, and calls the tool after the approval.
+//   - A call is overdue if its tool was left running at the timeout, as Options.ForwardCancel requires.
 //   - An exempt tool ("free" in the API) needs no approval, and its calls aren't recorded.
 //   - A host is an application that runs an agent and acts as its MCP client.
 package toolcall
@@ -18,7 +19,6 @@ package toolcall
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -110,7 +110,6 @@ type Holder struct {
 	checkNamesOnce sync.Once     // guards warnAboutUnmatchedNames
 
 	deliveries deliveryTracker
-	lateCalls  atomic.Int32 // number of timed-out calls whose response is still awaited
 
 	mu              sync.Mutex
 	initialScanErr  error                     // the latest scan's error, until a scan has succeeded
@@ -119,6 +118,8 @@ type Holder struct {
 	jobs            map[string]*job           // by operation ID
 	jobsStarted     int                       // source of job.sequence
 	running         map[identity]*job         // for each caller, the one job that may call a tool now
+	overdueCalls    map[string]identity       // the callers of overdue calls, by operation ID
+	lateCalls       []*context.CancelFunc     // ends the wait for each canceled call's response, oldest first
 	highestNumber   map[string]int            // by action name; only for actions with several requests
 	foreignRequests map[string]foreignRequest // identical calls from other directories, by action name
 }
@@ -136,6 +137,7 @@ func New(ctx context.Context, b Backend, o Options) (*Holder, error) {
 		tools:           map[string]tool{},
 		jobs:            map[string]*job{},
 		running:         map[identity]*job{},
+		overdueCalls:    map[string]identity{},
 		highestNumber:   map[string]int{},
 		foreignRequests: map[string]foreignRequest{},
 	}

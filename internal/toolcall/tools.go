@@ -27,7 +27,7 @@ const againArgument = "pawl_again"
 // Limits on reading a server's tool list.
 const (
 	maxToolListPages = 100
-	toolListTimeout  = 10 * time.Second
+	toolListTimeout  = 2 * time.Minute // for all pages together
 )
 
 // Listed caches the tools in a tools/list result, and rewrites the result for the agent. It removes the tools in
@@ -45,10 +45,15 @@ func (h *Holder) Listed(result jsontext.Value) jsontext.Value {
 			return matchesAny(Read[string](t["name"]), h.options.Refused...)
 		}))
 	}
-	if Read[string](page["nextCursor"]) == "" {
+	if _, more := nextCursor(page); !more {
 		h.checkNamesOnce.Do(h.warnAboutUnmatchedNames)
 	}
 	return JSON(page)
+}
+
+// nextCursor returns the cursor in a tools/list result. MCP allows any string, including an empty one.
+func nextCursor(page Object) (cursor string, found bool) {
+	return Read[string](page["nextCursor"]), page["nextCursor"].Kind() == '"'
 }
 
 // describeAsHeld adjusts the tools/list entry of a tool that requires approval.
@@ -145,8 +150,15 @@ func (h *Holder) fetchTool(ctx context.Context, s Server, name string) (tool, er
 	ctx, cancel := context.WithTimeout(ctx, toolListTimeout)
 	defer cancel()
 	all, params := map[string]tool{}, Object{}
+	// Some servers use an empty cursor to mean that there are no more pages. They then reject it, or start over.
+	followed := map[string]bool{}
 	for range maxToolListPages {
 		result, err := s(ctx, "tools/list", params)
+		_, found := all[name]
+		_, rejected := errors.AsType[*Error](err)
+		if err != nil && (found || rejected) && string(params["cursor"]) == `""` {
+			break
+		}
 		if err != nil {
 			return tool{}, err
 		}
@@ -155,9 +167,12 @@ func (h *Holder) fetchTool(ctx context.Context, s Server, name string) (tool, er
 			name, t := h.cacheTool(listed)
 			all[name] = t
 		}
-		if params["cursor"] = page["nextCursor"]; Read[string](params["cursor"]) == "" {
+		cursor, more := nextCursor(page)
+		if !more || followed[cursor] {
 			break
 		}
+		followed[cursor] = true
+		params["cursor"] = page["nextCursor"]
 	}
 	h.checkNamesOnce.Do(h.warnAboutUnmatchedNames)
 	if t, ok := all[name]; ok {

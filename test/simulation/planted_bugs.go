@@ -125,7 +125,7 @@ func clientBugs() []Bug {
 		},
 		{
 			Name:       "an idempotent tool's late success is dropped",
-			File:       "internal/toolcall/perform.go",
+			File:       "internal/toolcall/cancellation.go",
 			Old:        "h.awaitRetries(ctx, j)",
 			New:        "(BUG || h.awaitRetries(ctx, j))",
 			DetectedAs: "a success is lost",

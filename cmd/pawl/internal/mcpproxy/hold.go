@@ -43,6 +43,7 @@ func (s *session) holdCall(ctx context.Context, m message, ticket queueTicket, r
 		Server:   server,
 		Client:   s.clientOf(m),
 		Progress: progress,
+		Session:  s,
 		Asked:    ticket.leave,
 	})
 	if err != nil {

@@ -97,7 +97,11 @@ func Serve(ctx context.Context, h *toolcall.Holder, t Target, in io.Reader, out 
 	client.closed = true
 	client.mu.Unlock()
 	ownSessions.goroutines.Go(sess.link.detachClient) // can block if the server doesn't read
-	_ = core.WaitFor(&client.requests, gracePeriod/2) // a script closes its output before it reads the responses
+	h.Disconnected(sess)                              // at once, because some hosts kill the proxy within a second
+	// A script closes its output before it reads the responses, and possibly before its approval requests exist.
+	if core.WaitFor(&client.requests, gracePeriod/2) != nil {
+		h.Disconnected(sess)
+	}
 	err = cmp.Or(err, closeHolder(h))
 	ownSessions.closeSessions(nil)
 	sess.link.transport.close()

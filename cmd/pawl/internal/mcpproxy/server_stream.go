@@ -29,29 +29,58 @@ func isEventStream(r *http.Response) bool {
 	return strings.HasPrefix(r.Header.Get("Content-Type"), eventStream)
 }
 
-// resumeStream reconnects to a stream with GET until the response arrives, ctx ends, or the server rejects the GET. A
-// rejection proves nothing about the original request, which the server has already accepted. It doesn't expire the
-// session either, because many servers don't support GET.
+// Limits on reconnecting a stream.
+const (
+	maxReconnectDelay = 30 * time.Second
+	// maxResumeFailures applies only to a request's stream, whose sender needs an error if the server is gone.
+	maxResumeFailures = 6
+)
+
+// resumeStream reconnects to a stream with GET until the response arrives, ctx ends, or the server rejects the GET for
+// good. It backs off after temporary failures. A rejection proves nothing about the original request, which the server
+// has already accepted. It doesn't expire the session either, because many servers don't support GET.
 func (e *endpoint) resumeStream(ctx context.Context, s *serverStream) {
-	for delay := s.retryDelay; s.response == nil && wait.Sleep(ctx, delay); delay = cmp.Or(s.retryDelay, time.Second) {
+	backoff := wait.Backoff{First: time.Second, Longest: maxReconnectDelay, Jitter: true}
+	failures := 0
+	for delay := s.retryDelay; s.response == nil && wait.Sleep(ctx, delay); {
 		header := e.sessionHeaders(s.session)
 		header.Set("Accept", eventStream)
 		if s.lastEventID != "" {
 			header.Set("Last-Event-ID", s.lastEventID)
 		}
 		r, err := e.do(ctx, http.MethodGet, e.address.Load(), header, nil)
-		if err != nil {
+		if err == nil && r.StatusCode == http.StatusOK {
+			e.readMessages(r, s)
+			if !isEventStream(r) {
+				return
+			}
+			backoff.Reset()
+			failures = 0
+			delay = cmp.Or(s.retryDelay, time.Second)
 			continue
 		}
-		if r.StatusCode != http.StatusOK {
+		if err == nil {
 			_ = r.Body.Close()
+			if !isTemporaryStatus(r.StatusCode) {
+				return
+			}
+		}
+		failures++
+		if s.request.isRequest() && failures > maxResumeFailures {
 			return
 		}
-		e.readMessages(r, s)
-		if !isEventStream(r) {
-			return
-		}
+		delay = max(s.retryDelay, backoff.Next())
 	}
+}
+
+// isTemporaryStatus reports whether a GET that failed with this status can succeed later. A server responds with 409
+// until it notices that the session's previous stream is closed.
+func isTemporaryStatus(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests:
+		return true
+	}
+	return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
 }
 
 // readMessages passes the messages in a successful HTTP response to the link.

@@ -204,6 +204,7 @@ func (s *session) awaitClient(ctx context.Context) bool {
 
 // close waits for the session's running approved calls, and then closes its transport.
 func (s *session) close() {
+	s.link.holder.Disconnected(s)
 	s.link.detachClient()
 	for !s.closeIfIdle() {
 		time.Sleep(pollInterval)

@@ -1,0 +1,151 @@
+package toolcall
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// This file handles tools that are canceled or exceed their timeout. By default, only the timeout cancels a tool. With
+// Options.ForwardCancel, only the client does [T4]. Either way, a tool can still succeed afterward.
+
+const canceledReason = "the client canceled the call after it had started, so the tool may have done part of its work"
+
+// forwardCancellation cancels j's tool if the client has canceled the call that ctx belongs to, and this process has
+// started the operation. A call that hasn't started stays queued, because clients also cancel on timeout.
+func (h *Holder) forwardCancellation(ctx context.Context, j *job) {
+	if h.options.ForwardCancel && errors.Is(ctx.Err(), context.Canceled) && j.status().started {
+		j.cancelTool(context.Cause(ctx))
+	}
+}
+
+func (j *job) isCanceled() bool { return j.uncanceled.Err() != nil }
+
+// cancelTask stops a tool that runs as an MCP task. Canceling the request for its result would leave it running.
+func (h *Holder) cancelTask(s Server, id jsontext.Value) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.lifetime), 5*time.Second)
+	defer cancel()
+	_, _ = s(ctx, "tasks/cancel", Object{"taskId": id}) // best effort, like any cancellation
+}
+
+// An overdueError reports that a request has reached the timeout and is still in flight.
+type overdueError struct{ response <-chan callResult }
+
+func (*overdueError) Error() string { return overdueReason }
+
+// toolServer returns the server for the requests of j's tool call. With Options.ForwardCancel, only running can cancel
+// a request. If the request's own context times out, the error is an *overdueError.
+func (h *Holder) toolServer(running context.Context, j *job) Server {
+	server := j.lastAttempt().server
+	if !h.options.ForwardCancel {
+		return server
+	}
+	return func(ctx context.Context, method string, params Object) (jsontext.Value, error) {
+		if ctx.Err() != nil {
+			return nil, ErrNotSent
+		}
+		response := make(chan callResult, 1)
+		h.goroutines.Go(func() {
+			result, err := server(running, method, params)
+			if err != nil && method == "tasks/result" && j.isCanceled() {
+				h.cancelTask(server, params["taskId"])
+			}
+			response <- callResult{result: result, err: err}
+		})
+		var res callResult
+		select {
+		case res = <-response:
+		case <-ctx.Done():
+			if running.Err() == nil {
+				j.update(func(s *jobStatus) { s.overdue = true })
+				return nil, &overdueError{response: response}
+			}
+			res = <-response
+		}
+		return res.result, res.err
+	}
+}
+
+// awaitOverdue waits until an overdue tool responds, is canceled, or loses its connection, and saves the outcome if it
+// is then known. The job keeps its turn meanwhile. awaitOverdue returns res with the response.
+func (h *Holder) awaitOverdue(j *job, t api.Task, res callResult, overdue *overdueError) callResult {
+	defer j.update(func(s *jobStatus) { s.overdue = false })
+	response := <-overdue.response
+	res.result = response.result
+	res.err = response.err
+	h.cacheResponse(j, res)
+	if out := h.outcomeOf(j, t, res); out.Status == api.Succeeded || out.Status == api.Failed {
+		h.reportLateOutcome(j, t, out)
+	}
+	return res
+}
+
+// maxLateCalls limits the number of canceled calls whose responses the holder waits for at once.
+const maxLateCalls = 100
+
+// trackLateCall returns the context in which to wait for a canceled call's response, and the function that ends it. At
+// the limit, it ends the oldest wait, because a server that honors cancellations never responds.
+func (h *Holder) trackLateCall() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(h.lifetime)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.lateCalls) == maxLateCalls {
+		(*h.lateCalls[0])()
+		h.lateCalls = h.lateCalls[1:]
+	}
+	h.lateCalls = append(h.lateCalls, &cancel)
+	return ctx, func() {
+		cancel()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.lateCalls = slices.DeleteFunc(h.lateCalls, func(c *context.CancelFunc) bool { return c == &cancel })
+	}
+}
+
+// awaitLateResponse saves a success that arrives after the call was canceled, which avoids manual reconciliation [M3].
+// It ignores a late error, which proves nothing about an interrupted tool.
+func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
+	ctx, cancel := h.trackLateCall()
+	defer cancel()
+	result, err := late.Wait(ctx)
+	res := callResult{result: result, err: err}
+	out := h.classifyResult(j.tool, true, res)
+	if out.Status != api.Succeeded {
+		return
+	}
+	// A retry's success is preferred, because it can be worded differently, and two different results would mark the
+	// operation as a suspected duplicate.
+	if matchesAny(j.tool, h.options.Idempotent...) && h.awaitRetries(ctx, j) {
+		return
+	}
+	h.cacheResponse(j, res)
+	h.reportLateOutcome(j, t, out)
+}
+
+func (h *Holder) reportLateOutcome(j *job, t api.Task, out api.Outcome) {
+	ended, err := h.newOwner(t).Report(context.WithoutCancel(h.lifetime), out)
+	if err != nil {
+		h.options.Logger.Warn("pawl: cannot record the outcome of a tool that responded late",
+			"operation", j.operation, "error", err)
+		return
+	}
+	j.setOutcome(ended)
+}
+
+// awaitRetries waits until j's operation is no longer retried, or until ctx ends, and reports whether it has succeeded.
+func (h *Holder) awaitRetries(ctx context.Context, j *job) (succeeded bool) {
+	for {
+		r, err := h.backend.Review(context.WithoutCancel(ctx), j.operation, j.from.Caller)
+		ended := err == nil && !inProgress(r) || rules.IsVerdict(err)
+		if ended || !wait.Sleep(ctx, idlePollInterval) {
+			return r.Status == api.Succeeded
+		}
+	}
+}
