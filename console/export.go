@@ -18,9 +18,10 @@ import (
 // A download is a writer that sets the CSV attachment headers on its first write. Until then, the handler can still
 // respond with an error page.
 type download struct {
-	w       http.ResponseWriter
-	name    string
-	started bool
+	w        http.ResponseWriter
+	name     string
+	coverage api.Coverage
+	started  bool
 }
 
 func (d *download) Write(b []byte) (int, error) {
@@ -28,6 +29,7 @@ func (d *download) Write(b []byte) (int, error) {
 		d.started = true
 		d.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 		d.w.Header().Set("Content-Disposition", `attachment; filename="`+d.name+`"`)
+		d.coverage.SetHeader(d.w.Header())
 	}
 	return d.w.Write(b)
 }
@@ -35,8 +37,7 @@ func (d *download) Write(b []byte) (int, error) {
 // sendCSV streams the export that e describes. If an error occurs after the response has started, sendCSV aborts the
 // connection, so that the browser doesn't save a truncated file as if it were complete.
 func (v *visit) sendCSV(e api.Export, write func(io.Writer) (int, error)) error {
-	v.session.Coverage(v.ctx, e).SetHeader(v.w.Header())
-	d := &download{w: v.w, name: e.Of + ".csv"}
+	d := &download{w: v.w, name: e.Of + ".csv", coverage: v.session.Coverage(v.ctx, e)}
 	err := v.session.Export(v.ctx, e, "console", func() (int, error) { return write(d) })
 	if err != nil && d.started {
 		v.logFailure(err)
