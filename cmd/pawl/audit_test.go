@@ -97,6 +97,7 @@ for id in small one two unclear; do pawl run --grant $id --for alice -- true; do
 			t.Errorf("the total is %d, and the exports have (-want +got):\n%s", total, diff)
 		}
 	}
-	d.run(`curl -sSi -H "Authorization: Bearer $PAWL_TOKEN" ` + d.url + `/v1/approvals.csv | grep '^Pawl-Complete-From: 2'`)
+	d.run(`curl -sSi -H "Authorization: Bearer $PAWL_TOKEN" ` + d.url +
+		`/v1/approvals.csv | grep '^Pawl-Complete-From: 2'`)
 	d.run("pawl retain-keys refund 24h 2>&1 | grep 'an operator resolved'")
 }

@@ -36,7 +36,8 @@ func TestSlowerApproverMovesOnAndUrgentRequestsStayFirst(t *testing.T) {
 func TestSharedQueueKeepsToolCallsInOrder(t *testing.T) {
 	s := newSite(t)
 	for n := range 20 {
-		s.ask("agent", fmt.Sprint("call-", n), api.Intent{Kind: "mcp.call", Details: fmt.Appendf(nil, `{"n":%d}`, n)}, "")
+		s.ask("agent", fmt.Sprint("call-", n),
+			api.Intent{Kind: "mcp.call", Details: fmt.Appendf(nil, `{"n":%d}`, n)}, "")
 	}
 	open := s.signIn("carol").get("requests/{call-0}")
 	s.answer("dana", "call-0", true, "")

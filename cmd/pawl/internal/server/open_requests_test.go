@@ -16,7 +16,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 	d.write("app.token", appsToken)
 	d.identityProvider()
 	lead := func(name string) string { return d.token(name, "rights: [approve], scopes: [lead], principal: "+name) }
-	bob, carol, alice := lead("bob"), lead("carol"), lead("alice")
+	bob, dana, alice := lead("bob"), lead("dana"), lead("alice")
 	const (
 		oneLead  = "approvals: [{kind: pay, role: lead}]\n"
 		twoLeads = "approvals: [{kind: pay, people: 2, role: lead}]\n"
@@ -27,15 +27,15 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		void     = `"bob" approved pending .* pawl void bob`
 	)
 	signsIn := d.token("office", "rights: [approve, on_behalf], signs_people_in: true")
-	renamed := strings.ReplaceAll(bob+carol+twoLeads, "lead", "boss")
+	renamed := strings.ReplaceAll(bob+dana+twoLeads, "lead", "boss")
 	for name, c := range map[string]struct{ rule, after, want string }{
-		"no change":                  {rule: twoLeads, after: bob + carol + twoLeads},
+		"no change":                  {rule: twoLeads, after: bob + dana + twoLeads},
 		"renamed role":               {rule: twoLeads, after: renamed, want: stranded},
 		"only the requester is left": {rule: twoLeads, after: bob + alice + twoLeads, want: stranded},
-		"removed credential":         {rule: twoLeads, after: carol + twoLeads, want: void},
-		"already approved":           {rule: oneLead, after: carol + oneLead, want: `"bob" approved an .* pawl revoke .*`},
+		"removed credential":         {rule: twoLeads, after: dana + twoLeads, want: void},
+		"already approved":           {rule: oneLead, after: dana + oneLead, want: `"bob" approved an .* pawl revoke .*`},
 		"a group has the role":       {rule: twoLeads, after: bob + twoLeads + group},
-		"another server's kind":      {rule: twoLeads, after: carol + "approvals: [{kind: mail}]"},
+		"another server's kind":      {rule: twoLeads, after: dana + "approvals: [{kind: mail}]"},
 		"the requester can sign in":  {rule: own, after: signsIn + own},
 		"the requester has left":     {rule: own, after: bob + own, want: stranded},
 	} {
@@ -45,7 +45,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 				d.must(p.applyConfig(t.Context(), p.startConfig))
 				d.must(p.assemble(t.Context(), store, func() error { do(p); return nil }))
 			}
-			start(bob+carol+c.rule, func(p *process) {
+			start(bob+dana+c.rule, func(p *process) {
 				post(p, appsToken, "/v1/approvals", askFor, "t-1", "")
 				approve(p, tokenOf("bob"), "t-1")
 			})
