@@ -83,7 +83,7 @@ func (v *visit) readExportPage(q access.Query, f admin.Filter) (api.OperationLis
 	page := api.OperationList{Next: found.Next}
 	for _, row := range found.Rows {
 		if h, err := v.session.History(v.ctx, row.ID.String()); err == nil {
-			page.Operations = append(page.Operations, h.Operation)
+			page.Operations = append(page.Operations, v.session.WithAmount(h.Operation))
 		} else if !errors.Is(err, driver.ErrNotFound) {
 			return page, err
 		}

@@ -27,13 +27,17 @@ func (s *Session) Operations(ctx context.Context, f admin.Filter) (api.Operation
 	operations, next, err := admin.List(ctx, s.gates.store, f)
 	list := api.OperationList{Operations: []api.OperatorOperation{}, Next: next}
 	for _, o := range operations {
-		view := api.ViewForOperator(o)
-		if d := s.gates.desk; d != nil {
-			view.Amount, view.Currency = d.AmountOf(driver.Intent{Kind: o.Kind, Details: string(o.Details)})
-		}
-		list.Operations = append(list.Operations, view)
+		list.Operations = append(list.Operations, s.WithAmount(api.ViewForOperator(o)))
 	}
 	return list, err
+}
+
+// WithAmount returns o with the amount and currency of its details, if its kind has an approval rule.
+func (s *Session) WithAmount(o api.OperatorOperation) api.OperatorOperation {
+	if d := s.gates.desk; d != nil {
+		o.Amount, o.Currency = d.AmountOf(driver.Intent{Kind: o.Kind, Details: string(o.Details)})
+	}
+	return o
 }
 
 // Find returns the operation that used a grant issued by this store. It requires Audit.

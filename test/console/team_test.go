@@ -93,3 +93,14 @@ func TestFormsFromConfiguredOriginPassProxy(t *testing.T) {
 		r.send("POST", "sign-in", url.Values{"token": {"bob"}}).says(want)
 	}
 }
+
+func TestFilteredExportHasAmounts(t *testing.T) {
+	s := newSite(t)
+	intent := money("credit.create", "612.50", "A-1")
+	s.ask("alice", "ticket", intent, "")
+	s.answer("dana", "ticket", true, "")
+	s.run("grant", "ticket", intent, "")
+	for _, query := range []string{"", "for=alice", "q=ticket", "view=progress"} {
+		s.signIn("audrey").get("operations.csv?"+query).says(200, ",612.50,USD")
+	}
+}
