@@ -87,17 +87,21 @@ func removedCredentialWarning(req *driver.Request, approval driver.RequestEntry)
 		"if that shouldn't count, run: %s"
 	if req.ApprovedAt.IsZero() {
 		return fmt.Sprintf(format, approval.By, "pending requests", approval.Credential,
-			"pawl void "+lastArgument(approval.By))
+			"pawl void "+tenantFlag(req)+lastArgument(approval.By))
 	}
 	return fmt.Sprintf(format, approval.By, "an action that hasn't started", approval.Credential, revokeCommand(req))
 }
 
 func revokeCommand(req *driver.Request) string {
-	command := "pawl revoke --reason 'approvers changed' "
-	if req.For.Tenant != "" {
-		command += "--tenant=" + quoteForShell(req.For.Tenant) + " "
+	return "pawl revoke --reason 'approvers changed' " + tenantFlag(req) + lastArgument(req.Use.Name)
+}
+
+// tenantFlag limits a command to a request's tenant, because other tenants can have the same IDs and usernames.
+func tenantFlag(req *driver.Request) string {
+	if req.For.Tenant == "" {
+		return ""
 	}
-	return command + lastArgument(req.Use.Name)
+	return "--tenant=" + quoteForShell(req.For.Tenant) + " "
 }
 
 // lastArgument quotes a positional argument, and keeps it from being read as a flag.

@@ -82,6 +82,15 @@ func requestWarnings(p *process) string {
 	return strings.Join(found, "\n")
 }
 
+func TestSuggestedVoidSparesOtherTenants(t *testing.T) {
+	req := &driver.Request{}
+	req.For.Tenant = "acme"
+	got := removedCredentialWarning(req, driver.RequestEntry{By: "bob"})
+	if !strings.HasSuffix(got, "pawl void --tenant=acme bob") {
+		t.Errorf("the command isn't limited to the request's tenant: %s", got)
+	}
+}
+
 func TestSuggestedCommandsAreSafeToPaste(t *testing.T) {
 	for id, want := range map[string]string{
 		"ticket-42":  "ticket-42",
