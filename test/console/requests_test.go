@@ -100,7 +100,7 @@ func TestApproverCanRetractApproval(t *testing.T) {
 	}
 	form = carol.get("requests/{late}")
 	s.answer("dana", "late", true, "")
-	form.submit("decision", "deny").says(409, "Not recorded", "already approved", "!Retract")
+	form.submit("decision", "deny").says(409, "Not recorded", "approved before your denial arrived", "!Retract")
 }
 
 func TestWithdrawAndStop(t *testing.T) {
