@@ -3,6 +3,7 @@ package released
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -90,14 +91,18 @@ func (v versions) listings(t *testing.T, folder, store string) map[string]string
 		printed[line] = output(t, command(t, folder, v.current, args...))
 		return printed[line]
 	}
-	for _, id := range uuid.FindAllString(run("operations --json"), -1) {
-		run("history --json " + id)
+	ids := regexp.MustCompile(`"id": ?"([^"]+)"`).FindAllStringSubmatch(run("operations --json"), -1)
+	if len(ids) == 0 {
+		t.Fatal("the store lists no operations")
+	}
+	for _, id := range ids {
+		run("history --json " + id[1])
 	}
 	run("operations --csv")
 	run("grants --json")
 	if v.release != releasedtest.First {
-		run("approvals --all --role lead --json")
-		run("approvals --all --csv")
+		run("approvals --since 2020-01-01 --role lead --json")
+		run("approvals --csv")
 	}
 	if v.release == releasedtest.Third {
 		run("admin-log --csv")
