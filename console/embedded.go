@@ -18,6 +18,8 @@ func parsePages() *template.Template {
 		"short":        renderShort,
 		"prose":        renderProse,
 		"brief":        renderBrief,
+		"diffs":        diffsOf,
+		"line":         renderLine,
 		"fields":       flattenWithTables,
 		"capitalize":   capitalize,
 		"duration":     formatDuration,

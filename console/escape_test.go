@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/readable"
+
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -84,7 +86,7 @@ func TestDifferentDetailsRenderDifferently(t *testing.T) {
 	for range 2 {
 		for _, value := range values {
 			values = append(values, "["+value+"]", `{"a":[{"a":1},{"a":`+value+`},{}]}`)
-			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, strings.Repeat("n", maxPathBytes)} {
+			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, strings.Repeat("n", readable.MaxPathBytes)} {
 				quoted, _ := json.Marshal(name)
 				values = append(values, fmt.Sprintf("{%s:%s}", quoted, value))
 			}

@@ -1,14 +1,13 @@
 package console
 
 import (
-	"bytes"
-	"fmt"
 	"html/template"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/pawl-go/pawl/internal/readable"
+	"github.com/pawl-go/pawl/internal/rules"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -21,48 +20,36 @@ type field struct {
 	Table       *table // replaces Value for an array of objects
 }
 
-var plainName = regexp.MustCompile(`^[\pL\pN_-]+$`)
-
-// maxPathBytes is the path length at which flattening stops, and the remaining value is shown as JSON. Each path
-// includes the names of its ancestors, so deep nesting would otherwise inflate the page.
-const maxPathBytes = 100
-
 // flattenDetails returns the leaf values of the JSON details in document order. Different details never produce the
 // same fields, so an approver can distinguish any two actions.
 func flattenDetails(details string) []field {
-	return appendFields(nil, "", jsontext.Value(details), false)
+	return flatten(details, false)
 }
 
 // flattenWithTables is like flattenDetails, but turns an array of objects into one field with a Table if possible.
 func flattenWithTables(details string) []field {
-	return appendFields(nil, "", jsontext.Value(details), true)
+	return flatten(details, true)
 }
 
-func appendFields(fields []field, path string, value jsontext.Value, tables bool) []field {
-	var names []string
-	var parts []jsontext.Value
-	if len(path) < maxPathBytes {
-		names, parts = splitContainer(value)
-	}
-	if tables && names == nil {
-		if t := buildTable(parts); t != nil {
-			return append(fields, field{Name: path, Table: t})
+func flatten(details string, tables bool) (fields []field) {
+	readable.Walk([]byte(details), func(n readable.Node) bool {
+		if tables && n.Names == nil {
+			if t := buildTable(n.Parts); t != nil {
+				fields = append(fields, field{Name: n.Path, Table: t})
+				return false
+			}
 		}
-	}
-	for i, part := range parts {
-		if names == nil {
-			fields = appendFields(fields, fmt.Sprintf("%s[%d]", path, i), part, tables)
+		if len(n.Parts) > 0 || n.Path == "" {
+			return true
+		}
+		if text, isString := n.Text(); isString && text != "" {
+			fields = append(fields, field{Name: n.Path, Value: text})
 		} else {
-			fields = appendFields(fields, strings.TrimPrefix(path+"."+formatFieldName(names[i]), "."), part, tables)
+			fields = append(fields, field{Name: n.Path, Value: string(n.Value), Type: describeType(n.Value)})
 		}
-	}
-	if len(parts) > 0 || path == "" {
-		return fields
-	}
-	if s, err := jsontext.AppendUnquote(nil, value); err == nil && len(s) > 0 {
-		return append(fields, field{Name: path, Value: string(s)})
-	}
-	return append(fields, field{Name: path, Value: string(value), Type: describeType(value)})
+		return false
+	})
+	return fields
 }
 
 func findField(fields []field, name string) (field, bool) {
@@ -132,32 +119,12 @@ func buildTable(items []jsontext.Value) *table {
 	return t
 }
 
-// splitContainer returns the elements of a JSON array, or the names and values of an object. It returns nil for scalars
-// and invalid JSON.
-func splitContainer(value jsontext.Value) (names []string, parts []jsontext.Value) {
-	kind := value.Kind()
-	if kind != '{' && kind != '[' {
-		return nil, nil
+// diffsOf returns the diffs between the old and new texts in a tool call. Other actions have none.
+func diffsOf(kind, details string) []readable.Diff {
+	if !rules.IsToolKind(kind) {
+		return nil
 	}
-	d := jsontext.NewDecoder(bytes.NewBuffer(value))
-	_, err := d.ReadToken()
-	for err == nil && d.PeekKind() != '}' && d.PeekKind() != ']' {
-		if kind == '{' {
-			var name jsontext.Token
-			name, err = d.ReadToken()
-			if err != nil {
-				break
-			}
-			names = append(names, name.String())
-		}
-		var part jsontext.Value
-		part, err = d.ReadValue()
-		parts = append(parts, part.Clone())
-	}
-	if err != nil {
-		return nil, nil
-	}
-	return names, parts
+	return readable.Diffs([]byte(details))
 }
 
 // maxInlineBytes is the maximum size of a single-line string that is shown next to its name instead of as a block.
@@ -199,14 +166,6 @@ func renderLine(line string) template.HTML {
 	}
 	shown := strings.ReplaceAll(string(renderText(rest)), "<mark>U+0009</mark>", `<span class="tab">`+"\t</span>")
 	return template.HTML(line[:len(line)-len(rest)] + shown)
-}
-
-// formatFieldName quotes a name that has special characters, so that the key "a.b" can't be mistaken for the path a.b.
-func formatFieldName(name string) string {
-	if plainName.MatchString(name) {
-		return name
-	}
-	return strconv.Quote(name)
 }
 
 func describeType(value jsontext.Value) string {

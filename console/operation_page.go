@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pawl-go/pawl/internal/readable"
+
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
@@ -146,7 +148,7 @@ func (p operationPage) Differences() (all []difference) {
 		all = append(all, difference{"kind of action", p.Intent.Kind, p.Reported.Kind})
 	}
 	for _, name := range slices.Sorted(maps.Keys(reported)) {
-		all = append(all, difference{formatFieldName(name), string(intended[name]), string(reported[name])})
+		all = append(all, difference{readable.FormatName(name), string(intended[name]), string(reported[name])})
 	}
 	return all
 }

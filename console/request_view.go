@@ -47,6 +47,9 @@ func (r requestView) Waits() bool { return r.Status == rules.RequestWaiting }
 // Allows reports whether the user can currently perform action: "approve", "deny", "withdraw", or "revoke".
 func (r requestView) Allows(action string) bool { return slices.Contains(r.Can, action) }
 
+// Exited reports whether the request is still pending although the agent has exited.
+func (r requestView) Exited() bool { return r.Waits() && !r.ExitedAt.IsZero() }
+
 // Canceled reports whether the request is still pending although the client has canceled its tool call.
 func (r requestView) Canceled() bool { return r.Waits() && !r.CanceledAt.IsZero() }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,8 +20,9 @@ import (
 
 // Timings of pawl approvals --watch.
 const (
-	watchPollInterval  = 500 * time.Millisecond
-	watchRetryInterval = time.Second
+	watchPollInterval   = 500 * time.Millisecond
+	watchRetryInterval  = time.Second
+	unknownPollInterval = 2 * time.Second // for tool calls with an unknown outcome
 
 	// A request is displayed for minDisplayTime before input is accepted. After a displayed request becomes stale,
 	// input is ignored for minDelayAfterStale, because the user may still be typing a decision for that request.
@@ -28,7 +30,7 @@ const (
 	minDelayAfterStale = 2 * time.Second
 )
 
-const watchPrompt = "Approve this? Type yes or no, and optionally a reason. Enter skips: "
+const watchPrompt = "Approve this? Type y or n, and optionally a reason. Enter skips: "
 
 // A watcher implements pawl approvals --watch. It polls for pending requests, and prompts for a decision on each.
 //
@@ -41,6 +43,11 @@ type watcher struct {
 	explained  bool                 // whether the note about requests that the user can't decide was printed
 	sinceStale *wait.Stopwatch      // started when a displayed request last became stale; may be nil
 	lastStatus string               // most recent status line
+	lastShown  string               // operation ID of the most recently displayed request
+
+	unknown         map[string]bool // operation IDs of the calls that were reported as having an unknown outcome
+	unknownQuery    wait.Stopwatch  // started by the last query for such calls
+	unknownInterval time.Duration
 }
 
 // watch runs until a signal or Ctrl-D. It reconnects after errors, unless they indicate invalid usage or a rejected
@@ -54,7 +61,7 @@ func (c *approvalsCommand) watch(ctx context.Context) error {
 		return driver.Errorf(driver.ErrInvalid,
 			"--watch needs a terminal; in a script, use pawl approvals --json and pawl approve --seen")
 	}
-	w := &watcher{approvalsCommand: c, skipped: map[string]time.Time{}}
+	w := &watcher{approvalsCommand: c, skipped: map[string]time.Time{}, unknown: map[string]bool{}}
 	for {
 		err := w.connectAndPoll(ctx)
 		switch class := driver.ClassOf(err); {
@@ -100,6 +107,9 @@ func (w *watcher) connectAndPoll(ctx context.Context) error {
 
 // pollOnce prompts for the first request that the user can decide and hasn't skipped. If there is none, it sleeps.
 func (w *watcher) pollOnce(ctx context.Context, b backend) error {
+	if err := w.showUnknownOutcomes(ctx, b); err != nil {
+		return err
+	}
 	sinceQuery := wait.Start()
 	list, err := w.listPending(ctx, b, w.filter())
 	if err != nil {
@@ -117,6 +127,42 @@ func (w *watcher) pollOnce(ctx context.Context, b backend) error {
 	w.printStatus("Waiting for requests. Press Ctrl-C to stop.")
 	wait.Sleep(ctx, max(watchPollInterval, 4*sinceQuery.Elapsed())) // poll a slow query less often, to limit load
 	return ctx.Err()
+}
+
+// maxUnknownShown limits the unknown outcomes that one poll reports to the newest ones.
+const maxUnknownShown = 10
+
+// showUnknownOutcomes prints each recent tool call that requires manual reconciliation, once. The agent can't repeat
+// such a call until it is resolved.
+func (w *watcher) showUnknownOutcomes(ctx context.Context, b backend) error {
+	if w.unknownQuery.Elapsed() < w.unknownInterval {
+		return nil
+	}
+	w.unknownQuery = wait.Start()
+	status, given := driver.NeedsReconciliation.String(), w.filter()
+	f := approvals.Filter{
+		Status: status,
+		Kinds:  given.Kinds,
+		For:    given.For,
+		Search: given.Search,
+		Limit:  maxUnknownShown,
+	}
+	page, err := b.Reviews(ctx, f, w.from().Caller)
+	w.unknownInterval = max(unknownPollInterval, 10*w.unknownQuery.Elapsed())
+	if err != nil && driver.ClassOf(err) != driver.ErrInvalid { // an older server can't filter by status
+		return err
+	}
+	for _, r := range slices.Backward(page.Approvals) {
+		if r.Status != status || !rules.IsToolKind(r.Kind) || w.unknown[r.OperationID] {
+			continue
+		}
+		w.unknown[r.OperationID] = true
+		w.lastStatus = ""
+		if err := display.Raw(display.UnknownOutcome(r)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // reviewRequest displays one request and submits the user's decision.
@@ -154,6 +200,10 @@ func (w *watcher) reviewRequest(ctx context.Context, b backend, operationID stri
 
 // showRequest prints a request, waits briefly, and discards the input typed before the user could have seen it.
 func (w *watcher) showRequest(ctx context.Context, r approvals.Review) error {
+	if r.OperationID != w.lastShown {
+		w.lastShown = r.OperationID
+		display.Printf("\a") // the terminal's bell
+	}
 	display.Printf("\n=== Request ===\n")
 	r.Seen = ""
 	if err := w.printReview(r); err != nil {
@@ -203,17 +253,19 @@ func (w *watcher) readDecision(ctx context.Context, b backend, r approvals.Revie
 		if word == "" {
 			return "", "", nil
 		}
-		word = strings.ToLower(strings.TrimRight(word, ",:"))
-		if word == rules.EntryYes || word == rules.EntryNo {
-			return word, strings.TrimSpace(reason), nil
+		switch strings.ToLower(strings.TrimRight(word, ",:")) {
+		case "y", "yes":
+			return rules.EntryYes, strings.TrimSpace(reason), nil
+		case "n", "no":
+			return rules.EntryNo, strings.TrimSpace(reason), nil
 		}
-		display.Printf("No decision was recorded. Type the whole word yes or no.\n")
+		display.Printf("No decision was recorded. Type y, yes, n, or no.\n")
 	}
 }
 
 // pollUntilStale returns a staleRequestError once the request differs from shown, or nil when ctx is canceled.
 func (w *watcher) pollUntilStale(ctx context.Context, b backend, shown approvals.Review) error {
-	canceled := display.IsCanceled(shown)
+	remark := display.AbandonedRemark(shown)
 	for wait.Sleep(ctx, watchPollInterval) {
 		r, err := b.Review(ctx, shown.OperationID, w.from().Caller)
 		switch {
@@ -224,9 +276,9 @@ func (w *watcher) pollUntilStale(ctx context.Context, b backend, shown approvals
 			return staleRequestError(fmt.Sprintf("%q no longer needs a decision. Its status is %s.", r.ID, r.Status))
 		case r.Seen != shown.Seen:
 			return staleRequestError(fmt.Sprintf("%q has changed since it was shown.", r.ID))
-		case display.IsCanceled(r) && !canceled:
-			canceled = true
-			display.Printf("\n%s\n%s", display.CanceledRemark, watchPrompt)
+		case display.AbandonedRemark(r) != "" && display.AbandonedRemark(r) != remark:
+			remark = display.AbandonedRemark(r)
+			display.Printf("\n%s\n%s", remark, watchPrompt)
 		}
 	}
 	return nil

@@ -24,10 +24,13 @@ import (
 // Request formats an approval request in full. The layout depends on whether standard output is a terminal.
 func Request(r approvals.Review) string {
 	width, isTerminal := terminal.Width()
-	if isTerminal {
-		return terminalView(r, width)
+	if !isTerminal {
+		return plainView(r, width)
 	}
-	return plainView(r, width)
+	if call, ok := parseToolCall(r); ok {
+		return toolCallView(r, call, width)
+	}
+	return terminalView(r, width)
 }
 
 // DuplicatesWarning returns a paragraph that lists the requests whose action also exists under another ID, or "" if
@@ -70,14 +73,25 @@ func plainView(r approvals.Review, width int) string {
 func terminalView(r approvals.Review, width int) string {
 	r, blocks := extractTextBlocks(r)
 	rows := reviewRows(withDisplayNames(r))
-	indent := 0
+	indent := labelWidth(rows)
+	view := formatRows(rows, indent, width) + formatHistory(r, indent, width) + formatRemarks(r, width)
+	if len(blocks) > 0 {
+		return formatTextBlocks(blocks, width) + "\n" + view
+	}
+	return view
+}
+
+// labelWidth returns the column in which the values of rows start.
+func labelWidth(rows Table) (indent int) {
 	for _, row := range rows {
 		indent = max(indent, len(formatCell(row[0]))+2)
 	}
+	return indent
+}
+
+// formatRows formats pairs of a label and a value for a terminal.
+func formatRows(rows Table, indent, width int) string {
 	var b strings.Builder
-	if len(blocks) > 0 {
-		b.WriteString(formatTextBlocks(blocks, width) + "\n")
-	}
 	for _, row := range rows {
 		name := fmt.Sprintf("%-*s", indent, row[0])
 		value := formatCell(row[1])
@@ -90,6 +104,12 @@ func terminalView(r approvals.Review, width int) string {
 			b.WriteString(wrapChars(name, strings.Repeat(" ", indent), value, width))
 		}
 	}
+	return b.String()
+}
+
+// formatHistory formats the decisions since a request was last submitted.
+func formatHistory(r approvals.Review, indent, width int) string {
+	var b strings.Builder
 	current := r.SinceAsked()
 	if len(current) > 1 { // the fields already describe the first event, which is the request itself
 		b.WriteString("\n")
@@ -101,7 +121,7 @@ func terminalView(r approvals.Review, width int) string {
 		b.WriteString("\n" +
 			wrapParagraph("This request was resubmitted. Earlier decisions no longer count; --json shows them.", width))
 	}
-	return b.String() + formatRemarks(r, width)
+	return b.String()
 }
 
 // formatPrincipal returns "Display Name (principal)", or only the principal. It always includes the principal, because
@@ -132,7 +152,8 @@ func eventTable(r approvals.Review, events []admin.Event) string {
 	return Events(events).String()
 }
 
-// reviewRows returns the request's fields, except for the events and the fields that formatRemarks shows.
+// reviewRows returns the request's fields, except for the events and the fields that formatRemarks or toolCallView
+// shows.
 func reviewRows(r approvals.Review) Table {
 	r.Why = spelling.Prose(r.Why)
 	r.Amount = "" // a bare amount could mislead: only its field name in the details shows whether it is in cents
@@ -145,14 +166,26 @@ func reviewRows(r approvals.Review) Table {
 	r.MoreSameAction = 0
 	r.SearchedSince = time.Time{}
 	r.Unclear = ""
+	r.Agent = ""
+	r.Directory = ""
+	r.ExitedAt = time.Time{}
 	return Fields(r)
 }
 
-// CanceledRemark explains a pending tool call for which IsCanceled is true.
-const CanceledRemark = "The agent's client canceled this call, or timed out. Approving still runs it."
+// AbandonedRemark returns the warning for a pending tool call that no agent is waiting for, and otherwise "".
+func AbandonedRemark(r approvals.Review) string {
+	switch {
+	case !isCanceled(r):
+		return ""
+	case r.ExitedAt.IsZero():
+		return "The agent's client canceled this call, or timed out. Approving still runs it."
+	}
+	return "The agent has exited or disconnected. " +
+		"Approving still runs the call, possibly not until the agent's next start."
+}
 
-// IsCanceled reports whether a tool call is still pending although the agent's client has canceled it.
-func IsCanceled(r approvals.Review) bool {
+// isCanceled reports whether a tool call is still pending although the agent's client has canceled it or exited.
+func isCanceled(r approvals.Review) bool {
 	return r.Status == rules.RequestWaiting && !r.CanceledAt.IsZero()
 }
 
@@ -167,8 +200,8 @@ func formatRemarks(r approvals.Review, width int) string {
 			all += "  pawl approvals ID, with the ID in the field after\n"
 		}
 	}
-	if IsCanceled(r) {
-		all += "\n" + strings.Replace(CanceledRemark, ". ", ".\n", 1) + "\n"
+	if remark := AbandonedRemark(r); remark != "" {
+		all += "\n" + strings.Replace(remark, ". ", ".\n", 1) + "\n"
 	}
 	if r.Unclear != "" {
 		all += "\n" + wrapParagraph("Careful: "+escape(r.Unclear)+".", width)
@@ -255,15 +288,7 @@ func extractTextBlocks(r approvals.Review) (_ approvals.Review, blocks []textBlo
 func formatTextBlocks(blocks []textBlock, width int) string {
 	var b strings.Builder
 	for i, p := range blocks {
-		body, ended := strings.CutSuffix(p.text, "\n")
-		lines := strings.Split(body, "\n")
-		size := "1 line"
-		if len(lines) > 1 {
-			size = fmt.Sprintf("%d lines", len(lines))
-		}
-		if !ended {
-			size += ", without a trailing newline"
-		}
+		lines, size := splitLines(p.text)
 		b.WriteString("\n" + wrapChars(fmt.Sprintf("Text %d (%s) is ", i+1, size), "  ", p.path+":", width))
 		digits := len(fmt.Sprint(len(lines)))
 		for n, line := range lines {
@@ -272,6 +297,20 @@ func formatTextBlocks(blocks []textBlock, width int) string {
 		}
 	}
 	return b.String()
+}
+
+// splitLines returns the lines of a text, and a description of their number and of the text's end.
+func splitLines(text string) (lines []string, size string) {
+	body, ended := strings.CutSuffix(text, "\n")
+	lines = strings.Split(body, "\n")
+	size = "1 line"
+	if len(lines) > 1 {
+		size = fmt.Sprintf("%d lines", len(lines))
+	}
+	if !ended {
+		size += ", without a trailing newline"
+	}
+	return lines, size
 }
 
 // escapeBlockLine escapes a line, and makes a trailing space visible. Tabs become arrows, because they are too common

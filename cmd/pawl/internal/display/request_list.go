@@ -47,7 +47,7 @@ func listRows(list []approvals.Review) Table {
 	rows := Table{{"ID", "STATUS", "FOR", "KIND", "APPROVED", "ASKED", "DETAILS"}}
 	for _, r := range list {
 		status := listedStatus(r)
-		if IsCanceled(r) {
+		if isCanceled(r) {
 			status += " (" + canceledLabel + ")"
 		}
 		if len(r.SameAction) > 0 {
@@ -124,7 +124,9 @@ func reasonAndWarningLines(r approvals.Review) (lines []string) {
 	if r.Unclear != "" {
 		lines = append(lines, "! "+escape(r.Unclear))
 	}
-	if IsCanceled(r) {
+	if isCanceled(r) && !r.ExitedAt.IsZero() {
+		lines = append(lines, "! the agent has exited; approving still runs it")
+	} else if isCanceled(r) {
 		lines = append(lines, "! "+canceledLabel)
 	}
 	return lines

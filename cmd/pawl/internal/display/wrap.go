@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -58,6 +59,24 @@ func wrapWords(first, next, s string, width int) (lines string) {
 	}
 	return lines + wrapChars(first, next, line, width)
 }
+
+// wrapExactly is like wrapWords, but loses no whitespace. It breaks before the spaces that precede a word, where they
+// stay visible, so a continuation line that starts without a space continues a word.
+func wrapExactly(first, next, s string, width int) string {
+	var b strings.Builder
+	line := ""
+	for _, word := range spacedWord.FindAllString(s, -1) {
+		if line != "" && len(first)+countColumns(line+word) > width {
+			b.WriteString(wrapChars(first, next, line, width))
+			first = next
+			line = ""
+		}
+		line += word
+	}
+	return b.String() + wrapChars(first, next, line, width)
+}
+
+var spacedWord = regexp.MustCompile(` *[^ ]+| +`)
 
 // countColumns returns an upper bound on the display width of s. Terminals disagree about which characters are wide, so
 // every non-ASCII character counts as two columns.

@@ -1,0 +1,142 @@
+package toolcall
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// otherProcess returns a world with the same store and options, and its own holder and MCP server. Stop it afterward.
+func (w *world) otherProcess() *world {
+	return &world{T: w.T, gate: w.gate, desk: w.desk, options: w.options, lists: w.lists}
+}
+
+// traceTools makes each tool call take d, and returns a function that lists their starts and ends, such as "<1 1>".
+func traceTools(d time.Duration, worlds ...*world) (trace func() string) {
+	var mu sync.Mutex
+	var events []string
+	record := func(format string, params Object) {
+		mu.Lock()
+		defer mu.Unlock()
+		events = append(events, fmt.Sprintf(format, Members(params["arguments"])["n"]))
+	}
+	for _, w := range worlds {
+		w.behave(func(_ context.Context, params Object) (jsontext.Value, error) {
+			record("<%s", params)
+			time.Sleep(d)
+			record("%s>", params)
+			return text("done"), nil
+		})
+	}
+	return func() string {
+		mu.Lock()
+		defer mu.Unlock()
+		return strings.Join(events, " ")
+	}
+}
+
+func TestProcessesKeepOneOrderAndRunTheirOwnCalls(t *testing.T) { // [T1]
+	for seed := range uint64(30) {
+		inWorld(t, func(w *world) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			w.options.Origin = "one"
+			worlds := []*world{w, w.otherProcess(), w.otherProcess()}
+			worlds[2].options.Origin = "another"
+			for _, each := range worlds {
+				each.start()
+				defer each.stop()
+			}
+			trace := traceTools(time.Duration(random.IntN(15000))*time.Millisecond, worlds...)
+			var ids []string
+			received := map[*world][]string{}
+			for n := range 4 {
+				receiver, arguments := worlds[random.IntN(len(worlds))], fmt.Sprintf(`{"n":%d}`, n+1)
+				ids = append(ids, receiver.call("waiting", "write", arguments).id)
+				received[receiver] = append(received[receiver], arguments)
+			}
+			w.pass(time.Duration(random.IntN(2)) * scanInterval)
+			for _, id := range ids {
+				w.pass(time.Duration(random.IntN(2)*random.IntN(3000)) * time.Millisecond)
+				w.approve(id)
+			}
+			w.pass(2 * time.Minute)
+			w.equal(fmt.Sprint("seed ", seed), trace(), "<1 1> <2 2> <3 3> <4 4>")
+			for _, each := range worlds {
+				w.equal(fmt.Sprint("a process's calls with seed ", seed), each.ran(), strings.Join(received[each], " "))
+			}
+		})
+	}
+}
+
+func TestCallWaitsForOneThatNoScanHasSeen(t *testing.T) { // [T1]
+	inWorld(t, func(w *world) {
+		other := w.otherProcess()
+		other.start()
+		defer other.stop()
+		trace := traceTools(10*time.Second, w, other)
+		w.call("admitted", "credit", `{"amount":1,"n":1}`)
+		other.call("approved", "credit", `{"amount":1,"n":2}`)
+		w.pass(time.Minute)
+		w.equal("the calls", trace(), "<1 1> <2 2>")
+	})
+}
+
+func TestIdleProcessAdoptsNothingWhileAToolRuns(t *testing.T) { // [T1]
+	for name, c := range map[string]struct {
+		length time.Duration
+		first  int
+		want   string
+	}{
+		"an earlier call": {length: time.Minute, want: "<1 1> <2 2>"},
+		"a later call":    {length: time.Minute, first: 1, want: "<2 2> <1 1>"},
+		"an overdue call": {length: 5 * time.Minute, want: "<1 1> <2 2>"},
+	} {
+		inWorld(t, func(w *world) {
+			w.options.ForwardCancel = true
+			ids, _ := w.askInOrder(2)
+			idle := w.otherProcess()
+			idle.start()
+			defer idle.stop()
+			trace := traceTools(c.length, w, idle)
+			w.approve(ids[c.first])
+			w.pass(2 * time.Second)
+			w.approve(ids[1-c.first])
+			w.pass(3 * c.length)
+			w.equal(name, trace(), c.want)
+			w.equal(name+": adopted", idle.ran(), "")
+		})
+	}
+}
+
+func TestCallAfterAnOverdueOneIsAdoptedEventually(t *testing.T) { // [Q9]
+	inWorld(t, func(w *world) {
+		w.options.ForwardCancel = true
+		w.respondWhenCanceled(nil, context.Canceled)
+		ids, _ := w.askInOrder(2)
+		w.approve(ids...)
+		w.pass(3 * time.Minute)
+		w.behave(nil)
+		w.start()
+		w.pass(overdueGrace + time.Minute)
+		w.equal("the later call", w.review(ids[1]).Status, "succeeded")
+	})
+}
+
+func TestAbandonedCallOfAnotherOriginBlocksOnlyBriefly(t *testing.T) { // [T1]
+	inWorld(t, func(w *world) {
+		w.options.Origin = "one"
+		ids, _ := w.askInOrder(1)
+		w.options.Origin = "another"
+		w.start()
+		w.approve(ids[0], w.call("waiting", "write", `{"n":2}`).id)
+		w.pass(2 * adoptionGrace)
+		w.equal("the calls", w.ran(), `{"n":2}`)
+		w.call("succeeded", "write", `{"n":1}`)
+	})
+}

@@ -1,0 +1,129 @@
+package toolcall
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+func (w *world) respondWhenCanceled(result jsontext.Value, err error) {
+	w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+		<-ctx.Done()
+		return result, err
+	})
+}
+
+// callAndCancel makes a call, and cancels it while it is held.
+func (w *world) callAndCancel(tool, arguments string) (id string) {
+	ctx, cancel := context.WithCancel(w.Context())
+	time.AfterFunc(w.options.Wait/2, cancel)
+	return w.send(ctx, Call{Params: paramsOf(tool, arguments)}).id
+}
+
+func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
+	late := func(result jsontext.Value) error {
+		return &Late{Wait: func(context.Context) (jsontext.Value, error) { return result, nil }}
+	}
+	for name, c := range map[string]struct {
+		result jsontext.Value
+		err    error
+		want   string
+	}{
+		"no response":    {err: context.Canceled, want: "needs_reconciliation"},
+		"not sent":       {err: ErrNotSent, want: "needs_reconciliation"},
+		"a tool error":   {result: toolError("stopped"), want: "needs_reconciliation"},
+		"invalid params": {err: &Error{Code: CodeParams}, want: "needs_reconciliation"},
+		"a late error":   {err: late(toolError("stopped")), want: "needs_reconciliation"},
+		"a success":      {result: text("done"), want: "succeeded"},
+		"a late success": {err: late(text("done")), want: "succeeded"},
+	} {
+		for _, after := range []time.Duration{0, 3 * time.Minute} { // before and after the timeout
+			inWorld(t, func(w *world) {
+				w.options.ForwardCancel = true
+				w.options.Idempotent = []string{"*"}
+				w.options.ErrorMeansFailed = []string{"*"}
+				w.respondWhenCanceled(c.result, c.err)
+				w.call("admitted", "credit", `{"amount":1}`)
+				w.pass(after)
+				w.behave(nil)
+				w.call("approved", "credit", `{"amount":2}`)
+				id := w.callAndCancel("credit", `{"amount":1}`)
+				w.call("succeeded", "credit", `{"amount":2}`)
+				w.pass(10 * time.Minute)
+				w.equal(name, w.review(id).Status, c.want)
+				if c.want != "succeeded" {
+					w.call(c.want, "credit", again(id, `{"amount":1}`))
+				}
+				w.equal(name, w.ran(), `{"amount":1} {"amount":2}`)
+			})
+		}
+	}
+}
+
+func TestCancellationIsNotForwardedByDefault(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.respondWhenCanceled(nil, context.Canceled)
+		id := w.callAndCancel("credit", `{"amount":1}`)
+		w.pass(time.Minute)
+		w.equal("before the timeout", w.review(id).Status, "admitted")
+		w.pass(2 * time.Minute)
+		w.equal("after the timeout", w.review(id).Reason, lostResponse)
+	})
+}
+
+func TestCancellationBeforeTheStartStopsNothing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.options.ForwardCancel = true
+		w.approve(w.callAndCancel("write", `{"n":1}`))
+		w.call("succeeded", "write", `{"n":1}`)
+	})
+}
+
+func TestOverdueToolReportsItsOutcome(t *testing.T) { // [T4]
+	for want, result := range map[string]jsontext.Value{"succeeded": text("late"), "failed": toolError("late")} {
+		inWorld(t, func(w *world) {
+			w.options.ForwardCancel = true
+			w.options.ErrorMeansFailed = []string{"*"}
+			w.options.Wait = 3 * time.Minute
+			w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+				time.Sleep(5 * time.Minute)
+				return result, ctx.Err()
+			})
+			w.has(w.call("needs_reconciliation", "credit", `{"amount":1}`).text, "not done yet")
+			r := w.call(want, "credit", `{"amount":1}`)
+			w.has(r.text, "late")
+			w.equal("a replay", r.repeat, false)
+		})
+	}
+}
+
+func TestSilentCanceledCallsLeaveRoomForALateSuccess(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		oldest, _ := w.holder.trackLateCall()
+		newest := oldest
+		for range maxLateCalls {
+			newest, _ = w.holder.trackLateCall()
+		}
+		w.equal("the oldest wait", oldest.Err(), context.Canceled)
+		w.equal("the newest wait", newest.Err(), nil)
+	})
+}
+
+func TestApproverSeesTheAgentAndItsExit(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.options.Directory = "/srv/\xff"
+		call := Call{Params: paramsOf("write", `{"n":1}`), Client: Client{Name: "host\x00", Version: "1"}, Session: 1}
+		id := w.send(w.Context(), call).id
+		w.equal("the agent", w.review(id).Agent, "host\ufffd 1")
+		w.equal("the directory", w.review(id).Directory, "/srv/\ufffd")
+		w.holder.Disconnected(2)
+		w.equal("unmarked after another agent's exit", w.review(id).ExitedAt.IsZero(), true)
+		w.holder.Disconnected(1)
+		w.equal("unmarked after its exit", w.review(id).ExitedAt.IsZero(), false)
+		w.send(w.Context(), call)
+		w.equal("unmarked after a retry", w.review(id).ExitedAt.IsZero(), true)
+	})
+}
