@@ -86,7 +86,8 @@ func TestDifferentDetailsRenderDifferently(t *testing.T) {
 	for range 2 {
 		for _, value := range values {
 			values = append(values, "["+value+"]", `{"a":[{"a":1},{"a":`+value+`},{}]}`)
-			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, strings.Repeat("n", readable.MaxPathBytes)} {
+			long := strings.Repeat("n", readable.MaxPathBytes)
+			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, long} {
 				quoted, _ := json.Marshal(name)
 				values = append(values, fmt.Sprintf("{%s:%s}", quoted, value))
 			}
