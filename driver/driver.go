@@ -305,4 +305,8 @@ type Facts struct {
 
 	OldestWaiting time.Duration // the age of the oldest operation that requires manual reconciliation
 	OldestOpen    time.Duration // the age of the oldest open operation: one that is admitted or unknown; optional
+
+	// OldestPending and OldestNotPending split OldestOpen by whether the provider has accepted the action and has yet
+	// to complete it. They are optional.
+	OldestPending, OldestNotPending time.Duration
 }

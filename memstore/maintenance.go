@@ -138,6 +138,11 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 			continue
 		}
 		facts.OldestOpen = max(facts.OldestOpen, now.Sub(o.CreatedAt))
+		if rules.AwaitsProvider(o.Reason) {
+			facts.OldestPending = max(facts.OldestPending, now.Sub(o.CreatedAt))
+		} else {
+			facts.OldestNotPending = max(facts.OldestNotPending, now.Sub(o.CreatedAt))
+		}
 		if rules.IsStalled(o.Status, o.RecoverAt, now, s.identity.Timings) {
 			facts.Stalled++
 		}

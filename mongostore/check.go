@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"time"
 
@@ -313,10 +314,19 @@ func (s *Store) collectCounts(ctx context.Context, f *driver.Facts, v view) (err
 	if err != nil {
 		return err
 	}
-	_, f.OldestOpen, err = s.countWithAge(ctx, local, v, createdAt, doc("phase", phaseOpen))
+	prefix, part := rules.AwaitsProviderTexts()
+	pending := bson.Regex{Pattern: "^" + regexp.QuoteMeta(prefix) + "|" + regexp.QuoteMeta(part)}
+	_, f.OldestPending, err = s.countWithAge(ctx, local, v, createdAt,
+		doc("phase", phaseOpen, "operation.reason", pending))
 	if err != nil {
 		return err
 	}
+	_, f.OldestNotPending, err = s.countWithAge(ctx, local, v, createdAt,
+		doc("phase", phaseOpen, "operation.reason", doc("$not", pending)))
+	if err != nil {
+		return err
+	}
+	f.OldestOpen = max(f.OldestPending, f.OldestNotPending)
 	dueSince := v.now.Add(-rules.StalledAfter(s.identity.Timings))
 	f.Stalled, _, err = s.countWithAge(ctx, local, v, "since",
 		doc("phase", phaseOpen, "since", doc("$lte", dueSince)))

@@ -91,11 +91,13 @@ func (s *Store) watchForFullDisk(c *pgx.ConnConfig) {
 
 // countUnsettled adds the counts and ages of unsettled operations to f.
 func (s *Store) countUnsettled(ctx context.Context, sess session, f *driver.Facts) error {
+	prefix, part := rules.AwaitsProviderTexts()
 	return sess.run(ctx, statement{
 		sql:  s.sql["count"],
-		args: []any{rules.StalledAfter(s.identity.Timings)},
+		args: []any{rules.StalledAfter(s.identity.Timings), prefix, part},
 		scanRow: func(rows pgx.Rows) error {
-			return rows.Scan(&f.Unsettled, &f.Waiting, &f.Stalled, &f.Oldest, &f.OldestWaiting, &f.OldestOpen)
+			return rows.Scan(&f.Unsettled, &f.Waiting, &f.Stalled, &f.Oldest, &f.OldestWaiting, &f.OldestOpen,
+				&f.OldestPending, &f.OldestNotPending)
 		},
 	})
 }

@@ -181,6 +181,7 @@ func TestInspectChangesNothing(t *testing.T) {
 	}
 	facts, err := Inspect(t.Context(), path)
 	facts.Oldest, facts.OldestOpen = before.Oldest, before.OldestOpen
+	facts.OldestNotPending = before.OldestNotPending
 	if diff := cmp.Diff(before, facts); err != nil || diff != "" {
 		t.Errorf("Inspect returned the error %v, and differs from Check (-Check +Inspect):\n%s", err, diff)
 	}

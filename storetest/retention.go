@@ -189,7 +189,8 @@ func checkHealthCounts(f *fixture) {
 		Unsettled: 4, Waiting: 2, Stalled: 1,
 		Oldest: f.timings.ExecutionLease + stalled, OldestWaiting: f.timings.ExecutionLease,
 	}
-	want.OldestOpen = facts.OldestOpen // covered by checkOldestOpenAge
+	want.OldestOpen = facts.OldestOpen             // covered by checkOldestOpenAge
+	want.OldestNotPending = facts.OldestNotPending // optional
 	f.wantEqual("the facts", facts, want)
 	if facts.Guarantee == "" {
 		f.Error("the facts have no Guarantee")

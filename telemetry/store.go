@@ -28,6 +28,7 @@ type storeCollector struct {
 	up, problems, open, stalled, waiting, oldest, purgeLag *prometheus.Desc
 	connections, connectionsInUse, waits, waited           *prometheus.Desc
 	requests, oldestRequest, oldestOpen                    *prometheus.Desc
+	oldestPending, oldestNotPending                        *prometheus.Desc
 	expiring, expired, undelivered                         *prometheus.Desc
 
 	mu     sync.Mutex // guards the cached result below
@@ -62,6 +63,10 @@ func newStoreCollector(store driver.Store) *storeCollector {
 		purgeLag: desc("pawl_purge_lag_seconds", "How long the oldest row has been due for deletion."),
 
 		oldestOpen: desc("pawl_operations_open_oldest_seconds", "The age of the oldest open operation."),
+		oldestPending: desc("pawl_operations_pending_oldest_seconds",
+			"The age of the oldest open operation that is pending at its provider."),
+		oldestNotPending: desc("pawl_operations_not_pending_oldest_seconds",
+			"The age of the oldest open operation that isn't pending at its provider."),
 
 		requests: desc("pawl_approvals_waiting", "Pending approval requests."),
 		oldestRequest: desc("pawl_approvals_waiting_oldest_seconds",
@@ -84,7 +89,7 @@ func newStoreCollector(store driver.Store) *storeCollector {
 func (s *storeCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	always := []*prometheus.Desc{
 		s.up, s.problems, s.open, s.oldestOpen, s.stalled, s.waiting, s.oldest, s.purgeLag, s.requests, s.oldestRequest,
-		s.expiring, s.expired, s.undelivered,
+		s.expiring, s.expired, s.undelivered, s.oldestPending, s.oldestNotPending,
 	}
 	for _, d := range always {
 		descriptions <- d
@@ -122,6 +127,11 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	}
 	send(s.open, prometheus.GaugeValue, float64(facts.Unsettled-facts.Waiting))
 	send(s.oldestOpen, prometheus.GaugeValue, facts.OldestOpen.Seconds())
+	if facts.OldestPending == 0 { // a store need not distinguish pending operations
+		facts.OldestNotPending = facts.OldestOpen
+	}
+	send(s.oldestPending, prometheus.GaugeValue, facts.OldestPending.Seconds())
+	send(s.oldestNotPending, prometheus.GaugeValue, facts.OldestNotPending.Seconds())
 	send(s.stalled, prometheus.GaugeValue, float64(facts.Stalled))
 	send(s.waiting, prometheus.GaugeValue, float64(facts.Waiting))
 	send(s.oldest, prometheus.GaugeValue, facts.OldestWaiting.Seconds())

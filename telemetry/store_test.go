@@ -41,8 +41,10 @@ func TestStoreState(t *testing.T) {
 		}
 		execute("open", pawl.ErrPending)
 		first := `
+pawl_operations_not_pending_oldest_seconds{realm="shop"} 0
 pawl_operations_open{realm="shop"} 1
 pawl_operations_open_oldest_seconds{realm="shop"} 0
+pawl_operations_pending_oldest_seconds{realm="shop"} 0
 pawl_operations_stalled{realm="shop"} 0
 pawl_operations_waiting{realm="shop"} 1
 pawl_operations_waiting_oldest_seconds{realm="shop"} 60
@@ -59,8 +61,10 @@ pawl_store_up{realm="shop"} 1
 		retained := gate.Store().Identity().Timings.RetainOperations
 		time.Sleep(retained + time.Minute - storeCacheTTL + 1)
 		state(`
+pawl_operations_not_pending_oldest_seconds{realm="shop"} 7.77606e+06
 pawl_operations_open{realm="shop"} 1
 pawl_operations_open_oldest_seconds{realm="shop"} 7.77606e+06
+pawl_operations_pending_oldest_seconds{realm="shop"} 0
 pawl_operations_stalled{realm="shop"} 1
 pawl_operations_waiting{realm="shop"} 1
 pawl_operations_waiting_oldest_seconds{realm="shop"} 7.77612e+06

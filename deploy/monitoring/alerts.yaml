@@ -42,11 +42,20 @@ groups:
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationOpenTooLong
-        expr: max by (realm) (pawl_operations_open_oldest_seconds) > 3600
+        # Versions before 0.4 export only the second metric, which includes pending operations.
+        expr: (max by (realm) (pawl_operations_not_pending_oldest_seconds) or max by (realm) (pawl_operations_open_oldest_seconds)) > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "An operation of the store {{ $labels.realm }} has no outcome, {{ $value | humanizeDuration }} after it was started: check its provider."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+
+      - alert: PawlOperationPendingTooLong
+        expr: max by (realm) (pawl_operations_pending_oldest_seconds) > 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An operation of the store {{ $labels.realm }} is still pending at its provider after {{ $value | humanizeDuration }}."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsWait

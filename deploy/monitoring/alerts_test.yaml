@@ -75,6 +75,21 @@ tests:
           - {labels: 'ALERTS{alertname="PawlOperationOpenTooLong", alertstate="firing", realm="shop", severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 82m}
 
+  - name: a refund is pending for two weeks, and hides no other operation
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_operations_open_oldest_seconds{instance="a", realm="shop"}', values: '1206000+60x100'}
+      - {series: 'pawl_operations_pending_oldest_seconds{instance="a", realm="shop"}', values: '1206000+60x100'}
+      - {series: 'pawl_operations_not_pending_oldest_seconds{instance="a", realm="shop"}', values: '0+60x100'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 65m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 66m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlOperationOpenTooLong", alertstate="firing", realm="shop", severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="PawlOperationPendingTooLong", alertstate="firing", realm="shop", severity="warning"}', value: 1}
+
   - name: one of two instances loses the store
     interval: 1m
     input_series:

@@ -60,3 +60,13 @@ func appendCause(reason, cause string) string {
 	}
 	return reason + ": " + cause
 }
+
+// AwaitsProvider reports whether an open operation with this reason is pending at its provider, which can take days.
+// It stays true after a failed lookup if the provider's ID is known.
+func AwaitsProvider(reason string) bool {
+	prefix, part := AwaitsProviderTexts()
+	return strings.HasPrefix(reason, prefix) || strings.Contains(reason, part)
+}
+
+// AwaitsProviderTexts lets a store evaluate AwaitsProvider in a query: the reason starts with prefix, or contains part.
+func AwaitsProviderTexts() (prefix, part string) { return pendingPrefix, providerIDSeparator }
