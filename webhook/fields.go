@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawl-go/pawl/internal/core"
+
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/place"
@@ -32,7 +34,8 @@ type Fields struct {
 	Failed    []string // the statuses that mean that nothing happened and nothing will; any other status is ignored
 
 	// Result is the path of the operation's result. The value must equal the result that the handler reports.
-	// Otherwise, Pawl flags the operation as a suspected duplicate.
+	// Otherwise, Pawl flags the operation as a suspected duplicate. A failure that has the recorded result, such as a
+	// returned refund, always flags it.
 	Result string
 
 	// For optionally maps the caller attributes that the provider echoes to their paths. The keys are principal,
@@ -61,9 +64,13 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 		}
 		return found
 	}
-	observation := pawl.Observation{OperationID: id, Outcome: pawl.Failed(status)}
+	observation := pawl.Observation{OperationID: id}
 	if succeeded {
 		observation.Outcome = pawl.Succeeded(place.Text(find(f.Result)))
+	} else {
+		result := place.Text(place.Find(body, f.Result))
+		record := rules.Record{ID: result, Result: result}
+		core.SealInto(&observation.Outcome, rules.Outcome{Type: rules.OutcomeFailed, Reason: status, Record: record})
 	}
 	details := map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(f.Details)) {

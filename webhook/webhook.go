@@ -21,6 +21,8 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/pawl-go/pawl/internal/rules"
+
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl"
@@ -55,8 +57,8 @@ type Options struct {
 
 // New returns a handler for one provider's webhooks. The handler checks the signature with verify, parses the body with
 // read, and records the result with [pawl.Gate.Observe]. It responds with:
-//   - 204 if the observation was recorded, or the webhook isn't about an operation in this store. A duplicate webhook
-//     changes nothing.
+//   - 204 if the observation was recorded, or the webhook isn't about an operation of the observed intent's kind in
+//     this store. A duplicate webhook changes nothing.
 //   - 400 if the body is incomplete.
 //   - 403 if the signature is invalid.
 //   - 413 if the body is larger than 1 MiB.
@@ -136,9 +138,14 @@ func receiveWebhook(
 }
 
 func recordObservation(ctx context.Context, gate *pawl.Gate, o pawl.Observation) (int, error) {
-	err := gate.Observe(ctx, o)
+	intent, err := rules.Encode(o.Intent)
+	if err != nil {
+		return http.StatusInternalServerError, err
+	}
+	// A provider can send every event to all of its endpoints, including those for other kinds.
+	err = gate.Within(pawl.Limits{Kinds: []string{intent.Kind}}).Observe(ctx, o)
 	switch driver.ClassOf(err) {
-	case driver.ErrNotFound: // the operation belongs to another store, or was deleted
+	case driver.ErrNotFound: // the operation belongs to another store or kind, or was deleted
 		return http.StatusNoContent, err
 	case driver.ErrUnavailable, driver.ErrNotConfirmed:
 		return http.StatusServiceUnavailable, err

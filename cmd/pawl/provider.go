@@ -39,7 +39,7 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return driver.Errorf(driver.ErrInvalid, "cannot read --response: %w", err)
 		}
-		found, err := p.ReadSample(body)
+		found, err := p.ReadSample(body, display.Warn)
 		if err != nil {
 			return err
 		}

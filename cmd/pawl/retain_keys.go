@@ -4,6 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/rules"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
+
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
@@ -30,6 +34,25 @@ func (c *retainKeysCommand) Run(ctx context.Context) error {
 			"Then the same key runs a new action.\n", c.Kind, c.Retention)
 		display.Warn("this also deletes the kind's operations that an operator resolved, with their history; " +
 			"if an audit needs them, export them in time with pawl operations --csv")
+		if c.Retention < s.Identity().Timings.RetainOperations {
+			c.warnOfReusedIDs()
+		}
 		return nil
 	})
+}
+
+// warnOfReusedIDs warns that the provider can mistake a reused key's action for the earlier one, unless the kind is the
+// middleware's or its provider file rules that out. Only a handler or worker itself knows whether it has a lookup.
+func (c *retainKeysCommand) warnOfReusedIDs() {
+	const risk = "a reused key gets the same operation ID, so the earlier action's record can settle the new action; " +
+		"never reuse these keys, or make lookups and webhooks ignore older records " +
+		"(record.created_at in a provider file)"
+	loaded, _ := c.loadConfigOrDefault() // without a configuration, the kind is unknown
+	kind := loaded.Kinds[c.Kind]
+	switch remembers, err := providerfile.RemembersOperations(kind); {
+	case remembers:
+		display.Warn("this kind has a lookup or a deduplicating provider, and " + risk)
+	case err != nil || kind.ProviderFile == "" && c.Kind != rules.KindHTTPRequest:
+		display.Warn("if this kind has a lookup or a deduplicating provider: " + risk)
+	}
 }

@@ -19,11 +19,13 @@ call_timeout: 15s   # [problems]: GitHub ends a request after 10 seconds
 example: {title: The export fails, body: It stops after 100 rows.}
 
 code_at: [errors.0.code]   # [problems]: of a 422, such as missing_field
+error_at: documentation_url   # [api]: in GitHub's errors; unlike message, gateways don't send it
 
 # [tokens]: an invalid token gets 401, and one without the permission gets 403 or 404. The issue opens after you replace the token.
 # [problems]: a rate limit is 403 or 429. If the response names no time, wait for at least a minute.
+# [api]: a 422 is either an invalid request, which has one of the refused_codes, or the secondary rate limit.
 try_later:
-  statuses: [401, 403, 404, 429]
+  statuses: [401, 403, 404, 422, 429]
   for: 1d
   pause: 1m
 
@@ -34,7 +36,8 @@ request:
     title: "{{details.title}}"
     body: "{{details.body}}\n\nOperation {{operation_id}}"
   succeeded: [201]
-  refused: [400, 410, 422]   # [problems]: 400 and 422 are invalid requests. [api]: 410 means that issues are turned off.
+  refused: [400, 410]   # [problems]: 400 is an invalid request. [api]: 410 means that issues are turned off.
+  refused_codes: [missing, missing_field, invalid, already_exists, unprocessable]   # [problems]
 
 lookup:   # [api]: without state, the list has only open issues; a page has at most 100
   path: /repos/OWNER/REPOSITORY/issues
@@ -42,5 +45,6 @@ lookup:   # [api]: without state, the list has only open issues; a page has at m
 
 record:
   result: html_url
+  created_at: created_at
   operation_id: body
   details: {title: title}

@@ -22,6 +22,7 @@ provider:
 example: {to: alice@example.com, subject: Your refund, text: We have refunded your order.}
 
 code_at: [name]   # [sdk]: each error has a name, such as validation_error
+error_at: name    # an error without a name comes from a gateway, and proves nothing
 
 # [errors]: 401 and 403 reject the API key, or a domain that isn't verified. The email leaves after you have mended that.
 # [limits]: 429 rejects a request over the rate limit or the quota, and Retry-After says how long to wait.

@@ -24,6 +24,7 @@ provider:
 example: {payment_intent: pi_123, amount: 2500, currency: usd}   # [api]: cents or their equivalent, and a code in lowercase
 
 code_at: [error.code, error.type]   # [api]: each error has a type, and some have a code
+error_at: error.type                # an error without a type comes from a gateway, and proves nothing
 
 # [errors]: Stripe checks the rate limit (429) and the API key (401) before it looks at the idempotency key, and so before it acts.
 # [codes]: 403 is a failed request too. The refund is tried again, so that you can give the key its permission.
@@ -63,5 +64,6 @@ record:   # [api]: the schema "refund"
   pending: [pending, requires_action]
   failed: [failed, canceled]
   code: failure_reason
+  created_at: created
   operation_id: metadata.operation
   details: {payment_intent: payment_intent, amount: amount, currency: currency}

@@ -70,7 +70,10 @@ func (g *Gate) prepareLookupRound(ctx context.Context, h *handler) func() {
 					continue
 				}
 				providerIntent, outcome, _ := g.lookUp(ctx, op, h) // lookUp emits the error as an event
-				if rules.Settles(outcome, op.Standing > 1) {       // a failure is inconclusive after several calls
+				if outcome.PausesKind {                            // the next round tries again
+					return
+				}
+				if rules.Settles(outcome, !outcome.Record.CoversAllCalls(op)) {
 					_, _ = g.saveObservation(ctx, rules.Observation{
 						ID: op.ID, Intent: providerIntent, Outcome: outcome, Source: rules.SourceLookup,
 					})

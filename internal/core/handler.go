@@ -76,6 +76,7 @@ func (h Handler) Validate(taken bool) error {
 type handler struct {
 	Handler
 	timings timings.Timings
+	pause   kindPause
 }
 
 // Call calls Perform with a timeout. An error or a panic results in an unknown outcome, because the call may have

@@ -22,6 +22,9 @@ type owner struct {
 	ownership rules.Owner      // operation ID, fencing token, and start time of this ownership
 	op        driver.Operation // latest known state of the operation
 	situation rules.Situation  // input to the recovery rules
+	owned     wait.Stopwatch   // started when this process became the owner
+	postponed bool             // whether a pause made the owner leave the operation to recovery
+	reserved  bool             // whether the operation counts toward the rate limit after a pause
 
 	// precheckState carries a value from the handler's Precheck to its Perform. It may be nil.
 	precheckState *any
@@ -38,6 +41,7 @@ func (g *Gate) newOwner(op driver.Operation, h *handler) *owner {
 		handler:   h,
 		ownership: ownership,
 		op:        op,
+		owned:     wait.Start(),
 		situation: rules.Situation{
 			Called:  op.Standing > 0 && !ownership.Holds(op),
 			Holds:   ownership.Holds(op),
@@ -59,7 +63,7 @@ func (o *owner) canUseInitialPermit(ctx context.Context, sinceAdmission wait.Sto
 	t := &o.handler.timings
 	validFor := rules.CallWithin(o.op, t, o.op.OwnedSince)
 	switch elapsed := sinceAdmission.Elapsed(); {
-	case !o.situation.Holds || elapsed > validFor:
+	case !o.situation.Holds || elapsed > validFor || o.handler.pause.mayDelay():
 		return false
 	case elapsed <= t.FirstCallWithin:
 		return true
@@ -81,6 +85,9 @@ func (o *owner) permitAndCall(ctx context.Context) (called bool) {
 	// Stop this process's recovery loop from taking over the operation while it runs here.
 	release := o.gate.hold(o.op.ID)
 	defer release()
+	if !o.situation.Overdue && o.postponeIfPaused(ctx) { // after the call window, there is nothing to wait for
+		return false
+	}
 	if err := o.acquirePermit(ctx); err != nil {
 		o.applyStep(ctx, rules.WithoutPermission(o.situation, err))
 		return false
@@ -140,6 +147,7 @@ func (o *owner) callProvider(ctx context.Context) {
 	start := wait.Start()
 	outcome, err := h.Call(ctx,
 		Call{Operation: op, Attempt: op.Takeovers + 1, Kept: o.precheckState}, h.timings.CallTimeout)
+	h.pause.observe(outcome, o.storeTime())
 	o.gate.emitEvent(ctx, Event{
 		Type: EventCall, Operation: op.ID, Kind: h.Kind,
 		Status: op.Status, Elapsed: start.Elapsed(), Err: err,
@@ -248,7 +256,7 @@ func (o *owner) saveOutcomeFast(
 	ctx context.Context, outcome rules.Outcome, recoveryDelay time.Duration,
 ) (driver.Operation, error) {
 	g, op := o.gate, o.op
-	if g.reporter == nil || outcome.Type == rules.OutcomeNotSent ||
+	if g.reporter == nil || outcome.Type == rules.OutcomeNotSent || outcome.IsOtherSuccess(op) ||
 		op.Status != driver.Admitted || op.Takeovers > 0 || op.Standing > 1 {
 		return driver.Operation{}, nil
 	}

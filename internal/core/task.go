@@ -207,7 +207,7 @@ func (g *Gate) taskHandler(kind string) *handler {
 	if h := g.handlers[kind]; h != nil {
 		return h
 	}
-	return &handler{Handler{Kind: kind}, g.identity.Timings}
+	return &handler{Handler: Handler{Kind: kind}, timings: g.identity.Timings}
 }
 
 // newTask returns the task for op's current owner. now is the store's time, and permitted is whether op.Standing, the

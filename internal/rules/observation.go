@@ -24,7 +24,11 @@ func CompareAndObserve(secret [32]byte, op driver.Operation, observed Observatio
 		}
 		return Observe(op, observed, Compare(secret, op, op.Use, observed.Intent, op.Caller).Intent, now)
 	}
-	c := intentMatcher{allowNull: observed.Outcome.Type != OutcomeFailed}
+	record := observed.Outcome.Record
+	if record.Intent != nil && observed.Intent.Kind == op.Intent.Kind {
+		observed.Intent = record.Intent(op.Intent)
+	}
+	c := intentMatcher{allowNull: observed.Outcome.Type != OutcomeFailed || record.isNamedBy(op)}
 	same := c.matchIntents(op.Intent, observed.Intent)
 	if c.sawNull && observed.Outcome.Type == OutcomeSucceeded {
 		observed.Outcome.Reason = "some details are null, so the provider didn't confirm them"

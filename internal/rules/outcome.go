@@ -46,9 +46,12 @@ type Outcome struct {
 	Result []byte
 	Reason string
 
-	// Only the handlers of provider files and the middleware set these fields. The HTTP API doesn't carry them.
+	// Only the handlers of provider files, webhook readers, and the middleware set these fields. The HTTP API doesn't
+	// carry them.
 	ProviderID string        // the provider's own ID for an action that is pending or has failed
 	RetryAfter time.Duration // minimum delay before the next call or lookup
+	PausesKind bool          // whether RetryAfter applies to all operations of the kind
+	Record     Record        // the source of a success or failure
 	Problem    error         // error to log; unlike Reason, it contains no text from the provider
 }
 
@@ -123,6 +126,9 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 	c := changeBuilder{next: op, now: now}
 	entry := driver.Entry{Type: "report", Fence: owner.Fence, Source: "owner"}
 	out = out.redactIfErased(op)
+	if out.IsOtherSuccess(op) {
+		return reportOtherSuccess(op, owner, out, now), nil
+	}
 	if !owner.Owns(op) || !op.Status.Open() {
 		if out.Type == OutcomeFailed && owner.hasInconclusiveFailure(op) { // [C3]
 			c.addEntry(entry, out, effectLogged)
@@ -241,7 +247,7 @@ type Observation struct {
 //
 // An observation with a different intent or caller never settles op. If it is a success, it marks op as a suspected
 // duplicate, unless op is revoked, and moves an unsettled op to Conflict. During a conflict, a lookup that reports no
-// caller is only logged.
+// caller is only logged. So is a record that predates op.
 func Observe(op driver.Operation, observed Observation, sameIntent bool, now time.Time) driver.Change {
 	c := changeBuilder{next: op, now: now}
 	entry := driver.Entry{Type: "observation", Source: observed.Source}
@@ -249,6 +255,17 @@ func Observe(op driver.Operation, observed Observation, sameIntent bool, now tim
 		// [M10] A lookup doesn't compare callers, so it may have found the same provider record that caused the
 		// conflict.
 		c.addEntry(entry, observed.Outcome, effectLogged)
+		return c.build()
+	}
+	record := observed.Outcome.Record
+	if observed.Outcome.Type == OutcomeFailed && op.Status == driver.Succeeded && record.isNamedBy(op) {
+		// The recorded success was reversed, whatever else the observation says. This only raises the alert.
+		c.applyObserved(observed.Outcome, entry)
+		return c.build()
+	}
+	if record.Predates(op) {
+		const reason = "the provider's record is older than the operation"
+		c.addEntry(entry, Outcome{Type: observed.Outcome.Type, Reason: reason}, effectLogged)
 		return c.build()
 	}
 	diff := observed.For.diffFrom(op)
@@ -404,7 +421,7 @@ func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
 		}
 	case op.Status == driver.Failed:
 		return effectDuplicate
-	case op.Standing > 1: // another call can have succeeded, so a failure proves nothing [M3]
+	case !out.Record.CoversAllCalls(*op): // another call can have succeeded, so a failure proves nothing [M3]
 		return effectLogged
 	case op.Status == driver.Succeeded:
 		if c.addMark(driver.Contradicted) {

@@ -65,8 +65,8 @@ func ownerBugs() []Bug {
 		{
 			Name:       "a failure counts after several calls",
 			File:       "internal/rules/outcome.go",
-			Old:        "case op.Standing > 1:",
-			New:        "case op.Standing > 1 && !BUG:",
+			Old:        "case !out.Record.CoversAllCalls(*op):",
+			New:        "case !out.Record.CoversAllCalls(*op) && !BUG:",
 			DetectedAs: "its operation is failed",
 		},
 		{

@@ -152,13 +152,14 @@ type Provider struct {
 type Webhook struct {
 	SignatureHeader string            `yaml:"signature_header" help:"The signature header, such as webhook-signature, Stripe-Signature, or X-Hub-Signature-256."`
 	SecretFile      string            `yaml:"secret_file" help:"The file containing the provider's signing secret. During rotation, it can contain both secrets, one per line."`
-	OperationID     string            `yaml:"operation_id" help:"The field path of the operation ID, which was the call's idempotency key."`
-	Kind            string            `yaml:"kind" help:"The kind of action."`
+	OperationID     string            `yaml:"operation_id,omitempty" help:"The field path of the operation ID, which was the call's idempotency key."`
+	Kind            string            `yaml:"kind" help:"The kind of action. If it has a provider file, that file's record supplies the defaults of operation_id, details, status, succeeded, failed, and result."`
+	RecordAt        string            `yaml:"record_at,omitempty" help:"For a kind with a provider file, the field path of the record. The default is data.object with Stripe-Signature, and otherwise the whole body."`
 	Details         map[string]string `yaml:"details,omitempty" help:"Maps each field of the action's details to its field path in the webhook."`
 	Optional        []string          `yaml:"optional,omitempty" help:"The fields in details that an action can omit."`
 	Nested          bool              `yaml:"nested,omitempty" help:"Treat dotted names in details, such as amount.value, as nested objects."`
-	Status          string            `yaml:"status" help:"The field path of the status."`
-	Succeeded       []string          `yaml:"succeeded" help:"The statuses that mean the action happened."`
+	Status          string            `yaml:"status,omitempty" help:"The field path of the status."`
+	Succeeded       []string          `yaml:"succeeded,omitempty" help:"The statuses that mean the action happened."`
 	Failed          []string          `yaml:"failed,omitempty" help:"The statuses that mean the action didn't happen and never will."`
 	Result          string            `yaml:"result,omitempty" help:"The field path of the string that your application reports as the result."`
 	For             map[string]string `yaml:"for,omitempty" help:"The field paths of the caller attributes that the provider echoes: principal, tenant, identity_provider, scopes, or generation. A webhook for a different caller doesn't settle the operation."`

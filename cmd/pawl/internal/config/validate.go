@@ -62,8 +62,10 @@ func (c Config) validate() error {
 	for name, w := range c.Webhooks {
 		check(webhookName.MatchString(name),
 			"the webhook %q must have a name of letters, digits, and -, because it is a part of the URL", name)
-		check(w.SignatureHeader != "" && w.SecretFile != "" && w.OperationID != "" &&
-			w.Kind != "" && w.Status != "" && w.Succeeded != nil,
+		hasFile := c.Kinds[w.Kind].ProviderFile != ""
+		hasPaths := w.OperationID != "" && w.Status != "" && w.Succeeded != nil
+		check(hasFile || w.RecordAt == "", "the webhook %q has record_at, but its kind has no provider_file", name)
+		check(w.SignatureHeader != "" && w.SecretFile != "" && w.Kind != "" && (hasPaths || hasFile),
 			"the webhook %q needs signature_header, secret_file, operation_id, kind, status, and succeeded", name)
 		for _, detail := range w.Optional {
 			check(w.Details[detail] != "", "the webhook %q has %q under optional, but not under details", name, detail)

@@ -3,16 +3,11 @@ package providerfile
 import (
 	"encoding/json"
 	"fmt"
-	"math/big"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/pawl-go/pawl/internal/place"
 )
 
-// This file validates an action's details (its JSON parameters) against the provider file's example, and extracts the
-// corresponding values from the provider's records.
+// This file validates an action's details (its JSON parameters) against the provider file's example.
 
 // A schema describes the fields of a JSON object, by key. It is inferred from the file's example.
 type schema map[string]field
@@ -138,68 +133,6 @@ func (p *Provider) isOptional(name string) bool {
 		return name == optional || strings.HasPrefix(name, optional+".")
 	})
 }
-
-// A recordReader extracts an action's details from a provider's record.
-type recordReader struct {
-	record json.RawMessage
-	paths  map[string]string // field paths in record, by detail name
-	// If assumeApproved is set, the record is known to concern the approved action, so a detail without a field path
-	// takes its approved value. Otherwise, it becomes null, which neither confirms nor contradicts the approval.
-	assumeApproved bool
-}
-
-// readDetails returns the provider's value for each of the approved details.
-func (r recordReader) readDetails(s schema, approved map[string]json.RawMessage) (map[string]json.RawMessage, error) {
-	theirs := map[string]json.RawMessage{}
-	for _, key := range sortedKeys(approved) {
-		f := s[key]
-		at, hasPath := r.paths[f.name]
-		switch {
-		case hasPath:
-			found := place.Find(r.record, at)
-			if found == nil {
-				return nil, providerErrorf("the provider's record has no detail at %q", at)
-			}
-			theirs[key] = normalizeMoney(f.name, approved[key], found)
-		case f.children != nil:
-			parts, err := r.readDetails(f.children, objectOf(approved[key]))
-			if err != nil {
-				return nil, err
-			}
-			theirs[key] = encode(parts)
-		case r.assumeApproved:
-			theirs[key] = approved[key]
-		default:
-			theirs[key] = nil
-		}
-	}
-	return theirs, nil
-}
-
-var plainDecimal = regexp.MustCompile(`^-?\d{1,30}(\.\d{1,30})?$`)
-
-// normalizeMoney returns approved if found is the same amount or currency in another notation, such as "10.50" for
-// "10.5", or "usd" for "USD". Otherwise, it returns found. Other details aren't normalized: for example, the versions
-// "1.1" and "1.10" differ.
-func normalizeMoney(name string, approved, found json.RawMessage) json.RawMessage {
-	ours, theirs := place.Text(approved), place.Text(found)
-	switch {
-	case isCurrency(name):
-		if approved[0] == '"' && found[0] == '"' && len(ours) == len(theirs) && strings.EqualFold(ours, theirs) {
-			return approved
-		}
-	case isAmount(name) && plainDecimal.MatchString(ours) && plainDecimal.MatchString(theirs):
-		a, _ := new(big.Rat).SetString(ours)
-		b, _ := new(big.Rat).SetString(theirs)
-		if a.Cmp(b) == 0 {
-			return approved
-		}
-	}
-	return found
-}
-
-func isAmount(name string) bool   { return strings.Contains(strings.ToLower(name), "amount") }
-func isCurrency(name string) bool { return strings.Contains(strings.ToLower(name), "currency") }
 
 // objectOf returns the fields of a JSON object, and nil for anything else.
 func objectOf(value json.RawMessage) (object map[string]json.RawMessage) {

@@ -22,6 +22,7 @@ func (p *Provider) findByOperation(ctx context.Context, op driver.Operation) (dr
 	if err != nil {
 		return driver.Intent{}, rules.Outcome{}, err
 	}
+	records = slices.DeleteFunc(records, func(record json.RawMessage) bool { return p.identify(record).Predates(op) })
 	if len(records) == 0 {
 		return driver.Intent{}, rules.Outcome{Type: rules.OutcomeAbsent}, nil
 	}
@@ -122,6 +123,9 @@ func (p *Provider) readRecords(
 		}
 		return driver.Intent{}, out, nil
 	}
+	if len(records) > 1 { // the calls weren't deduplicated, so no record covers them all
+		out.Record = rules.Record{}
+	}
 	theirs, err := p.intentOf(recordReader{
 		record: decisive, paths: p.file.Record.Details, assumeApproved: assumeApproved,
 	}, approved)
@@ -137,17 +141,4 @@ func (p *Provider) isPending(record json.RawMessage) bool {
 		return slices.Contains(spec.Pending, status)
 	}
 	return status != "" && !slices.Contains(spec.Failed, status) && !slices.Contains(spec.Succeeded, status)
-}
-
-// intentOf builds an intent of the approved kind from the details in the provider's record.
-func (p *Provider) intentOf(r recordReader, approved driver.Intent) (driver.Intent, error) {
-	details, err := r.readDetails(p.details, objectOf(json.RawMessage(approved.Details)))
-	if err != nil {
-		return driver.Intent{}, err
-	}
-	intent, err := rules.NewIntent(approved.Kind, encode(details))
-	if err != nil {
-		return driver.Intent{}, providerErrorf("the details in the provider's record are too large, or aren't exact")
-	}
-	return intent, nil
 }

@@ -116,8 +116,11 @@ func (s *mockProvider) replyToCall() reply {
 	first := s.calls == 1
 	if s.status != 0 && (first || s.persists) {
 		got := reply{status: s.status, note: s.note}
+		if s.file.ErrorAt != "" {
+			got.body = putAtPath(nil, s.file.ErrorAt, s.code)
+		}
 		if s.file.CodeAt != nil {
-			got.body = putAtPath(nil, s.file.CodeAt[0], s.code)
+			got.body = putAtPath(got.body, s.file.CodeAt[0], s.code)
 		}
 		return got
 	}

@@ -3,7 +3,6 @@ package providerfile
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -19,7 +18,7 @@ func (p *Provider) runPrecheck(ctx context.Context, op driver.Operation) (out ru
 	if err != nil {
 		return precheckOutcome(rules.OutcomeNotSent, err), false
 	}
-	if slices.Contains(p.file.Check.Refused, r.status) {
+	if p.hasErrorStatus(r, p.file.Check.Refused) {
 		return precheckOutcome(rules.OutcomeFailed, p.responseError(r, "refused")), false
 	}
 	if r.status != http.StatusOK {

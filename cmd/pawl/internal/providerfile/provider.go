@@ -3,7 +3,7 @@
 // service.
 //
 // Start with [Provider] in provider.go. request.go renders requests, send.go sends them, and response.go maps responses
-// to outcomes. dryrun.go implements pawl provider test.
+// to outcomes. record.go reads records for calls, lookups, and webhooks. dryrun.go implements pawl provider test.
 //
 // The package uses these terms:
 //   - The details are the action's JSON parameters. Together with the kind, they form its intent.
@@ -254,7 +254,11 @@ func (p *Provider) call(ctx context.Context, op driver.Operation) rules.Outcome 
 			"check the idempotency key and record.operation_id"
 		return errorOutcome(rules.OutcomeUnknown, providerErrorf(text))
 	}
-	return p.classifyResponse(r)
+	out := p.classifyResponse(r)
+	if record != nil && len(p.file.Record.Details) > 0 {
+		out.Record.Intent = p.intentFunc(recordReader{record: record, paths: p.file.Record.Details, allowMissing: true})
+	}
+	return out
 }
 
 // withHalfTimeout returns a context with half of ctx's remaining time, for the steps before a call. If they used all of

@@ -99,28 +99,47 @@ func (p *Provider) responseError(r response, verb string) providerError {
 		retryAfter:     r.retryAfter,
 		badCredentials: r.status == http.StatusUnauthorized && !r.tokenExpired,
 	}
+	if canProveNoEffect(r.status) && p.lacksErrorField(r) {
+		cause.text += ", but without the field in error_at, so a gateway might have sent the response"
+	}
 	if p.isTryLater(r) && !r.tokenExpired {
 		cause.retryAfter = cmp.Or(r.retryAfter, p.file.TryLater.Pause)
+		// Without a delay in the response, only 429 shows that the problem isn't specific to this action.
+		cause.pausesKind = r.retryAfter > 0 || cause.retryAfter > 0 && r.status == http.StatusTooManyRequests
 	}
 	return cause
+}
+
+// hasErrorStatus reports whether r has one of these statuses, and comes from the provider as far as error_at can tell.
+// A gateway can send any status, even after the provider has acted.
+func (p *Provider) hasErrorStatus(r response, statuses []uint) bool {
+	return slices.Contains(statuses, r.status) && !p.lacksErrorField(r)
+}
+
+func (p *Provider) lacksErrorField(r response) bool {
+	return p.file.ErrorAt != "" && textAt(r.body, p.file.ErrorAt) == ""
+}
+
+// hasErrorCode is like hasErrorStatus, for an error code. It also applies to a response with an accepting status.
+func (p *Provider) hasErrorCode(r response, codes []string, canProve func(status uint) bool) bool {
+	applies := p.isAccepting(r.status) || canProve(r.status) && !p.lacksErrorField(r)
+	return applies && slices.Contains(codes, p.codeOf(r))
 }
 
 // isTryLater reports whether the file classifies r as "nothing happened, retry later".
 func (p *Provider) isTryLater(r response) bool {
 	later := p.file.TryLater
-	if slices.Contains(later.Statuses, r.status) {
-		return true
+	// A declining code overrides the status. Files without error_at can rely on the opposite order.
+	if p.file.ErrorAt != "" && p.isDeclined(r) && slices.Contains(later.Statuses, r.status) {
+		return false
 	}
-	return (p.isAccepting(r.status) || canProveNoEffect(r.status)) && slices.Contains(later.Codes, p.codeOf(r))
+	return p.hasErrorStatus(r, later.Statuses) || p.hasErrorCode(r, later.Codes, canProveNoEffect)
 }
 
 // isDeclined reports whether the file classifies r as "nothing happened, and a retry won't help".
 func (p *Provider) isDeclined(r response) bool {
 	request := p.file.Request
-	if slices.Contains(request.Refused, r.status) {
-		return true
-	}
-	return (p.isAccepting(r.status) || canProveDecline(r.status)) && slices.Contains(request.RefusedCodes, p.codeOf(r))
+	return p.hasErrorStatus(r, request.Refused) || p.hasErrorCode(r, request.RefusedCodes, canProveDecline)
 }
 
 // isAccepting reports whether the file lists an HTTP status as succeeded or pending.
@@ -212,7 +231,12 @@ func (p *Provider) finalOutcome(record json.RawMessage) (rules.Outcome, error) {
 	case spec.Status == "":
 	case slices.Contains(spec.Failed, status):
 		reason := withCode("the provider's record has the status "+status, sanitizeCode(textAt(record, spec.Code)))
-		return rules.Outcome{Type: rules.OutcomeFailed, Reason: reason, ProviderID: p.providerIDOf(record)}, nil
+		return rules.Outcome{
+			Type:       rules.OutcomeFailed,
+			Reason:     reason,
+			ProviderID: p.providerIDOf(record),
+			Record:     p.identify(record),
+		}, nil
 	case !slices.Contains(spec.Succeeded, status):
 		return rules.Outcome{}, providerErrorf("the provider's record has no final status at %q", spec.Status)
 	}
@@ -273,12 +297,18 @@ func textAt(record json.RawMessage, at string) string {
 	return place.Text(place.Find(record, at))
 }
 
+// formStart recognizes a URL-encoded form in a saved response, which has no content type.
+var formStart = regexp.MustCompile(`^[\w.%-]+=`)
+
 // ReadSample checks the file against a saved response body from the real provider, and describes what Pawl extracts
 // from it. It returns ErrMisconfigured if the body lacks a field that the file requires, or shows neither a successful
-// nor a pending action.
-func (p *Provider) ReadSample(body []byte) (string, error) {
+// nor a pending action. It warns if the file would treat an action that looks pending as a success.
+func (p *Provider) ReadSample(body []byte, warn func(...string)) (string, error) {
 	mismatch := func(why string) (string, error) {
 		return "", driver.Errorf(driver.ErrMisconfigured, "the saved response doesn't fit the provider file: %s", why)
+	}
+	if formStart.Match(body) {
+		body = asJSON(body, "application/x-www-form-urlencoded")
 	}
 	r := response{status: p.acceptingStatus(), body: body}
 	out := p.classifyResponse(r)
@@ -292,6 +322,9 @@ func (p *Provider) ReadSample(body []byte) (string, error) {
 	if at := p.file.Record.ID; at != "" && p.providerIDOf(record) == "" {
 		return mismatch(fmt.Sprintf("the provider's record has no usable ID at %q", at))
 	}
+	if at := p.file.Record.CreatedAt; at != "" && p.identify(record).LatestCreation.IsZero() {
+		warn(fmt.Sprintf("the saved response has no Unix time or time with a zone at %q; check record.created_at", at))
+	}
 	theirs, err := p.intentOf(recordReader{record: record, paths: p.file.Record.Details}, p.exampleIntent())
 	if err != nil {
 		return mismatch(err.Error())
@@ -299,6 +332,7 @@ func (p *Provider) ReadSample(body []byte) (string, error) {
 	if out.Type == rules.OutcomeUnknown {
 		return fmt.Sprintf("pending, with the ID %q and the details %s", out.ProviderID, theirs.Details), nil
 	}
+	warn(p.pendingWarnings(record)...)
 	return fmt.Sprintf("succeeded, with the result %q and the details %s", out.Result, theirs.Details), nil
 }
 

@@ -23,13 +23,14 @@ func TestRecordDeterminesOutcome(t *testing.T) {
 		if out, err := p.perform(t.Context(), callWith("x")); out.Type != want {
 			t.Errorf("%.100s is %v, %v; want %v", text, out.Type, err, want)
 		}
-		if _, err := p.ReadSample([]byte(text)); len(text) < maxBody &&
+		if _, err := p.ReadSample([]byte(text), ignore); len(text) < maxBody &&
 			(err == nil) != (want == rules.OutcomeSucceeded) {
 			t.Errorf("%s as a sample: %v", text, err)
 		}
 	}
 	for _, name := range []string{`"op"`, `"v"`} {
-		if _, err := must(Load(changed(t), ignore)).ReadSample([]byte(paidWith(name, `"other"`))); err == nil ||
+		sample := []byte(paidWith(name, `"other"`))
+		if _, err := must(Load(changed(t), ignore)).ReadSample(sample, ignore); err == nil ||
 			!strings.Contains(err.Error(), name) {
 			t.Errorf("a sample without %s: %v", name, err)
 		}

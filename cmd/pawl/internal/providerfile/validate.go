@@ -51,6 +51,7 @@ func (p *Provider) validate() (m problems) {
 	m.checkRequest(f.Request)
 	m.checkTryLater(p)
 	m.checkCodes(f)
+	m.checkFieldPath("error_at", f.ErrorAt)
 	m.checkPrecheck(f.Check)
 	if !reflect.ValueOf(f.Lookup).IsZero() {
 		m.checkEndpoint("lookup", f.Lookup.Endpoint)
@@ -252,6 +253,7 @@ func (m *problems) checkRecord(r config.ProviderRecord) {
 	m.checkFieldPath("record.id", r.ID)
 	m.checkFieldPath("record.result", r.Result)
 	m.checkFieldPath("record.status", r.Status)
+	m.checkFieldPath("record.created_at", r.CreatedAt)
 	m.checkFieldPath("record.code", r.Code)
 	m.checkFieldPath("record.operation_id", r.OperationID)
 	for name, at := range r.Details {

@@ -1,11 +1,16 @@
 package providerfile
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/readable"
 )
 
 // riskWarnings reports settings that are valid, but that cause harm once a key or token expires. The server logs them
@@ -70,4 +75,38 @@ func (v templateString) seemsSecret() bool {
 func looksRandom(word string) bool {
 	count := func(is func(rune) bool) int { return len(word) - len(strings.Join(strings.FieldsFunc(word, is), "")) }
 	return count(unicode.IsUpper) >= 4 && count(unicode.IsLower) >= 4 && count(unicode.IsDigit) >= 2
+}
+
+var (
+	statusName    = regexp.MustCompile(`(?i)(status|state)$`)
+	pendingStatus = regexp.MustCompile(
+		`(?i)pending|^(processing|queued|in[ _-]?progress|accepted|submitted|received|scheduled|requires_\w+)$`)
+)
+
+// pendingWarnings warns about each status in a successful record that usually means that an action isn't finished.
+func (p *Provider) pendingWarnings(record json.RawMessage) (texts []string) {
+	readable.Walk(record, func(n readable.Node) bool {
+		status, _ := n.Text()
+		isStatus := n.Path == p.file.Record.Status || statusName.MatchString(n.Path)
+		if isStatus && pendingStatus.MatchString(status) {
+			texts = append(texts, fmt.Sprintf(
+				"the saved response looks pending (%s is %.40q), but counts as a success; "+
+					"if the action can still fail, set record.status, record.pending, and record.id", n.Path, status))
+		}
+		return true
+	})
+	return texts
+}
+
+// RemembersOperations reports whether a kind's provider recognizes an operation ID that it has seen before, because
+// it deduplicates calls or has a lookup.
+func RemembersOperations(kind config.Kind) (bool, error) {
+	if kind.ProviderFile == "" {
+		return kind.Timings().Provider.Complete(), nil
+	}
+	p, err := Load(kind.ProviderFile, func(...string) {})
+	if err != nil {
+		return false, err
+	}
+	return p.hasLookup() || p.isIdempotent(), nil
 }

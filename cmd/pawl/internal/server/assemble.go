@@ -120,13 +120,11 @@ func (p *process) buildHandler(gate *pawl.Gate) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", w.SecretFile, err)
 		}
-		// Restrict the webhook to its kind, because a provider can send every event to all of its endpoints.
-		gate := gate.Within(pawl.Limits{Kinds: []string{w.Kind}})
-		mux.Handle("POST /webhooks/"+name, webhook.New(gate, verify, webhook.Fields{
-			OperationID: w.OperationID, Kind: w.Kind,
-			Details: w.Details, Optional: w.Optional, Nested: w.Nested, For: w.For,
-			Status: w.Status, Succeeded: w.Succeeded, Failed: w.Failed, Result: w.Result,
-		}.Read, nil))
+		read, err := providerfile.WebhookReader(p.startConfig, name, p.warn)
+		if err != nil {
+			return err
+		}
+		mux.Handle("POST /webhooks/"+name, webhook.New(gate, verify, read, nil))
 	}
 	if err := p.routeConsole(mux); err != nil {
 		return err

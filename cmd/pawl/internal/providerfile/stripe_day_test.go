@@ -1,0 +1,137 @@
+package providerfile
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+)
+
+// A stripeDay adds faults, status changes, and webhooks to a stripeMock.
+type stripeDay struct {
+	*stripeMock
+	random    map[string]*rand.Rand // by payment, so that the order of concurrent calls doesn't matter
+	minute    int
+	scheduled map[int][]func() // by minute
+	faults    int
+}
+
+func (d *stripeDay) schedule(minutes int, do func()) {
+	d.scheduled[d.minute+minutes] = append(d.scheduled[d.minute+minutes], do)
+}
+
+// disrupt makes a quarter of the calls fail.
+func (d *stripeDay) disrupt(w http.ResponseWriter, r *http.Request, stripe http.HandlerFunc) {
+	random, key := d.random[r.FormValue("payment_intent")], r.Header.Get("Idempotency-Key")
+	if random.IntN(4) > 0 {
+		stripe(w, r)
+		return
+	}
+	d.faults++
+	fault := random.IntN(7)
+	if fault < 3 { // Stripe acts, but its response is lost
+		stripe(httptest.NewRecorder(), r)
+	}
+	switch fault {
+	case 0:
+		hangUp(w, r)
+	case 1:
+		http.NotFound(w, r)
+	case 2, 3:
+		d.responses[key] = stripeError(500)
+		stripe(w, r)
+	case 4:
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case 5:
+		with(stripeError(429), "Retry-After", "300")(w, r)
+	case 6: // the call arrives after Pawl has retried it
+		d.schedule(10, func() { stripe(httptest.NewRecorder(), r) })
+		w.WriteHeader(http.StatusGatewayTimeout)
+	}
+}
+
+// develop decides how a new refund starts and ends.
+func (d *stripeDay) develop(refund *stripeRefund) {
+	random := d.random[refund.Payment]
+	histories := [][]string{
+		{"succeeded"},
+		{"succeeded"},
+		{"succeeded"},
+		{"failed"},
+		{"succeeded", "failed"},
+		{"pending", "succeeded"},
+		{"pending", "failed"},
+	}
+	history := histories[random.IntN(len(histories))]
+	d.setStatus(refund, history[0])
+	if len(history) > 1 {
+		d.schedule(1+random.IntN(30), func() { d.setStatus(refund, history[1]) })
+	}
+}
+
+// setStatus sends the event once or twice, either immediately, which can be before the call's response, or late.
+func (d *stripeDay) setStatus(refund *stripeRefund, status string) {
+	refund.Status = status
+	random, snapshot := d.random[refund.Payment], *refund
+	send := func() { d.sendWebhook(config.Webhook{}, snapshot) }
+	for range 1 + random.IntN(2) {
+		if random.IntN(3) == 0 {
+			send()
+		} else {
+			d.schedule(1+random.IntN(60), send)
+		}
+	}
+}
+
+func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
+	d := &stripeDay{stripeMock: newStripeMock(t), random: map[string]*rand.Rand{}, scheduled: map[int][]func(){}}
+	d.gateway = d.disrupt
+	d.onCreate = d.develop
+	requests := map[string]pawl.Request{}
+	for ; d.minute < 24*60; d.minute++ {
+		if d.minute%3 == 0 && len(requests) < 400 {
+			payment := fmt.Sprint("pi_", len(requests))
+			d.random[payment] = rand.New(rand.NewPCG(1, uint64(len(requests))))
+			d.execute(payment, refundDetails(payment))
+			requests[payment] = d.request
+		}
+		d.mu.Lock()
+		for _, do := range d.scheduled[d.minute] {
+			do()
+		}
+		d.mu.Unlock()
+		d.after(time.Minute)
+	}
+	d.after(24 * time.Hour) // ends every call window
+	d.end()
+
+	counts := map[string]int{}
+	for payment, request := range requests {
+		op, _ := d.gate.Status(t.Context(), request) // the error only repeats the status
+		truth := fmt.Sprint(len(d.refunds[payment]), " refunds")
+		if len(d.refunds[payment]) == 1 {
+			truth = d.refunds[payment][0].Status
+		}
+		counts[fmt.Sprintf("Stripe: %s; Pawl: %s; alert: %t", truth, op.Status, op.DuplicateSuspected)]++
+	}
+	t.Logf("%d of %d calls were faulty: %v", d.faults, d.calls, counts)
+	for _, expected := range []string{
+		"Stripe: succeeded; Pawl: succeeded; alert: false",
+		"Stripe: failed; Pawl: failed; alert: false",
+		"Stripe: failed; Pawl: succeeded; alert: true",                // returned by the bank
+		"Stripe: 0 refunds; Pawl: needs_reconciliation; alert: false", // only ever a 500
+	} {
+		if counts[expected] == 0 {
+			t.Errorf("the day has no case of %q", expected)
+		}
+		delete(counts, expected)
+	}
+	if len(counts) > 0 {
+		t.Errorf("wrong results: %v", counts)
+	}
+}
