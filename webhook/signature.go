@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -58,7 +57,7 @@ func Signature(header string, secrets ...string) (Verifier, error) {
 			})
 		default:
 			verifiers = append(verifiers, func(h http.Header, body []byte) error {
-				return verifyHMAC(secret, string(body), strings.TrimPrefix(h.Get(header), "sha256="))
+				return verifyHMAC(secret, "", body, strings.TrimPrefix(h.Get(header), "sha256="))
 			})
 		}
 	}
@@ -103,27 +102,26 @@ func verifyStripe(secret, signature string, body []byte) error {
 	if age := time.Since(time.Unix(seconds, 0)); err != nil || age.Abs() > timestampTolerance {
 		return errors.New("its timestamp is missing or more than five minutes off; check the clock")
 	}
-	for _, s := range signatures {
-		if verifyHMAC(secret, timestamp+"."+string(body), s) == nil {
-			return nil
-		}
-	}
-	return errNoMatch
+	return verifyHMAC(secret, timestamp+".", body, signatures...)
 }
 
 var errNoMatch = errors.New("it doesn't match; check the secret")
 
-// verifyHMAC returns nil if signature is the HMAC-SHA-256 of text, in hexadecimal or base64. It compares in constant
-// time.
-func verifyHMAC(secret, text, signature string) error {
-	got, err := hex.DecodeString(signature)
-	if err != nil {
-		got, _ = base64.StdEncoding.DecodeString(signature)
-	}
+// verifyHMAC returns nil if one of the signatures is the HMAC-SHA-256 of prefix and body, in hexadecimal or base64. It
+// compares in constant time. It hashes only once, because an unauthenticated sender chooses the number of signatures.
+func verifyHMAC(secret, prefix string, body []byte, signatures ...string) error {
 	mac := hmac.New(sha256.New, []byte(secret))
-	fmt.Fprint(mac, text)
-	if !hmac.Equal(got, mac.Sum(nil)) {
-		return errNoMatch
+	mac.Write([]byte(prefix))
+	mac.Write(body)
+	want := mac.Sum(nil)
+	for _, signature := range signatures {
+		got, err := hex.DecodeString(signature)
+		if err != nil {
+			got, _ = base64.StdEncoding.DecodeString(signature)
+		}
+		if hmac.Equal(got, want) {
+			return nil
+		}
 	}
-	return nil
+	return errNoMatch
 }

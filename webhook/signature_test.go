@@ -114,3 +114,22 @@ func TestSignatureVerifiesEachScheme(t *testing.T) {
 		t.Errorf("got error %v, want misconfigured, without the secret", err)
 	}
 }
+
+// Each HMAC allocates, so the number of allocations shows whether there is one for each signature.
+func TestBodyIsHashedOnceForAllSignatures(t *testing.T) {
+	const signatures = 1000
+	now := fmt.Sprint(time.Now().Unix())
+	for name, value := range map[string]string{
+		"Stripe-Signature":  "t=" + now + strings.Repeat(",v1=00", signatures),
+		"Webhook-Signature": strings.Repeat("v1,AAAA ", signatures),
+	} {
+		verify, err := webhook.Signature(name, "abcd")
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := http.Header{name: {value}, "Webhook-Id": {"1"}, "Webhook-Timestamp": {now}}
+		if n := testing.AllocsPerRun(5, func() { err = verify(h, []byte("{}")) }); err == nil || n > 2*signatures {
+			t.Errorf("%s: %v allocations, error %v", name, n, err)
+		}
+	}
+}
