@@ -81,9 +81,10 @@ func (p *identityProvider) reauthenticationOptions() []oauth2.AuthCodeOption {
 // evictOldestAttempt deletes one verifier cookie if the browser has reached maxAttempts. Browsers send the oldest
 // cookie first.
 func (v *visit) evictOldestAttempt() {
+	prefix := v.newCookie(attemptCookie).Name // outside the loop, because it parses the Host header, which can be long
 	var ids []string
 	for _, c := range v.r.Cookies() {
-		id, found := strings.CutPrefix(c.Name, v.newCookie(attemptCookie).Name)
+		id, found := strings.CutPrefix(c.Name, prefix)
 		if found {
 			ids = append(ids, id)
 		}
