@@ -52,22 +52,27 @@ func OtherType(a, b []byte) (path, inA, inB string) {
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
 		return "", "", ""
 	}
-	path, inA, inB = findTypeMismatch("", x, y)
-	return strings.TrimPrefix(path, "."), inA, inB
+	names, inA, inB := findTypeMismatch(x, y)
+	slices.Reverse(names)
+	return strings.Join(names, "."), inA, inB
 }
 
-func findTypeMismatch(at string, a, b any) (path, inA, inB string) {
+// findTypeMismatch returns the names in the field's path, innermost first. It collects them only after a mismatch,
+// because building every value's path would copy a long name once for each value under it.
+func findTypeMismatch(a, b any) (names []string, inA, inB string) {
 	inA, childrenA := inspectValue(a)
 	inB, childrenB := inspectValue(b)
 	if inA != inB {
-		return at, inA, inB
+		return nil, inA, inB
 	}
 	for _, name := range slices.Sorted(maps.Keys(childrenA)) {
-		if other, ok := childrenB[name]; ok && path == "" {
-			path, inA, inB = findTypeMismatch(at+"."+name, childrenA[name], other)
+		if other, ok := childrenB[name]; ok {
+			if names, inA, inB = findTypeMismatch(childrenA[name], other); inA != inB {
+				return append(names, name), inA, inB
+			}
 		}
 	}
-	return path, inA, inB
+	return nil, inA, inB
 }
 
 // inspectValue returns the name of a decoded JSON value's type, and its children keyed by field name or array index.

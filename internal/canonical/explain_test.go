@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -46,5 +47,16 @@ func TestExplainNamesCommonSyntaxErrors(t *testing.T) {
 		if !strings.HasPrefix(path, "lines.") || !strings.HasSuffix(path, "."+name) || a != "a number" || b != "text" {
 			t.Errorf("%s without quotes: %q is %s and %s", amount, path, a, b)
 		}
+	}
+}
+
+func TestOtherTypeDoesNotCopyNameForEachValue(t *testing.T) {
+	document := []byte(`{"` + strings.Repeat("a", 64<<10) + `":[` + strings.Repeat("0,", 1000) + `0]}`)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	OtherType(document, document)
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; n > 100*uint64(len(document)) {
+		t.Errorf("allocated %d bytes for a document of %d", n, len(document))
 	}
 }
