@@ -94,13 +94,12 @@ func hashJSON(body io.Reader) []byte {
 		return nil
 	}
 	value := jsontext.Value(text)
-	err = value.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
-	if err != nil {
+	if value.Format() != nil { // removes white space, and normalizes strings
 		return nil
 	}
 	// Normalize numbers only if all of them are exact as a float64. Otherwise, two large IDs could round to the same
 	// value. The wrapper is needed because canonical.Object accepts only objects.
-	object := slices.Concat([]byte(`{"":`), value, []byte(`}`))
+	object := slices.Concat([]byte(`{"":`), sortFields(value), []byte(`}`))
 	if normalized, err := canonical.Object(object, 8*maxJSONSize); err == nil {
 		object = normalized
 	}

@@ -79,3 +79,18 @@ func FuzzFingerprint(f *testing.F) {
 		}
 	})
 }
+
+// FuzzSortFields checks that sortFields agrees with the library call that older versions use for fingerprints.
+func FuzzSortFields(f *testing.F) {
+	f.Add(` {"b": [{"z":-0, "":{}}, [], "{"], "\u0061": 1.0, "a ": 9007199254740993, "\n": "\/<\u2028"} `)
+	f.Add(`{"\ufb33":1,"\ud83d\ude00":2}`) // UTF-8 and UTF-16 order these names differently
+	f.Add(`{"a":1,"a":2}`)
+	f.Add(strings.Repeat(`{"b":0,"a":`, 70) + "0" + strings.Repeat("}", 70))
+	f.Fuzz(func(t *testing.T, text string) {
+		got, want := jsontext.Value(text), jsontext.Value(text)
+		valid := want.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false)) == nil
+		if (got.Format() == nil) != valid || valid && !bytes.Equal(sortFields(got), want) {
+			t.Fatalf("the result differs from %s", want)
+		}
+	})
+}
