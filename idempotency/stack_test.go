@@ -311,3 +311,19 @@ func TestFlushReachesTheClient(t *testing.T) {
 		}
 	}
 }
+
+func TestRedirectUsesUpKeyOnlyIfRouterIsWrapped(t *testing.T) {
+	once := New(gateOn(t, memory(t)), user, nil)
+	plain, perRoute := http.NewServeMux(), http.NewServeMux()
+	plain.HandleFunc("POST /orders/", created)
+	perRoute.Handle("POST /orders/", once(http.HandlerFunc(created)))
+	for want, handler := range map[int]http.Handler{422: once(plain), 201: perRoute} {
+		o, sameKey := &route{Handler: handler}, key(http.StatusText(want))
+		redirect := o.post(sameKey)
+		got := o.post(sameKey, target(redirect.Header().Get("Location")),
+			func(r *http.Request) { r.URL.Path = "/orders/" })
+		if redirect.Code != http.StatusTemporaryRedirect || got.Code != want {
+			t.Errorf("got %d and then %d, want 307 and then %d", redirect.Code, got.Code, want)
+		}
+	}
+}
