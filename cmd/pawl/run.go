@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/remote"
+
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
@@ -46,6 +48,8 @@ const (
 	exitNothingHappened = 119
 	// killGracePeriod is the time between SIGTERM and SIGKILL.
 	killGracePeriod = 5 * time.Second
+	// settingsTimeout limits how long the optional check of the server's settings can delay a run.
+	settingsTimeout = 2 * time.Second
 )
 
 // Run runs the command at most once for its grant or idempotency key. It returns nil only if the action succeeded, now
@@ -83,6 +87,9 @@ func (c *runCommand) Run(ctx context.Context) error {
 				return err
 			}
 		}
+		if err := c.checkServerTimeout(ctx, b, request); err != nil {
+			return err
+		}
 		if err := c.awaitApproval(ctx, b, request); err != nil {
 			return err
 		}
@@ -118,6 +125,34 @@ func (c *runCommand) Run(ctx context.Context) error {
 		x := execution{task: newTaskView(admitted), command: command, signals: signals, timeout: c.Timeout}
 		return x.perform(ctx, worker.Owner{Backend: b, Task: admitted})
 	})
+}
+
+// checkServerTimeout returns ErrMisconfigured if a server gives the kind less time than the command can take, unless an
+// earlier run's outcome can be reported. It passes if the server's settings can't be read, as on an older server,
+// because the call permit is checked too.
+func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Request) error {
+	server, isRemote := b.(*remote.Server)
+	if !isRemote || r.Intent == nil { // a store uses this command's timeout, and only the grant has its kind
+		return nil
+	}
+	settingsCtx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+	settings, err := server.KindSettings(settingsCtx, r.Intent.Kind)
+	if err != nil {
+		return nil
+	}
+	mismatch := worker.CheckTimeout(r.Intent.Kind, c.callTimeout, time.Duration(settings.FinishWithin)*time.Millisecond)
+	if mismatch == nil {
+		return nil
+	}
+	_, err = b.Status(ctx, r)
+	switch {
+	case errors.Is(err, driver.ErrNotFound):
+		return mismatch
+	case rules.IsTemporary(err):
+		return err
+	}
+	return nil
 }
 
 func cannotRunError(why error) error {

@@ -174,6 +174,7 @@ func (s *Session) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api
 			Intent:       api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)},
 			Caller:       api.Caller(o.Caller),
 			Attempt:      o.Takeovers + 1,
+			RequestID:    o.Use.Name,
 			SeveralCalls: o.Standing > 1,
 		})
 	}
@@ -238,7 +239,17 @@ func viewTask(t core.Task, watch wait.Stopwatch) (v api.Task) {
 	v.Operation, _ = viewOperation(o, nil)
 	v.Task.Token, v.Task.Attempt, v.Task.MayHaveBeenCalled = string(t.Token), o.Takeovers+1, t.MayHaveBeenCalled
 	v.Task.Intent = api.Intent{Kind: o.Intent.Kind, Details: []byte(o.Intent.Details)}
+	v.Task.RequestID = o.Use.Name
 	v.Task.Caller, v.Task.Overdue = api.Caller(o.Caller), t.Overdue
 	v.Task.CallWithin, v.Task.FinishWithin = t.CallWithin.Milliseconds(), t.FinishWithin.Milliseconds()
 	return v
+}
+
+// KindSettings returns the settings that apply to a kind's tasks. It requires Execute, and doesn't read the store.
+func (s *Session) KindSettings(_ context.Context, kind string) (api.KindSettings, error) {
+	if err := s.Need(Execute); err != nil {
+		return api.KindSettings{}, err
+	}
+	finishWithin, idempotent, err := s.gates.tasks.TaskSettings(kind)
+	return api.KindSettings{FinishWithin: finishWithin.Milliseconds(), Idempotent: idempotent}, err
 }

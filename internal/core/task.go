@@ -202,6 +202,21 @@ func (g *Gate) RegisterTasks(kinds map[string]timings.Kind) error {
 	return nil
 }
 
+// TaskSettings returns how long the first call of a kind's task can take, and whether the provider deduplicates calls.
+// It returns ErrRefused if the kind has no tasks, or is outside the gate's limits.
+func (g *Gate) TaskSettings(kind string) (finishWithin time.Duration, idempotent bool, _ error) {
+	if g.limits.Kinds != nil && !slices.Contains(g.limits.Kinds, kind) {
+		return 0, false, rules.Refused(rules.ReasonKind, "this credential can't use the kind %s", rules.Quoted(kind))
+	}
+	if _, err := g.filterTaskKinds(kind); err != nil {
+		return 0, false, err
+	}
+	h := g.taskHandler(kind)
+	var start time.Time
+	leased := driver.Operation{LeaseUntil: start.Add(h.timings.ExecutionLease)}
+	return rules.FinishWithin(leased, &h.timings, start), h.Timings.Provider.Complete(), nil
+}
+
 // taskHandler returns the handler registered for kind, or a placeholder with the default timings.
 func (g *Gate) taskHandler(kind string) *handler {
 	if h := g.handlers[kind]; h != nil {

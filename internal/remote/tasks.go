@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"net/http"
+	"net/url"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -137,4 +138,9 @@ func (c *Server) recoverTasks(
 		list.Tasks[i].Elapsed = r.elapsed
 	}
 	return list.Tasks, r.uncertain, err
+}
+
+// KindSettings returns the settings that apply to a kind's tasks. Servers older than 0.4 don't support it.
+func (c *Server) KindSettings(ctx context.Context, kind string) (api.KindSettings, error) {
+	return fetch[api.KindSettings](ctx, c, get("/v1/kinds/"+url.PathEscape(kind), withFields("finish_within_ms")))
 }

@@ -131,12 +131,8 @@ func (o *Owner) requestPermit(ctx context.Context, endpoint permitEndpoint) erro
 func (o *Owner) checkPermit(callTimeout time.Duration) error {
 	startWithin := time.Duration(o.Task.Task.CallWithin) * time.Millisecond
 	finishWithin := time.Duration(o.Task.Task.FinishWithin) * time.Millisecond
-	if finishWithin < callTimeout {
-		return driver.Errorf(driver.ErrMisconfigured,
-			"the action can take %v, by --timeout or its default, and the server gives the kind %s only %v; "+
-				"nothing ran; retry the command with a shorter --timeout, "+
-				"or raise the kind's call_timeout on the server",
-			callTimeout, o.Task.Operation.Kind, finishWithin.Truncate(time.Second))
+	if err := CheckTimeout(o.Task.Operation.Kind, callTimeout, finishWithin); err != nil {
+		return err
 	}
 	// The backend's deadline assumes its own timeout for this kind, so tighten it if this call can take longer. The
 	// lease's margin covers the minimum of one second.
@@ -166,4 +162,16 @@ func (o *Owner) decideWithoutPermit(situation rules.Situation, cause error) rule
 		step.Outcome.Reason = "the permission couldn't be used: " + cause.Error()
 	}
 	return step
+}
+
+// CheckTimeout returns ErrMisconfigured if a call can take longer than the server allows for its kind.
+func CheckTimeout(kind string, callTimeout, finishWithin time.Duration) error {
+	if callTimeout <= finishWithin {
+		return nil
+	}
+	return driver.Errorf(driver.ErrMisconfigured,
+		"the action can take %v, by --timeout or its default, and the server gives the kind %s only %v; "+
+			"nothing ran; retry the command with a shorter --timeout, "+
+			"or raise the kind's call_timeout on the server",
+		callTimeout, kind, finishWithin.Truncate(time.Second))
 }

@@ -44,6 +44,10 @@ func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, s
 		Console:         config.Console{URL: "/console/", Tokens: true},
 	}
 	for _, kind := range d.Ask {
+		// Fit the defaults of pawl run: its kind, and its timeout plus the time until SIGKILL.
+		if kind == "command.run" {
+			c.Kinds = map[string]config.Kind{kind: {CallTimeout: 10*time.Minute + 5*time.Second}}
+		}
 		c.Approvals = append(c.Approvals, config.Rule{Kind: kind})
 	}
 	browserToken := token
