@@ -18,6 +18,7 @@ import (
 type wheel struct {
 	name     string   // the distribution name, with underscores for hyphens
 	metadata string   // the lines of METADATA that differ between wheels
+	readme   []byte   // the description, in Markdown; can be empty
 	tags     []string // platform tags, or "any" for pure Python
 	files    []wheelFile
 }
@@ -46,6 +47,10 @@ func (r release) buildClientWheel() error {
 	if err != nil {
 		return err
 	}
+	w.metadata += "Description-Content-Type: text/markdown\n"
+	if w.readme, err = fs.ReadFile(source, r.project["readme"]); err != nil {
+		return err
+	}
 	return r.writeWheel(w)
 }
 
@@ -70,8 +75,8 @@ func (r release) writeWheel(w wheel) error {
 	}
 	addInfo("licenses/LICENSE", string(r.license))
 	addInfo("METADATA", fmt.Sprintf(
-		"Metadata-Version: 2.4\nName: %s\nVersion: %s\n%sLicense-Expression: %s\nLicense-File: LICENSE\n",
-		strings.ReplaceAll(w.name, "_", "-"), r.version, w.metadata, r.project["license"]))
+		"Metadata-Version: 2.4\nName: %s\nVersion: %s\n%sLicense-Expression: %s\nLicense-File: LICENSE\n\n%s",
+		strings.ReplaceAll(w.name, "_", "-"), r.version, w.metadata, r.project["license"], w.readme))
 	format := fmt.Sprintf("Wheel-Version: 1.0\nGenerator: pawl\nRoot-Is-Purelib: %t\n", w.tags[0] == "any")
 	for _, tag := range w.tags {
 		format += "Tag: py3-none-" + tag + "\n"

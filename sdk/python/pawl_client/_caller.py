@@ -10,14 +10,20 @@ import contextlib
 import contextvars
 import inspect
 import queue
+import sys
+import threading
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
+from ._clock import Stopwatch
+from ._errors import Unavailable
 from ._session import Session
 
 # The seconds between checks that a caller is still waiting, or that an event loop is still running.
 POLL_INTERVAL = 0.1
+
+DEADLINE_PASSED = "there was no result before the deadline, and the action may still run; retry with the same ID"
 
 
 @dataclass
@@ -91,7 +97,23 @@ class Caller:
     def __init__(self, session: Session, loop: asyncio.AbstractEventLoop | None = None) -> None:
         self.session = session
         self.loop = loop
-        self.stopped_waiting = False
+        self.stopped = threading.Event()
+
+    @property
+    def stopped_waiting(self) -> bool:
+        return self.stopped.is_set()
+
+    def _stop_waiting(self) -> None:
+        self.stopped.set()
+        self.session.server.interrupt_polls()
+
+    def sleep(self, seconds: float) -> bool:
+        """Like Session.sleep, but also returns False soon after the caller stops waiting."""
+        stopwatch = Stopwatch()
+        while self.session.sleep(min(seconds - stopwatch.elapsed(), POLL_INTERVAL)) and not self.stopped_waiting:
+            if stopwatch.elapsed() >= seconds:
+                return True
+        return False
 
     def respond(self, completion: Completion) -> None:
         """Delivers the result that the caller is waiting for. Responses after the first are ignored."""
@@ -109,6 +131,7 @@ class Caller:
     def _run_sync(self, invocation: Invocation) -> Completion | None:
         with contextlib.suppress(BaseException):  # the completion holds the exception
             invocation.call()
+        _close_django_connections()
         return invocation.poll_completion()
 
     def _await(self, awaitable: Awaitable[Any], invocation: Invocation) -> Completion:
@@ -152,14 +175,17 @@ class SyncCaller(Caller):
         super().__init__(session)
         self._inbox: queue.SimpleQueue[Invocation | Completion] = queue.SimpleQueue()
 
-    def wait(self, request: Callable[[], object]) -> Any:
+    def wait(self, request: Callable[[], object], timeout: float | None = None) -> Any:
+        """Runs request, and returns its response. Raises Unavailable after waiting for timeout seconds."""
         try:
             self.session.spawn(request)
-            while isinstance(message := self._inbox.get(), Invocation):
+            while isinstance(message := self._inbox.get(timeout=timeout), Invocation):
                 message.call()
             return message.unwrap()
+        except queue.Empty:
+            raise Unavailable(DEADLINE_PASSED) from None
         finally:
-            self.stopped_waiting = True
+            self._stop_waiting()
 
     def respond(self, completion: Completion) -> None:
         self._inbox.put(completion)
@@ -184,12 +210,16 @@ class AsyncCaller(Caller):
         self._future: asyncio.Future[Completion] = asyncio.get_running_loop().create_future()
         super().__init__(session, self._future.get_loop())
 
-    async def wait(self, request: Callable[[], object]) -> Any:
+    async def wait(self, request: Callable[[], object], timeout: float | None = None) -> Any:
+        """Runs request, and returns its response. Raises Unavailable after waiting for timeout seconds."""
         try:
             self.session.spawn(request)
-            return (await self._future).unwrap()
+            await asyncio.wait([self._future], timeout=timeout)
+            if not self._future.done():
+                raise Unavailable(DEADLINE_PASSED)
+            return self._future.result().unwrap()
         finally:
-            self.stopped_waiting = True
+            self._stop_waiting()
 
     def respond(self, completion: Completion) -> None:
         def resolve() -> None:
@@ -198,3 +228,13 @@ class AsyncCaller(Caller):
 
         with contextlib.suppress(RuntimeError):  # the loop is closed
             self._future.get_loop().call_soon_threadsafe(resolve)
+
+
+def _close_django_connections() -> None:
+    """Closes the database connections that a function opened in one of the client's threads, if it uses Django.
+
+    Django cleans up only after its own requests, so the thread would keep using a connection that the database dropped.
+    """
+    if db := sys.modules.get("django.db"):
+        with contextlib.suppress(Exception):  # the function's outcome must still be reported
+            db.connections.close_all()

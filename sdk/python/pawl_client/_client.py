@@ -7,20 +7,21 @@ import signal
 import ssl
 import threading
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
-from typing import Any, cast
+from typing import Any, Generic, cast, get_origin, overload
 
 from . import _recovery
 from ._caller import AsyncCaller, Caller, Completion, SyncCaller
 from ._errors import Misconfigured, Problem
 from ._handler import Function, Handler
-from ._http import Address
+from ._http import Address, check_settings
 from ._json import copy_details
 from ._owner import LEASE_MARGIN
 from ._request import Request
 from ._result import Result
 from ._session import OnError, Session
+from ._types import Details, Value
 
 DEFAULT_TIMEOUT = 10
 
@@ -35,6 +36,7 @@ class Pawl:
         *,
         tls: ssl.SSLContext | None = None,
         on_error: OnError | None = None,
+        deadline: float | None = None,
     ) -> None:
         """Creates a client without contacting the server.
 
@@ -42,20 +44,58 @@ class Pawl:
         certificate authority or a client certificate. on_error(error, call) receives the exceptions that your functions
         raise. The log omits their messages, which can contain an action's details.
 
-        Raises Misconfigured if the URL or the token is invalid.
+        deadline is how many seconds a method of an action blocks, in addition to its wait, before it raises
+        Unavailable. By default, a method retries an unreachable server for 10 seconds.
+
+        Raises Misconfigured if a setting is invalid. If a variable is missing, the first call or worker() reads it
+        again, and raises Misconfigured then.
         """
-        server = os.environ.get("PAWL_SERVER", "") if server is None else server
-        token = os.environ.get("PAWL_TOKEN", "") if token is None else token
-        self._address = Address(server.strip(), token.strip(), tls)
+        self._server = _read_setting(server, "PAWL_SERVER")
+        self._token = _read_setting(token, "PAWL_TOKEN")
+        self._tls = tls
+        check_settings(self._server, self._token, tls)
+        if deadline is not None and not deadline > 0:
+            raise Misconfigured("deadline= must be a positive number of seconds")
+        self._deadline = deadline
         self._on_error = on_error
         self._handlers: dict[str, Handler] = {}
         # Keyed by process ID, because a forked child inherits no threads and must not share its parent's sockets.
         self._sessions: dict[int, Session] = {}
         weakref.finalize(self, _close_idle_session, self._sessions)
 
+    @overload
     def action(
-        self, kind: str, *, find: Function | None = None, timeout: float = DEFAULT_TIMEOUT, idempotent: bool = False
-    ) -> Callable[[Function], "Action"]:
+        self,
+        kind: str,
+        *,
+        find: Function | None = None,
+        timeout: float = DEFAULT_TIMEOUT,
+        idempotent: bool = False,
+        details: type[Details] | None = None,
+    ) -> Callable[[Function], "Action[Details, Any]"]: ...
+
+    @overload
+    def action(
+        self,
+        kind: str,
+        *,
+        find: Function | None = None,
+        timeout: float = DEFAULT_TIMEOUT,
+        idempotent: bool = False,
+        details: type[Details] | None = None,
+        result: type[Value],
+    ) -> Callable[[Callable[..., Value | Awaitable[Value]]], "Action[Details, Value | None]"]: ...
+
+    def action(
+        self,
+        kind: str,
+        *,
+        find: Function | None = None,
+        timeout: float = DEFAULT_TIMEOUT,
+        idempotent: bool = False,
+        details: type | None = None,
+        result: type | None = None,
+    ) -> Callable[[Function], "Action[Any, Any]"]:
         """Returns a decorator that registers the function for one kind of action: perform(call, **details).
 
         The function, synchronous or async, calls the provider once and returns the result. It raises Refused or NotSent
@@ -66,10 +106,18 @@ class Pawl:
         find, an operator must resolve an unknown outcome, unless the action is idempotent.
 
         timeout is the time limit for one call, in seconds. Set idempotent if the provider deduplicates by call.key, so
-        that a worker may retry a call. Declare both in the server's configuration too, under kinds.
+        that a worker may retry a call. Declare both in the server's configuration too, under kinds. The client
+        logs a warning if they don't match.
+
+        details and result are types for your type checker, usually TypedDicts. Values aren't validated or converted, so
+        action raises Misconfigured for a type that JSON doesn't preserve, such as a dataclass.
 
         The decorator raises Misconfigured if the kind is already registered, or a function or the timeout is invalid.
         """
+        for declared in (details, result):
+            cls = get_origin(declared) or declared
+            if cls is not None and not (isinstance(cls, type) and issubclass(cls, dict | list | str | int | float)):
+                raise Misconfigured(f"details= and result= for {kind} must be JSON types, such as a TypedDict")
 
         def register(perform: Function) -> Action:
             handler = Handler(kind, perform, find, timeout, idempotent)
@@ -137,6 +185,8 @@ class Pawl:
 
     async def close_async(self) -> None:
         """The async variant of close."""
+        if os.getpid() not in self._sessions:
+            return
         caller = AsyncCaller(self._session())
 
         def close() -> None:
@@ -159,7 +209,9 @@ class Pawl:
         pid = os.getpid()
         if session := self._sessions.get(pid):
             return session
-        session = Session(self._address, self._on_error, partial(_close_timeout, self._handlers))
+        server = _read_setting(self._server, "PAWL_SERVER") or ""
+        token = _read_setting(self._token, "PAWL_TOKEN") or ""
+        session = Session(Address(server, token, self._tls), self._on_error, partial(_close_timeout, self._handlers))
         return self._sessions.setdefault(pid, session)
 
     def _close(self) -> None:
@@ -192,7 +244,7 @@ class Worker:
         await self._pawl.close_async()
 
 
-class Action:
+class Action(Generic[Details, Value]):
     """One kind of action. Create it with Pawl.action.
 
     An ID, such as "refund-17", identifies one action. The action runs at most once, however often you retry with that
@@ -212,98 +264,113 @@ class Action:
     def ask(
         self,
         id: str,
-        details: Mapping[str, Any],
+        details: Details,
         *,
         user: str | None,
         tenant: str | None = None,
         why: str = "",
         wait: float = 0,
-    ) -> Result:
+    ) -> Result[Value]:
         """Requests approval, and runs the action if it is approved. why is the justification that approvers see."""
         caller = self._pawl._sync_caller("ask", self._handler.has_async)
         request = Request(caller, self._handler, id, user, tenant, wait)
         checked = self._copy_valid_details(details)
-        return cast(Result, caller.wait(request.job(lambda: request.ask(checked, why))))
+        return cast(Result, caller.wait(request.job(lambda: request.ask(checked, why)), self._timeout(wait)))
 
     async def ask_async(
         self,
         id: str,
-        details: Mapping[str, Any],
+        details: Details,
         *,
         user: str | None,
         tenant: str | None = None,
         why: str = "",
         wait: float = 0,
-    ) -> Result:
+    ) -> Result[Value]:
         """The async variant of ask."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant, wait)
         checked = self._copy_valid_details(details)
-        return cast(Result, await caller.wait(request.job(lambda: request.ask(checked, why))))
+        return cast(Result, await caller.wait(request.job(lambda: request.ask(checked, why)), self._timeout(wait)))
 
     def once(
         self,
         id: str,
-        details: Mapping[str, Any],
+        details: Details,
         *,
         user: str | None = None,
         tenant: str | None = None,
         wait: float = 0,
-    ) -> Result:
+    ) -> Result[Value]:
         """Runs the action at most once per ID and user, without approval. The kind must have no approval rule."""
         caller = self._pawl._sync_caller("once", self._handler.has_async)
         request = Request(caller, self._handler, id, user, tenant, wait)
         checked = self._copy_valid_details(details)
-        return cast(Result, caller.wait(request.job(lambda: request.once(checked))))
+        return cast(Result, caller.wait(request.job(lambda: request.once(checked)), self._timeout(wait)))
 
     async def once_async(
         self,
         id: str,
-        details: Mapping[str, Any],
+        details: Details,
         *,
         user: str | None = None,
         tenant: str | None = None,
         wait: float = 0,
-    ) -> Result:
+    ) -> Result[Value]:
         """The async variant of once."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant, wait)
         checked = self._copy_valid_details(details)
-        return cast(Result, await caller.wait(request.job(lambda: request.once(checked))))
+        return cast(Result, await caller.wait(request.job(lambda: request.once(checked)), self._timeout(wait)))
 
-    def status(self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0) -> Result | None:
+    def status(
+        self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
+    ) -> Result[Value] | None:
         """Returns the state of an earlier ask or once, or None if there is none. It never starts an action."""
         caller = self._pawl._sync_caller("status")
         request = Request(caller, self._handler, id, user, tenant, wait)
-        return cast(Result | None, caller.wait(request.job(request.status)))
+        return cast(Result | None, caller.wait(request.job(request.status), self._timeout(wait)))
 
     async def status_async(
         self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
-    ) -> Result | None:
+    ) -> Result[Value] | None:
         """The async variant of status."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant, wait)
-        return cast(Result | None, await caller.wait(request.job(request.status)))
+        return cast(Result | None, await caller.wait(request.job(request.status), self._timeout(wait)))
 
-    def withdraw(self, id: str, *, user: str | None, tenant: str | None = None, why: str = "") -> Result:
+    def withdraw(self, id: str, *, user: str | None, tenant: str | None = None, why: str = "") -> Result[Value]:
         """Withdraws the user's own approval request. Raises Invalid if there is no such request.
 
         If the result's status is "refused", nothing ran. Otherwise, the action had already started.
         """
         caller = self._pawl._sync_caller("withdraw")
         request = Request(caller, self._handler, id, user, tenant)
-        return cast(Result, caller.wait(request.job(lambda: request.withdraw(why))))
+        return cast(Result, caller.wait(request.job(lambda: request.withdraw(why)), self._timeout(0)))
 
-    async def withdraw_async(self, id: str, *, user: str | None, tenant: str | None = None, why: str = "") -> Result:
+    async def withdraw_async(
+        self, id: str, *, user: str | None, tenant: str | None = None, why: str = ""
+    ) -> Result[Value]:
         """The async variant of withdraw."""
         caller = AsyncCaller(self._pawl._session())
         request = Request(caller, self._handler, id, user, tenant)
-        return cast(Result, await caller.wait(request.job(lambda: request.withdraw(why))))
+        return cast(Result, await caller.wait(request.job(lambda: request.withdraw(why)), self._timeout(0)))
+
+    def _timeout(self, wait: float) -> float | None:
+        deadline = self._pawl._deadline
+        return None if deadline is None or deadline + wait > threading.TIMEOUT_MAX else deadline + wait
 
     def _copy_valid_details(self, details: Mapping[str, Any]) -> dict[str, Any]:
         checked = copy_details(details)
         self._handler.validate_details(checked)
         return checked
+
+
+def _read_setting(value: str | None, variable: str) -> str | None:
+    """Returns value, or else the environment variable, or None if that is missing or empty."""
+    if value is not None:
+        return value.strip()
+    return os.environ.get(variable, "").strip() or None
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:

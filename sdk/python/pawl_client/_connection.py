@@ -1,11 +1,8 @@
-"""A minimal HTTP/1.1 client connection.
+"""One HTTP connection, which never reconnects and which another thread can interrupt."""
 
-It replaces http.client, which parses headers with the email parser. That alone takes longer than everything else that
-this package does.
-"""
-
+import codecs
 import contextlib
-import re
+import http.client
 import select
 import socket
 import ssl
@@ -13,14 +10,12 @@ from dataclasses import dataclass
 
 from ._clock import Stopwatch
 
-MAX_LINE_BYTES = 64 << 10
-MAX_HEADERS = 200
 MAX_BODY_BYTES = 64 << 20
 MAX_IDLE_SECONDS = 30  # a firewall can drop an idle connection without notifying either end
 
-_STATUS_LINE = re.compile(rb"HTTP/1\.([01]) ([0-9]{3})\b")
-_LENGTH = re.compile(r"[0-9]{1,10}")
-_CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})[ \t]*[;\r\n]")
+# The first connection would import this codec in a background thread. A process that forked at that moment would
+# inherit a half-imported module, and could never connect.
+codecs.lookup("idna")
 
 
 class MalformedResponse(OSError):
@@ -34,87 +29,57 @@ class RawResponse:
     body: bytes
 
 
+class _FinalResponse(http.client.HTTPResponse):
+    """Skips every 1xx response, such as a proxy's 103. The base class skips only 100."""
+
+    def begin(self) -> None:
+        super().begin()
+        while self.status < 200:
+            self.headers = None  # type: ignore[assignment]  # otherwise, begin does nothing
+            super().begin()
+
+
 class Connection:
     """One connection. It never resends or reconnects, so its user knows about every attempt."""
 
     def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> None:
-        self._socket = socket.create_connection((host, port), timeout)
+        self._http = (
+            http.client.HTTPSConnection(host, port, timeout=timeout, context=tls)
+            if tls
+            else http.client.HTTPConnection(host, port, timeout=timeout)
+        )
+        self._http.auto_open = 0
+        self._http.response_class = _FinalResponse
         try:
-            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if tls:
-                self._socket = tls.wrap_socket(self._socket, server_hostname=host)
+            self._http.connect()
         except OSError:
-            self._socket.close()
+            self._http.close()
             raise
-        self._file = self._socket.makefile("rb")
+        self._socket = self._http.sock  # http.client can drop its reference before it has read the body
         self._idle = Stopwatch()
         self.stays_open = True
 
-    def exchange(self, request: bytes, timeout: float) -> RawResponse:
-        """Sends a request and reads the response, skipping 1xx responses.
+    def exchange(self, path: str, data: bytes | None, headers: dict[str, str], timeout: float) -> RawResponse:
+        """Sends a POST, or a GET if there is no data, and reads the response.
 
         Raises OSError if no complete response arrives. The caller must then close the connection.
         """
-        if self._socket.gettimeout() != timeout:
-            self._socket.settimeout(timeout)
-        self._socket.sendall(request)
-        status = 100
-        while status < 200:
-            status_line = _STATUS_LINE.match(self._read_line())
-            if not status_line:
-                raise MalformedResponse("the response isn't HTTP")
-            status = int(status_line[2])
-            headers = self._read_headers()
-            self.stays_open = status_line[1] == b"1" and "close" not in headers.get("connection", "").lower()
-        response = RawResponse(status, headers, b"" if status in (204, 304) else self._read_body(headers))
-        self._idle = Stopwatch()
-        return response
-
-    def _read_line(self) -> bytes:
-        line = self._file.readline(MAX_LINE_BYTES)
-        if not line.endswith(b"\n"):
-            raise MalformedResponse("the connection was closed")
-        return line
-
-    def _read_headers(self) -> dict[str, str]:
-        headers: dict[str, str] = {}
-        for _ in range(MAX_HEADERS):
-            line = self._read_line().rstrip()
-            if not line:
-                return headers
-            name, _colon, value = line.decode("latin-1").partition(":")
-            headers[name.lower()] = value.strip()
-        raise MalformedResponse("the response has too many headers")
-
-    def _read_body(self, headers: dict[str, str]) -> bytes:
-        if headers.get("transfer-encoding", "").lower() == "chunked":
-            return self._read_chunks()
-        if "content-length" not in headers:
-            self.stays_open = False
-            return self._file.read(MAX_BODY_BYTES)
-        if not _LENGTH.fullmatch(headers["content-length"]):
-            raise MalformedResponse("the response has an invalid length")
-        return self._read_exactly(int(headers["content-length"]), MAX_BODY_BYTES)
-
-    def _read_chunks(self) -> bytes:
-        body = bytearray()
-        while size := _CHUNK_SIZE.match(self._read_line()):
-            length = int(size[1], 16)
-            if length == 0:
-                self._read_headers()  # the trailers
-                return bytes(body)
-            body += self._read_exactly(length, MAX_BODY_BYTES - len(body))
-            if self._read_line().strip():
-                break
-        raise MalformedResponse("the response has an invalid chunk")
-
-    def _read_exactly(self, length: int, limit: int) -> bytes:
-        if length > limit:
+        self._socket.settimeout(timeout)
+        try:
+            self._http.request("GET" if data is None else "POST", path, data, headers)
+            with self._http.getresponse() as response:
+                body = response.read(MAX_BODY_BYTES + 1)
+        except (http.client.HTTPException, ValueError):  # their messages can quote the response
+            raise MalformedResponse("the connection was closed, or the response isn't valid HTTP") from None
+        if len(body) > MAX_BODY_BYTES:
             raise MalformedResponse("the response is too large")
-        data = self._file.read(length)
-        if len(data) < length:
+        # http.client raises no error if the connection ends within the headers, or during a read with a limit.
+        ended_in_headers = response.length is None and not response.chunked and not body
+        if response.length or ended_in_headers and response.status < 300:
             raise MalformedResponse("the response was cut off")
-        return data
+        self.stays_open = not response.will_close
+        self._idle = Stopwatch()
+        return RawResponse(response.status, {name.lower(): value for name, value in response.getheaders()}, body)
 
     def is_usable(self) -> bool:
         """Reports whether this idle connection can be reused. A readable socket means that the server closed it."""
@@ -132,5 +97,4 @@ class Connection:
             socket.socket.shutdown(self._socket, socket.SHUT_RDWR)  # SSLSocket.shutdown isn't thread-safe
 
     def close(self) -> None:
-        self._file.close()
-        self._socket.close()
+        self._http.close()

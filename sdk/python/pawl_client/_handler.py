@@ -24,6 +24,8 @@ class Call:
     tenant: str | None
     attempt: int
     """Starts at 1, and increases each time that the operation is taken over, as after a crash."""
+    request_id: str | None = None
+    """The ID that was passed to ask or once. In a worker, it is None if the server is older than 0.4."""
 
 
 class Refused(Exception):
@@ -66,6 +68,7 @@ class Handler:
         self.find = find
         self.timeout = timeout
         self.idempotent = idempotent
+        self.settings_checked = False
         # Started when recovery last looked up the operations that require manual reconciliation.
         self.since_last_lookup: Stopwatch | None = None
         functions = [perform] if find is None else [perform, find]

@@ -18,6 +18,7 @@ from ._shapes import Shape
 
 RETRY_TIMEOUT = 10  # seconds after which send stops retrying
 RESPONSE_TIMEOUT = 15  # seconds
+OPTIONAL_TIMEOUT = 2  # seconds to wait for a response that the client can do without
 MAX_IDLE_CONNECTIONS = 64
 
 PROBLEM_TYPES = (
@@ -33,42 +34,40 @@ PROBLEM_TYPES = (
 )
 
 
+def check_settings(url: str | None, token: str | None, tls: ssl.SSLContext | None) -> None:
+    """Raises Misconfigured if a setting is invalid. It skips those that are None."""
+    if url is not None and not _is_valid_url(url):
+        raise Misconfigured("the server URL must look like https://pawl.example.com; set PAWL_SERVER, or pass server=")
+    if token is not None and not re.fullmatch(r"[!-~]+", token):
+        raise Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token=")
+    if tls and url is not None and urlsplit(url).scheme == "http":
+        raise Misconfigured("tls= is set, so the server's URL must start with https://")
+
+
+def _is_valid_url(url: str) -> bool:
+    try:
+        parts = urlsplit(url)
+        _ = parts.port
+    except ValueError:
+        return False
+    return bool(parts.scheme in ("http", "https") and parts.hostname and re.fullmatch(r"((?![@?#])[!-~])+", url))
+
+
 class Address:
     """The server's validated URL, with the bearer token and TLS settings for reaching it."""
 
     def __init__(self, url: str, token: str, tls: ssl.SSLContext | None) -> None:
-        invalid_url = Misconfigured(
-            "the server URL must look like https://pawl.example.com; set PAWL_SERVER, or pass server="
-        )
-        try:
-            parts = urlsplit(url)
-            port = parts.port
-        except ValueError:
-            raise invalid_url from None
-        if parts.scheme not in ("http", "https") or not parts.hostname or not re.fullmatch(r"((?![@?#])[!-~])+", url):
-            raise invalid_url
-        if not re.fullmatch(r"[!-~]+", token):
-            raise Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token=")
-        if tls and parts.scheme == "http":
-            raise Misconfigured("tls= is set, so the server's URL must start with https://")
+        check_settings(url, token, tls)
+        parts = urlsplit(url)
         self.url = url.rstrip("/")
-        self._prefix = parts.path.rstrip("/")
-        self._headers = f"Host: {parts.netloc}\r\nAuthorization: Bearer {token}\r\nUser-Agent: pawl-client (python)\r\n"
-        self._host = parts.hostname
+        self.prefix = parts.path.rstrip("/")
+        self.headers = {"Host": parts.netloc, "Authorization": f"Bearer {token}", "User-Agent": "pawl-client (python)"}
+        self._host = parts.hostname or ""
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
-        self._port = port or (443 if self._tls else 80)
+        self._port = parts.port or (443 if self._tls else 80)
 
-    def connect(self) -> Connection:
-        return Connection(self._host, self._port, self._tls, RESPONSE_TIMEOUT)
-
-    def create_request(self, path: str, data: bytes | None, headers: dict[str, str]) -> bytes:
-        """Serializes a request. It escapes nothing, so the path and header values must already be percent-encoded."""
-        head = f"{'GET' if data is None else 'POST'} {self._prefix}{path} HTTP/1.1\r\n{self._headers}"
-        for name, value in headers.items():
-            head += f"{name}: {value}\r\n"
-        if data is not None:
-            head += f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n"
-        return f"{head}\r\n".encode() + (data or b"")
+    def connect(self, timeout: float) -> Connection:
+        return Connection(self._host, self._port, self._tls, timeout)
 
     def link(self, body: JSON) -> str | None:
         """Returns a response's link as an absolute URL. A server that doesn't know its URL sends a relative link."""
@@ -89,7 +88,7 @@ class Server:
         self.address = address
         self._closing = closing
         self._idle: deque[Connection] = deque()
-        self._polling: set[Connection] = set()
+        self._polling: dict[Connection, threading.Event] = {}  # with each poll's stopped event
 
     def send(
         self,
@@ -101,7 +100,6 @@ class Server:
         read_only: bool = False,
         no_retry: bool = False,
         retry_while_closing: bool = False,
-        wait: float = 0,
         reclaim_path: str = "",
     ) -> Response:
         """Sends a POST, or a GET if there is no body, and retries temporary failures for up to ten seconds.
@@ -112,7 +110,6 @@ class Server:
         read_only marks a POST that writes nothing.
         no_retry limits the request to one attempt.
         retry_while_closing continues the retries after the client starts to close.
-        wait is how many seconds the server may hold a long poll. Closing the client aborts a long poll.
         reclaim_path is an endpoint that returns what an unconfirmed attempt wrote. Retries query it first.
         """
         try:
@@ -127,7 +124,7 @@ class Server:
             try:
                 if uncertain and reclaim_path and (found := self._reclaim(reclaim_path, shape, data, headers or {})):
                     return found
-                return self._send_once(path, shape, data, headers or {}, wait)
+                return self._send_once(path, shape, data, headers or {})
             except Problem as problem:
                 uncertain = uncertain or writes and problem.may_have_written
                 reported = problem.keep_uncertain() if uncertain else problem
@@ -139,6 +136,14 @@ class Server:
                     time.sleep(delay)
                 elif self._closing.wait(delay):
                     raise reported from None
+
+    def poll(self, path: str, shape: Shape, headers: dict[str, str], wait: float, stopped: threading.Event) -> JSON:
+        """Makes one attempt at a GET that the server may hold for wait seconds. See interrupt_polls."""
+        return self._send_once(path, shape, None, headers, RESPONSE_TIMEOUT + wait, stopped).body
+
+    def get_optional(self, path: str, shape: Shape, headers: dict[str, str]) -> JSON:
+        """Makes one brief attempt at a GET."""
+        return self._send_once(path, shape, None, headers, OPTIONAL_TIMEOUT).body
 
     def _reclaim(self, path: str, shape: Shape, data: bytes | None, headers: dict[str, str]) -> Response | None:
         """Returns what an unconfirmed attempt wrote, or None if the server has no record or lacks the endpoint.
@@ -153,35 +158,46 @@ class Server:
             return None
 
     def _send_once(
-        self, path: str, shape: Shape, data: bytes | None, headers: dict[str, str], wait: float = 0
+        self,
+        path: str,
+        shape: Shape,
+        data: bytes | None,
+        headers: dict[str, str],
+        timeout: float = 0,
+        stopped: threading.Event | None = None,
     ) -> Response:
         url = self.address.url
         stopwatch = Stopwatch()
-        connection = self._connect()
+        timeout = timeout or RESPONSE_TIMEOUT
+        headers = self.address.headers | headers
+        if data is not None:
+            headers["Content-Type"] = "application/json"
+        connection = self._connect(min(timeout, RESPONSE_TIMEOUT))
         try:
-            if wait:
-                self._polling.add(connection)
-                if self._closing.is_set():
+            if stopped:
+                self._polling[connection] = stopped
+                if self._closing.is_set() or stopped.is_set():
                     connection.interrupt()
-            response = connection.exchange(self.address.create_request(path, data, headers), RESPONSE_TIMEOUT + wait)
+            response = connection.exchange(self.address.prefix + path, data, headers, timeout)
         except OSError as error:
             connection.close()
             raise Problem("unavailable", f"no response from {url}: {error}") from None
         finally:
-            self._polling.discard(connection)
-        if connection.stays_open and not self._closing.is_set() and len(self._idle) < MAX_IDLE_CONNECTIONS:
+            self._polling.pop(connection, None)
+        may_be_interrupted = self._closing.is_set() or stopped and stopped.is_set()
+        if connection.stays_open and not may_be_interrupted and len(self._idle) < MAX_IDLE_CONNECTIONS:
             self._idle.append(connection)
         else:
             connection.close()
         return Response(response.status, _parse_response(url, response, shape), stopwatch)
 
-    def _connect(self) -> Connection:
+    def _connect(self, timeout: float) -> Connection:
         while connection := self._take_idle():
             if connection.is_usable():
                 return connection
             connection.close()
         try:
-            return self.address.connect()
+            return self.address.connect(timeout)
         except (OSError, UnicodeError) as error:  # an invalid hostname can raise UnicodeError
             text = f"no response from {self.address.url}: {error}; check that the server is running"
             raise Problem("unavailable", text, "unreachable") from None
@@ -193,8 +209,10 @@ class Server:
             return None
 
     def interrupt_polls(self) -> None:
-        for connection in self._polling.copy():
-            connection.interrupt()
+        """Aborts each poll whose stopped event is set, or every poll if the client is closing."""
+        for connection, stopped in self._polling.copy().items():
+            if stopped.is_set() or self._closing.is_set():
+                connection.interrupt()
 
     def close(self) -> None:
         while connection := self._take_idle():

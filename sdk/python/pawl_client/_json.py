@@ -99,6 +99,8 @@ def to_serializable(value: object) -> object:
         return dataclasses.asdict(value)
     if hasattr(value, "model_dump"):  # Pydantic
         return value.model_dump(mode="json")
+    if hasattr(value, "to_dict"):  # such as Stripe's objects
+        return value.to_dict()
     raise TypeError(f"{type(value).__name__} can't be written as JSON")
 
 

@@ -11,6 +11,7 @@ from ._clock import Backoff
 from ._errors import Invalid, Problem
 from ._handler import Handler
 from ._json import JSON, agrees
+from ._result import NEVER_STARTED
 from ._session import log
 from ._shapes import is_operation, is_task
 from ._task import Task, look_up, observe, outcome, perform
@@ -167,7 +168,7 @@ class Owner:
             self._may_hold_permit = self._may_hold_permit or not problem.is_verdict
             return problem
         self._may_hold_permit = True
-        self._task = Task(response.body["operation"], response.body["task"], response.stopwatch)
+        self._task = Task(response.body["operation"], response.body["task"], response.stopwatch, task.request_id)
         return None
 
     def _finish_without_permit(self, cause: Problem) -> JSON:
@@ -186,7 +187,7 @@ class Owner:
         if reason == "no_promise" and self._maybe_called:
             return self._escalate("a call may have reached the provider, which doesn't promise to recognize its key")
         if reason == "call_window_over":
-            failure = outcome("failed", "never started: the time for provider calls is over")
+            failure = outcome("failed", NEVER_STARTED)
             # If no permit is outstanding, the server recorded the failure when it rejected the request.
             return self._report(failure) if self._may_hold_permit else self._task.operation | failure
         if not self._may_hold_permit:

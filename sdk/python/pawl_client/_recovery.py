@@ -14,6 +14,7 @@ from ._errors import Problem
 from ._handler import Handler
 from ._owner import Owner
 from ._session import format_redacted, log
+from ._settings import warn_of_mismatches
 from ._shapes import with_list
 from ._task import Task, look_up, observe
 
@@ -41,6 +42,7 @@ class Recovery:
             try:
                 # Disable HTTP retries, because they would bypass the check for recovery holds.
                 self._start_due_tasks(no_retry=True)
+                warn_of_mismatches(self._session.server, self._handler)
                 backoff = Backoff(POLL_INTERVAL, 60)
                 failing = False
             except Problem as problem:

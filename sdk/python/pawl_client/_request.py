@@ -1,7 +1,9 @@
 """The protocol behind Action.ask, once, status, and withdraw."""
 
+import contextlib
 import secrets
 from collections.abc import Callable
+from dataclasses import replace
 from urllib.parse import quote
 
 from . import _result
@@ -13,6 +15,7 @@ from ._http import Response
 from ._json import JSON
 from ._owner import Owner
 from ._result import Result
+from ._settings import warn_of_mismatches
 from ._shapes import Shape, grant_or_review, is_operation, is_review, is_task
 from ._task import Task
 
@@ -58,6 +61,7 @@ class Request:
         self._wait = wait
         self._stopwatch = Stopwatch()
         self._responded = False
+        self._approval: Result | None = None  # the state of the approved request, if it could be read
         # Whether the server has the approval request or its operation. If so, the action may run despite a later error.
         self._exists_on_server = False
 
@@ -79,6 +83,8 @@ class Request:
         """Submits the approval request, waits for a decision, and runs the action if the server returns a grant."""
         intent = {"kind": self._handler.kind, "details": details}
         submission = {"id": self._id, "intent": intent, "why": why, **self._identity}
+        warn_of_mismatches(self._server, self._handler)
+        review = None
         try:
             while True:
                 response = self._server.send("/v1/approvals", grant_or_review(self._id), submission)
@@ -94,12 +100,16 @@ class Request:
         except Problem as problem:
             if problem.reason != "revoked" and problem.type != "expired":
                 raise
-            return self._deliver(Completion(_result.refused(str(problem))))
+            return self._deliver(Completion(self._explain_refusal(problem)))
+        with contextlib.suppress(Problem):  # the approver's name isn't worth failing for
+            review = review or self._server.get_optional(self._review_path(), is_review, self._headers)
+            self._approval = _result.from_review(review, None)
         # Including the intent saves the server from reading it from the grant.
         self._execute({"under": {"grant": self._id}, "intent": intent, **self._identity})
 
     def once(self, details: JSON) -> None:
         intent = {"kind": self._handler.kind, "details": details}
+        warn_of_mismatches(self._server, self._handler)
         self._execute({"under": {"key": self._id}, "intent": intent, **self._identity})
 
     def status(self) -> None:
@@ -125,6 +135,19 @@ class Request:
             self._exists_on_server = True
             return self.status()
         self._deliver(Completion(_result.from_review(review, None)))
+
+    def _explain_refusal(self, problem: Problem) -> Result:
+        """Returns the result for a request that has ended. Only the request itself shows how, and who ended it."""
+        result = _result.refused("expired" if problem.type == "expired" else "revoked", str(problem))
+        with contextlib.suppress(Problem):
+            review = self._fetch(self._review_path(), is_review, None)
+            if review and (ended := _result.from_review(review, None)).status == "refused":
+                return replace(ended, text=result.text)
+        return result
+
+    def _from_operation(self, operation: JSON) -> Result:
+        result = _result.from_operation(operation)
+        return replace(result, decided_by=self._approval.decided_by) if self._approval else result
 
     def _review_path(self) -> str:
         # Escape slashes and dots, so that an ID such as ".." can't select another path.
@@ -154,13 +177,15 @@ class Request:
             if problem.operation:  # an earlier request started it
                 return self._respond(problem.operation)
             if problem.reason == "revoked":
-                return self._deliver(Completion(_result.refused(str(problem))))
+                return self._deliver(Completion(self._explain_refusal(problem)))
             # The next ask either ends the request permanently or finds its operation.
             if problem.type == "expired":
-                return self._deliver(Completion(_result.waiting("the approval has just expired")))
+                operation_id = self._approval.operation_id if self._approval else None
+                expired = _result.waiting("expired", "the approval has just expired", operation_id)
+                return self._deliver(Completion(expired))
             raise
         while response:
-            task = Task(response.body["operation"], response.body["task"], response.stopwatch)
+            task = Task(response.body["operation"], response.body["task"], response.stopwatch, self._id)
             owner = Owner(self._caller, self._handler, task, start, self._respond)
             self._respond(owner.run(self))
             response = self._reacquire(request) if owner.released_task else None
@@ -219,7 +244,7 @@ class Request:
 
     def _respond(self, operation: JSON) -> None:
         """Responds with the operation's state once it is settled or the caller's wait ends. It doesn't block."""
-        result = _result.from_operation(operation)
+        result = self._from_operation(operation)
         if self._responded or _result.is_settled(result) or self._wait_left() <= 0:
             return self._deliver(Completion(result))
         self._responded = True
@@ -249,7 +274,7 @@ class Request:
             if collection == "approvals":
                 result = _result.from_review(body, self._server.address.link(body))
             else:
-                result = _result.from_operation(body)
+                result = self._from_operation(body)
             return _result.is_settled(result)
 
         if not _result.is_settled(result):
@@ -262,20 +287,18 @@ class Request:
         self._exists_on_server = True
         backoff = Backoff(0.05, 1)
         long_poll = True
-        while self._wait_left() > 0 and self._session.sleep(min(backoff.next(), self._wait_left())):
+        while self._wait_left() > 0 and self._caller.sleep(min(backoff.next(), self._wait_left())):
             wait = min(self._wait_left(), MAX_LONG_POLL)
             query = f"?wait={int(wait * 1000)}ms" if long_poll and wait > 0.001 else ""
             try:
-                body = self._server.send(
-                    path + query, shape, None, self._headers, no_retry=True, wait=max(wait, 0)
-                ).body
+                body = self._server.poll(path + query, shape, self._headers, max(wait, 0), self._caller.stopped)
             except Problem as problem:
                 # Stop at a rejection, such as an invalid token, that another poll would only get again.
                 if problem.type == "refused" or problem.is_verdict and not query:
                     raise
                 # Keep waiting during an outage. An older server rejects the wait parameter, so poll without it.
                 long_poll = long_poll and not problem.is_verdict
-                self._session.sleep(min(problem.retry_after, self._wait_left()))
+                self._caller.sleep(min(problem.retry_after, self._wait_left()))
                 continue
             if is_done(body):
                 return body

@@ -1,14 +1,33 @@
 """The public Result type, and its construction from the server's operations and approval requests."""
 
 import base64
-from dataclasses import dataclass
-from typing import Any, Literal
+from dataclasses import dataclass, field, replace
+from typing import Any, Generic, Literal
 
 from ._json import JSON, decode_result
+from ._types import Value
+
+Reason = Literal[
+    "approval_pending",
+    "approved",
+    "not_sent",
+    "denied",
+    "withdrawn",
+    "revoked",
+    "expired",
+    "never_started",
+    "failed",
+    "running",
+    "recovering",
+    "needs_reconciliation",
+]
+
+NO_VALUE: Any = None
+NEVER_STARTED = "never started: the time for provider calls is over"
 
 
 @dataclass(frozen=True)
-class Result:
+class Result(Generic[Value]):
     """The state of one action.
 
     The status is one of these:
@@ -21,11 +40,15 @@ class Result:
     status: Literal["waiting", "done", "refused", "unknown"]
     text: str
     """A description of the status, for a user or a language model."""
-    value: Any = None
+    value: Value = NO_VALUE
     operation_id: str | None = None
-    """Identifies the action in the console and in commands. It is None if the server rejected the request."""
+    """Identifies the action in the console and in commands. It is None if the server didn't disclose it."""
     link: str | None = None
     """The URL of the approval page. It is set only if approval is pending and the server has a console."""
+    reason: Reason | None = field(default=None, compare=False)
+    """Why the action isn't done, for code to branch on. For example, an approver "denied" it, or it "failed"."""
+    decided_by: str | None = field(default=None, compare=False)
+    """The user who gave the final approval, or who denied or withdrew the request."""
 
 
 def is_settled(result: Result) -> bool:
@@ -43,35 +66,52 @@ def from_operation(operation: JSON) -> Result:
         text = operation.get("result") or base64.b64decode(operation.get("result_base64", "")).decode(errors="replace")
         return Result("done", f"Done: {text}" if text else "Done.", decode_result(text), id)
     if status in ("failed", "revoked"):
-        return refused(operation.get("reason") or status, id)
+        why = operation.get("reason") or status
+        return refused("never_started" if why.startswith(NEVER_STARTED) else status, why, id)
     if was_released(operation):
-        return waiting(operation["reason"], id)
+        return waiting("not_sent", operation["reason"], id)
     if status == "admitted":
-        state = "The action is running."
-    elif status == "unknown":
-        state = "The outcome isn't known yet."
-    else:
-        state = "The outcome isn't known, and an operator must determine it."
-    return Result("unknown", f"{state} Ask again with the same ID, never with a new one.", None, id)
+        return _unknown("running", "The action is running.", id)
+    if status == "unknown":
+        return _unknown("recovering", "The outcome isn't known yet.", id)
+    return _unknown("needs_reconciliation", "The outcome isn't known, and an operator must determine it.", id)
 
 
 def from_review(review: JSON, link: str | None) -> Result:
     """Converts a review, which is the API's representation of an approval request."""
     id, status = review["operation_id"], review["status"]
     if status == "waiting":
-        return waiting("the request waits for approval", id, link)
-    if status == "approved":
-        return waiting("the request is approved, and the action is about to start", id)
+        return waiting("approval_pending", "the request waits for approval", id, link)
     if status in ("denied", "withdrawn", "expired"):
-        how = "has expired" if status == "expired" else f"was {status}"
-        why = f": {review['reason']}" if review.get("reason") else ""
-        return refused(f"the request {how}{why}", id)
-    return from_operation({**review, "id": id})
+        return _from_ended_review(review)
+    if status == "approved":
+        result = waiting("approved", "the request is approved, and the action is about to start", id)
+    else:
+        result = from_operation({**review, "id": id})
+    return replace(result, decided_by=(review.get("approved") or [None])[-1])
 
 
-def refused(why: str, operation_id: str | None = None) -> Result:
-    return Result("refused", f"Nothing happened: {why}", None, operation_id)
+def _from_ended_review(review: JSON) -> Result:
+    id, status = review["operation_id"], review["status"]
+    why = f": {review['reason']}" if review.get("reason") else ""
+    if status == "expired":
+        return refused("expired", f"the request has expired{why}", id)
+    result = refused(status, f"the request was {status}{why}", id)
+    last = (review.get("events") or [{}])[-1]
+    if status == "withdrawn" and last.get("what") != "withdrawn":  # the server has one status for both
+        return replace(result, reason="revoked")
+    return replace(result, decided_by=last.get("source"))
 
 
-def waiting(why: str, operation_id: str | None = None, link: str | None = None) -> Result:
-    return Result("waiting", f"Nothing has run yet: {why}. Ask again with the same ID.", None, operation_id, link)
+def refused(reason: Reason, why: str, operation_id: str | None = None) -> Result:
+    return Result("refused", f"Nothing happened: {why}", operation_id=operation_id, reason=reason)
+
+
+def waiting(reason: Reason, why: str, operation_id: str | None = None, link: str | None = None) -> Result:
+    text = f"Nothing has run yet: {why}. Ask again with the same ID."
+    return Result("waiting", text, operation_id=operation_id, link=link, reason=reason)
+
+
+def _unknown(reason: Reason, state: str, operation_id: str) -> Result:
+    text = f"{state} Ask again with the same ID, never with a new one."
+    return Result("unknown", text, operation_id=operation_id, reason=reason)

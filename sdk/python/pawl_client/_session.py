@@ -21,6 +21,7 @@ log = logging.getLogger("pawl")
 OnError = Callable[[BaseException, Call], object]
 
 MAX_THREAD_IDLE_SECONDS = 30
+MAX_IDLE_THREADS = 8
 
 
 class Session:
@@ -76,7 +77,7 @@ class Session:
             del job  # an idle thread must not keep its client alive
             with self._changed:
                 self._running -= 1
-                if self.closing.is_set():
+                if self.closing.is_set() or self._idle >= MAX_IDLE_THREADS:
                     self._changed.notify_all()
                     return
                 self._idle += 1
@@ -161,7 +162,8 @@ def _close_at_exit(reference: weakref.ref[Session], pid: int) -> None:
 
 def format_redacted(error: BaseException) -> str:
     """Returns an error's type and stack trace. It omits the message, which can contain an action's details."""
-    frames = [f"{f.filename}:{f.lineno} in {f.name}" for f in traceback.extract_tb(error.__traceback__)]
+    stack = traceback.walk_tb(error.__traceback__)  # unlike extract_tb, it imports nothing, which is safe during a fork
+    frames = [f"{frame.f_code.co_filename}:{line} in {frame.f_code.co_name}" for frame, line in stack]
     return "\n  ".join([type(error).__name__, *frames])
 
 

@@ -22,9 +22,10 @@ class Task:
     slow response counts against them.
     """
 
-    def __init__(self, operation: JSON, task: JSON, stopwatch: Stopwatch) -> None:
+    def __init__(self, operation: JSON, task: JSON, stopwatch: Stopwatch, request_id: str | None = None) -> None:
         self.operation = operation
         self.id: str = operation["id"]
+        self.request_id: str | None = task.get("request_id", request_id)  # an older server doesn't send it
         self.token: str = task.get("token", "")
         self.details: JSON = task["intent"]["details"]
         self.attempt: int = task["attempt"]
@@ -45,7 +46,9 @@ class Task:
 
     def new_call(self, handler: Handler) -> Call:
         timeout = max(min(handler.timeout, self.time_left()), 0.001)  # many HTTP clients treat zero as no timeout
-        return Call(self.id, timeout, self._caller["principal"], self._caller.get("tenant"), self.attempt)
+        return Call(
+            self.id, timeout, self._caller["principal"], self._caller.get("tenant"), self.attempt, self.request_id
+        )
 
 
 def outcome(status: str, reason: str) -> JSON:
@@ -138,6 +141,11 @@ def look_up(caller: Caller, handler: Handler, task: Task) -> Lookup:
 def _parse_find_result(task: Task, found: object) -> Lookup:
     if found is None:
         return Lookup({"status": "absent"})
+    if not isinstance(found, Mapping) and hasattr(found, "to_dict"):
+        try:
+            found = found.to_dict()
+        except Exception:
+            raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
     if isinstance(found, Mapping) and found:
         found = Found(found, found)
     if not isinstance(found, Found) or found.status not in ("done", "refused", "unknown"):

@@ -3,9 +3,10 @@
 import type { SecureContextOptions } from "node:tls";
 import { Invalid, Misconfigured, toPublicError } from "./errors.js";
 import { defaultTimeoutMs, type Handler, Kind } from "./handler.js";
-import { Address } from "./http.js";
+import { Address, checkSettings } from "./http.js";
 import { copyDetails } from "./json.js";
 import { leaseMarginMs } from "./owner.js";
+import type { Recorded } from "./recorded.js";
 import { Recovery } from "./recovery.js";
 import { Request, type RequestOptions } from "./request.js";
 import type { Result } from "./result.js";
@@ -20,6 +21,11 @@ export interface Options extends Listeners {
   token?: string;
   /** TLS settings for a private certificate authority or a client certificate. */
   tls?: SecureContextOptions;
+  /**
+   * How long a method of an action takes, in addition to its waitMs, before it throws Unavailable. By default, a method
+   * retries an unreachable server for 10 seconds.
+   */
+  deadlineMs?: number;
 }
 
 export interface AskOptions extends RequestOptions {
@@ -38,33 +44,46 @@ export type WithdrawOptions = Omit<AskOptions, "waitMs">;
  */
 export interface Action<D, V> {
   /** Requests approval, and runs the action if it is approved. */
-  ask(id: string, details: D, options: AskOptions): Promise<Result<V>>;
+  ask(id: string, details: D, options: AskOptions): Promise<Result<Recorded<V>>>;
   /** Runs the action at most once per ID and user, without approval. The kind must have no approval rule. */
-  once(id: string, details: D, options?: RequestOptions): Promise<Result<V>>;
+  once(id: string, details: D, options?: RequestOptions): Promise<Result<Recorded<V>>>;
   /** Returns the state of an earlier ask or once, or undefined if there is none. It never starts an action. */
-  status(id: string, options?: RequestOptions): Promise<Result<V> | undefined>;
+  status(id: string, options?: RequestOptions): Promise<Result<Recorded<V>> | undefined>;
   /**
    * Withdraws the user's own approval request. Throws Invalid if there is no such request.
    *
    * If the result's status is "refused", nothing ran. Otherwise, the action had already started.
    */
-  withdraw(id: string, options: WithdrawOptions): Promise<Result<V>>;
+  withdraw(id: string, options: WithdrawOptions): Promise<Result<Recorded<V>>>;
 }
 
 /** A client of one Pawl server. Create one per application. */
 export class Pawl {
-  readonly #address: Address;
-  readonly #listeners: Listeners;
+  readonly #options: Options;
   readonly #kinds = new Map<string, Kind>();
-  #session: Session;
+  #openSession: Session | undefined;
   #closed: Promise<unknown> = Promise.resolve();
 
-  /** Creates a client without contacting the server. Throws Misconfigured if the URL or the token is invalid. */
+  /**
+   * Creates a client without contacting the server. Throws Misconfigured if a setting is invalid. If an environment
+   * variable is missing, the first call or worker() reads it again, and throws Misconfigured then.
+   */
   constructor(options: Options = {}) {
-    const { server = process.env.PAWL_SERVER ?? "", token = process.env.PAWL_TOKEN ?? "" } = options;
-    this.#address = new Address(server.trim(), token.trim(), options.tls);
-    this.#listeners = { onError: options.onError, logger: options.logger };
-    this.#session = new Session(this.#address, this.#listeners);
+    const { tls, deadlineMs, onError, logger } = options;
+    const { server, token } = readSettings(options);
+    checkSettings(server, token, tls);
+    if (deadlineMs !== undefined && !(typeof deadlineMs === "number" && deadlineMs > 0)) {
+      throw new Misconfigured("deadlineMs must be a positive number");
+    }
+    this.#options = { server, token, tls, deadlineMs, onError, logger };
+  }
+
+  get #session(): Session {
+    if (!this.#openSession) {
+      const { server = "", token = "" } = readSettings(this.#options);
+      this.#openSession = new Session(new Address(server, token, this.#options.tls), this.#options);
+    }
+    return this.#openSession;
   }
 
   /**
@@ -75,10 +94,10 @@ export class Pawl {
     if (this.#kinds.has(name)) throw new Misconfigured(`an action of kind ${name} is already registered`);
     const kind = new Kind(name, handler as Handler<unknown, unknown>);
     this.#kinds.set(name, kind);
-    if (this.#session.hasWorker) this.#startRecovery(kind);
+    if (this.#openSession?.hasWorker) this.#startRecovery(kind);
     const run = (id: string, options: RequestOptions, steps: (request: Request) => Promise<void>) => {
       const request = new Request(this.#session, kind, id, options);
-      return request.run(() => steps(request)) as Promise<Result<V>>;
+      return request.run(() => steps(request), this.#options.deadlineMs) as Promise<Result<Recorded<V>>>;
     };
     return {
       ask: async (id, details, options) =>
@@ -135,15 +154,23 @@ export class Pawl {
    */
   async close(): Promise<void> {
     const timeoutMs = Math.max(defaultTimeoutMs, ...[...this.#kinds.values()].map((kind) => kind.timeoutMs));
-    const session = this.#session;
-    this.#session = new Session(this.#address, this.#listeners);
-    this.#closed = Promise.all([this.#closed, session.close(leaseMarginMs + 2 * timeoutMs)]);
+    const session = this.#openSession;
+    this.#openSession = undefined;
+    this.#closed = Promise.all([this.#closed, session?.close(leaseMarginMs + 2 * timeoutMs)]);
     await this.#closed;
   }
 
   #startRecovery(kind: Kind): void {
     this.#session.track(new Recovery(this.#session, kind).runUntilClosed());
   }
+}
+
+/** Returns each option, or else its environment variable, or undefined if that is missing or empty. */
+function readSettings({ server, token }: Options): Pick<Options, "server" | "token"> {
+  return {
+    server: server?.trim() ?? (process.env.PAWL_SERVER?.trim() || undefined),
+    token: token?.trim() ?? (process.env.PAWL_TOKEN?.trim() || undefined),
+  };
 }
 
 /**

@@ -1,6 +1,6 @@
 // A stopwatch for deadlines, and backoff for retries.
 
-import { setTimeout } from "node:timers/promises";
+import { timers } from "./builtins.js";
 
 /** Measures elapsed milliseconds, including time during which the machine was suspended. */
 export class Stopwatch {
@@ -32,5 +32,5 @@ export class Backoff {
 
 /** Sleeps, and returns true. If the signal aborts, it returns false immediately. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
-  return setTimeout(Math.max(ms, 0), true, { signal }).catch(() => false);
+  return timers.setTimeout(Math.max(ms, 0), true, { signal }).catch(() => false);
 }

@@ -15,6 +15,8 @@ export interface Call {
   readonly tenant: string | undefined;
   /** Starts at 1, and increases each time that the operation is taken over, as after a crash. */
   readonly attempt: number;
+  /** The ID that was passed to ask or once. In a worker, it is undefined if the server is older than 0.4. */
+  readonly requestId?: string;
 }
 
 /** The functions and settings of one kind of action, with details of type D and a result of type V. */
@@ -88,6 +90,7 @@ const maxTimeoutMs = 7 * 24 * 3600_000;
 /** A registered kind of action: its name and its validated handler. */
 export class Kind {
   readonly timeoutMs: number;
+  settingsChecked = false;
   /** Started when recovery last looked up the operations that require manual reconciliation. */
   sinceLastLookup?: Stopwatch;
 

@@ -1,8 +1,8 @@
 // The HTTP client for the Pawl server: connection pooling, retries, and the mapping of responses to errors.
 
-import * as http from "node:http";
-import * as https from "node:https";
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
 import type { SecureContextOptions } from "node:tls";
+import { http, https } from "./builtins.js";
 import { Backoff, Stopwatch, sleep } from "./clock.js";
 import { asProblem, Misconfigured, notPawl, Problem, storedReasons } from "./errors.js";
 import { isRecord } from "./json.js";
@@ -11,6 +11,7 @@ import type { Shape } from "./shapes.js";
 
 const retryTimeoutMs = 10_000; // after this time, send stops retrying
 const responseTimeoutMs = 15_000;
+const optionalTimeoutMs = 2000; // for a response that the client can do without
 const maxBodyBytes = 64 << 20;
 
 const problemTypes = [
@@ -42,9 +43,24 @@ type SendOptions = {
   retryWhileClosing?: boolean;
   /** How long the server may hold a long poll. Closing the client aborts a long poll. */
   waitMs?: number;
+  /** Aborts the attempt. */
+  signal?: AbortSignal;
   /** An endpoint that returns what an unconfirmed attempt wrote. Retries query it first. */
   reclaimPath?: string;
 };
+
+/** Throws Misconfigured if a setting is invalid. It skips those that are undefined. */
+export function checkSettings(url?: string, token?: string, tls?: SecureContextOptions): void {
+  if (url !== undefined && (!/^https?:\/\/[^@?#\s]+$/.test(url) || !URL.canParse(url))) {
+    throw new Misconfigured("the server URL must look like https://pawl.example.com; set PAWL_SERVER, or pass server");
+  }
+  if (token !== undefined && !/^[!-~]+$/.test(token)) {
+    throw new Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token");
+  }
+  if (tls && url !== undefined && !url.startsWith("https:")) {
+    throw new Misconfigured("tls is set, so the server's URL must start with https://");
+  }
+}
 
 /** The server's validated URL, with the bearer token and TLS settings for reaching it. */
 export class Address {
@@ -57,17 +73,7 @@ export class Address {
   readonly #tls: SecureContextOptions | undefined;
 
   constructor(url: string, token: string, tls: SecureContextOptions | undefined) {
-    if (!/^https?:\/\/[^@?#\s]+$/.test(url) || !URL.canParse(url)) {
-      throw new Misconfigured(
-        "the server URL must look like https://pawl.example.com; set PAWL_SERVER, or pass server",
-      );
-    }
-    if (!/^[!-~]+$/.test(token)) {
-      throw new Misconfigured("the token must be visible ASCII without spaces; set PAWL_TOKEN, or pass token");
-    }
-    if (tls && !url.startsWith("https:")) {
-      throw new Misconfigured("tls is set, so the server's URL must start with https://");
-    }
+    checkSettings(url, token, tls);
     this.url = url.replace(/\/+$/, "");
     const { protocol, host, hostname, port, pathname } = new URL(url);
     this.#isSecure = protocol === "https:";
@@ -78,13 +84,13 @@ export class Address {
     this.#tls = tls;
   }
 
-  createAgent(): http.Agent {
+  createAgent(): Agent {
     if (!this.#isSecure) return new http.Agent({ keepAlive: true });
     return new https.Agent({ ...this.#tls, keepAlive: true });
   }
 
   /** Starts a request. The path is sent verbatim, because URL parsing would resolve an ID such as "..". */
-  createRequest(agent: http.Agent, path: string, data: string | undefined, extra: Headers = {}): http.ClientRequest {
+  createRequest(agent: Agent, path: string, data: string | undefined, extra: Headers = {}): ClientRequest {
     const headers = this.#headers.concat(...Object.entries(extra)); // a list is faster than an object
     if (data) headers.push("Content-Type", "application/json", "Content-Length", String(Buffer.byteLength(data)));
     return (this.#isSecure ? https : http).request({
@@ -103,7 +109,7 @@ export class Server {
   readonly url: string;
   readonly #address: Address;
   readonly #closing: AbortSignal;
-  readonly #agent: http.Agent;
+  readonly #agent: Agent;
 
   constructor(address: Address, closing: AbortSignal) {
     this.url = address.url;
@@ -141,6 +147,12 @@ export class Server {
     }
   }
 
+  /** Makes one brief attempt at a GET. */
+  async getOptional<Body>(path: string, shape: Shape, headers?: Headers): Promise<Body> {
+    const signal = AbortSignal.timeout(optionalTimeoutMs);
+    return (await this.#sendOnce<Body>(path, undefined, { shape, headers, signal })).body;
+  }
+
   /**
    * Returns what an unconfirmed attempt wrote, or undefined if the server has no record or lacks the endpoint.
    *
@@ -167,6 +179,7 @@ export class Server {
       let connected = false; // a failure before this becomes true proves that nothing was sent
       const cleanUp = () => {
         clearTimeout(timer);
+        options.signal?.removeEventListener("abort", giveUp);
         if (options.waitMs) this.#closing.removeEventListener("abort", giveUp);
       };
       const fail = (why: string) => {
@@ -178,6 +191,7 @@ export class Server {
       const giveUp = () => fail("the request timed out");
       const timer = setTimeout(giveUp, responseTimeoutMs + (options.waitMs ?? 0));
       if (options.waitMs) this.#closing.addEventListener("abort", giveUp);
+      options.signal?.addEventListener("abort", giveUp);
       request.on("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.name));
       request.on("socket", (socket) => {
         if (request.reusedSocket || !socket.connecting) connected = true;
@@ -212,7 +226,7 @@ export class Server {
 }
 
 /** Returns the body of a successful response from Pawl, or a Problem for any other response. */
-function parseResponse(url: string, response: http.IncomingMessage, text: string, shape: Shape): object | Problem {
+function parseResponse(url: string, response: IncomingMessage, text: string, shape: Shape): object | Problem {
   const status = response.statusCode ?? 0;
   const isSuccess = status < 300 && response.headers["content-type"]?.startsWith("application/json");
   let body: unknown;
@@ -236,7 +250,7 @@ function problemType(body: ProblemDocument): string {
   return body.title === undefined || body.title === type.replaceAll("-", " ") ? type : "";
 }
 
-function parseProblem(url: string, response: http.IncomingMessage, body: ProblemDocument): Problem {
+function parseProblem(url: string, response: IncomingMessage, body: ProblemDocument): Problem {
   const status = response.statusCode ?? 0;
   const type = problemType(body);
   if (problemTypes.includes(type)) {

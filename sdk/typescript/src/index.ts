@@ -17,4 +17,5 @@ export { Pawl } from "./client.js";
 export { Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable } from "./errors.js";
 export type { Call, Handler } from "./handler.js";
 export { Found, NotSent, Refused } from "./handler.js";
+export type { Recorded } from "./recorded.js";
 export type { Result } from "./result.js";

@@ -1,6 +1,6 @@
 // Validates and compares an action's details, and encodes results and reasons for the server.
 
-import { createHash } from "node:crypto";
+import { crypto } from "./builtins.js";
 import { Invalid } from "./errors.js";
 
 export type Details = Record<string, unknown>;
@@ -98,7 +98,7 @@ export function encodeResult(value: unknown): string {
   const text = isPlain ? value : stringify(value).replace(forbiddenCharacters, escapeCharacter);
   const size = Buffer.byteLength(text);
   if (size <= maxResultBytes) return text;
-  return JSON.stringify({ size, sha256: createHash("sha256").update(text).digest("hex") });
+  return JSON.stringify({ size, sha256: crypto.createHash("sha256").update(text).digest("hex") });
 }
 
 function escapeCharacter(character: string): string {

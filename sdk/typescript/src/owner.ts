@@ -6,7 +6,7 @@ import { Backoff } from "./clock.js";
 import { asProblem, Problem } from "./errors.js";
 import type { Kind } from "./handler.js";
 import { agrees } from "./json.js";
-import type { Operation, Outcome } from "./result.js";
+import { neverStarted, type Operation, type Outcome } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperation, isTask } from "./shapes.js";
 import { lookUp, observe, outcome, perform, Task, type TaskBody } from "./task.js";
@@ -162,7 +162,7 @@ export class Owner {
       const options = { shape: isTask, noRetry: true };
       const { body, stopwatch } = await this.#session.server.send<TaskBody>(path, { token: terms.token }, options);
       this.#mayHoldPermit = true;
-      this.#task = new Task(body, stopwatch);
+      this.#task = new Task(body, stopwatch, this.#task.requestId);
       return undefined;
     } catch (error) {
       const problem = asProblem(error);
@@ -192,7 +192,7 @@ export class Owner {
       return this.#escalate("a call may have reached the provider, which doesn't promise to recognize its key");
     }
     if (reason === "call_window_over") {
-      const failure = outcome("failed", "never started: the time for provider calls is over");
+      const failure = outcome("failed", neverStarted);
       // If no permit is outstanding, the server recorded the failure when it rejected the request.
       return this.#mayHoldPermit ? this.#report(failure) : { ...this.#task.operation, ...failure };
     }

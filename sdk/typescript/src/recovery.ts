@@ -9,6 +9,7 @@ import { typeName } from "./json.js";
 import { Owner } from "./owner.js";
 import type { Operation } from "./result.js";
 import { type Session, waitWithTimeout } from "./session.js";
+import { warnOfMismatches } from "./settings.js";
 import { withList } from "./shapes.js";
 import { lookUp, observe, Task, type TaskBody } from "./task.js";
 
@@ -41,6 +42,7 @@ export class Recovery {
         await this.#startDueTasks({ noRetry: true });
         backoff = new Backoff(pollIntervalMs, 60_000);
         failing = false;
+        await warnOfMismatches(this.#session, this.#kind);
       } catch (error) {
         const problem = error instanceof Problem ? error : new Problem("internal", typeName(error));
         if (!failing || !problem.isTemporary) {

@@ -1,6 +1,6 @@
 // The protocol behind Action.ask, once, status, and withdraw.
 
-import { randomUUID } from "node:crypto";
+import { crypto } from "./builtins.js";
 import { Backoff, Stopwatch } from "./clock.js";
 import { asProblem, Invalid, Problem, toPublicError, Unavailable } from "./errors.js";
 import type { Kind } from "./handler.js";
@@ -17,14 +17,17 @@ import {
   refused,
   waiting,
   wasReleased,
+  withDecider,
 } from "./result.js";
 import type { Session } from "./session.js";
+import { warnOfMismatches } from "./settings.js";
 import { grantOrReview, isOperation, isReview, isTask, type Shape } from "./shapes.js";
 import { Task, type TaskBody } from "./task.js";
 
 const reclaimEndpoint = "/v1/tasks/reclaim";
 const maxLongPollMs = 20_000; // many proxies time out after 30 seconds
 const maxAdmissionDelayMs = 31_000; // how late an unconfirmed admission can still arrive; the server's default lease
+const maxTimerMs = 2 ** 31 - 1;
 const callWindowMs = 600_000; // how long after admission a provider call may start; the server's default
 
 export interface RequestOptions {
@@ -59,6 +62,8 @@ export class Request {
   #reject: (error: unknown) => void = () => {};
   #stoppedWaiting = false; // the caller has its response, or has aborted
   #awaitsOutcome = false;
+  #currentPoll: AbortController | undefined;
+  #approval: Result | undefined; // the state of the approved request, if it could be read
   // Whether the server has the approval request or its operation. If so, the action may run despite a later error.
   #existsOnServer = false;
 
@@ -81,8 +86,11 @@ export class Request {
     this.#waitMs = waitMs;
   }
 
-  /** Runs steps, and returns their first response. The steps can continue after that. */
-  async run(steps: () => Promise<void>): Promise<Result | undefined> {
+  /** Runs steps, and returns their first response. The steps can continue after that, and after the deadline. */
+  async run(steps: () => Promise<void>, deadlineMs = Infinity): Promise<Result | undefined> {
+    const text = "there was no result before the deadline, and the action may still run; retry with the same ID";
+    const limitMs = deadlineMs + this.#waitMs;
+    const timer = limitMs <= maxTimerMs ? setTimeout(() => this.#reject(new Unavailable(text)), limitMs) : undefined;
     const onAbort = () => this.#reject(this.#signal?.reason);
     this.#signal?.addEventListener("abort", onAbort);
     try {
@@ -93,6 +101,8 @@ export class Request {
       });
     } finally {
       this.#stoppedWaiting = true;
+      this.#currentPoll?.abort();
+      clearTimeout(timer);
       this.#signal?.removeEventListener("abort", onAbort);
     }
   }
@@ -109,26 +119,34 @@ export class Request {
   async ask(details: Details, why: string | undefined): Promise<void> {
     const { server } = this.#session;
     const submission = { id: this.#id, intent: { kind: this.#kind.name, details }, why, caller: this.#caller };
+    await warnOfMismatches(this.#session, this.#kind);
+    let review: Review | undefined;
     try {
       for (;;) {
         const { body } = await server.send<Review>("/v1/approvals", submission, { shape: grantOrReview(this.#id) });
         this.#existsOnServer = true;
         if (!isReview(body)) break;
         const path = `/v1/approvals/${body.operation_id}`;
-        const review = await this.#poll<Review>(path, isReview, (r) => r.status !== "waiting");
+        review = await this.#poll<Review>(path, isReview, (r) => r.status !== "waiting");
         // Resubmitting an expired request would renew it.
         if (!review || review.status === "expired") return this.#resolve(fromReview(review ?? body, server.url));
       }
     } catch (error) {
       const problem = asProblem(error);
       if (problem.reason !== "revoked" && !problem.is("expired")) throw problem;
-      return this.#resolve(refused(problem.message));
+      return this.#resolve(await this.#explainRefusal(problem));
     }
+    // The approver's name isn't worth failing for.
+    review ??= await server
+      .getOptional<Review>(this.#reviewPath(), isReview, this.#identityHeaders())
+      .catch(() => undefined);
+    this.#approval = review && fromReview(review, server.url);
     // Including the intent saves the server from reading it from the grant.
     await this.#execute({ under: { grant: this.#id }, intent: submission.intent, caller: this.#caller });
   }
 
-  once(details: Details): Promise<void> {
+  async once(details: Details): Promise<void> {
+    await warnOfMismatches(this.#session, this.#kind);
     const intent = { kind: this.#kind.name, details };
     return this.#execute({ under: { key: this.#id }, intent, caller: this.#caller });
   }
@@ -161,10 +179,21 @@ export class Request {
     }
   }
 
+  /** Returns the result for a request that has ended. Only the request itself shows how, and who ended it. */
+  async #explainRefusal(problem: Problem): Promise<Result> {
+    const result = refused(problem.is("expired") ? "expired" : "revoked", problem.message);
+    const review = await this.#fetchReview().catch(() => undefined);
+    const ended = review && fromReview(review, this.#session.server.url);
+    return ended?.status === "refused" ? { ...ended, text: result.text } : result;
+  }
+
   #fetchReview(): Promise<Review | undefined> {
+    return this.#fetch(this.#reviewPath(), isReview);
+  }
+
+  #reviewPath(): string {
     // Escape slashes and dots, so that an ID such as ".." can't select another path.
-    const name = encodeURIComponent(this.#id).replaceAll(".", "%2E");
-    return this.#fetch(`/v1/approvals/${name}`, isReview);
+    return `/v1/approvals/${encodeURIComponent(this.#id).replaceAll(".", "%2E")}`;
   }
 
   /** Fetches an approval request or an operation. Returns undefined if it doesn't exist or has another kind. */
@@ -200,13 +229,15 @@ export class Request {
       this.#session.releaseRecoveryHold(this);
       const problem = asProblem(error);
       if (problem.operation) return this.#respond(problem.operation); // an earlier request started it
-      if (problem.reason === "revoked") return this.#resolve(refused(problem.message));
+      if (problem.reason === "revoked") return this.#resolve(await this.#explainRefusal(problem));
       // The next ask either ends the request permanently or finds its operation.
-      if (problem.is("expired")) return this.#resolve(waiting("the approval has just expired"));
+      if (problem.is("expired")) {
+        return this.#resolve(waiting("expired", "the approval has just expired", this.#approval?.operationId));
+      }
       throw problem;
     }
     while (response) {
-      const task = new Task(response.body, response.stopwatch);
+      const task = new Task(response.body, response.stopwatch, this.#id);
       const owner = new Owner(this.#session, this.#kind, task, start, (operation) => this.#respond(operation));
       this.#respond(await owner.run(this));
       response = owner.releasedTask ? await this.#reacquire(request) : undefined;
@@ -221,7 +252,7 @@ export class Request {
    * The random Pawl-Attempt header lets the server recognize the attempt that created the operation.
    */
   async #admit(request: object): Promise<Response<TaskBody>> {
-    const headers = { "Pawl-Attempt": randomUUID() };
+    const headers = { "Pawl-Attempt": crypto.randomUUID() };
     let cause: Problem;
     try {
       return await this.#session.server.send("/v1/tasks", request, {
@@ -278,12 +309,13 @@ export class Request {
 
   /** Responds with the operation's state once it is settled or the caller's wait ends. It doesn't block. */
   #respond(operation: Operation): void {
-    const result = fromOperation(operation);
+    const read = (body: Operation) => withDecider(fromOperation(body), this.#approval?.decidedBy);
+    const result = read(operation);
     if (isSettled(result)) {
       this.#resolve(result);
     } else if (!this.#awaitsOutcome) {
       this.#awaitsOutcome = true;
-      this.#runInBackground(this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, fromOperation));
+      this.#runInBackground(this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, read));
     }
   }
 
@@ -311,7 +343,9 @@ export class Request {
       const waitMs = longPoll ? Math.max(Math.floor(Math.min(this.#waitLeftMs(), maxLongPollMs)), 0) : 0;
       const query = waitMs ? `?wait=${waitMs}ms` : "";
       try {
-        const options = { shape, headers: this.#identityHeaders(), noRetry: true, waitMs };
+        this.#currentPoll = new AbortController();
+        const { signal } = this.#currentPoll;
+        const options = { shape, headers: this.#identityHeaders(), noRetry: true, waitMs, signal };
         const { body } = await this.#session.server.send<Body>(path + query, undefined, options);
         if (isDone(body)) return body;
       } catch (error) {

@@ -6,7 +6,7 @@ import { decodeResult } from "./json.js";
  * The state of one action.
  *
  * The status is one of these:
- * - "done": the action succeeded, and value is what its function returned.
+ * - "done": the action succeeded, and value is what its function returned, after a JSON round trip.
  * - "refused": nothing happened. The request was denied, withdrawn, or expired, or the provider declined the call.
  * - "waiting": nothing has run yet, usually because approval is pending. Retry with the same ID.
  * - "unknown": the action is running, or its outcome isn't known yet. Retry with the same ID.
@@ -14,16 +14,41 @@ import { decodeResult } from "./json.js";
 export type Result<V = unknown> = {
   /** A description of the status, for a user or a language model. */
   text: string;
-  /** Identifies the action in the console and in commands. It is undefined if the server rejected the request. */
+  /** Identifies the action in the console and in commands. It is undefined if the server didn't disclose it. */
   operationId?: string;
   /** The URL of the approval page. It is set only if approval is pending and the server has a console. */
   link?: string;
+  /** Why the action isn't done, for code to branch on. For example, an approver "denied" it, or it "failed". */
+  reason?: Reason;
+  /** The user who gave the final approval, or who denied or withdrew the request. */
+  decidedBy?: string;
 } & ({ status: "done"; value: V } | { status: "waiting" | "refused" | "unknown"; value?: undefined });
+
+export type Reason =
+  | "approval_pending"
+  | "approved"
+  | "not_sent"
+  | "denied"
+  | "withdrawn"
+  | "revoked"
+  | "expired"
+  | "never_started"
+  | "failed"
+  | "running"
+  | "recovering"
+  | "needs_reconciliation";
+
+export const neverStarted = "never started: the time for provider calls is over";
 
 export type Outcome = { status: string; result?: string; reason?: string };
 export type Operation = Outcome & { id: string; kind: string; result_base64?: string };
 /** The API's representation of an approval request. */
-export type Review = Operation & { operation_id: string; link?: string };
+export type Review = Operation & {
+  operation_id: string;
+  link?: string;
+  approved?: string[];
+  events?: { what: string; source?: string }[];
+};
 
 export function isSettled(result: Result): boolean {
   return result.status === "done" || result.status === "refused";
@@ -40,33 +65,50 @@ export function fromOperation(operation: Operation): Result {
     const text = operation.result || Buffer.from(operation.result_base64 ?? "", "base64").toString();
     return { status: "done", text: text ? `Done: ${text}` : "Done.", value: decodeResult(text), operationId };
   }
-  if (status === "failed" || status === "revoked") return refused(reason || status, operationId);
-  if (wasReleased(operation)) return waiting(reason ?? "", operationId);
-  let state = "The outcome isn't known, and an operator must determine it.";
-  if (status === "admitted") state = "The action is running.";
-  if (status === "unknown") state = "The outcome isn't known yet.";
-  return { status: "unknown", text: `${state} Ask again with the same ID, never with a new one.`, operationId };
+  if (status === "failed" || status === "revoked") {
+    return refused(reason?.startsWith(neverStarted) ? "never_started" : status, reason || status, operationId);
+  }
+  if (wasReleased(operation)) return waiting("not_sent", reason ?? "", operationId);
+  if (status === "admitted") return unknown("running", "The action is running.", operationId);
+  if (status === "unknown") return unknown("recovering", "The outcome isn't known yet.", operationId);
+  return unknown("needs_reconciliation", "The outcome isn't known, and an operator must determine it.", operationId);
 }
 
 /** Converts a review. server is the base URL for its link, which is relative if the server doesn't know its URL. */
 export function fromReview(review: Review, server: string): Result {
   const { operation_id: id, status, reason } = review;
   if (status === "waiting") {
-    const result = waiting("the request waits for approval", id);
+    const result = waiting("approval_pending", "the request waits for approval", id);
     return review.link ? { ...result, link: new URL(review.link, server).href } : result;
   }
-  if (status === "approved") return waiting("the request is approved, and the action is about to start", id);
-  if (status === "denied" || status === "withdrawn" || status === "expired") {
-    const how = status === "expired" ? "has expired" : `was ${status}`;
-    return refused(reason ? `the request ${how}: ${reason}` : `the request ${how}`, id);
+  const why = reason ? `: ${reason}` : "";
+  if (status === "expired") return refused(status, `the request has expired${why}`, id);
+  if (status === "denied" || status === "withdrawn") {
+    const result = refused(status, `the request was ${status}${why}`, id);
+    const last = review.events?.at(-1);
+    // The server has one status for a withdrawal and a revocation.
+    if (status === "withdrawn" && last?.what !== "withdrawn") return { ...result, reason: "revoked" };
+    return withDecider(result, last?.source);
   }
-  return fromOperation({ ...review, id });
+  const result =
+    status === "approved"
+      ? waiting(status, "the request is approved, and the action is about to start", id)
+      : fromOperation({ ...review, id });
+  return withDecider(result, review.approved?.at(-1));
 }
 
-export function refused(why: string, operationId?: string): Result {
-  return { status: "refused", text: `Nothing happened: ${why}`, operationId };
+export function withDecider(result: Result, decidedBy: string | undefined): Result {
+  return decidedBy ? { ...result, decidedBy } : result;
 }
 
-export function waiting(why: string, operationId?: string): Result {
-  return { status: "waiting", text: `Nothing has run yet: ${why}. Ask again with the same ID.`, operationId };
+export function refused(reason: Reason, why: string, operationId?: string): Result {
+  return { status: "refused", reason, text: `Nothing happened: ${why}`, operationId };
+}
+
+export function waiting(reason: Reason, why: string, operationId?: string): Result {
+  return { status: "waiting", reason, text: `Nothing has run yet: ${why}. Ask again with the same ID.`, operationId };
+}
+
+function unknown(reason: Reason, state: string, operationId: string): Result {
+  return { status: "unknown", reason, text: `${state} Ask again with the same ID, never with a new one.`, operationId };
 }

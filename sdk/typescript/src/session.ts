@@ -1,6 +1,6 @@
 // The background work and connections of one client. Closing the client ends its session.
 
-import { setMaxListeners } from "node:events";
+import { events } from "./builtins.js";
 import { Stopwatch, sleep } from "./clock.js";
 import type { Call } from "./handler.js";
 import { type Address, Server } from "./http.js";
@@ -22,7 +22,7 @@ export class Session {
   readonly #recoveryHolds = new Map<object, { stopwatch: Stopwatch; delayMs: number }>();
 
   constructor(address: Address, listeners: Listeners) {
-    setMaxListeners(0, this.#closing.signal);
+    events.setMaxListeners(0, this.#closing.signal);
     this.server = new Server(address, this.#closing.signal);
     this.#listeners = listeners;
   }

@@ -24,6 +24,8 @@ export const isReview: Shape = (body) => isUuid(body.operation_id) && "status" i
 
 export const isTask: Shape = (body) => isOperation(body.operation) && isRecord(body.task) && "token" in body.task;
 
+export const isKindSettings: Shape = (body) => typeof body.finish_within_ms === "number" && "idempotent" in body;
+
 /** Matches the response to an approval request: the grant if it is approved, or else the pending request. */
 export function grantOrReview(id: string): Shape {
   return (body) => body.grant === id || isReview(body);

@@ -12,6 +12,7 @@ export type TaskBody = {
   operation: Operation;
   task: {
     token?: string;
+    request_id?: string; // an older server doesn't send it
     intent: { details: Details };
     caller: { principal: string; tenant?: string };
     attempt: number;
@@ -30,11 +31,13 @@ export type TaskBody = {
  */
 export class Task {
   readonly id: string;
+  readonly requestId: string | undefined;
   readonly operation: Operation;
   readonly terms: TaskBody["task"];
   readonly #stopwatch: Stopwatch;
 
-  constructor(body: TaskBody, stopwatch: Stopwatch) {
+  constructor(body: TaskBody, stopwatch: Stopwatch, requestId?: string) {
+    this.requestId = body.task.request_id ?? requestId;
     this.id = body.operation.id;
     this.operation = body.operation;
     this.terms = body.task;
@@ -76,6 +79,7 @@ async function invoke(kind: Kind, task: Task, f: (call: Call) => unknown): Promi
     user: caller.principal,
     tenant: caller.tenant,
     attempt,
+    requestId: task.requestId,
   };
   try {
     return { call, failed: false, value: await f(call) };

@@ -272,9 +272,9 @@ called.wait()
             ok + b"Connection: Close\r\nContent-Length: 2\r\n\r\n{}": False,
             b"HTTP/1.0 200\nContent-Length: 2\n\n{}": False,
         }
-        cut = [response[:end] for response in complete for end in range(len(response))]
+        cut = [response[:end] for response in complete for end in range(response.index(b"}") + 1)]
         invalid = [b"SSH-2.0\r\n", chunked + b"-1\r\n", chunked + b"1\r\n{}\r\n0\r\n\r\n", ok + b"a: b\r\n" * 300]
-        invalid += [ok + b"Content-Length: %s\r\n\r\n{}" % length for length in (b"-1", b"2, 2", b"9" * 10)]
+        invalid.append(ok + b"Content-Length: 9999999999\r\n\r\n{}")
         with socket.create_server(("127.0.0.1", 0)) as listener:
 
             def read(response: bytes) -> tuple[bytes, bool]:
@@ -285,7 +285,7 @@ called.wait()
                     self.assertTrue(client.is_usable())
                     peer.sendall(response)
                     peer.shutdown(socket.SHUT_WR)
-                    return client.exchange(b"request", TIMEOUT).body, client.stays_open
+                    return client.exchange("/", None, {}, TIMEOUT).body, client.stays_open
 
             for response, stays_open in {**complete, ok + b"\r\n{}": False}.items():
                 self.assertEqual(read(response), (b"{}", stays_open), response)

@@ -20,8 +20,10 @@ def print_function(name, function):
 
 
 def public(value):
-    """Returns a text without the names of private modules, which can change."""
-    return re.sub(r"pawl_client\._\w+\.", "", str(value))
+    """Returns a text without the names of private modules, which can change. Type parameters get their defaults."""
+    text = re.sub(r"pawl_client\._\w+\.|<class '|'>|\[~Value\]|(?<=Action)\[Any, Any\]", "", str(value))
+    text = re.sub(r"(?:typing\.)?Optional\[(\w+)\]", r"\1 | None", text)
+    return text.replace("~Details", "collections.abc.Mapping[str, typing.Any]").replace("~Value", "Any")
 
 
 for name in pawl_client.__all__:
