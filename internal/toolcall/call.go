@@ -59,6 +59,11 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 		j = h.ensureJob(parsed.action, resolved.Review, attempt)
 	} else if err == nil && isOverdue(resolved.Review) {
 		j = h.jobOf(resolved.OperationID) // exists while this process waits for the tool
+		if j == nil {
+			// The job may have saved the outcome and ended since the request was read.
+			resolved.Review, err = h.backend.Review(ctx, resolved.OperationID, parsed.from.Caller)
+			err = rules.KeepUncertain(err) // [C2]
+		}
 	}
 	if c.Asked != nil {
 		c.Asked()

@@ -7,10 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawl-go/pawl/driver"
-
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"

@@ -217,7 +217,7 @@ func (w *world) proxy(flags ...string) *proxy {
 	o := w.options
 	args := []string{
 		"mcp", "--name=" + o.Name, "--wait=" + o.Wait.String(),
-		"--timeout=" + o.Timeout.String(), "--console=" + o.Console,
+		"--timeout=" + o.Timeout.String(), "--console=" + o.Console, fmt.Sprint("--forward-cancel=", o.ForwardCancel),
 	}
 	for flag, tools := range map[string][]string{
 		"--free":               o.Free,

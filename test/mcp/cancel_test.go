@@ -1,0 +1,76 @@
+package mcp_test
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+)
+
+var cancelWays = []string{"mcpgate", "stdio to command", "stdio to url", "stdio to url, old", "listen to command, old"}
+
+func TestClientStopsARunningTool(t *testing.T) { // [T4]
+	each(t, cancelWays, func(w *world) {
+		const small = `{"amount":"1.00"}`
+		w.autoApprove()
+		w.options.ForwardCancel = true
+		w.options.ErrorMeansFailed = []string{create}
+		w.options.Idempotent = []string{create}
+		a := w.agent()
+		w.hang()
+		ctx, cancel := context.WithCancel(w.Context())
+		defer cancel()
+		go func() { _, _ = a.CallTool(ctx, &mcp.CallToolParams{Name: create, Arguments: json.RawMessage(small)}) }()
+		w.await(&w.events, "hangs")
+		cancel()
+		w.await(&w.events, "canceled")
+		w.has(a.call("needs_reconciliation", create, small).text, "the client canceled the call")
+		a.call("succeeded", create, `{"amount":"2.00"}`)
+		w.ran(2)
+	})
+}
+
+// startOverdueCall returns an agent whose tool has exceeded its timeout. The tool succeeds when finish is called.
+func (w *world) startOverdueCall() (a *agent, finish func()) {
+	w.options.ForwardCancel = true
+	w.options.Timeout = time.Second
+	a = w.agent()
+	running, finish := context.WithCancel(w.Context())
+	w.during.Store(new(func(ctx context.Context) {
+		select {
+		case <-running.Done():
+		case <-ctx.Done():
+		}
+	}))
+	id := a.call("waiting", create, credit).id
+	w.approve(id)
+	w.awaitStatus("needs_reconciliation", id)
+	return a, finish
+}
+
+func TestOverdueToolSucceedsBeforeTheNextCall(t *testing.T) { // [T4]
+	each(t, cancelWays, func(w *world) {
+		a, finish := w.startOverdueCall()
+		w.approve(a.call("waiting", create, `{}`).id)
+		a.call("approved", create, `{}`)
+		w.has(a.call("needs_reconciliation", create, credit).text, "not done yet")
+		finish()
+		w.has(a.until("succeeded", create, credit).text, "cr_1")
+		a.until("succeeded", create, `{}`)
+		w.ran(2)
+	})
+}
+
+func TestOverdueToolDoesNotBlockShutdown(t *testing.T) {
+	each(t, cancelWays[:4], func(w *world) {
+		a, _ := w.startOverdueCall()
+		if w.is("mcpgate") {
+			a.stop()
+			return
+		}
+		w.ok(a.proxy.in.Close())
+		w.ok(a.proxy.wait())
+	})
+}
