@@ -88,3 +88,28 @@ func TestApproverSeesThatACallWasCanceled(t *testing.T) {
 		}
 	})
 }
+
+func TestApproverSeesThatTheAgentExited(t *testing.T) {
+	each(t, []string{"stdio to command, old", "listen to command, old"}, func(w *world) {
+		a := w.agent()
+		id := a.call("waiting", create, credit).id
+		w.equal("the agent", w.review(id).Agent, "agent")
+		w.ok(a.Close())
+		w.eventually("the mark", func() bool { return !w.review(id).ExitedAt.IsZero() })
+		w.agent().call("waiting", create, credit)
+		w.equal("unmarked after a retry", w.review(id).ExitedAt.IsZero(), true)
+	})
+}
+
+func TestExitBeforeTheRequestExistsIsRecorded(t *testing.T) {
+	each(t, []string{"stdio to command, old"}, func(w *world) {
+		p := w.proxy()
+		p.greet()
+		fmt.Fprintln(p.in, callOf(create))
+		w.ok(p.in.Close())
+		w.ok(p.wait())
+		for _, r := range w.requests() { // on a slow machine, the proxy can exit without creating the request
+			w.equal("unmarked", r.ExitedAt.IsZero(), false)
+		}
+	})
+}

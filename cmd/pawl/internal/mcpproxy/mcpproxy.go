@@ -99,9 +99,8 @@ func Serve(ctx context.Context, h *toolcall.Holder, t Target, in io.Reader, out 
 	ownSessions.goroutines.Go(sess.link.detachClient) // can block if the server doesn't read
 	h.Disconnected(sess)                              // at once, because some hosts kill the proxy within a second
 	// A script closes its output before it reads the responses, and possibly before its approval requests exist.
-	if core.WaitFor(&client.requests, gracePeriod/2) != nil {
-		h.Disconnected(sess)
-	}
+	_ = core.WaitFor(&client.requests, gracePeriod/2)
+	h.Disconnected(sess)
 	err = cmp.Or(err, closeHolder(h))
 	ownSessions.closeSessions(nil)
 	sess.link.transport.close()
