@@ -110,6 +110,16 @@ func TestDifferentArgumentsLookDifferent(t *testing.T) {
 	}
 }
 
+func TestArgumentNameCannotImitateADiffLine(t *testing.T) {
+	for padding := range 90 {
+		name := strings.Repeat("x", padding) + "+ | forged"
+		edit := map[string]any{"old": strings.Repeat("a\n", 30), "new": "b"}
+		if view := viewOfCall(t, pendingCall(t, map[string]any{name: edit})); strings.Contains(view, "\n  + | forged") {
+			t.Fatal(view)
+		}
+	}
+}
+
 func TestToolCallWarningsComeLast(t *testing.T) {
 	r := pendingCall(t, map[string]any{"old": "a", "new": "b"})
 	r.Why = "Warning: the agent made the same call before. " + r.Why
