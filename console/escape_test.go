@@ -8,9 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/readable"
-
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/readable"
 )
 
 func TestTextEscapesHTMLAndMarksMisleadingCharacters(t *testing.T) {
@@ -83,11 +82,11 @@ func TestDifferentDetailsRenderDifferently(t *testing.T) {
 	values := []string{
 		`1`, `"1"`, `9007199254740991`, `9007199254740990`, `""`, `"\"\""`, `null`, `"null"`, `true`, `{}`, `[]`,
 	}
+	longName := strings.Repeat("n", readable.MaxPathBytes)
 	for range 2 {
 		for _, value := range values {
 			values = append(values, "["+value+"]", `{"a":[{"a":1},{"a":`+value+`},{}]}`)
-			long := strings.Repeat("n", readable.MaxPathBytes)
-			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, long} {
+			for _, name := range []string{"", "a", "a.a", "0", "a[0]", `"a"`, longName} {
 				quoted, _ := json.Marshal(name)
 				values = append(values, fmt.Sprintf("{%s:%s}", quoted, value))
 			}

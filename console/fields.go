@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/rules"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // A field is one leaf value of an action's JSON details, prepared for display. Its Name is a path, such as

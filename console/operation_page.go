@@ -6,11 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pawl-go/pawl/internal/readable"
-
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
