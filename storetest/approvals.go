@@ -338,6 +338,9 @@ func checkLargestToolCall(f *fixture) {
 		s.Request.Ordered = `{"z":"` + content + `","a":1}`
 		s.Request.After = "earlier"
 		s.Request.CanceledAt = known.Now
+		s.Request.Agent = "host 1.0"
+		s.Request.Directory = "/srv/é"
+		s.Request.ExitedAt = known.Now
 		want = *s.Request
 	})
 	input := f.requestOp("large")
@@ -349,10 +352,16 @@ func checkLargestToolCall(f *fixture) {
 	for _, known := range append(page.Items, f.find(want.ID)) {
 		q := known.Request
 		f.wantEqual("After and CanceledAt", []any{q.After, q.CanceledAt}, []any{want.After, want.CanceledAt})
+		f.wantEqual("Agent, Directory, and ExitedAt",
+			[]any{q.Agent, q.Directory, q.ExitedAt}, []any{want.Agent, want.Directory, want.ExitedAt})
 		if q.Intent != intent || q.Ordered != want.Ordered || known.Operation.Intent != intent {
 			f.Errorf("the store has changed the details, their order, or those of the operation")
 		}
 	}
-	f.writeRequest(1, "large", func(s *driver.Step, _ driver.Known) { s.Request.CanceledAt = time.Time{} })
+	f.writeRequest(1, "large", func(s *driver.Step, _ driver.Known) {
+		s.Request.CanceledAt = time.Time{}
+		s.Request.ExitedAt = time.Time{}
+	})
+	f.wantEqual("ExitedAt is zero again", f.find(want.ID).Request.ExitedAt.IsZero(), true)
 	f.wantEqual("CanceledAt is zero again", f.find(want.ID).Request.CanceledAt.IsZero(), true)
 }

@@ -60,6 +60,25 @@ func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 	p.submit("decision", "approve").says(200, resolved)
 }
 
+func TestToolCallPageShowsADiffAndTheAgentsExit(t *testing.T) {
+	s := newSite(t)
+	call := toolCall(`{"oldText":"[db]\nlimit = 10\n","newText":"[db]\nlimit = <b>90\u202e\n"}`)
+	w, _ := s.as("alice").Ask(s.Context(), api.Ask{ID: "edit", Intent: call, Agent: "<i>host", Directory: "/srv/shop"})
+	s.ids["edit"] = w.OperationID
+	bob := s.signIn("bob")
+	p := bob.get("requests/{edit}").says(200, "<i>host self-reported", "/srv/shop", "!exited")
+	const changed = `(?s)class="removed">.*?(limit = 10).*?class="added">[^\n]*?&lt;b&gt;90[^\n]*?202E`
+	if p.all(changed) == nil {
+		t.Errorf("the page has no escaped diff:\n%s", p.Body)
+	}
+
+	_, _ = s.as("alice").Ask(s.Context(), api.Ask{ID: "edit", Intent: call, Exited: true}) // it still waits
+	bob.get("").says(200, "agent exited; approving still runs it")
+	bob.get("requests/{edit}").says(200, "The agent exited", "!canceled")
+	s.answer("bob", "edit", true, "")
+	bob.get("requests/{edit}").says(200, "!exited")
+}
+
 func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
 	s := newSite(t)
 	var want []string

@@ -339,3 +339,27 @@ func TestResponseAfterTheTimeout(t *testing.T) {
 		w.ran(1)
 	})
 }
+
+func TestNotificationStreamReconnectsAfterTemporaryErrors(t *testing.T) {
+	each(t, []string{"stdio to url, old"}, func(w *world) {
+		var attempts atomic.Int32
+		w.remote(func(out http.ResponseWriter, r *http.Request, _ rpc) bool {
+			if r.Method != http.MethodGet {
+				return false
+			}
+			switch attempts.Add(1) {
+			case 1:
+				out.WriteHeader(http.StatusBadGateway)
+			case 2:
+				out.WriteHeader(http.StatusConflict)
+			default:
+				out.Header().Set("Content-Type", "text/event-stream")
+				fmt.Fprint(out, `data: {"jsonrpc":"2.0","method":"notifications/tools/list_changed"}`+"\n\n")
+			}
+			return true
+		})
+		p := w.proxy()
+		p.greet()
+		w.has(p.line(), "list_changed")
+	})
+}

@@ -24,7 +24,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// screen is a command at a pseudoterminal.
+// screen is a command at a pseudoterminal of 100 columns and 30 rows.
 type screen struct {
 	*world
 	command *exec.Cmd
@@ -37,6 +37,7 @@ func (w *world) onScreen(args ...string) *screen {
 	var number int
 	w.ok(must(outside.SyscallConn()).Control(func(fd uintptr) { // Fd would turn deadlines off
 		w.ok(unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0))
+		w.ok(unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Col: 100, Row: 30}))
 		number = int(must(unix.IoctlGetUint32(int(fd), unix.TIOCGPTN)))
 	}))
 	inside := must(os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0))
@@ -87,11 +88,11 @@ func TestWatchOnALaptop(t *testing.T) {
 		for _, account := range []string{`one\ntwo`, "b", "c", "d", "e"} {
 			ids = append(ids, a.call("waiting", create, `{"account":"`+account+`"}`).id)
 		}
-		s.shows("1 | one\r\n  2 | two\r\n", ids[0], prompt)
+		s.shows(ids[0], "1 | one\r\n  2 | two\r\n", prompt)
 		s.types("\n")
 		s.shows(`"`+ids[0]+`" is still pending`, ids[1], prompt)
 
-		s.types("y\n")
+		s.types("ye\n")
 		s.shows("No decision was recorded", prompt)
 		s.types("No, the wrong account\nyes\n") // the second line comes before its request
 		s.shows(`"`+ids[1]+`" is denied by you`, ids[2], prompt)
@@ -109,6 +110,48 @@ func TestWatchOnALaptop(t *testing.T) {
 		w.ran(1)
 		w.ok(s.command.Process.Signal(os.Interrupt))
 		s.shows("interrupted")
+	})
+}
+
+// visibleAtPrompt waits for the next prompt, and returns the rows that are then on the screen.
+func (s *screen) visibleAtPrompt() string {
+	rows := strings.Split(s.shows(prompt), "\r\n")
+	for _, row := range rows {
+		s.equal("fits in one row: "+row, len(row) <= 100, true)
+	}
+	return strings.Join(rows[max(0, len(rows)-30):], "\n")
+}
+
+func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		const bell = "\a"
+		w.onLaptop()
+		a := w.agent()
+		s := w.onScreen("approvals", "--watch")
+		var old string
+		for n := range 24 {
+			old += fmt.Sprintf("limit_%d = 10\n", n)
+		}
+		a.call("waiting", create, fmt.Sprintf(`{"path":"a.ini","edits":[{"oldText":%q,"newText":%q}]}`,
+			old, strings.Replace(old, "limit_4 = 10", "limit_4 = 90", 1)))
+		s.shows(bell)
+		w.has(s.visibleAtPrompt(), create, "self-reported", `"a.ini"`, "- | limit_4 = 10\n  + | limit_4 = 90\n")
+		s.types("n\n")
+		s.shows("is denied by you")
+
+		sql := `INSERT INTO "archive" SELECT ` + strings.Repeat("customer_id, ", 29) +
+			`1 FROM orders; DELETE FROM orders;`
+		id := a.call("waiting", create, fmt.Sprintf(`{"sql":%q,"fail":1}`, sql)).id
+		s.shows(bell)
+		w.has(s.visibleAtPrompt(), create, `INSERT INTO "archive"`, "DELETE FROM orders;")
+		s.types("y\n")
+		s.shows("is approved by you", "Unknown outcome: "+id, "If it didn't:", "pawl ")
+		w.runPawl(0, strings.Fields(s.shows("\n"))...)
+
+		a.call("waiting", create, credit)
+		s.shows(bell, prompt)
+		w.ok(a.proxy.in.Close())
+		s.shows("The agent has exited", prompt)
 	})
 }
 
