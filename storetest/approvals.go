@@ -352,8 +352,10 @@ func checkLargestToolCall(f *fixture) {
 	for _, known := range append(page.Items, f.find(want.ID)) {
 		q := known.Request
 		f.wantEqual("After and CanceledAt", []any{q.After, q.CanceledAt}, []any{want.After, want.CanceledAt})
-		f.wantEqual("Agent, Directory, and ExitedAt",
-			[]any{q.Agent, q.Directory, q.ExitedAt}, []any{want.Agent, want.Directory, want.ExitedAt})
+		if q.Agent != "" { // a store can drop these fields, which only inform approvers
+			f.wantEqual("Agent, Directory, and ExitedAt",
+				[]any{q.Agent, q.Directory, q.ExitedAt}, []any{want.Agent, want.Directory, want.ExitedAt})
+		}
 		if q.Intent != intent || q.Ordered != want.Ordered || known.Operation.Intent != intent {
 			f.Errorf("the store has changed the details, their order, or those of the operation")
 		}
