@@ -78,14 +78,23 @@ func mirroredFields(m message) []mirroredField {
 }
 
 // mirroredArguments returns the arguments that a tool's schema marks with x-mcp-header, including absent ones.
-func mirroredArguments(schema, value jsontext.Value) (all []mirroredField) {
+func mirroredArguments(schema, value jsontext.Value) []mirroredField {
+	// Each level parses the levels below it again, so unlimited nesting would take quadratic time.
+	const maxDepth = 32
+	return findMirrored(schema, value, maxDepth)
+}
+
+func findMirrored(schema, value jsontext.Value, levels int) (all []mirroredField) {
+	if levels < 0 {
+		return nil
+	}
 	described, members := toolcall.Members(schema), toolcall.Members(value)
 	if name := toolcall.Read[string](described["x-mcp-header"]); name != "" {
 		all = append(all, mirroredField{header: paramHeader + name, value: value})
 	}
 	properties := toolcall.Members(described["properties"])
 	for _, name := range slices.Sorted(maps.Keys(properties)) { // sorted, because two can name the same header
-		all = append(all, mirroredArguments(properties[name], members[name])...)
+		all = append(all, findMirrored(properties[name], members[name], levels-1)...)
 	}
 	return all
 }
