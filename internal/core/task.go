@@ -332,7 +332,7 @@ func (g *Gate) HandOverTask(ctx context.Context, token rules.Token, reason strin
 	reason = rules.Outcome{Reason: reason}.Bounded().Reason
 	op, _, err := g.changeVisible(ctx, ownership.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if ownership.Owns(o) && o.Status == driver.NeedsReconciliation {
-			return driver.Change{}, nil
+			return rules.HandOverAgain(o, ownership, reason, now), nil
 		}
 		return rules.HandOver(o, ownership, reason, now)
 	})

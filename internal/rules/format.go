@@ -79,3 +79,6 @@ const (
 	keyRetentionPrefix = "the retention of keys of " // precedes a kind in place of a setting
 	storeRetention     = "RetainOperations"          // a setting, and the value of a kind without its own period
 )
+
+// ToolOverdue is the reason of a tool call whose proxy still waits for the tool after the timeout.
+const ToolOverdue = "the tool was still running at its timeout"

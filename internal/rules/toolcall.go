@@ -3,6 +3,7 @@ package rules
 import (
 	"bytes"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -58,4 +59,15 @@ func ToolLabel(s string) string {
 		return s
 	}
 	return strings.ToValidUTF8(s[:MaxToolLabel-len(cut)], "") + cut
+}
+
+// HandOverAgain returns the change for an owner that escalates op a second time. That is normally a retry, and changes
+// nothing. If op is an overdue tool call, the new reason records how the tool ended, so that other proxies stop waiting
+// for it [T1].
+func HandOverAgain(op driver.Operation, owner Owner, reason string, now time.Time) driver.Change {
+	c := changeBuilder{next: op, now: now}
+	if IsToolKind(op.Intent.Kind) && op.Reason == ToolOverdue && reason != ToolOverdue {
+		c.escalate(owner, reason)
+	}
+	return c.build()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -25,7 +26,7 @@ const (
 // isOverdue reports whether a tool was left running at its timeout, and no outcome has been recorded since. Only the
 // process that called the tool knows whether it is still running.
 func isOverdue(r approvals.Review) bool {
-	return statusOf(r) == driver.NeedsReconciliation && r.Reason == overdueReason
+	return statusOf(r) == driver.NeedsReconciliation && r.Reason == rules.ToolOverdue
 }
 
 // mayAdopt reports whether j, which is next in its queue and has had no call from a client, may run in this process.

@@ -10,6 +10,10 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // otherProcess returns a world with the same store and options, and its own holder and MCP server. Stop it afterward.
@@ -114,7 +118,41 @@ func TestIdleProcessAdoptsNothingWhileAToolRuns(t *testing.T) { // [T1]
 	}
 }
 
-func TestCallAfterAnOverdueOneIsAdoptedEventually(t *testing.T) { // [Q9]
+// killedWhileOverdue is the backend of a process that can't record how its overdue tool ended.
+type killedWhileOverdue struct{ Backend }
+
+func (b killedWhileOverdue) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
+	if r.Outcome.Reason != rules.ToolOverdue {
+		return api.Operation{}, rules.NotFound()
+	}
+	return b.Backend.ReportTask(ctx, id, r)
+}
+
+func TestCallAfterAnOverdueOneIsAdopted(t *testing.T) { // [Q9]
+	for _, killed := range []bool{false, true} {
+		inWorld(t, func(w *world) {
+			w.options.ForwardCancel = true
+			if killed {
+				w.wrap = func(b Backend) Backend { return killedWhileOverdue{b} }
+			}
+			w.respondWhenCanceled(nil, context.Canceled)
+			ids, _ := w.askInOrder(2)
+			w.approve(ids...)
+			w.pass(3 * time.Minute)
+			w.behave(nil)
+			w.wrap = nil
+			w.start()
+			w.pass(2 * adoptionGrace)
+			if killed {
+				w.equal("the later call at first", w.review(ids[1]).Status, "approved")
+				w.pass(overdueGrace)
+			}
+			w.equal("the later call", w.review(ids[1]).Status, "succeeded")
+		})
+	}
+}
+
+func TestResolvingAnOverdueCallUnblocksTheNext(t *testing.T) { // [T4]
 	inWorld(t, func(w *world) {
 		w.options.ForwardCancel = true
 		w.respondWhenCanceled(nil, context.Canceled)
@@ -122,8 +160,9 @@ func TestCallAfterAnOverdueOneIsAdoptedEventually(t *testing.T) { // [Q9]
 		w.approve(ids...)
 		w.pass(3 * time.Minute)
 		w.behave(nil)
-		w.start()
-		w.pass(overdueGrace + time.Minute)
+		failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "it hangs", MayStillRun: true}
+		must(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, failed))
+		w.pass(2 * time.Second)
 		w.equal("the later call", w.review(ids[1]).Status, "succeeded")
 	})
 }

@@ -38,7 +38,7 @@ func (h *Holder) cancelTask(s Server, id jsontext.Value) {
 // An overdueError reports that a request has reached the timeout and is still in flight.
 type overdueError struct{ response <-chan callResult }
 
-func (*overdueError) Error() string { return overdueReason }
+func (*overdueError) Error() string { return rules.ToolOverdue }
 
 // toolServer returns the server for the requests of j's tool call. With Options.ForwardCancel, only running can cancel
 // a request. If the request's own context times out, the error is an *overdueError.
@@ -73,18 +73,39 @@ func (h *Holder) toolServer(running context.Context, j *job) Server {
 	}
 }
 
-// awaitOverdue waits until an overdue tool responds, is canceled, or loses its connection, and saves the outcome if it
-// is then known. The job keeps its turn meanwhile. awaitOverdue returns res with the response.
+// awaitOverdue waits until an overdue tool responds, is canceled, or loses its connection, and saves how it ended. The
+// job keeps its turn meanwhile. awaitOverdue returns res with the response.
 func (h *Holder) awaitOverdue(j *job, t api.Task, res callResult, overdue *overdueError) callResult {
 	defer j.update(func(s *jobStatus) { s.overdue = false })
-	response := <-overdue.response
+	response, resolved := h.awaitResponse(j, overdue)
 	res.result = response.result
 	res.err = response.err
 	h.cacheResponse(j, res)
-	if out := h.outcomeOf(j, t, res); out.Status == api.Succeeded || out.Status == api.Failed {
+	out := h.outcomeOf(j, t, res)
+	if out.Status != api.Succeeded && out.Status != api.Failed {
+		out.Status = api.NeedsReconciliation
+	}
+	if !resolved || out.Status == api.Succeeded {
 		h.reportLateOutcome(j, t, out)
 	}
 	return res
+}
+
+// awaitResponse returns an overdue tool's response. If an operator resolves the call first, it cancels the tool, which
+// would otherwise block later calls although no client can cancel it anymore.
+func (h *Holder) awaitResponse(j *job, overdue *overdueError) (_ callResult, resolved bool) {
+	for {
+		select {
+		case response := <-overdue.response:
+			return response, false
+		case <-time.After(idlePollInterval):
+		}
+		if r, err := h.backend.Review(h.lifetime, j.operation, j.from.Caller); err == nil && statusOf(r).Settled() {
+			j.update(func(s *jobStatus) { s.setRequest(r) })
+			j.cancelTool(nil)
+			return <-overdue.response, true
+		}
+	}
 }
 
 // maxLateCalls limits the number of canceled calls whose responses the holder waits for at once.

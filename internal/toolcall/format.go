@@ -137,6 +137,3 @@ func parseRPCErrorCode(reason string) (code int64) {
 	_, _ = fmt.Sscanf(reason, rules.ToolServerError+"code %d:", &code) // other reasons have none
 	return code
 }
-
-// overdueReason is the stored reason of an overdue call, by which other processes recognize it.
-const overdueReason = "the tool was still running at its timeout"

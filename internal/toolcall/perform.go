@@ -110,7 +110,7 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 // another process [T4].
 func (h *Holder) outcomeOf(j *job, task api.Task, res callResult) api.Outcome {
 	if _, overdue := errors.AsType[*overdueError](res.err); overdue {
-		return newOutcome(api.NeedsReconciliation, overdueReason)
+		return newOutcome(api.NeedsReconciliation, rules.ToolOverdue)
 	}
 	out := h.classifyResult(j.tool, task.Task.MayHaveBeenCalled, res)
 	if j.isCanceled() && out.Status != api.Succeeded {
