@@ -39,7 +39,7 @@ func (a *scriptedAgent) start(ctx context.Context, s *timeline, store, ledger st
 		return err
 	}
 	a.proxy = exec.CommandContext(ctx, binary, "mcp", "--store", "sqlite:"+store,
-		"--name", "billing", "--idempotent", "create_credit",
+		"--forward-cancel", "--name", "billing", "--idempotent", "create_credit",
 		"--wait", "300ms", "--timeout", "2s", "--", binary, "demo-tools", ledger)
 	// Remove Pawl's variables, so that the demo never uses the user's own store.
 	a.proxy.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") })

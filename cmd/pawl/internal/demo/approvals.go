@@ -22,7 +22,7 @@ import (
 
 const approvalsIntro = `An AI agent can create credits with a tool of the MCP server "billing". Pawl stands between them:
 
-  pawl mcp --idempotent create_credit -- billing
+  pawl mcp --forward-cancel --idempotent create_credit -- billing
 
 The agent is a script. Pawl and billing are real processes.
 
@@ -223,7 +223,7 @@ func (s *approvalsDemo) printSummary(ctx context.Context) error {
 		}
 	}
 	fmt.Printf("\nRequests: %d. Approved: %d. Credits: %d.\n", len(s.requests), succeeded, s.countCredits())
-	fmt.Println("\nFor your own agent, put pawl mcp -- before the command of its MCP server.")
+	fmt.Println("\nFor your own agent, put pawl mcp --forward-cancel -- before the command of its MCP server.")
 	if succeeded != s.countCredits() {
 		return errors.New("billing must have one credit for each approval")
 	}
