@@ -76,8 +76,8 @@ conformance: ## pawl mcp with MCP's conformance suite, the filesystem server, an
 
 hosts: ## install four hosts of agents, and run pawl mcp in each with a scripted model; also a day of 225 calls; needs micromamba
 	examples/agents/setup
-	test/hosts/setup servers programs
-	PAWL_HOSTS=1 PAWL_REQUIRE_ALL=1 go test -count=1 -v -timeout 30m -parallel 16 ./test/hosts
+	test/hosts/setup servers database programs
+	PAWL_HOSTS=1 PAWL_REQUIRE_ALL=1 go test -count=1 -v -timeout 30m -parallel 18 ./test/hosts
 
 race: ## the tests of packages whose goroutines share memory, with the race detector
 ifeq ($(HAS_RACE),)

@@ -37,8 +37,9 @@ func Example() {
 	desk, err := approvals.New(ctx, gate, approvals.Rule{Kind: "mcp.call"})
 	check(err)
 	held, err := mcpgate.New(ctx, server, gate, desk, mcpgate.Options{
-		Name: "billing",
-		Wait: 100 * time.Millisecond,
+		Name:          "billing",
+		ForwardCancel: true,
+		Wait:          100 * time.Millisecond,
 	})
 	check(err)
 	defer held.Close()

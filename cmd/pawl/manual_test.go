@@ -69,13 +69,18 @@ func commandsIn(t *testing.T, text string) (all [][]string) {
 			}
 		case "json":
 			var host struct {
-				MCPServers map[string]struct{ Args []string }
+				MCPServers map[string]struct {
+					Command string
+					Args    []string
+				}
 			}
 			if err := json.Unmarshal([]byte(code), &host); err != nil {
 				t.Errorf("%v in:\n%s", err, code)
 			}
 			for _, server := range host.MCPServers {
-				all = append(all, server.Args)
+				if server.Command == "pawl" {
+					all = append(all, server.Args)
+				}
 			}
 		}
 	}

@@ -5,6 +5,8 @@ package hosts
 import (
 	"bufio"
 	"crypto/rand"
+	"database/sql"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	_ "modernc.org/sqlite"
 
 	"github.com/pawl-go/pawl/approvals"
 )
@@ -27,7 +31,7 @@ func TestGuideInHosts(t *testing.T) {
 
 		requests := u.requests()
 		if len(requests) != 2 {
-			u.Errorf("there are %d requests for two files", len(requests))
+			u.Errorf("there are %d requests for two refunds", len(requests))
 		}
 		for _, r := range requests {
 			if r.Status != "succeeded" || strings.Contains(r.Why, "Warning") {
@@ -44,11 +48,14 @@ func TestHostsOutwaitTheProxy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			eachHost(t, func(u *user) {
 				configure(u)
-				u.model.follow(writeOnce(filepath.Join(u.project, "a.txt")))
+				u.model.follow(runOnce(refund(1)))
 				host := u.start()
 				asked := u.awaitRequest(host).AskedAt
 				u.awaitExit(host)
 				u.modelRead(2, "not done yet")
+				if name == "stdio" {
+					u.requestAfterExit()
+				}
 				if held := time.Since(asked); held < 4*time.Minute {
 					u.Errorf("the call was held for only %v", held)
 				}
@@ -57,11 +64,16 @@ func TestHostsOutwaitTheProxy(t *testing.T) {
 	}
 }
 
-func eachHost(t *testing.T, test func(*user)) {
+// inWholeRun runs the test in parallel under make hosts, and skips it otherwise.
+func inWholeRun(t *testing.T) {
 	if !wholeRun() {
 		t.Skip("takes minutes; run make hosts")
 	}
 	t.Parallel()
+}
+
+func eachHost(t *testing.T, test func(*user)) {
+	inWholeRun(t)
 	for _, h := range allHosts() {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
@@ -98,7 +110,9 @@ func newUser(t *testing.T, h host) *user {
 	// Nothing needs the network: npx finds the pinned server in the project.
 	u.env = append(u.env, "HTTP_PROXY="+u.model.url, "HTTPS_PROXY="+u.model.url, "NO_PROXY=127.0.0.1")
 	u.appendTo(".npmrc", "offline=true\nupdate-notifier=false\nregistry="+u.model.url+"\n")
-	u.ok(os.Symlink(filepath.Dir(u.servers), filepath.Join(u.project, "node_modules")))
+	packages := filepath.Join(installed(t, "hosts/database"), "node_modules")
+	u.ok(os.Symlink(packages, filepath.Join(u.project, "node_modules")))
+	u.shell(instructionsUnder("Create a sample database")[0].code)
 	return u
 }
 
@@ -124,9 +138,9 @@ type instruction struct {
 
 var block = regexp.MustCompile("(?s)(?:`(~/[^`]+|\\.[^`]+)`:\\s+)?```(\\w+)\n(.*?)```")
 
-// instructionsFor returns the blocks of the guide's section for a host.
-func instructionsFor(h host) []instruction {
-	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), "\n### "+h.name+"\n")
+// instructionsUnder returns the blocks of a section of the guide.
+func instructionsUnder(heading string) []instruction {
+	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), "## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	var all []instruction
 	for _, found := range block.FindAllStringSubmatch(section, -1) {
@@ -137,11 +151,11 @@ func instructionsFor(h host) []instruction {
 
 // Even without the hosts, each host's section has the example's command, in blocks that followGuide understands.
 func TestGuideHasEachHost(t *testing.T) {
-	const example = "pawl mcp --free read_*,list_* -- npx -y @modelcontextprotocol/server-filesystem ."
-	plain := strings.NewReplacer("'", "", `", "`, " ", "\"\nargs = [\"", " ", "pawl -- mcp", "pawl mcp")
+	const example = "pawl mcp --forward-cancel -- npx -y @bytebase/dbhub@2.1.0 --config write.toml"
+	plain := strings.NewReplacer(`", "`, " ", "\"\nargs = [\"", " ", "pawl -- mcp", "pawl mcp")
 	for _, h := range allHosts() {
 		code := ""
-		for _, i := range instructionsFor(h) {
+		for _, i := range instructionsUnder(h.name) {
 			if i.language != "sh" && i.file == "" {
 				t.Errorf("%s: the guide must name the file right before %s", h.name, i.code)
 			}
@@ -153,8 +167,11 @@ func TestGuideHasEachHost(t *testing.T) {
 	}
 }
 
-func (u *user) followGuide() {
-	for _, i := range instructionsFor(u.host) {
+func (u *user) followGuide() { u.followGuideWith() }
+
+func (u *user) followGuideWith(oldNew ...string) {
+	for _, i := range instructionsUnder(u.host.name) {
+		i.code = strings.NewReplacer(oldNew...).Replace(i.code)
 		if i.language == "sh" {
 			u.shell(i.code)
 		} else if inHome, ok := strings.CutPrefix(i.file, "~/"); ok {
@@ -166,8 +183,8 @@ func (u *user) followGuide() {
 }
 
 func (u *user) connectOverHTTP() {
-	proxy := u.command(pawlPath(), "mcp", "--listen=127.0.0.1:0",
-		"--", filepath.Join(u.servers, "mcp-server-filesystem"), ".")
+	proxy := u.command(pawlPath(), "mcp", "--forward-cancel", "--listen=127.0.0.1:0",
+		"--", "node_modules/.bin/dbhub", "--config", "write.toml")
 	proxy.Stderr = &u.screen
 	output := bufio.NewReader(must(proxy.StdoutPipe()))
 	u.ok(proxy.Start())
@@ -245,11 +262,11 @@ func (u *user) awaitRequest(host process) approvals.Review {
 	return waiting[0]
 }
 
-// writeOnce is a model that calls the tool once, and then ends.
-func writeOnce(file string) func(int) string {
+// runOnce is a model that calls the tool once, and then ends.
+func runOnce(statement string) func(int) string {
 	return func(turn int) string {
 		if turn == 1 {
-			return file
+			return statement
 		}
 		return ""
 	}
@@ -262,42 +279,46 @@ func (u *user) modelRead(turns int, text string) {
 	}
 }
 
-func isWritten(file string) bool {
-	content, _ := os.ReadFile(file)
-	return string(content) == "Hello"
+// successField appears only in DBHub's successful results.
+const successField = "source_id"
+
+func refund(order int) string {
+	return fmt.Sprintf("INSERT INTO refunds VALUES (%d, 2500)", order)
+}
+
+func (u *user) expectRefunds(want int, when string) {
+	u.Helper()
+	db := must(sql.Open("sqlite", filepath.Join(u.project, "shop.db")))
+	defer db.Close()
+	var got int
+	u.ok(db.QueryRow("SELECT count(*) FROM refunds").Scan(&got))
+	if got != want {
+		u.Fatalf("there are %d refunds %s; want %d", got, when, want)
+	}
 }
 
 func (u *user) approveAfter(delay time.Duration) {
-	file := filepath.Join(u.project, "a.txt")
-	u.model.follow(writeOnce(file))
+	u.model.follow(runOnce(refund(1)))
 	host := u.start()
 	request := u.awaitRequest(host)
 	time.Sleep(delay)
 	u.modelRead(1, "")
-	if isWritten(file) {
-		u.Fatal("the tool ran without an approval")
-	}
+	u.expectRefunds(0, "before the approval")
 	u.approve(request)
 	u.awaitExit(host)
-	u.modelRead(2, "Successfully wrote")
-	if !isWritten(file) {
-		u.Fatal("the file is missing")
-	}
+	u.modelRead(2, successField)
+	u.expectRefunds(1, "after the approval")
 }
 
 func (u *user) approveWhileDown() {
-	file := filepath.Join(u.project, "b.txt")
-	u.model.follow(writeOnce(file))
+	u.model.follow(runOnce(refund(2)))
 	host := u.start()
 	u.awaitRequest(host)
 	before := u.proxyVariables()
 	u.ok(syscall.Kill(-host.Process.Pid, syscall.SIGINT)) // Ctrl-C
 	u.awaitExit(host)
-	u.eventually("the end of the proxy", func() bool { return u.proxyVariables() == nil })
-	u.approve(u.requests("--waiting")...)
-	if isWritten(file) {
-		u.Fatal("the tool ran while the host was down")
-	}
+	u.approve(u.requestAfterExit())
+	u.expectRefunds(1, "while the host is down")
 
 	// The model says nothing until the tool has run. It then makes the same call, which must not write again.
 	ran := make(chan struct{})
@@ -306,18 +327,26 @@ func (u *user) approveWhileDown() {
 		case <-ran:
 		case <-u.Context().Done():
 		}
-		return writeOnce(file)(turn)
+		return runOnce(refund(2))(turn)
 	})
 	host = u.start()
 	u.Logf("the origin must ignore the changes of %v", changedNames(before, u.proxyVariables()))
-	u.eventually("the run after the restart", func() bool { return isWritten(file) })
-	u.ok(os.Remove(file))
+	u.awaitEnd()
+	u.expectRefunds(2, "after the restart")
 	close(ran)
 	u.awaitExit(host)
-	u.modelRead(2, "Successfully wrote")
-	if isWritten(file) {
-		u.Fatal("the tool ran twice")
+	u.modelRead(2, successField)
+	u.expectRefunds(2, "after the retry")
+}
+
+// requestAfterExit waits for the proxy to exit, and returns the pending request, which must record the exit.
+func (u *user) requestAfterExit() approvals.Review {
+	u.eventually("the end of the proxy", func() bool { return u.proxyVariables() == nil })
+	request := u.requests("--waiting")[0]
+	if request.ExitedAt.IsZero() {
+		u.Error("the request has no exited_at")
 	}
+	return request
 }
 
 // proxyVariables returns the environment of the proxy that runs in the project, or nil.

@@ -20,7 +20,7 @@ type model struct {
 	url string
 
 	mu     sync.Mutex
-	script func(turn int) (file string) // the file to write, or "" to end; it can block
+	script func(turn int) (sql string) // the statement to run, or "" to end; it can block
 	turns  int
 	read   string // the last result of a tool, as JSON
 }
@@ -34,7 +34,7 @@ func newModel(t *testing.T) *model {
 }
 
 // follow begins a conversation. Its first turn has the number 1.
-func (m *model) follow(script func(turn int) (file string)) {
+func (m *model) follow(script func(turn int) (sql string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.script = script
@@ -56,16 +56,16 @@ type offer struct {
 	Declarations []offer `json:"functionDeclarations"`
 }
 
-// toolCall is a call of the filesystem server's write_file.
+// toolCall is a call of execute_sql.
 type toolCall struct {
 	namespace, name string
 	arguments       object
 }
 
-// findWrite returns the server's write_file, and not a host's own tool of that name.
+// findWrite returns the execute_sql tool of the server behind the proxy.
 func findWrite(namespace string, offers []offer) *toolCall {
 	for _, o := range offers {
-		if name := namespace + o.Name; strings.Contains(name, "files") && strings.HasSuffix(name, "write_file") {
+		if name := namespace + o.Name; strings.Contains(name, "db_write") && strings.HasSuffix(name, "execute_sql") {
 			return &toolCall{namespace: namespace, name: o.Name}
 		}
 		inner := append(o.Tools, o.Declarations...)
@@ -120,11 +120,11 @@ func (m *model) decide(p prompt) *toolCall {
 	m.read = lastResult([]any{p.Messages, p.Input, p.Contents})
 	script, turn := m.script, m.turns
 	m.mu.Unlock()
-	file := script(turn)
-	if file == "" {
+	sql := script(turn)
+	if sql == "" {
 		return nil
 	}
-	c.arguments = object{"path": file, "content": "Hello"}
+	c.arguments = object{"sql": sql}
 	return c
 }
 

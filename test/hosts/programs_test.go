@@ -27,7 +27,7 @@ func claudeCode() host {
 		name:    "Claude Code",
 		command: "claude",
 		program: "@anthropic-ai/claude-code-linux-*64/claude",
-		prompt:  []string{"-p", "Write the file."},
+		prompt:  []string{"-p", "Run the SQL."},
 		env: []string{
 			"ANTHROPIC_BASE_URL=<model>",
 			"ANTHROPIC_API_KEY=made-up",
@@ -40,8 +40,8 @@ func claudeCode() host {
 			"CLAUDE_CODE_MCP_STARTUP_WAIT_MS=120000",
 			"MCP_TIMEOUT=120000",
 		},
-		overHTTP: `claude mcp add --transport http files <proxy>
-			echo '{"permissions": {"allow": ["mcp__files"]}}' >~/.claude/settings.json`,
+		overHTTP: `claude mcp add --transport http db_write <proxy>
+			echo '{"permissions": {"allow": ["mcp__db_write"]}}' >~/.claude/settings.json`,
 	}
 }
 
@@ -50,7 +50,7 @@ func codex() host {
 		name:    "Codex",
 		command: "codex",
 		program: ".bin/codex",
-		prompt:  []string{"exec", "--skip-git-repo-check", "Write the file."},
+		prompt:  []string{"exec", "--skip-git-repo-check", "Run the SQL."},
 		env:     []string{"MADE_UP_KEY=made-up"},
 		files: map[string]string{".codex/config.toml": `
 			model = "scripted"
@@ -61,7 +61,7 @@ func codex() host {
 			features = {plugins = false, apps = false}
 			model_providers.test = {name = "test", base_url = "<model>/v1", env_key = "MADE_UP_KEY", wire_api = "responses"}
 		`},
-		overHTTP: `echo '[mcp_servers.files]
+		overHTTP: `echo '[mcp_servers.db_write]
 			url = "<proxy>"
 			default_tools_approval_mode = "approve"
 			required = true
@@ -74,7 +74,7 @@ func geminiCLI() host {
 		name:    "Gemini CLI",
 		command: "gemini",
 		program: ".bin/gemini",
-		prompt:  []string{"--model", "gemini-2.5-flash", "--approval-mode", "auto_edit", "--prompt", "Write the file."},
+		prompt:  []string{"--model", "gemini-2.5-flash", "--prompt", "Run the SQL."},
 		env: []string{
 			"GOOGLE_GEMINI_BASE_URL=<model>", "GEMINI_API_KEY=made-up", "GEMINI_CLI_TRUST_WORKSPACE=true",
 		},
@@ -84,7 +84,7 @@ func geminiCLI() host {
 			"telemetry": {"enabled": false},
 			"security": {"auth": {"selectedType": "gemini-api-key"}}
 		}`},
-		overHTTP: "gemini mcp add --trust --transport http files <proxy>",
+		overHTTP: "gemini mcp add --trust --transport http db_write <proxy>",
 	}
 }
 
@@ -93,7 +93,7 @@ func opencode() host {
 		name:    "opencode",
 		command: "opencode",
 		program: "opencode-linux-*64/bin/opencode",
-		prompt:  []string{"run", "--pure", "--title", "Test", "Write the file."},
+		prompt:  []string{"run", "--pure", "--title", "Test", "Run the SQL."},
 		env: []string{
 			"OPENCODE_DISABLE_AUTOUPDATE=1",
 			"OPENCODE_DISABLE_MODELS_FETCH=1",
@@ -111,7 +111,7 @@ func opencode() host {
 				"models": {"scripted": {}}
 			}}
 		}`},
-		overHTTP: "opencode mcp add files --url <proxy>",
+		overHTTP: "opencode mcp add db_write --url <proxy>",
 	}
 }
 

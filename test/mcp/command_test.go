@@ -77,10 +77,13 @@ func TestQuickstartConfigurationWorksWithItsFlags(t *testing.T) {
 		}
 		w.env = append(w.env, "PAWL_CONFIG="+filepath.Join(folder, "pawl.yaml"))
 		w.runPawl(0, "migrate")
-		flags := regexp.MustCompile(`pawl mcp (--name billing .*--kind .*) -- `).FindStringSubmatch(guide)[1]
+		flags := regexp.MustCompile(`pawl mcp (.*--name billing .*--kind .*) -- `).FindStringSubmatch(guide)[1]
 		w.target = append(strings.Fields(flags), w.target...)
 		a := w.agent()
-		a.until("succeeded", create, `{"amount":"20.00"}`)
+		a.until("succeeded", create, `{"amount":"20.00","currency":"USD"}`)
+		a.call("waiting", create, `{"amount":"20.01","currency":"USD"}`)
+		a.call("waiting", create, `{"amount":"10.00","currency":"EUR"}`)
+		a.call("waiting", create, `{"amount":"10.00"}`)
 		w.runPawl(0, "approve", a.call("waiting", create, credit).id, "--role", "lead")
 		a.until("succeeded", create, credit)
 	})

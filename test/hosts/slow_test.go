@@ -1,0 +1,74 @@
+//go:build linux
+
+package hosts
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// An idle agent in the same project doesn't take the call that is queued behind the working agent's tool [T1].
+func TestTwoAgentsInOneProject(t *testing.T) {
+	eachHost(t, func(u *user) {
+		// With a short wait, the model can request the deletion while the copy is pending.
+		u.useSlowServer(" --forward-cancel", " --wait=1s --forward-cancel", `["mcp",`, `["mcp", "--wait=1s",`)
+		u.startAndStayOpen("copy", "delete")
+		u.shell("echo idle >agent")
+		u.startAndStayOpen()
+
+		u.approve(u.requests()...)
+		u.eventually("the copy", func() bool { return u.calls() != "" })
+		time.Sleep(15 * time.Second) // three times the delay before another proxy adopts a call
+		u.shell("touch finish")
+		u.awaitEnd()
+		if got := u.calls(); got != "working: copy\nworking: done\nworking: delete\nworking: done\n" {
+			u.Errorf("the servers logged:\n%s", got)
+		}
+	})
+}
+
+// A host's cancellation stops the running tool [T4]. Without a terminal, only Codex cancels its call on Ctrl-C.
+func TestHostCancelsRunningTool(t *testing.T) {
+	inWholeRun(t)
+	u := newUser(t, codex())
+	u.useSlowServer()
+	u.model.follow(runOnce("purge"))
+	host := u.start()
+	u.approve(u.awaitRequest(host))
+	u.eventually("the purge", func() bool { return u.calls() != "" })
+	u.ok(syscall.Kill(-host.Process.Pid, syscall.SIGINT))
+	u.eventually("the cancellation", func() bool { return u.calls() == "working: purge\nworking: canceled\n" })
+	u.awaitEnd()
+	if status := u.requests()[0].Status; status != "needs_reconciliation" {
+		u.Errorf("the canceled call is %s", status)
+	}
+}
+
+// useSlowServer follows the guide with these replacements, and makes its npx commands start the slow server.
+func (u *user) useSlowServer(oldNew ...string) {
+	u.ok(os.Symlink(must(filepath.Abs("testdata/slow-server.js")), filepath.Join(u.bin, "npx")))
+	u.shell("echo working >agent; touch calls")
+	u.followGuideWith(oldNew...)
+}
+
+// calls returns the slow servers' log.
+func (u *user) calls() string { return string(must(os.ReadFile(filepath.Join(u.project, "calls")))) }
+
+// startAndStayOpen starts a host, and waits until it has sent the statements. The model's next turn never ends.
+func (u *user) startAndStayOpen(statements ...string) {
+	u.model.follow(func(turn int) string {
+		if turn <= len(statements) {
+			return statements[turn-1]
+		}
+		<-u.Context().Done()
+		return ""
+	})
+	u.start()
+	u.eventually("the last turn", func() bool {
+		turns, _ := u.model.conversation()
+		return turns > len(statements)
+	})
+}
