@@ -18,14 +18,38 @@ const (
 	gitHubFile = ready + "github-issue.yaml"
 )
 
+func gitHubError(status int, code string) http.HandlerFunc {
+	return respond(status, `{"documentation_url": "https://docs.github.com/rest", "errors": [{"code": "`+code+`"}]}`)
+}
+
+func TestOnlyGitHubsOwnErrorsCount(t *testing.T) { // [G6]
+	for name, c := range map[string]struct {
+		first, next http.HandlerFunc
+		want        pawl.Status
+	}{
+		"a gateway's 404":  {respond(404, `{"message": "Not Found"}`), respond(200, "[]"), pawl.StatusNeedsReconciliation},
+		"GitHub's 404":     {gitHubError(404, ""), respond(201, `{"html_url": "R"}`), pawl.StatusSucceeded},
+		"422, rate limit":  {gitHubError(422, "abuse"), respond(201, `{"html_url": "R"}`), pawl.StatusSucceeded},
+		"422, bad request": {gitHubError(422, "invalid"), hangUp, pawl.StatusFailed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			provider := play(c.first, c.next)
+			r := newRig(t, copied(t, gitHubFile), provider.ServeHTTP)
+			r.execute("k", "")
+			r.want(r.after(2*time.Minute), c.want) // one pass: a second call after the gateway's 404 would be unknown
+		})
+	}
+}
+
 // The first call might have sent the email, regardless of the responses to later calls [G6].
 func TestTryLaterKeepsEarlierUnknownOutcome(t *testing.T) {
-	r := newRig(t, copied(t, resendFile), play(hangUp, respond(429, "{}"), respond(422, "{}")).ServeHTTP)
+	limited, invalid := respond(429, `{"name": "rate_limit_exceeded"}`), respond(422, `{"name": "validation_error"}`)
+	r := newRig(t, copied(t, resendFile), play(hangUp, limited, invalid).ServeHTTP)
 	r.execute("k", "")
 	r.want(r.after(time.Minute), pawl.StatusUnknown, "429", "an earlier call may have arrived")
 	r.want(r.end(), pawl.StatusNeedsReconciliation, "another call can have succeeded")
 
-	r = newRig(t, copied(t, resendFile), play(hangUp, respond(429, "{}")).ServeHTTP)
+	r = newRig(t, copied(t, resendFile), play(hangUp, limited).ServeHTTP)
 	r.execute("k", "")
 	r.end()
 	r.want(r.after(24*time.Hour), pawl.StatusNeedsReconciliation, "a call may have reached the provider")
@@ -46,7 +70,7 @@ func TestTryLaterWaits(t *testing.T) { // [G6]
 		"limit not used":   {[]string{"X-RateLimit-Remaining", "9", "X-RateLimit-Reset", fmt.Sprint(now.Unix() + 1800), "Date", date(0)}, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			provider := play(with(respond(403, "{}"), c.headers...), respond(201, `{"html_url": "R"}`))
+			provider := play(with(gitHubError(403, ""), c.headers...), respond(201, `{"html_url": "R"}`))
 			r := newRig(t, copied(t, gitHubFile), provider.ServeHTTP)
 			r.execute("k", "")
 			r.want(r.after(c.pause-time.Second), pawl.StatusAdmitted, "403")
@@ -68,7 +92,7 @@ func TestRetryAfterAppliesToUnknownOutcomesAndLookups(t *testing.T) {
 }
 
 func TestTryLaterEnds(t *testing.T) { // [G6]
-	provider := play(with(respond(429, `{"errors": [{"code": "slow_down"}]}`), "Retry-After", "3600"))
+	provider := play(with(gitHubError(429, "slow_down"), "Retry-After", "3600"))
 	r := newRig(t, copied(t, gitHubFile, "for: 1d", "for: 90m"), provider.ServeHTTP)
 	r.execute("k", "")
 	r.want(r.after(70*time.Minute), pawl.StatusAdmitted)
@@ -99,7 +123,7 @@ func TestCallWindow(t *testing.T) { // [E5]
 func TestExpiredToken(t *testing.T) {
 	r := newRig(t, copied(t, gitHubFile), func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer renewed" {
-			sendJSON(w, 401, object{"message": "Bad credentials"})
+			gitHubError(401, "")(w, r)
 			return
 		}
 		sendJSON(w, 201, object{"html_url": "R"})
@@ -270,7 +294,7 @@ func TestStripeCurrency(t *testing.T) {
 		"the same":    {play(payment(`"usd"`), refund), pawl.StatusSucceeded, "re_1", 2},
 		"another":     {play(payment(`"jpy"`), refund), pawl.StatusFailed, "another currency", 1},
 		"null":        {play(payment(`null`), refund), pawl.StatusFailed, "another currency", 1},
-		"no payment":  {play(respond(404, `{"error": {"code": "resource_missing"}}`), refund), pawl.StatusFailed, "resource_missing", 1},
+		"no payment":  {play(respond(404, `{"error": {"type": "invalid_request_error", "code": "resource_missing"}}`), refund), pawl.StatusFailed, "resource_missing", 1},
 		"unavailable": {play(hangUp, respond(500, ""), respond(200, "{}"), payment(`"usd"`), refund), pawl.StatusSucceeded, "re_1", 5},
 	} {
 		t.Run(name, func(t *testing.T) {
