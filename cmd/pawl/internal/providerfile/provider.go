@@ -256,7 +256,9 @@ func (p *Provider) call(ctx context.Context, op driver.Operation) rules.Outcome 
 	}
 	out := p.classifyResponse(r)
 	if record != nil && len(p.file.Record.Details) > 0 {
-		out.Record.Intent = p.intentFunc(recordReader{record: record, paths: p.file.Record.Details, allowMissing: true})
+		out.Record.Intent = p.intentFunc(recordReader{
+			record: record, paths: p.file.Record.Details, allowMissing: true, sharedFieldsOnly: true,
+		})
 	}
 	return out
 }

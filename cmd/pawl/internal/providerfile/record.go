@@ -76,6 +76,8 @@ type recordReader struct {
 	assumeApproved bool
 	// If allowMissing is set, a field that the record lacks becomes null instead of causing an error.
 	allowMissing bool
+	// If sharedFieldsOnly is set, a detail that is an object is compared only by the fields that both sides have.
+	sharedFieldsOnly bool
 	// If keepNumbers is set, a number never matches an approved amount in another notation, such as "250.00". A webhook
 	// can have a different format from the API that the file describes, so its 250 could be cents.
 	keepNumbers bool
@@ -93,6 +95,9 @@ func (r recordReader) readDetails(s schema, approved map[string]json.RawMessage)
 			if found == nil && !r.allowMissing {
 				return nil, providerErrorf("the provider's record has no detail at %q", at)
 			}
+			if r.sharedFieldsOnly {
+				found = selectApprovedFields(approved[key], found)
+			}
 			theirs[key] = r.normalizeMoney(f.name, approved[key], found)
 		case f.children != nil:
 			parts, err := r.readDetails(f.children, objectOf(approved[key]))
@@ -107,6 +112,18 @@ func (r recordReader) readDetails(s schema, approved map[string]json.RawMessage)
 		}
 	}
 	return theirs, nil
+}
+
+// selectApprovedFields gives an object the same fields as the approved one, at any depth. Missing fields become null.
+func selectApprovedFields(approved, found json.RawMessage) json.RawMessage {
+	fields, theirs := objectOf(approved), objectOf(found)
+	if fields == nil || theirs == nil {
+		return found
+	}
+	for key, ours := range fields {
+		fields[key] = selectApprovedFields(ours, theirs[key])
+	}
+	return encode(fields)
 }
 
 var plainDecimal = regexp.MustCompile(`^-?\d{1,30}(\.\d{1,30})?$`)

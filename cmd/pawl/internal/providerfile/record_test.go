@@ -3,6 +3,7 @@ package providerfile
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ func TestEverySourceReadsARecordAlike(t *testing.T) { // [G8]
 				if source != "call" {
 					s.gateway = func(w http.ResponseWriter, r *http.Request, stripe http.HandlerFunc) {
 						w.WriteHeader(http.StatusNotFound) // without Stripe's error field
-						stripe(w, r)
+						stripe(httptest.NewRecorder(), r)
 					}
 				} else if want == pawl.StatusUnknown {
 					want = pawl.StatusSucceeded // the call's own record is never too old
@@ -62,6 +63,24 @@ func TestEverySourceReadsARecordAlike(t *testing.T) { // [G8]
 				}
 				s.want(s.after(0), want)
 			})
+		}
+	}
+}
+
+func TestResponseIsComparedOnlyWhereItHasFields(t *testing.T) { // [G8]
+	path := write(t, t.TempDir()+"/provider.yaml", `
+host: https://billing.example.com
+example: {to: {bank: B, account: A}}
+request: {path: /pay, idempotency_key: none, json: {to: "{{details.to}}"}, succeeded: [201]}
+record: {details: {to: to}}`)
+	for body, want := range map[string]pawl.Status{
+		`{}`:                              pawl.StatusSucceeded,
+		`{"to": null}`:                    pawl.StatusSucceeded,
+		`{"to": {"bank": "B", "id": 17}}`: pawl.StatusSucceeded,
+		`{"to": {"bank": "C"}}`:           pawl.StatusConflict,
+	} {
+		if got := newRig(t, path, respond(201, body)).execute("k", "").Status; got != want {
+			t.Errorf("%s is %s, want %s", body, got, want)
 		}
 	}
 }
