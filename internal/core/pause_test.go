@@ -1,0 +1,40 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+func TestCallsResumeGraduallyAfterAPause(t *testing.T) { // [G6]
+	var p kindPause
+	start := time.Unix(1<<30, 0)
+	p.observe(rules.Outcome{PausesKind: true, RetryAfter: 2 * maxPause}, start)
+	p.observe(rules.Outcome{PausesKind: true, RetryAfter: time.Second}, start) // doesn't shorten it
+	for _, c := range []struct{ second, waiting, want int }{
+		{-1, 99, 0},
+		{0, 99, 1},
+		{1, 99, 2},
+		{2, 3, 3},
+		{30, 99, 4}, // no second has reached the limit since it doubled
+		{31, 99, 8},
+		{61, 99, 99},
+	} {
+		now, got := start.Add(maxPause+time.Duration(c.second)*time.Second), 0
+		for got < c.waiting && p.reserve(now, false) == 0 {
+			got++
+		}
+		if got != c.want {
+			t.Errorf("%+v: %d operations proceeded", c, got)
+		}
+	}
+}
+
+func TestLookupAfterTheCallWindowWaitsForTheWholePause(t *testing.T) {
+	op := driver.Operation{Status: driver.Unknown, Standing: 1, CallBy: time.Unix(1, 0), OwnedSince: time.Unix(2, 0)}
+	if got := recoveryDelayAfter(op, rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: maxPause}); got < maxPause {
+		t.Errorf("recovery waits for %v", got)
+	}
+}
