@@ -41,7 +41,8 @@ func (r Record) CoversAllCalls(op driver.Operation) bool {
 	if op.Standing <= 1 || r.isNamedBy(op) {
 		return true
 	}
-	namesNone := op.Status <= driver.NeedsReconciliation && ProviderID(op.Reason) == ""
+	// If op is pending without an ID, a lookup may have found several records, and another one can still succeed.
+	namesNone := op.Status <= driver.NeedsReconciliation && !AwaitsProvider(op.Reason)
 	return namesNone && r.ID != "" && !r.LatestCreation.IsZero() && !r.Predates(op)
 }
 

@@ -123,7 +123,8 @@ func TestOnlyMoneyMayDifferInForm(t *testing.T) {
 		{"version", `"1.1"`, `"1.10"`, false},
 		{"account", `"a"`, `"A"`, false},
 	} {
-		if got := string((recordReader{}).normalizeMoney(c.name, []byte(c.approved), []byte(c.found))); (got == c.approved) != c.same {
+		if got := string((recordReader{}).normalizeMoney(
+			c.name, []byte(c.approved), []byte(c.found))); (got == c.approved) != c.same {
 			t.Errorf("%s: %s is read as %s", c.name, c.found, got)
 		}
 	}

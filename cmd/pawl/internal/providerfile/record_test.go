@@ -126,6 +126,25 @@ func TestFailureAfterARetryCountsOnlyForTheKnownRecord(t *testing.T) { // [M3]
 	}
 }
 
+func TestFailureAfterARetryWaitsForAnotherPendingRecord(t *testing.T) { // [M3]
+	s := newStripeMock(t)
+	s.gateway = func(w http.ResponseWriter, r *http.Request, stripe http.HandlerFunc) {
+		if s.calls == 2 {
+			stripe(httptest.NewRecorder(), r)
+		}
+		hangUp(w, r)
+	}
+	s.onCreate = func(r *stripeRefund) {
+		r.Status = "failed"
+		other := &stripeRefund{ID: "re_2", Status: "pending", Metadata: r.Metadata}
+		s.refunds["pi_1"] = append(s.refunds["pi_1"], other)
+	}
+	s.execute("k", refundDetails("pi_1"))
+	s.end()
+	s.sendWebhook(config.Webhook{}, s.refunds["pi_1"][0])
+	s.want(s.after(0), pawl.StatusUnknown, "pending")
+}
+
 func TestOnlyTryLaterPausesTheKind(t *testing.T) { // [G6]
 	for status, wantCalls := range map[int]int{429: 1, 503: 20} {
 		s := newStripeMock(t)
