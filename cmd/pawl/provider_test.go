@@ -206,3 +206,27 @@ credentials: {alice: {token_file: alice, principal: alice, rights: [execute]}}
 		now, signature.Sum(nil), d.url))
 	until(`"result":"re_1"`, request)
 }
+
+func TestRetainKeysWarnsIfTheProviderRemembersOperations(t *testing.T) {
+	const file = `
+host: https://billing.example.com
+example: {to: A}
+request: {path: "/{{operation_id}}", idempotency_key: none, json: {to: "{{details.to}}"}, succeeded: [201]}
+record: {result: id, details: {to: to}}
+`
+	d := newReader(t)
+	d.write("a.yaml", file)
+	d.write("b.yaml", file+`lookup: {path: "/{{operation_id}}", absent: [404]}`)
+	d.write("pawl.yaml", `
+store: sqlite:pawl.db
+credentials: {bob: {token_file: bob.token, rights: [audit]}}
+kinds: {plain: {provider_file: a.yaml}, finds: {provider_file: b.yaml}}`)
+	d.run("pawl migrate")
+	for args, want := range map[string]bool{
+		"finds 24h": true, "unlisted 24h": true, "finds 0": false, "plain 24h": false, "http.request 24h": false,
+	} {
+		if out := d.run("pawl retain-keys " + args); strings.Contains(out, "same operation ID") != want {
+			t.Errorf("retain-keys %s printed:\n%s", args, out)
+		}
+	}
+}

@@ -4,13 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/rules"
-
-	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
-
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 type retainKeysCommand struct {
@@ -34,9 +32,7 @@ func (c *retainKeysCommand) Run(ctx context.Context) error {
 			"Then the same key runs a new action.\n", c.Kind, c.Retention)
 		display.Warn("this also deletes the kind's operations that an operator resolved, with their history; " +
 			"if an audit needs them, export them in time with pawl operations --csv")
-		if c.Retention < s.Identity().Timings.RetainOperations {
-			c.warnOfReusedIDs()
-		}
+		c.warnOfReusedIDs()
 		return nil
 	})
 }
