@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawl-go/pawl/internal/core"
-
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/place"
 	"github.com/pawl-go/pawl/internal/rules"
 )

@@ -21,12 +21,11 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/pawl-go/pawl/internal/rules"
-
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // The body must be read before its signature can be verified. These limits restrict the memory that unauthenticated

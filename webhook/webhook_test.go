@@ -300,3 +300,34 @@ func TestPanicReleasesTheSlotOfALargeBody(t *testing.T) {
 		t.Errorf("%d of %d webhooks reached the verifier", verified, requests)
 	}
 }
+
+func refundFields(kind string) webhook.Reader {
+	return webhook.Fields{
+		OperationID: "data.key",
+		Kind:        kind,
+		Details:     map[string]string{"order": "data.order", "amount": "data.amount"},
+		Status:      "type",
+		Succeeded:   []string{"refund.succeeded"},
+		Failed:      []string{"refund.declined"},
+		Result:      "data.id",
+	}.Read
+}
+
+func TestReceiverIgnoresOtherKinds(t *testing.T) {
+	w := newWorld(t)
+	got := w.post(refundFields("payout.send"), w.event("refund.succeeded", "250.00"), true)
+	if got != http.StatusNoContent {
+		t.Errorf("got %d, want 204", got)
+	}
+	w.want(pawl.StatusUnknown, false)
+}
+
+// The failure has another amount, so only its result links it to the success [M3].
+func TestFailureWithTheRecordedResultRaisesTheAlert(t *testing.T) {
+	for id, alert := range map[string]bool{"re_1": true, "re_2": false} {
+		w, read := newWorld(t), refundFields("refund.create")
+		w.post(read, w.event("refund.succeeded", "250.00"), true)
+		w.post(read, strings.Replace(w.event("refund.declined", "0.00"), "re_1", id, 1), true)
+		w.want(pawl.StatusSucceeded, alert)
+	}
+}
