@@ -5,14 +5,15 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
 
 // storetest skips the optional facts that a store doesn't report, so this test checks that each real store reports
 // them.
 func TestStoresReportOptionalFacts(t *testing.T) {
-	eachStore(t, func(t *testing.T, o opener) {
-		s := o.open(t, timings.Timings{})
+	check := func(t *testing.T, s driver.Store) {
 		if !s.Identity().TakesFence {
 			t.Error("the store doesn't take a fence")
 		}
@@ -29,5 +30,32 @@ func TestStoresReportOptionalFacts(t *testing.T) {
 				t.Errorf("the oldest open operation has the age %v, want %v", facts.OldestOpen, facts.Oldest)
 			}
 		}
-	})
+		for reason, pending := range map[string]bool{
+			"":                                      false,
+			"timeout":                               false,
+			"quoted: " + rules.Pending(""):          false,
+			rules.Pending(""):                       true,
+			rules.WithProviderID("timeout", "re_1"): true,
+		} {
+			setReason := func(op driver.Operation, _ time.Time) (driver.Change, error) {
+				op.Reason = reason
+				return driver.Change{Write: true, Next: op}, nil
+			}
+			must(t, s.Change(t.Context(), driver.OperationID{1}, setReason))
+			facts, err := s.Check(t.Context())
+			must(t, err)
+			age, other := facts.OldestNotPending, facts.OldestPending
+			if pending {
+				age, other = other, age
+			}
+			if age != facts.Oldest || other != 0 {
+				t.Errorf("with the reason %q, the facts are %+v", reason, facts)
+			}
+		}
+	}
+	eachStore(t, func(t *testing.T, o opener) { check(t, o.open(t, timings.Timings{})) })
+	memory, err := memstore.New(nil)
+	must(t, err)
+	check(t, memory)
+	must(t, memory.Close())
 }
