@@ -24,6 +24,7 @@ error_at: documentation_url   # [api]: in GitHub's errors; unlike message, gatew
 # [tokens]: an invalid token gets 401, and one without the permission gets 403 or 404. The issue opens after you replace the token.
 # [problems]: a rate limit is 403 or 429. If the response names no time, wait for at least a minute.
 # [api]: a 422 is either an invalid request, which has one of the refused_codes, or the secondary rate limit.
+# The code "custom" can mean either, so such a request, for example with a title that is too long, fails only after a day.
 try_later:
   statuses: [401, 403, 404, 422, 429]
   for: 1d
