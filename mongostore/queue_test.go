@@ -7,10 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pawl-go/pawl/timings"
-
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // stuck is a queue whose groups get no response until release is closed.

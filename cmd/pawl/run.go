@@ -11,13 +11,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/remote"
-
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/worker"
 )
