@@ -46,6 +46,7 @@ nav:
       - docs/guides/same-transaction.md
       - docs/guides/providers.md
       - docs/guides/http-middleware.md
+      - docs/guides/web-service.md
       - docs/guides/agent-frameworks.md
       - docs/guides/other-languages.md
   - Operations:

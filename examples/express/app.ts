@@ -1,0 +1,84 @@
+// A refund service that requires approval. See docs/guides/web-service.md.
+
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import express, { type NextFunction, type Request, type Response } from "express";
+import { Invalid, Pawl, type Result, Reused, Unavailable } from "pawl-client";
+import { createRefund, findRefund } from "./refunds.js";
+
+if (!URL.canParse(process.env.BILLING_URL ?? "")) throw new Error("set BILLING_URL to the billing provider's URL");
+
+const pawl = new Pawl({
+  deadlineMs: 2000,
+  onError: (error, call) => console.error("error in %s", call.requestId, error),
+});
+const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund });
+
+type Input = { user: string; order: string; amount: string };
+
+const httpError = (status: number, message: string) => Object.assign(new Error(message), { status });
+const refundId = (order: string, revision: number) => `refund-${order}-${revision}`;
+
+function validate(name: string, value: unknown, pattern: RegExp): string {
+  if (typeof value === "string" && pattern.test(value)) return value;
+  throw httpError(422, `${name} must be a string that matches ${pattern}`);
+}
+
+function readInput(request: Request): Input {
+  // Replace this with your sign-in. The header is safe only behind a proxy that authenticates users and sets it.
+  const user = request.get("X-User");
+  if (!user) throw httpError(401, "sign in first");
+  return {
+    user,
+    order: validate("order", request.params.order, /^[1-9]\d{0,17}$/), // "017" would give order 17 a second ID
+    amount: validate("amount", request.body?.amount, /^(?!0\.00)(0|[1-9]\d{0,5})\.\d\d$/),
+  };
+}
+
+const app = express().use(express.json());
+
+app.post("/orders/:order/refund", (request, response) => requestRefund(response, readInput(request), 0));
+
+app.post("/orders/:order/refund/corrections/:revision", async (request, response) => {
+  const input = readInput(request);
+  const revision = Number(validate("revision", request.params.revision, /^[1-9]\d?$/));
+  // A withdrawal is permanent, and each revision has one successor, so at most one revision can ever run.
+  const previousId = refundId(input.order, revision - 1);
+  const previous = await refund.withdraw(previousId, { user: input.user, why: "corrected amount" });
+  if (previous.reason !== "withdrawn") {
+    throw httpError(409, `the previous request can't be withdrawn: ${previous.reason ?? previous.status}`);
+  }
+  await requestRefund(response, input, revision);
+});
+
+async function requestRefund(response: Response, { user, order, amount }: Input, revision: number): Promise<void> {
+  const result = await refund.ask(refundId(order, revision), { order, amount, currency: "USD" }, { user });
+  const { status, reason, decidedBy, link, value } = result;
+  response.status(httpStatus(result)).json({ status, reason, decided_by: decidedBy, link, refund: value });
+}
+
+function httpStatus({ status, reason }: Result): number {
+  if (status === "done") return 200;
+  if (status !== "refused") return 202; // an unknown outcome isn't a failure: the provider may have made the refund
+  if (reason === "denied") return 403;
+  return reason === "failed" ? 402 : 410;
+}
+
+app.use((error: Error & { status?: number }, request: Request, response: Response, _next: NextFunction) => {
+  const fail = (status: number, detail: string) => response.status(status).json({ detail });
+  if (error instanceof Invalid) return fail(422, error.message);
+  if (error instanceof Reused) return fail(409, "this refund was requested with another amount or by another user");
+  if (error.status && error.status < 500) return fail(error.status, error.message); // from httpError or Express
+  console.error("error in %s", request.path, error);
+  if (!(error instanceof Unavailable)) return fail(500, "internal error");
+  response.set("Retry-After", "2");
+  fail(503, "the result isn't confirmed; retry with the same URL and amount, so that the refund keeps the same ID");
+});
+
+const server = app.listen(Number(process.env.PORT ?? 8000), "127.0.0.1");
+await once(server, "listening");
+console.error(`running on http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+pawl.worker();
+
+// Finish the HTTP requests first, because they can start refunds. Closing the client then waits for those refunds.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => server.close(() => pawl.close()));

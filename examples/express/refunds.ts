@@ -1,0 +1,54 @@
+// The refund action: one call to the billing provider, and a lookup for when its outcome is unknown.
+
+import http from "node:http";
+import https from "node:https";
+import { text } from "node:stream/consumers";
+import { type Call, Found, NotSent, Refused } from "pawl-client";
+
+export type Details = { order: string; amount: string; currency: string };
+export type Refund = { id: string };
+
+export async function createRefund(call: Call, details: Details): Promise<Refund> {
+  const response = await postOnce(call, "/refunds", details);
+  const body = await text(response);
+  // 402 is this provider's only guarantee that nothing happened. Any other error leaves the outcome unknown.
+  if (response.statusCode === 402) throw new Refused("the billing provider declined the refund");
+  if (response.statusCode !== 201) throw new Error(`the billing provider returned ${response.statusCode}`);
+  return { id: (JSON.parse(body) as Refund).id };
+}
+
+export async function findRefund(call: Call): Promise<Found<Refund> | undefined> {
+  const response = await fetch(`${process.env.BILLING_URL}/refunds/${call.key}`, { signal: call.signal });
+  const body = await response.text();
+  if (response.status === 404) return undefined;
+  if (!response.ok) throw new Error(`the billing provider returned ${response.status}`);
+  const { id, order, amount, currency } = JSON.parse(body) as Refund & Details;
+  return new Found({ order, amount, currency }, { id });
+}
+
+// After a redirect or a retry, a connection error wouldn't prove that the provider received nothing. node:http does
+// neither, while fetch resends a request after status 421.
+function postOnce(call: Call, path: string, body: object): Promise<http.IncomingMessage> {
+  const url = new URL(`${process.env.BILLING_URL}${path}`);
+  const request = (url.protocol === "https:" ? https : http).request(url, {
+    method: "POST",
+    headers: { "Content-Type": "application/json", "Idempotency-Key": call.key },
+    signal: call.signal,
+    agent: false, // a new connection, because the provider may have closed an idle one
+  });
+  let neverConnected = true;
+  request.on("socket", (socket) => {
+    neverConnected = socket.pending;
+    socket.on("connect", () => {
+      neverConnected = false;
+    });
+  });
+  return new Promise((resolve, reject) => {
+    request.on("response", resolve).on("error", (error) => {
+      if (!neverConnected) return reject(error);
+      console.error("error in %s", call.requestId, error); // onError doesn't receive NotSent
+      reject(new NotSent("couldn't connect to the billing provider"));
+    });
+    request.end(JSON.stringify(body));
+  });
+}

@@ -1,0 +1,101 @@
+"""A refund service that requires approval. See docs/guides/web-service.md."""
+
+import logging
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Annotated
+
+from fastapi import Body, Depends, FastAPI, Header, HTTPException, Path, Request
+from fastapi.responses import JSONResponse
+from pawl_client import Invalid, Pawl, Result, Reused, Unavailable
+
+from refunds import Details, Refund, billing, create_refund, find_refund
+
+logging.basicConfig()
+log = logging.getLogger("shop")
+
+pawl = Pawl(deadline=2, on_error=lambda error, call: log.error("error in %s", call.request_id, exc_info=error))
+refund = pawl.action("refund.create", find=find_refund, details=Details, result=Refund)(create_refund)
+
+
+@asynccontextmanager
+async def lifespan(_: FastAPI) -> AsyncIterator[None]:
+    billing.base_url = os.environ["BILLING_URL"]
+    async with billing, pawl.worker():
+        yield
+
+
+app = FastAPI(lifespan=lifespan)
+
+
+def get_user(x_user: Annotated[str, Header()] = "") -> str:
+    """Replace this with your sign-in. The header is safe only behind a proxy that authenticates users and sets it."""
+    if not x_user:
+        raise HTTPException(401, "sign in first")
+    return x_user
+
+
+User = Annotated[str, Depends(get_user)]
+Order = Annotated[str, Path(pattern=r"^[1-9][0-9]{0,17}$")]  # "017" would give order 17 a second ID
+Revision = Annotated[int, Path(ge=1, le=99)]
+Amount = Annotated[str, Body(embed=True, pattern=r"^([1-9][0-9]{0,5}\.[0-9]{2}|0\.(0[1-9]|[1-9][0-9]))$")]
+
+
+@app.post("/orders/{order}/refund")
+async def post_refund(order: Order, amount: Amount, user: User) -> JSONResponse:
+    return await request_refund(order, 0, amount, user)
+
+
+@app.post("/orders/{order}/refund/corrections/{revision}")
+async def post_correction(order: Order, revision: Revision, amount: Amount, user: User) -> JSONResponse:
+    # A withdrawal is permanent, and each revision has one successor, so at most one revision can ever run.
+    previous = await refund.withdraw_async(refund_id(order, revision - 1), user=user, why="corrected amount")
+    if previous.reason != "withdrawn":
+        raise HTTPException(409, f"the previous request can't be withdrawn: {previous.reason or previous.status}")
+    return await request_refund(order, revision, amount, user)
+
+
+def refund_id(order: str, revision: int) -> str:
+    return f"refund-{order}-{revision}"
+
+
+async def request_refund(order: str, revision: int, amount: str, user: str) -> JSONResponse:
+    details = Details(order=order, amount=amount, currency="USD")
+    result = await refund.ask_async(refund_id(order, revision), details, user=user)
+    body = {
+        "status": result.status,
+        "reason": result.reason,
+        "decided_by": result.decided_by,
+        "link": result.link,
+        "refund": result.value,
+    }
+    return JSONResponse({name: value for name, value in body.items() if value is not None}, http_status(result))
+
+
+def http_status(result: Result[Refund | None]) -> int:
+    if result.status == "done":
+        return 200
+    if result.status != "refused":
+        return 202  # an unknown outcome isn't a failure: the provider may have made the refund
+    if result.reason == "denied":
+        return 403
+    return 402 if result.reason == "failed" else 410
+
+
+@app.exception_handler(Invalid)
+async def handle_invalid(_: Request, error: Invalid) -> JSONResponse:
+    return JSONResponse({"detail": str(error)}, 422)
+
+
+@app.exception_handler(Reused)
+async def handle_reused(_: Request, error: Reused) -> JSONResponse:
+    return JSONResponse({"detail": "this refund was requested with another amount or by another user"}, 409)
+
+
+# Any other exception returns 500, and uvicorn logs it.
+@app.exception_handler(Unavailable)
+async def handle_unavailable(request: Request, error: Unavailable) -> JSONResponse:
+    log.error("error in %s", request.url.path, exc_info=error)
+    detail = "the result isn't confirmed; retry with the same URL and amount, so that the refund keeps the same ID"
+    return JSONResponse({"detail": detail}, 503, {"Retry-After": "2"})

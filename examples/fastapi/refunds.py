@@ -1,0 +1,49 @@
+"""The refund action: one call to the billing provider, and a lookup for when its outcome is unknown."""
+
+import asyncio
+import logging
+from typing import TypedDict
+
+import httpx
+from pawl_client import Call, Found, NotSent, Refused
+
+log = logging.getLogger("shop")
+
+
+class Details(TypedDict):
+    order: str
+    amount: str
+    currency: str
+
+
+class Refund(TypedDict):
+    id: str
+
+
+# After a redirect or a retry, a connection error wouldn't prove that the provider received nothing.
+billing = httpx.AsyncClient(
+    transport=httpx.AsyncHTTPTransport(retries=0),
+    follow_redirects=False,
+    timeout=httpx.Timeout(None, connect=3, pool=3),  # wait_for limits the whole call, which httpx can't do
+)
+
+
+async def create_refund(call: Call, order: str, amount: str, currency: str) -> Refund:
+    details = Details(order=order, amount=amount, currency=currency)
+    request = billing.post("/refunds", json=details, headers={"Idempotency-Key": call.key})
+    try:
+        response = await asyncio.wait_for(request, call.timeout)
+    except (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout) as error:
+        log.exception("error in %s", call.request_id)  # on_error doesn't receive NotSent
+        raise NotSent("couldn't connect to the billing provider") from error
+    if response.status_code == 402:  # this provider's only guarantee that nothing happened
+        raise Refused("the billing provider declined the refund")
+    return Refund(id=response.raise_for_status().json()["id"])  # any other error leaves the outcome unknown
+
+
+async def find_refund(call: Call, **_: str) -> Found | None:
+    response = await asyncio.wait_for(billing.get(f"/refunds/{call.key}"), call.timeout)
+    if response.status_code == 404:
+        return None
+    record = response.raise_for_status().json()
+    return Found({name: record[name] for name in ("order", "amount", "currency")}, Refund(id=record["id"]))

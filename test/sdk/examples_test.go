@@ -1,0 +1,252 @@
+package sdk
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+)
+
+// The examples' routes, and patterns for their responses.
+const (
+	refundRoute     = "/orders/17/refund"
+	correctionRoute = refundRoute + "/corrections/"
+
+	isPending  = `202 .*"approval_pending","link":"https://pawl.example/console/`
+	isRefunded = `200 .*"decided_by":"bob","refund":{"id":"` + refundID + `"}`
+)
+
+// An example is a web service in the examples directory.
+type example struct {
+	language
+	checks [][]string // commands that lint, compile, and unit-test it
+	once   []string   // a command that calls once without a user, and prints the status
+}
+
+func (r *rig) examples(t *testing.T) []example {
+	// The examples find the packages in the project, and Express in their own node_modules.
+	fastapi, express := filepath.Join(r.project, "fastapi"), filepath.Join(r.project, "express")
+	check(t, os.CopyFS(fastapi, os.DirFS("../../examples/fastapi")))
+	check(t, os.CopyFS(express, os.DirFS("../../examples/express")))
+	check(t, os.Symlink(filepath.Join(r.project, pythonPackage), filepath.Join(fastapi, pythonPackage)))
+	for _, built := range []string{"node_modules", "dist"} { // left by someone who followed the guide
+		check(t, os.RemoveAll(filepath.Join(express, built)))
+	}
+	check(t, os.Symlink(r.nodeModules, filepath.Join(express, "node_modules")))
+	source, mypyCache := absolute(t, "../../examples/fastapi"), filepath.Join(r.cache, "mypy-fastapi")
+	uvicorn := []string{r.python, "-m", "uvicorn", "app:app", "--port", "0", "--no-access-log"}
+	return []example{{
+		language: language{name: "FastAPI", folder: fastapi, args: uvicorn},
+		checks: [][]string{
+			{r.ruff, "check", "--no-cache", source},
+			{r.ruff, "format", "--no-cache", "--diff", source},
+			{r.python, "-m", "mypy", "--strict", "--cache-dir", mypyCache, "app.py", "test_refunds.py"},
+			{r.python, "-m", "unittest", "test_refunds"},
+		},
+		once: []string{r.python, "-c", `from pawl_client import Pawl
+print(Pawl().action("receipt.send")(lambda call, order: 1).once("receipt-17", {"order": "17"}).status)`},
+	}, {
+		language: language{name: "Express", folder: express, args: []string{r.node, "dist/app.js"}},
+		checks: [][]string{
+			{"node_modules/.bin/biome", "ci", "--error-on-warnings"},
+			{"node_modules/.bin/tsc"},
+			{r.node, "--test", "dist/refunds.test.js"},
+		},
+		once: []string{r.node, "--input-type=module", "-e", `import { Pawl } from "pawl-client";
+const receipt = new Pawl().action("receipt.send", { perform: () => 1 });
+console.log((await receipt.once("receipt-17", { order: "17" })).status);`},
+	}}
+}
+
+func TestExamplesRefundAtMostOnce(t *testing.T) {
+	t.Parallel()
+	r := &rig{tools: installed(t)}
+	r.binary = releasedtest.Build(t, releasedtest.Root(t))
+	r.project = r.newProject(t)
+	rows := []struct {
+		name  string
+		play  func(*shop)
+		calls string // the amounts that the provider receives
+		long  bool   // it waits for a lease
+	}{
+		{name: "invalid input", play: (*shop).testInvalidInput},
+		{name: "once without a user", play: (*shop).testOnce},
+		{name: "approval after kill -9", play: (*shop).testApproval, calls: "40.00"},
+		{name: "denial", play: (*shop).testDenial},
+		{name: "decline", play: (*shop).testDecline, calls: "40.00"},
+		{name: "Pawl is down", play: (*shop).testOutage, calls: "40.00"},
+		{name: "connection refused", play: (*shop).testNotSent, calls: "40.00"},
+		{name: "reset after sending", play: staysUnknown(resetConnection), calls: "40.00"},
+		{name: "redirect", play: staysUnknown(respondWith(http.StatusTemporaryRedirect)), calls: "40.00"},
+		{name: "corrections", play: (*shop).testCorrections, calls: "25.00"},
+		{name: "kill -9 during the call", play: (*shop).testCrash, calls: "40.00", long: true},
+	}
+	for _, e := range r.examples(t) {
+		t.Run(e.name, func(t *testing.T) {
+			t.Parallel()
+			for _, command := range e.checks {
+				r.run(t, e.folder, nil, command...)
+			}
+			for _, row := range rows {
+				if row.long && !needtest.Long() {
+					continue
+				}
+				t.Run(row.name, func(t *testing.T) {
+					s := r.newShop(t, e)
+					row.play(s)
+					check(t, s.app.process.Process.Signal(syscall.SIGTERM)) // it finishes any call in progress
+					select {
+					case <-s.app.ended:
+					case <-time.After(time.Minute):
+						t.Error("the service didn't exit after SIGTERM")
+					}
+					s.want(s.billing.amounts(), row.calls+"$")
+				})
+			}
+		})
+	}
+}
+
+func (s *shop) requestAndDecide(approve bool) {
+	s.want(s.post("alice", refundRoute, "40.00"), isPending)
+	s.decide(0, approve)
+}
+
+func (s *shop) testInvalidInput() {
+	for _, amount := range []string{"", "0.00", "-1.00", "40", "040.00", "40.001", `40.00\n`, "1000000.00"} {
+		s.want(s.post("alice", refundRoute, amount), "422")
+	}
+	for _, body := range []string{"", "{", "{}", "[]", `{"amount": 40.25}`} {
+		s.want(s.send("alice", refundRoute, body), "(400|422)")
+	}
+	for _, route := range []string{"/orders/017/refund", correctionRoute + "0", correctionRoute + "x"} {
+		s.want(s.post("alice", route, "40.00"), "422")
+	}
+	s.want(s.post("", refundRoute, "40.00"), "401")
+	s.want(s.post("alice", refundRoute, "0.05"), isPending) // nothing above used the ID
+}
+
+func (s *shop) testOnce() {
+	s.want(s.run(s.T, s.example.folder, s.example.env, s.example.once...), "done\n$")
+}
+
+func (s *shop) testApproval() {
+	s.want(s.post("alice", refundRoute, "40.00"), isPending)
+	s.want(s.post("alice", refundRoute, "41.00"), "409")
+	s.want(s.post("dave", refundRoute, "40.00"), "409")
+	s.app.kill()
+	s.decide(0, true)
+	s.startApp()
+	s.await("40.00", s.billing.amounts) // the worker needs no further request
+	s.awaitResponse(refundRoute, "40.00", isRefunded)
+}
+
+func (s *shop) testDenial() {
+	s.requestAndDecide(false)
+	s.want(s.post("alice", refundRoute, "40.00"), `403 .*"denied","decided_by":"bob"`)
+	s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
+}
+
+func (s *shop) testDecline() {
+	s.billing.setFault(respondWith(http.StatusPaymentRequired))
+	s.requestAndDecide(true)
+	s.awaitResponse(refundRoute, "40.00", `402 .*"failed"`)
+}
+
+func (s *shop) testOutage() {
+	s.server.kill()
+	for _, route := range []string{refundRoute, "/orders/18/refund/corrections/1"} {
+		began := time.Now()
+		s.want(s.send("alice", route, `{"amount": "40.00"}`), "503 2 .*same ID")
+		if took := time.Since(began); took > 8*time.Second { // without a deadline, it takes 10 seconds
+			s.Errorf("the 503 took %v", took)
+		}
+		s.awaitLog("error in " + route)
+	}
+	check(s.T, s.server.start())
+	s.requestAndDecide(true)
+	s.awaitResponse(refundRoute, "40.00", isRefunded)
+}
+
+func (s *shop) testNotSent() {
+	s.billing.Close()
+	s.requestAndDecide(true)
+	s.awaitResponse(refundRoute, "40.00", `202 .*"waiting","reason":"not_sent"`)
+	s.awaitLog("error in refund-17-0")
+	s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
+	s.billing.listen(s.T, s.billing.Listener.Addr().String())
+	s.awaitResponse(refundRoute, "40.00", isRefunded)
+}
+
+func staysUnknown(fault http.HandlerFunc) func(*shop) {
+	return func(s *shop) {
+		s.billing.setFault(fault)
+		s.requestAndDecide(true)
+		s.awaitResponse(refundRoute, "40.00", `202 .*"unknown","reason":"recovering"`)
+		s.awaitLog("error in refund-17-0")
+		s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
+		s.want(s.post("alice", refundRoute, "40.00"), `202 .*"unknown"`)
+		s.billing.setFault(nil) // the lookup now finds the refund
+		s.awaitResponse(refundRoute, "40.00", isRefunded)
+	}
+}
+
+func (s *shop) testCorrections() {
+	s.want(s.post("alice", correctionRoute+"1", "25.00"), "422")
+	s.want(s.post("alice", refundRoute, "40.00"), isPending)
+	s.want(s.post("alice", correctionRoute+"2", "25.00"), "422")
+	s.want(s.post("dave", correctionRoute+"1", "25.00"), "422")
+	s.want(s.post("bob", correctionRoute+"1", "25.00"), "422")
+
+	statuses := make([]string, 4)
+	var running sync.WaitGroup
+	for i := range statuses {
+		running.Go(func() { statuses[i] = s.post("alice", correctionRoute+"1", fmt.Sprintf("3%d.00", i))[:3] })
+	}
+	running.Wait()
+	slices.Sort(statuses)
+	s.want(strings.Join(statuses, " "), "202 409 409 409")
+
+	s.want(s.post("alice", correctionRoute+"2", "25.00"), isPending)
+	s.want(s.post("alice", refundRoute, "40.00"), `410 .*"withdrawn"`)
+	s.decide(2, true)
+	s.awaitResponse(correctionRoute+"2", "25.00", isRefunded)
+	s.want(s.post("alice", correctionRoute+"3", "20.00"), "409")
+	s.want(s.post("alice", correctionRoute+"4", "20.00"), "422")
+}
+
+func (s *shop) testCrash() {
+	s.billing.setFault(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	s.requestAndDecide(true)
+	s.await("40.00", s.billing.amounts)
+	s.app.kill()
+	s.billing.setFault(nil)
+	s.startApp()
+	s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
+	s.awaitResponse(refundRoute, "40.00", isRefunded)
+}
+
+func TestGuideQuotesTheWebServices(t *testing.T) {
+	var source string
+	for _, name := range []string{"fastapi/app.py", "fastapi/test_refunds.py", "express/refunds.test.ts"} {
+		source += read(t, "../../examples/"+name)
+	}
+	guide := read(t, "../../docs/guides/web-service.md")
+	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(guide, -1) {
+		for line := range strings.Lines(block[1]) {
+			if !strings.Contains(source, line) {
+				t.Errorf("this line isn't in the examples: %s", line)
+			}
+		}
+	}
+}
