@@ -3,6 +3,7 @@
 import codecs
 import contextlib
 import http.client
+import io
 import select
 import socket
 import ssl
@@ -29,10 +30,26 @@ class RawResponse:
     body: bytes
 
 
+class _StrictReader(io.BufferedReader):
+    """Rejects what http.client would accept: a line that was cut off, and a negative chunk size, which has no limit."""
+
+    def readline(self, size: int | None = -1, /) -> bytes:
+        line = super().readline(size)
+        if not line.endswith(b"\n"):
+            raise MalformedResponse("the connection was closed")
+        return line
+
+    def read(self, size: int | None = -1, /) -> bytes:
+        if size is None or size < 0:
+            raise MalformedResponse("the response has an invalid chunk")
+        return super().read(size)
+
+
 class _FinalResponse(http.client.HTTPResponse):
     """Skips every 1xx response, such as a proxy's 103. The base class skips only 100."""
 
     def begin(self) -> None:
+        self.fp = _StrictReader(self.fp.detach())
         super().begin()
         while self.status < 200:
             self.headers = None  # type: ignore[assignment]  # otherwise, begin does nothing
@@ -73,9 +90,7 @@ class Connection:
             raise MalformedResponse("the connection was closed, or the response isn't valid HTTP") from None
         if len(body) > MAX_BODY_BYTES:
             raise MalformedResponse("the response is too large")
-        # http.client raises no error if the connection ends within the headers, or during a read with a limit.
-        ended_in_headers = response.length is None and not response.chunked and not body
-        if response.length or ended_in_headers and response.status < 300:
+        if response.length:  # http.client raises no error if the connection ends during a read with a limit
             raise MalformedResponse("the response was cut off")
         self.stays_open = not response.will_close
         self._idle = Stopwatch()

@@ -274,7 +274,7 @@ called.wait()
         }
         cut = [response[:end] for response in complete for end in range(response.index(b"}") + 1)]
         invalid = [b"SSH-2.0\r\n", chunked + b"-1\r\n", chunked + b"1\r\n{}\r\n0\r\n\r\n", ok + b"a: b\r\n" * 300]
-        invalid.append(ok + b"Content-Length: 9999999999\r\n\r\n{}")
+        invalid += [ok + b"Content-Length: 9999999999\r\n\r\n{}", b"HTTP/1.1 409 Conflict\r\nContent-"]
         with socket.create_server(("127.0.0.1", 0)) as listener:
 
             def read(response: bytes) -> tuple[bytes, bool]:
@@ -291,6 +291,7 @@ called.wait()
                 self.assertEqual(read(response), (b"{}", stays_open), response)
             for response in cut + invalid:
                 self.assertRaises(OSError, read, response)
+            self.assertRaisesRegex(OSError, "invalid chunk", read, chunked + b"-1\r\n")  # before it reads the rest
 
     def test_suspended_time_counts(self) -> None:
         watch = Stopwatch()
