@@ -129,6 +129,7 @@ class Caller:
         return completion
 
     def _run_sync(self, invocation: Invocation) -> Completion | None:
+        _close_django_connections()  # on_error or a log handler can have opened one since the last function
         with contextlib.suppress(BaseException):  # the completion holds the exception
             invocation.call()
         _close_django_connections()
