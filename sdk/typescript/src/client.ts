@@ -44,17 +44,17 @@ export type WithdrawOptions = Omit<AskOptions, "waitMs">;
  */
 export interface Action<D, V> {
   /** Requests approval, and runs the action if it is approved. */
-  ask(id: string, details: D, options: AskOptions): Promise<Result<Recorded<V>>>;
+  ask(id: string, details: D, options: AskOptions): Promise<Result<V>>;
   /** Runs the action at most once per ID and user, without approval. The kind must have no approval rule. */
-  once(id: string, details: D, options?: RequestOptions): Promise<Result<Recorded<V>>>;
+  once(id: string, details: D, options?: RequestOptions): Promise<Result<V>>;
   /** Returns the state of an earlier ask or once, or undefined if there is none. It never starts an action. */
-  status(id: string, options?: RequestOptions): Promise<Result<Recorded<V>> | undefined>;
+  status(id: string, options?: RequestOptions): Promise<Result<V> | undefined>;
   /**
    * Withdraws the user's own approval request. Throws Invalid if there is no such request.
    *
    * If the result's status is "refused", nothing ran. Otherwise, the action had already started.
    */
-  withdraw(id: string, options: WithdrawOptions): Promise<Result<Recorded<V>>>;
+  withdraw(id: string, options: WithdrawOptions): Promise<Result<V>>;
 }
 
 /** A client of one Pawl server. Create one per application. */
@@ -90,7 +90,7 @@ export class Pawl {
    * Registers the functions for one kind of action, such as "refund.create". Throws Misconfigured if the kind is
    * already registered or the handler is invalid.
    */
-  action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, V> {
+  action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, Recorded<V>> {
     if (this.#kinds.has(name)) throw new Misconfigured(`an action of kind ${name} is already registered`);
     const kind = new Kind(name, handler as Handler<unknown, unknown>);
     this.#kinds.set(name, kind);

@@ -18,4 +18,4 @@ export { Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable } fr
 export type { Call, Handler } from "./handler.js";
 export { Found, NotSent, Refused } from "./handler.js";
 export type { Recorded } from "./recorded.js";
-export type { Result } from "./result.js";
+export type { Reason, Result } from "./result.js";

@@ -25,8 +25,15 @@ export type Inputs = [
   Assignable<Arguments<Actions[0]>, Pick<Arguments<Actions[1]>, keyof Actions[0]>>,
 ];
 
+// The type of action is compared only for a result that JSON preserves. For other results, version 0.3 was wrong.
+declare const currentPawl: current.Pawl;
+declare const releasedPawl: released.Pawl;
+
 export type Outputs = [
-  Assignable<typeof current, typeof released>,
+  Assignable<Omit<typeof current, "Pawl">, Omit<typeof released, "Pawl">>,
+  Assignable<typeof current.Pawl, new (...args: ConstructorParameters<typeof released.Pawl>) => unknown>,
+  Assignable<Omit<current.Pawl, "action">, Omit<released.Pawl, "action">>,
+  Assignable<typeof currentPawl.action<Details, Details>, typeof releasedPawl.action<Details, Details>>,
   Assignable<Actions[1], Actions[0]>,
   Assignable<current.Call, released.Call>,
   Assignable<current.Result<number>, released.Result<number>>,
