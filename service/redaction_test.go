@@ -59,7 +59,8 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 	for i, fault := range storeErrors() {
 		s.fault.Store(&fault)
 		for j, route := range service.Routes() {
-			if !strings.Contains(route, " /v1/") || route == "POST /v1/exports" { // that one only logs
+			withoutStore := route == "POST /v1/exports" || route == "GET /v1/kinds/{kind}"
+			if !strings.Contains(route, " /v1/") || withoutStore {
 				continue
 			}
 			request := fmt.Sprintf("request-%d-%d.", i, j)
