@@ -21,6 +21,7 @@ import (
 func kindsOfLanguageTests() map[string]kind {
 	return map[string]kind{
 		"python.once":   {rule: "none"},
+		"python.worker": {rule: "none"},
 		"node.once":     {rule: "none"},
 		"refund.create": {rule: "free: true"},
 	}
@@ -29,9 +30,12 @@ func kindsOfLanguageTests() map[string]kind {
 // languageTests returns the tests that concern only one language.
 func (r *rig) languageTests() map[string]func(*testing.T) {
 	return map[string]func(*testing.T){
-		"only Python":  func(t *testing.T) { r.run(t, r.project, r.variables(t), r.python, "python_test.py") },
-		"only Node.js": func(t *testing.T) { r.run(t, r.project, r.variables(t), r.node, "node_test.cjs") },
-		"the manual":   r.testManual,
+		"only Python":       func(t *testing.T) { r.run(t, r.project, r.variables(t), r.python, "python_test.py") },
+		"only Node.js":      func(t *testing.T) { r.run(t, r.project, r.variables(t), r.node, "node_test.cjs") },
+		"Python frameworks": func(t *testing.T) { r.run(t, r.project, r.variables(t), r.python, "frameworks_test.py") },
+		"an ESM bundle":     r.testBundle,
+		"types":             r.testTypes,
+		"the manual":        r.testManual,
 	}
 }
 
@@ -75,6 +79,24 @@ func comparisons(t *testing.T) string {
 		}
 	}
 	return `{"values": ` + values + `, "agree": "` + agree.String() + `"}`
+}
+
+// testBundle runs a minified ESM bundle in a directory that has no node_modules.
+func (r *rig) testBundle(t *testing.T) {
+	dir := t.TempDir()
+	r.run(t, r.project, nil, filepath.Join(r.nodeModules, ".bin/esbuild"), "bundled.mjs",
+		"--bundle", "--minify", "--format=esm", "--platform=node", "--outfile="+filepath.Join(dir, "bundle.mjs"))
+	if got := r.run(t, dir, r.variables(t), r.node, "bundle.mjs"); got != "ran\n" {
+		t.Errorf("the bundle printed %q", got)
+	}
+}
+
+// testTypes checks programs that mark each expected type error. Both checkers reject a marker without an error.
+func (r *rig) testTypes(t *testing.T) {
+	r.run(t, r.project, nil, r.python, "-m", "mypy", "--strict", "--cache-dir", os.DevNull, "typed.py")
+	r.run(t, r.project, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
+		"--strict", "--declaration", "--outDir", t.TempDir(), "--module", "nodenext", "--skipLibCheck",
+		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "typed.mts")
 }
 
 // testManual runs the programs of the reference page. Python performs the action, and TypeScript gets its result.

@@ -48,15 +48,18 @@ type message struct {
 	Text        string `json:"text"`
 	Link        string `json:"link"`
 	OperationID string `json:"operation_id"`
+	Reason      string `json:"reason"`
+	DecidedBy   string `json:"decided_by"`
 	Error       string `json:"error"` // the name of its class
 
-	Call     int     `json:"call"`
-	Function string  `json:"function"` // "perform" or "find"
-	Kind     string  `json:"kind"`
-	Key      string  `json:"key"`
-	User     string  `json:"user"`
-	Tenant   string  `json:"tenant"`
-	Details  details `json:"details"`
+	Call      int     `json:"call"`
+	Function  string  `json:"function"` // "perform" or "find"
+	Kind      string  `json:"kind"`
+	RequestID string  `json:"request_id"`
+	Key       string  `json:"key"`
+	User      string  `json:"user"`
+	Tenant    string  `json:"tenant"`
+	Details   details `json:"details"`
 }
 
 // language is one way to use Pawl, and how its program starts.

@@ -16,7 +16,7 @@ import (
 
 // An exchange is one request in flight through the proxy.
 type exchange struct {
-	step    string // the end of the path, such as "tasks" or "report"; "read" for a GET
+	step    string // the end of the path, such as "tasks" or "report"; "read" or "settings" for a GET
 	outcome string // of a report
 
 	proxy   *proxy
@@ -57,6 +57,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet {
 		x.step = "read"
 	}
+	if path.Dir(r.URL.Path) == "/v1/kinds" { // a fault that is meant for a poll must not hit this request
+		x.step = "settings"
+	}
 	x.body, _ = io.ReadAll(r.Body)
 	var report struct{ Outcome struct{ Status string } }
 	_ = json.Unmarshal(x.body, &report)
@@ -72,7 +75,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.world.provider.forbid("after the report not_sent")
 	}
 	response := fault(x)
-	if x.step != "recover" && x.step != "read" {
+	if x.step != "recover" && r.Method != http.MethodGet {
 		p.writes.Add(1)
 	}
 	p.world.changed()

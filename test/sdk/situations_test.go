@@ -32,7 +32,8 @@ const (
 
 func situations() []situation {
 	// The slowest situations come first.
-	return slices.Concat(slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), callers(), requests())
+	return slices.Concat(
+		slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), callers(), requests(), results())
 }
 
 func requests() []situation {
@@ -202,6 +203,24 @@ func callers() []situation {
 			w.want(a.do(command{Do: "ask"}), "unknown")
 			release()
 			w.succeeds(a)
+		}},
+		{name: "a canceled wait closes its connection", except: []string{golang, pythonSync}, play: func(w *world) {
+			a := w.open(setup{})
+			var ended atomic.Bool
+			w.proxy.first(1, "read", func(x *exchange) *response {
+				select {
+				case <-x.request.Context().Done():
+				case <-time.After(30 * time.Second): // the client's own limit is longer
+					w.provider.violate("the caller canceled, and the client kept polling")
+				}
+				ended.Store(true)
+				return nil
+			})
+			c := a.begin(command{Do: "ask", Wait: 100})
+			w.until("the caller waits", func() bool { return w.proxy.count("read") > 0 })
+			a.write(command{Cancel: c.number})
+			w.want(c.result(), "CancelledError", "AbortError")
+			w.until("the poll has ended", ended.Load)
 		}},
 		{name: "a redirect gets no token", except: []string{golang}, play: func(w *world) {
 			w.proxy.set(func(*exchange) *response {

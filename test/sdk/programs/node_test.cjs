@@ -3,6 +3,8 @@
 const assert = require("node:assert/strict");
 const { execFileSync } = require("node:child_process");
 const { randomUUID } = require("node:crypto");
+const { once } = require("node:events");
+const { createServer } = require("node:http");
 const { test } = require("node:test");
 const { Invalid, Misconfigured, Pawl, Refused, Unavailable } = require("pawl-client");
 const { Stopwatch } = require("./node_modules/pawl-client/dist/clock.js");
@@ -103,6 +105,40 @@ test("the signal aborts after the timeout, and a late success counts", async () 
     perform: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve("late"))),
   });
   assert.equal((await late.once(randomUUID(), {}, alice)).value, "late");
+});
+
+test("mismatched settings warn once", async () => {
+  const log = [];
+  for (const settings of [{ timeoutMs: 3600_000, idempotent: true }, { timeoutMs: 300_000 }]) {
+    const pawl = new Pawl({ logger: { warn: (m) => log.push(m) } });
+    const run = pawl.action(kind, { perform: () => "ran", ...settings });
+    for (const id of [randomUUID(), randomUUID()]) assert.equal((await run.once(id, {}, alice)).value, "ran");
+  }
+  assert.match(log.join("\n"), /^.*timeoutMs 3600000.*\n.*is idempotent.*$/);
+});
+
+test("a missing variable fails at the first use", async () => {
+  for (const variable of ["PAWL_SERVER", "PAWL_TOKEN"]) {
+    const value = process.env[variable];
+    delete process.env[variable];
+    const pawl = new Pawl();
+    const run = pawl.action(kind, { perform: () => "ran" });
+    const missing = { name: "Misconfigured", message: new RegExp(variable) };
+    await assert.rejects(run.once("a", {}, alice), missing);
+    assert.throws(() => pawl.worker(), missing);
+    await pawl.close();
+    process.env[variable] = value;
+    assert.equal((await run.once(randomUUID(), {}, alice)).value, "ran");
+  }
+});
+
+test("the deadline ends a call to a silent server", async (t) => {
+  assert.throws(() => new Pawl({ deadlineMs: 0 }), Misconfigured);
+  const silent = createServer().listen(0, "127.0.0.1");
+  await once(silent, "listening");
+  t.after(() => silent.close().closeAllConnections());
+  const nothing = action(t, () => {}, { server: `http://127.0.0.1:${silent.address().port}`, deadlineMs: 50 });
+  await assert.rejects(nothing.once("a", {}), { name: "Unavailable", message: /deadline/ });
 });
 
 test("TLS needs a trusted certificate", async (t) => {

@@ -12,9 +12,9 @@ function write(message) {
   console.log(JSON.stringify(message));
 }
 
-async function askProvider(kind, name, { key, user, tenant }, details) {
+async function askProvider(kind, name, { key, user, tenant, requestId }, details) {
   const call = ++calls;
-  write({ call, kind, function: name, details, key, user, tenant });
+  write({ call, kind, function: name, details, key, user, tenant, request_id: requestId });
   const reply = await new Promise((resolve) => replies.set(call, resolve));
   switch (reply.do) {
     case "refuse":
@@ -55,7 +55,7 @@ async function obey(command) {
   const options = { user, tenant, waitMs: wait * 1000, signal: running.get(number).signal };
   const args = ["ask", "once"].includes(command.do) ? [id, details, options] : [id, options];
   const result = await actions[kind][command.do](...args);
-  return { ...result, operation_id: result?.operationId };
+  return { ...result, operation_id: result?.operationId, decided_by: result?.decidedBy };
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

@@ -37,6 +37,7 @@ def ask_provider(kind: str, function: str, call: Call, details: Message) -> Futu
     number = next(numbers)
     reply = replies[number] = Future()
     who = {"key": call.key, "user": call.user, "tenant": call.tenant}
+    who["request_id"] = getattr(call, "request_id", None)  # version 0.3 doesn't have it
     write({"call": number, "kind": kind, "function": function, "details": details, **who})
     return reply
 

@@ -20,6 +20,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from decimal import Decimal
+from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
@@ -253,6 +254,38 @@ called.wait()
         for i, value in enumerate(recorded):
             result = once(action, i=i)
             self.assertEqual((result.status, result.value), ("done", value))
+
+    def test_result_with_to_dict_is_recorded(self) -> None:
+        card = SimpleNamespace(to_dict=lambda: {"last4": "4242"})
+        action = self.action(lambda call: SimpleNamespace(to_dict=lambda: {"cards": [card]}))
+        self.assertEqual(once(action).value, {"cards": [{"last4": "4242"}]})
+
+    def test_mismatched_settings_warn_once(self) -> None:
+        action = self.pawl.action(KIND, timeout=3600, idempotent=True)(lambda call: "ran")
+        with self.assertLogs("pawl") as logs:
+            self.assertEqual([once(action).value, once(action).value], ["ran", "ran"])
+            once(Pawl().action(KIND, timeout=300)(lambda call: None))  # it matches
+        self.assertRegex("\n".join(logs.output), r"^.*timeout=3600.*\n.*idempotent=True.*$")
+
+    def test_missing_variable_fails_at_first_use(self) -> None:
+        for variable in ("PAWL_SERVER", "PAWL_TOKEN"):
+            with mock.patch.dict(os.environ):
+                del os.environ[variable]
+                pawl = Pawl()
+                action = pawl.action(KIND)(lambda call: "ran")
+                self.assertRaisesRegex(Misconfigured, variable, once, action)
+                self.assertRaisesRegex(Misconfigured, variable, pawl.worker)
+                pawl.close()
+            self.assertEqual(once(action).value, "ran")
+
+    def test_deadline_ends_a_call_to_a_silent_server(self) -> None:
+        self.assertRaises(Misconfigured, Pawl, deadline=0)
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            pawl = Pawl(f"http://127.0.0.1:{silent.getsockname()[1]}", deadline=0.05)
+            self.addCleanup(pawl.close)
+            action = pawl.action(KIND)(lambda call: None)
+            self.assertRaisesRegex(Unavailable, "deadline", action.once, "a", {})
+            self.assertRaisesRegex(Unavailable, "deadline", asyncio.run, action.once_async("a", {}))
 
     def test_tls_needs_a_trusted_certificate(self) -> None:
         url = os.environ["TLS_SERVER"]

@@ -1,0 +1,59 @@
+"""Runs the package in Django and gunicorn. languages_test.go runs it."""
+
+import asyncio
+import json
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+from urllib.request import urlopen
+
+from django import conf
+from django.db import connection
+
+from pawl_client import Call, Pawl
+
+
+class Tests(unittest.TestCase):
+    def test_django_survives_dropped_connections(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        conf.settings.configure(
+            DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": directory.name + "/db"}}
+        )
+
+        def query_and_drop() -> None:
+            connection.cursor().execute("select 1")
+            connection.connection.close()  # as a restart of the database does
+
+        pawl = Pawl(on_error=lambda error, call: query_and_drop())
+        self.addCleanup(pawl.close)
+        queried = []
+
+        @pawl.action("python.once")
+        def action(call: Call, fails: bool) -> None:
+            query_and_drop()
+            queried.append(call.key)
+            if fails:
+                raise RuntimeError
+
+        # Like a worker, an async caller runs the function in the client's threads, which are reused.
+        for i in range(8):
+            asyncio.run(action.once_async(f"django-{i}", {"fails": i >= 4}, user="alice"))
+        pawl.close()
+        self.assertEqual(len(queried), 8)
+
+    def test_gunicorn_preload(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            url, fd = f"http://127.0.0.1:{listener.getsockname()[1]}", listener.fileno()
+            command = [sys.executable, "-m", "gunicorn", "--preload", "--timeout=0", f"--bind=fd://{fd}", "preloaded"]
+            server = subprocess.Popen(command, pass_fds=[fd])
+        self.addCleanup(server.wait)
+        self.addCleanup(server.terminate)
+        with urlopen(url, timeout=100) as response:
+            # An import in a background thread breaks a child only if the fork interrupts it, so allow none.
+            self.assertEqual(json.load(response), {"value": "preloaded", "late_imports": []})
+
+
+unittest.main()

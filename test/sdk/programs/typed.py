@@ -1,0 +1,32 @@
+"""languages_test.go checks this program with mypy, but doesn't run it."""
+
+from typing import TypedDict
+
+from pawl_client import Action, Call, Pawl, Result
+
+pawl = Pawl()
+
+
+class Details(TypedDict):
+    order: str
+
+
+class Refund(TypedDict):
+    id: str
+
+
+@pawl.action("a", details=Details, result=Refund)
+async def refund(call: Call, order: str) -> Refund:
+    return {"id": order}
+
+
+refund.once("a", {"ordre": "17"})  # type: ignore[typeddict-item]
+if value := refund.once("a", {"order": "17"}).value:
+    print(value["id"])
+    print(value["di"])  # type: ignore[typeddict-item]
+
+# The rest was valid in version 0.3, and must stay valid.
+untyped = pawl.action("b")(lambda call, order: order)
+registry: list[Action] = [untyped]
+result: Result = untyped.once("a", {"order": "17"})
+print(result.value["id"], Result("waiting", "text"), Call("key", 1, "alice", None, 1))

@@ -1,0 +1,68 @@
+package sdk
+
+import (
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// results returns the situations about fields that only the packages have.
+func results() []situation {
+	rows := []situation{
+		{name: "the reason of a denial", play: func(w *world) {
+			a := w.open(setup{})
+			a.wantReason("approval_pending", "", "ask", "status")
+			w.check(w.answer("bob", "17", false))
+			a.wantReason("denied", "bob", "ask", "status", "withdraw")
+		}},
+		{name: "the reason of a withdrawal", play: func(w *world) {
+			a := w.approved(setup{})
+			a.wantReason("approved", "bob", "status")
+			a.wantReason("withdrawn", w.user(), "withdraw", "withdraw", "ask", "status")
+		}},
+		{name: "the reason of a revocation", play: func(w *world) {
+			a := w.approved(setup{})
+			grant, operator := api.Under{"grant": w.id("17")}, api.By(pawl.Caller{Principal: "olga"})
+			w.check(w.adminClient().Revoke(w.ctx, api.Revocation{Under: grant, Reason: "fraud", From: operator}))
+			a.wantReason("revoked", "", "ask", "status")
+		}},
+		{name: "the reason of a declined call", play: func(w *world) {
+			w.provider.will("perform", func(message) command { return command{Do: "refuse", Reason: "closed"} })
+			w.approved(setup{}).wantReason("failed", "bob", "ask", "ask", "status")
+		}},
+		{name: "the reason of an escalation", play: func(w *world) {
+			w.provider.will("perform", w.provider.refundThen(command{Do: "fail", Reason: "reset"}))
+			a := w.approved(setup{worker: true})
+			w.ends("needs_reconciliation", 1)
+			a.wantReason("needs_reconciliation", "bob", "ask", "status")
+		}},
+		{name: "a worker's call is running, and has the request ID", play: func(w *world) {
+			called, release := w.provider.refundSlowly()
+			a := w.approved(setup{worker: true})
+			called()
+			a.wantReason("running", "bob", "ask", "status")
+			release()
+			w.succeeds(a)
+			a.wantReason("", "bob", "ask", "status")
+			if got := w.provider.callsOf("perform")[0].RequestID; got != w.id("17") {
+				w.failf("the function got the request ID %q", got)
+			}
+		}},
+	}
+	for i := range rows {
+		rows[i].except = []string{golang}
+	}
+	return rows
+}
+
+// wantReason calls each method, and fails unless its result has this reason, this decider, and an operation ID.
+func (a *app) wantReason(reason, decidedBy string, methods ...string) {
+	for _, method := range methods {
+		m := a.do(command{Do: method})
+		for i := 0; i < 3 && m.DecidedBy == "" && decidedBy != ""; i++ { // a busy machine can fail the optional read
+			m = a.do(command{Do: method})
+		}
+		if m.Reason != reason || m.DecidedBy != decidedBy || m.OperationID == "" {
+			a.world.failf("%s returned %+v; want the reason %q, decided by %q", method, m, reason, decidedBy)
+		}
+	}
+}
