@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/cookiejar"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,6 +60,42 @@ func exitCode(t *testing.T, c *exec.Cmd) int {
 		t.Fatal(err)
 	}
 	return c.ProcessState.ExitCode()
+}
+
+func TestRun_ChecksServerTimeoutBeforeAsking(t *testing.T) {
+	dir := t.TempDir()
+	s := serve(t, dir, "--ask", "command.run")
+	run := func(wantCode int, wantOutput, flag string) {
+		t.Helper()
+		c := command(t, dir, "run", "--ask", "--grant", "g", flag, "--", "printf", "ran")
+		c.Env = append(c.Env, "PAWL_SERVER="+s.URL, "PAWL_TOKEN="+s.Token)
+		if out, err := c.Output(); c.ProcessState.ExitCode() != wantCode || string(out) != wantOutput {
+			t.Fatalf("with %s: got %q, %v; want %q, code %d\n%s", flag, out, err, wantOutput, wantCode, c.Stderr)
+		}
+	}
+	requestID := func() string {
+		var review struct {
+			ID string `json:"operation_id"`
+		}
+		if err := s.call(t.Context(), http.MethodGet, "/v1/approvals/g", "", &review); err != nil {
+			t.Fatal(err)
+		}
+		return review.ID
+	}
+	run(78, "", "--timeout=1h")
+	if requestID() != "" {
+		t.Fatal("the run requested approval")
+	}
+	run(9, "", "--wait=1ms")
+
+	jar, _ := cookiejar.New(nil) // it never fails
+	browser, page := &http.Client{Jar: jar}, s.URL+"/console/requests/"+requestID()
+	visit(t, browser, s.Console, nil, "none")
+	visit(t, browser, page, approvalForm(t, browser, page), "same-origin")
+
+	run(78, "", "--timeout=1h") // the approval stays unused
+	run(0, "ran", "--wait=1m")  // the default timeout fits
+	run(0, "", "--timeout=1h")  // it reports the earlier run
 }
 
 func TestRun_ConcurrentRunsStartCommandOnce(t *testing.T) {

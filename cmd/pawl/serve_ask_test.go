@@ -57,12 +57,7 @@ func TestServe_AskRequiresApprovalInBrowser(t *testing.T) {
 		t.Errorf("the token has changed from %s to %s", first.Token, second.Token)
 	}
 	address := second.URL + "/console/requests/" + asked.OperationID
-	form := url.Values{"decision": {"approve"}}
-	page := visit(t, browser, address, nil, "none")
-	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).
-		FindAllStringSubmatch(page, -1) {
-		form.Set(field[1], field[2])
-	}
+	form := approvalForm(t, browser, address)
 	visit(t, browser, address, form, "cross-site")
 	if got := post(second, "/v1/approvals", ask); got.Status != "waiting" {
 		t.Errorf("after a form from another site: got %+v", got)
@@ -75,6 +70,18 @@ func TestServe_AskRequiresApprovalInBrowser(t *testing.T) {
 	if got := post(serve(t, dir), "/v1/tasks", once); got.Type != "" {
 		t.Errorf("without --ask: got %+v", got)
 	}
+}
+
+// approvalForm returns the form that approves the request on a page.
+func approvalForm(t *testing.T, browser *http.Client, address string) url.Values {
+	t.Helper()
+	form := url.Values{"decision": {"approve"}}
+	page := visit(t, browser, address, nil, "none")
+	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).
+		FindAllStringSubmatch(page, -1) {
+		form.Set(field[1], field[2])
+	}
+	return form
 }
 
 // visit gets a page or posts a form, as a browser does that comes from a site.
