@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 )
 
-// A stripeDay adds faults, status changes, and webhooks to a stripeMock.
+// A stripeDay adds faults, status changes, and webhooks to a stripeMock, whose mutex also guards these fields.
 type stripeDay struct {
 	*stripeMock
 	random    map[string]*rand.Rand // by payment, so that the order of concurrent calls doesn't matter
@@ -23,6 +23,25 @@ type stripeDay struct {
 
 func (d *stripeDay) schedule(minutes int, do func()) {
 	d.scheduled[d.minute+minutes] = append(d.scheduled[d.minute+minutes], do)
+}
+
+func (d *stripeDay) addPayment() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	number := uint64(len(d.random))
+	payment := fmt.Sprint("pi_", number)
+	d.random[payment] = rand.New(rand.NewPCG(1, number))
+	return payment
+}
+
+// startMinute runs the events that are scheduled for a minute.
+func (d *stripeDay) startMinute(minute int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.minute = minute
+	for _, do := range d.scheduled[minute] {
+		do()
+	}
 }
 
 // disrupt makes a quarter of the calls fail.
@@ -93,23 +112,20 @@ func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
 	d.gateway = d.disrupt
 	d.onCreate = d.develop
 	requests := map[string]pawl.Request{}
-	for ; d.minute < 24*60; d.minute++ {
-		if d.minute%3 == 0 && len(requests) < 400 {
-			payment := fmt.Sprint("pi_", len(requests))
-			d.random[payment] = rand.New(rand.NewPCG(1, uint64(len(requests))))
+	for minute := range 24 * 60 {
+		d.startMinute(minute)
+		if minute%3 == 0 && len(requests) < 400 {
+			payment := d.addPayment()
 			d.execute(payment, refundDetails(payment))
 			requests[payment] = d.request
 		}
-		d.mu.Lock()
-		for _, do := range d.scheduled[d.minute] {
-			do()
-		}
-		d.mu.Unlock()
 		d.after(time.Minute)
 	}
 	d.after(24 * time.Hour) // ends every call window
 	d.end()
 
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	counts := map[string]int{}
 	for payment, request := range requests {
 		op, _ := d.gate.Status(t.Context(), request) // the error only repeats the status
