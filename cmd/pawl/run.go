@@ -126,12 +126,15 @@ func (c *runCommand) Run(ctx context.Context) error {
 	})
 }
 
-// checkServerTimeout returns ErrMisconfigured if a server gives the kind less time than the command can take, unless an
-// earlier run's outcome can be reported. It passes if the server's settings can't be read, as on an older server,
-// because the call permit is checked too.
+// checkServerTimeout returns ErrMisconfigured if a server gives the kind less time than the command can take, unless
+// the ID already has an outcome that no timeout can change. It passes if the server's settings can't be read, as on an
+// older server, because the call permit is checked too.
+//
+// It applies only to --ask. In other runs, no approver's time is at stake, and a rejection of the grant or key must
+// keep its own exit code.
 func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Request) error {
 	server, isRemote := b.(*remote.Server)
-	if !isRemote || r.Intent == nil { // a store uses this command's timeout, and only the grant has its kind
+	if !c.Ask || !isRemote { // a store uses this command's timeout
 		return nil
 	}
 	settingsCtx, cancel := context.WithTimeout(ctx, settingsTimeout)
@@ -145,13 +148,17 @@ func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Re
 		return nil
 	}
 	_, err = b.Status(ctx, r)
-	switch {
-	case errors.Is(err, driver.ErrNotFound):
-		return mismatch
-	case rules.IsTemporary(err):
+	if rules.IsTemporary(err) {
 		return err
 	}
-	return nil
+	if !errors.Is(err, driver.ErrNotFound) { // it has run, or was denied or withdrawn
+		return nil
+	}
+	review, err := b.Review(ctx, c.Grant, r.Caller)
+	if err == nil && c.hasDifferentCommand(review.Details) { // the server rejects the reused ID
+		return nil
+	}
+	return mismatch
 }
 
 func cannotRunError(why error) error {

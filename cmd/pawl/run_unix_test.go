@@ -98,6 +98,38 @@ func TestRun_ChecksServerTimeoutBeforeAsking(t *testing.T) {
 	run(0, "", "--timeout=1h")  // it reports the earlier run
 }
 
+func TestRun_TimeoutMismatchDoesNotHideRejections(t *testing.T) {
+	d := &deployment{T: t, dir: t.TempDir()}
+	d.write("ci.token", "the-token-of-the-pipeline")
+	d.write("pawl.yaml", `
+store: sqlite:pawl.db
+listen: 127.0.0.1:0
+approvals: [{kind: command.run}, {kind: expiring, answer_within: 1s}]
+credentials: {ci: {token_file: ci.token, principal: ci, rights: [execute]}}
+`)
+	d.start()
+	for _, step := range []struct {
+		args string
+		want int
+	}{
+		{"run --key k --kind command.run --timeout 1h -- true", 3},
+		{"run --grant missing --kind command.run --details {} --timeout 1h -- true", 3},
+		{"run --ask --grant g --timeout 1s --wait 1ms -- true", 9},
+		{"run --ask --grant g --timeout 1h -- true", 78},
+		{"run --ask --grant g --timeout 1h -- false", 6},
+		{"withdraw g", 0},
+		{"run --ask --grant g --timeout 1h -- true", 3},
+		{"run --ask --grant old --kind expiring --timeout 1s -- true", 11},
+		{"run --ask --grant old --kind expiring --timeout 1h -- true", 78}, // it would request approval again
+	} {
+		c := command(t, d.dir, strings.Fields(step.args)...)
+		c.Env = append(c.Env, "PAWL_SERVER="+d.url, "PAWL_TOKEN=the-token-of-the-pipeline")
+		if err := c.Run(); c.ProcessState.ExitCode() != step.want {
+			t.Errorf("pawl %s: got %v, want code %d\n%s", step.args, err, step.want, c.Stderr)
+		}
+	}
+}
+
 func TestRun_ConcurrentRunsStartCommandOnce(t *testing.T) {
 	dir := newStore(t)
 	var running sync.WaitGroup

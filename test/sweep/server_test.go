@@ -40,6 +40,7 @@ credentials:
 kinds:
   credit.create: {call_timeout: 5m}
   credit.keyed: {call_timeout: 5m}
+  credit.expiring: {call_timeout: 5m}
   credit.server: {provider_file: provider.yaml}
   claude.tool: {call_timeout: 5m}
   mcp.call: {call_timeout: 5m}
