@@ -79,7 +79,8 @@ func TestEveryRouteReportsStoreFailures(t *testing.T) {
 
 func TestEachCredentialHasItsOwnRateLimit(t *testing.T) {
 	s := newServer(t)
-	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), "POST /v1/exports") { // that one needs no store
+	withoutStore := []string{"POST /v1/exports", "GET /v1/kinds/credit.create"}
+	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), withoutStore...) {
 		r := s.call(hurried, call, "")
 		for i := 0; i < 10 && r.status != 429; i++ { // one more each second is allowed
 			r = s.call(hurried, call, "")

@@ -35,6 +35,7 @@ func TestRoutesRequireTokenAndPermission(t *testing.T) {
 		"POST /v1/tasks/" + id + "/start":             400,
 		"POST /v1/tasks/" + id + "/confirm":           400,
 		"POST /v1/tasks/" + id + "/status":            400,
+		"GET /v1/kinds/credit.create":                 200,
 		"POST /v1/tasks/waiting":                      403,
 		"POST /v1/tasks/" + id + "/resume":            400,
 		"POST /v1/tasks/" + id + "/report":            400,

@@ -252,6 +252,20 @@ func TestTaskUsesItsKindsTimings(t *testing.T) {
 	}
 }
 
+func TestKindSettingsMatchItsTasks(t *testing.T) {
+	s := newServer(t)
+	for kind, idempotent := range map[string]bool{"mail.send": true, "unconfigured": false} {
+		settings := s.want(200, alice, "GET /v1/kinds/"+kind, "")
+		task := s.want(201, root, "POST /v1/tasks", under("key", kind, `"intent":{"kind":"`+kind+`","details":{}}`))
+		if settings.get("finish_within_ms") != task.get("task.finish_within_ms") ||
+			settings.get("idempotent") != idempotent {
+			t.Errorf("%s has the settings %s, and the task %s", kind, settings.text, task.text)
+		}
+	}
+	s.want(403, limited, "GET /v1/kinds/mail.send", "")
+	s.want(400, alice, "GET /v1/kinds/not%20a%20kind", "")
+}
+
 // Only the current owner's token can start a call.
 func TestCase_CA21_OwnerTokens(t *testing.T) {
 	s := newServer(t)

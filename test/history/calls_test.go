@@ -30,6 +30,7 @@ func apiCalls() []string {
 		`alice POST /v1/withdrawals {"id": "{pending}"}`,
 		`alice POST /v1/status {"under": {"grant": "original"}}`,
 		`alice GET /v1/operations/{done_id}`,
+		`alice GET /v1/kinds/mail.send`,
 		`alice GET /v1/approvals`,
 		`carol GET /v1/approvals`,
 		`alice POST /v1/tasks {"under": {"key": "{new}"}, ` + mail + `}`,
