@@ -74,7 +74,7 @@ test("a trusted proxy", async t => {
     d.headers = { ...all, ...change };
     assert.equal((await page.goto(d.url + "health")).status(), status, JSON.stringify(change));
   }
-  await says(page, "What the store reports");
+  await says(page, "The store's settings");
   await d.configure(example("proxy:") + "    tenant_header: Tenant\n");
   assert.equal((await page.reload()).status(), 401);
   d.headers.tenant = "acme";
