@@ -77,6 +77,15 @@ func TestOnlySimpleObjectListsBecomeTables(t *testing.T) {
 	}
 }
 
+func TestNestedListsDoNotMultiplyTheCostOfTables(t *testing.T) {
+	details := strings.Repeat(`{"a":[`, 18) + strings.Repeat("1,", 1000) + "1" + strings.Repeat("]}", 18)
+	plain := testing.AllocsPerRun(1, func() { flattenDetails(details) })
+	withTables := testing.AllocsPerRun(1, func() { flattenWithTables(details) })
+	if withTables > 5*plain {
+		t.Errorf("got %.0f allocations with tables, and %.0f without", withTables, plain)
+	}
+}
+
 // An approver must be able to distinguish any two actions by their rendered details.
 func TestDifferentDetailsRenderDifferently(t *testing.T) {
 	values := []string{

@@ -33,7 +33,7 @@ func flattenWithTables(details string) []field {
 
 func flatten(details string, tables bool) (fields []field) {
 	readable.Walk([]byte(details), func(n readable.Node) bool {
-		if tables && n.Names == nil {
+		if tables && n.Names == nil && strings.Count(n.Path, "[") < maxListDepth {
 			if t := buildTable(n.Parts); t != nil {
 				fields = append(fields, field{Name: n.Path, Table: t})
 				return false
@@ -70,6 +70,7 @@ type table struct {
 const (
 	maxColumns   = 6
 	maxCellBytes = 200
+	maxListDepth = 2 // each attempt at a table reads all nested lists again
 )
 
 // buildTable returns items as a table. It returns nil unless all items are objects with single-line values within the
