@@ -77,6 +77,26 @@ func TestOnlySimpleObjectListsBecomeTables(t *testing.T) {
 	}
 }
 
+func TestDeeplyNestedListsAppearAsFields(t *testing.T) {
+	for details, want := range map[string]string{
+		`{"a":[[{"x":1},{"x":2}]]}`:     "table a[0]",
+		`{"a":[[[{"x":1},{"x":2}]]]}`:   "a[0][0][0].x=1, a[0][0][1].x=2",
+		`{"a[b][c]":[{"x":1},{"x":2}]}`: `table "a[b][c]"`,
+	} {
+		var shown []string
+		for _, f := range flattenWithTables(details) {
+			if f.Table != nil {
+				shown = append(shown, "table "+f.Name)
+			} else {
+				shown = append(shown, f.Name+"="+f.Value)
+			}
+		}
+		if got := strings.Join(shown, ", "); got != want {
+			t.Errorf("%s is %q, want %q", details, got, want)
+		}
+	}
+}
+
 func TestNestedListsDoNotMultiplyTheCostOfTables(t *testing.T) {
 	details := strings.Repeat(`{"a":[`, 18) + strings.Repeat("1,", 1000) + "1" + strings.Repeat("]}", 18)
 	plain := testing.AllocsPerRun(1, func() { flattenDetails(details) })

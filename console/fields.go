@@ -33,7 +33,7 @@ func flattenWithTables(details string) []field {
 
 func flatten(details string, tables bool) (fields []field) {
 	readable.Walk([]byte(details), func(n readable.Node) bool {
-		if tables && n.Names == nil && strings.Count(n.Path, "[") < maxListDepth {
+		if tables && n.Names == nil && n.ListDepth < maxListDepth {
 			if t := buildTable(n.Parts); t != nil {
 				fields = append(fields, field{Name: n.Path, Table: t})
 				return false

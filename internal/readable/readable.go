@@ -18,6 +18,8 @@ type Node struct {
 	Value jsontext.Value
 	Names []string         // an object's field names
 	Parts []jsontext.Value // an object's or array's values; empty for a leaf
+
+	ListDepth int // the number of arrays that enclose the value
 }
 
 // Text returns the node's value if it is a string.
@@ -48,9 +50,10 @@ func walk(n Node, visit func(Node) bool) {
 
 func (n Node) child(i int) Node {
 	if n.Names == nil {
-		return Node{Path: fmt.Sprintf("%s[%d]", n.Path, i), Value: n.Parts[i]}
+		return Node{Path: fmt.Sprintf("%s[%d]", n.Path, i), Value: n.Parts[i], ListDepth: n.ListDepth + 1}
 	}
-	return Node{Path: strings.TrimPrefix(n.Path+"."+FormatName(n.Names[i]), "."), Value: n.Parts[i]}
+	path := strings.TrimPrefix(n.Path+"."+FormatName(n.Names[i]), ".")
+	return Node{Path: path, Value: n.Parts[i], ListDepth: n.ListDepth}
 }
 
 var plainName = regexp.MustCompile(`^[\pL\pN_-]+$`)
