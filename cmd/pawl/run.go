@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
@@ -127,11 +128,11 @@ func (c *runCommand) Run(ctx context.Context) error {
 }
 
 // checkServerTimeout returns ErrMisconfigured if a server gives the kind less time than the command can take, unless
-// the ID already has an outcome that no timeout can change. It passes if the server's settings can't be read, as on an
-// older server, because the call permit is checked too.
+// the run is known to end in a way that no timeout can change. It passes if the server's settings can't be read, as on
+// an older server, because the call permit is checked too.
 //
-// It applies only to --ask. In other runs, no approver's time is at stake, and a rejection of the grant or key must
-// keep its own exit code.
+// It applies only to --ask. Other runs request no approval, and a rejection of their grant or key must keep its own
+// exit code.
 func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Request) error {
 	server, isRemote := b.(*remote.Server)
 	if !c.Ask || !isRemote { // a store uses this command's timeout
@@ -154,11 +155,21 @@ func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Re
 	if !errors.Is(err, driver.ErrNotFound) { // it has run, or was denied or withdrawn
 		return nil
 	}
-	review, err := b.Review(ctx, c.Grant, r.Caller)
-	if err == nil && c.hasDifferentCommand(review.Details) { // the server rejects the reused ID
+	if c.expectsRejection(ctx, b, r.Caller, settings) {
 		return nil
 	}
 	return mismatch
+}
+
+// expectsRejection reports whether the server is known to reject the approval request: its ID is invalid or belongs to
+// another action, or its kind has no rule.
+func (c *runCommand) expectsRejection(ctx context.Context, b backend, by *api.Caller, kind api.KindSettings) bool {
+	review, err := b.Review(ctx, c.Grant, by)
+	if err != nil {
+		return !kind.HasRule || spelling.Flaw(c.Grant) != ""
+	}
+	requested, err := rules.NewIntent(review.Kind, review.Details)
+	return err == nil && requested != driver.Intent{Kind: c.Kind, Details: c.Details}
 }
 
 func cannotRunError(why error) error {

@@ -251,5 +251,12 @@ func (s *Session) KindSettings(_ context.Context, kind string) (api.KindSettings
 		return api.KindSettings{}, err
 	}
 	finishWithin, idempotent, err := s.gates.tasks.TaskSettings(kind)
-	return api.KindSettings{FinishWithin: finishWithin.Milliseconds(), Idempotent: idempotent}, err
+	if err != nil {
+		return api.KindSettings{}, err
+	}
+	return api.KindSettings{
+		FinishWithin: finishWithin.Milliseconds(),
+		Idempotent:   idempotent,
+		HasRule:      s.gates.desk != nil && s.gates.desk.HasRule(kind),
+	}, nil
 }

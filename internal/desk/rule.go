@@ -254,6 +254,9 @@ func jsonField(object, path string) (value string, unambiguous bool) {
 	return object, true
 }
 
+// HasRule reports whether the kind has an approval rule, whatever its amount limit.
+func (d *Desk) HasRule(kind string) bool { return slices.Contains(d.rules.kinds(), kind) }
+
 func (all ruleSet) kinds() (kinds []string) {
 	for _, r := range all {
 		kinds = append(kinds, r.Kind)
