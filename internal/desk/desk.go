@@ -137,7 +137,7 @@ func (d *Desk) unguardedKinds(ctx context.Context) ([]string, error) {
 // Unruled returns the kinds for which the store requires approval, but d has no rule.
 func (d *Desk) Unruled(ctx context.Context) ([]string, error) {
 	guarded, err := d.store.Guarded(ctx)
-	return slices.DeleteFunc(guarded, func(kind string) bool { return slices.Contains(d.rules.kinds(), kind) }), err
+	return slices.DeleteFunc(guarded, d.rules.hasKind), err
 }
 
 // Within returns a copy of d that is further restricted to some tenants, kinds, and issuers. It treats requests outside

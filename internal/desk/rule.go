@@ -161,7 +161,7 @@ func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 			return r, nil
 		}
 	}
-	if slices.Contains(all.kinds(), i.Kind) {
+	if all.hasKind(i.Kind) {
 		return rule{}, errRefused("no_rule",
 			"this action isn't clearly within a limit of the kind %s, so it can't be approved; "+
 				"check its amount and currency, or add a rule without a limit%s",
@@ -255,7 +255,11 @@ func jsonField(object, path string) (value string, unambiguous bool) {
 }
 
 // HasRule reports whether the kind has an approval rule, whatever its amount limit.
-func (d *Desk) HasRule(kind string) bool { return slices.Contains(d.rules.kinds(), kind) }
+func (d *Desk) HasRule(kind string) bool { return d.rules.hasKind(kind) }
+
+func (all ruleSet) hasKind(kind string) bool {
+	return slices.ContainsFunc(all, func(r rule) bool { return r.Kind == kind })
+}
 
 func (all ruleSet) kinds() (kinds []string) {
 	for _, r := range all {
