@@ -209,14 +209,16 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 	})
 }
 
-// storeOpener returns the function that opens the proxy's store. Only the default store is created if it doesn't exist.
+// storeOpener returns the function that opens the proxy's store. It creates only the default store and
+// the development store.
 func (c *mcpCommand) storeOpener() (func(context.Context, func(driver.Store) error) error, error) {
 	if c.isUnset() {
 		path, err := defaultMCPStorePath()
 		return storeurl.Address{Path: path}.Create, err
 	}
-	address, err := c.address()
-	return address.With, err
+	c.startsAction = true
+	_, err := c.address() // report an invalid location before any other problem
+	return c.withStore, err
 }
 
 // listen serves MCP clients over HTTP. It fails if the token file is empty, rather than serve without authentication.

@@ -78,6 +78,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 		return cannotRunError(command.Err)
 	}
 	c.callTimeout = c.Timeout + killGracePeriod
+	c.startsAction = true
 	return c.withBackend(ctx, func(b backend) error {
 		if command.Err = program.Check(command.Path); command.Err != nil {
 			switch _, err := b.Status(ctx, request); { // if an earlier run exists, continue and report its outcome

@@ -20,8 +20,12 @@ type storeFlags struct {
 	Store  string `placeholder:"URL" help:"The store URL: sqlite:PATH, postgres://…, or mongodb://… The default is PAWL_STORE."`
 	Schema string `env:"PAWL_SCHEMA" help:"The store's PostgreSQL schema or MongoDB collection. The default is pawl."`
 	Config string `env:"PAWL_CONFIG" placeholder:"FILE" help:"The configuration file for pawl serve. Other commands read the store's location from it."`
-	Dev    bool   `help:"Use the development store in your user data directory."`
+	Dev    bool   `help:"Use the development store in your user data directory. A command that starts an action creates it."`
+
+	startsAction bool // set by the commands that may create the development store
 }
+
+func (f storeFlags) usesDevStore() bool { return f.Dev && f.Store == "" }
 
 func (f storeFlags) usesConfigFile() bool { return f.Config != "" && !f.Dev }
 
@@ -41,7 +45,7 @@ func (f storeFlags) address() (storeurl.Address, error) {
 			return storeurl.Address{}, err
 		}
 		return c.StoreAddress(display.Warn)
-	case f.Store == "" && f.Dev:
+	case f.usesDevStore():
 		dir, err := ensureDataDir()
 		return storeurl.Address{Path: filepath.Join(dir, "dev.db")}, err
 	case name == "" && os.Getenv("PAWL_SERVER") != "":
@@ -68,11 +72,15 @@ func (f storeFlags) loadConfigOrDefault() (c config.Config, err error) {
 	return c, nil
 }
 
-// withStore opens the selected store, calls do, and closes the store. It never creates a store.
+// withStore opens the selected store, calls do, and closes the store. The store must exist, except that a command that
+// starts an action creates the development store. A typo can't select that store, because its path is fixed.
 func (f storeFlags) withStore(ctx context.Context, do func(driver.Store) error) error {
 	a, err := f.address()
 	if err != nil {
 		return err
+	}
+	if f.startsAction && f.usesDevStore() {
+		return a.Create(ctx, do)
 	}
 	return a.With(ctx, do)
 }
