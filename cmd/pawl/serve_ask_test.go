@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -117,6 +118,17 @@ func TestQuoteForShellPreservesValue(t *testing.T) {
 			"sh", "-c", "export V="+quoteForShell(value)+`; printf %s "$V"`).Output()
 		if err != nil || string(got) != value {
 			t.Errorf("%s became %s, %v", value, got, err)
+		}
+	}
+}
+
+func TestServe_DevLogsNoWarnings(t *testing.T) {
+	for _, flags := range [][]string{nil, {"--ask", "refund.create", "--ask", "command.run"}} {
+		s := serve(t, t.TempDir(), flags...)
+		_ = s.Process.Kill() // it has logged everything about its start
+		_ = s.Wait()
+		if log := fmt.Sprint(s.Stderr); regexp.MustCompile(`WARN|warning|ERROR|locked out|Pawl 0\.`).MatchString(log) {
+			t.Errorf("with the flags %q, the server logs:\n%s", flags, log)
 		}
 	}
 }

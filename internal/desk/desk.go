@@ -92,28 +92,36 @@ func Approver(s driver.Store) (driver.Approver, error) {
 // Guard enables the approval rules in the store. From then on, the store rejects unapproved actions of the rules'
 // kinds, and locks out the versions of Pawl that can't enforce the rules.
 func (d *Desk) Guard(ctx context.Context) error {
-	added, err := d.unguardedKinds(ctx)
+	guarded, err := d.store.Guarded(ctx)
 	if err != nil || len(d.rules) == 0 {
 		return err
 	}
 	if err := d.store.Guard(ctx, d.rules.kinds()); err != nil {
 		return err
 	}
-	if len(added) > 0 {
-		d.gate.Logger().InfoContext(ctx, "pawl: from now on, these kinds run only with an approval, "+
-			"and versions of Pawl without approvals are locked out of the store", "kinds", added)
+	if added := d.kindsNotIn(guarded); len(added) > 0 {
+		d.gate.Logger().InfoContext(ctx, "pawl: these kinds now require approval", "kinds", added)
+	}
+	if len(guarded) == 0 && d.mayHaveOperations(ctx) { // a new store has no older instances to lock out
+		d.gate.Logger().InfoContext(ctx, "pawl: approvals are enabled, so the store needs Pawl 0.2 or later")
 	}
 	return d.requireCounting(ctx)
+}
+
+// mayHaveOperations reports whether the store has an operation, or can't be read.
+func (d *Desk) mayHaveOperations(ctx context.Context) bool {
+	page, err := d.gate.Store().Operations(ctx, driver.Filter{Limit: 1})
+	return err != nil || len(page.Items) > 0
 }
 
 // GuardIfNeeded is like Guard, but skips the store's Guard call if all kinds already require approval. That saves
 // short-lived processes a write at each start.
 func (d *Desk) GuardIfNeeded(ctx context.Context) error {
-	added, err := d.unguardedKinds(ctx)
+	guarded, err := d.store.Guarded(ctx)
 	switch {
 	case err != nil:
 		return err
-	case len(added) > 0:
+	case len(d.kindsNotIn(guarded)) > 0:
 		return d.Guard(ctx)
 	}
 	return d.requireCounting(ctx)
@@ -128,10 +136,9 @@ func (d *Desk) requireCounting(ctx context.Context) error {
 	return d.store.(driver.Counter).RequireCounting(ctx)
 }
 
-// unguardedKinds returns the kinds that have a rule, but that the store still runs without approval.
-func (d *Desk) unguardedKinds(ctx context.Context) ([]string, error) {
-	guarded, err := d.store.Guarded(ctx)
-	return slices.DeleteFunc(d.rules.kinds(), func(kind string) bool { return slices.Contains(guarded, kind) }), err
+// kindsNotIn returns the kinds that have a rule, but that aren't among the kinds for which the store requires approval.
+func (d *Desk) kindsNotIn(guarded []string) []string {
+	return slices.DeleteFunc(d.rules.kinds(), func(kind string) bool { return slices.Contains(guarded, kind) })
 }
 
 // Unruled returns the kinds for which the store requires approval, but d has no rule.

@@ -18,7 +18,7 @@ const (
 	SamePlaceWithin = time.Minute
 
 	// CountingIsOn is the message that a store logs when RequireCounting has locked out older versions.
-	CountingIsOn = "pawl: from now on, versions of Pawl without per_day and only_asker are locked out of the store"
+	CountingIsOn = "pawl: per_day and only_asker are enabled, so the store needs Pawl 0.3 or later"
 )
 
 // CheckPlace validates a request for a quota slot, without checking whether a slot is available. It returns ErrInvalid

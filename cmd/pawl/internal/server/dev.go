@@ -58,6 +58,7 @@ func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, s
 		}
 		const name = "dev-approver"
 		c.Credentials[name] = devCredential(name, browserToken, service.Approve, service.Operate, service.Revoke)
+		c.People = map[string]config.Person{name: {}} // it has no aliases, so Pawl can detect self-approval
 	}
 	p := process{startConfig: c}
 	p.warn(secret.Doubts("PAWL_DEV_TOKEN", token)...)
