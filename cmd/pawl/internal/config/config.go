@@ -30,6 +30,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
+const defaultListen = "127.0.0.1:7295"
+
 // Config is the complete server configuration. Each field's help tag documents it.
 type Config struct {
 	Store             string `yaml:"store,omitempty" help:"The store URL, without a password: sqlite:PATH, postgres://USER@HOST/DATABASE, or mongodb://USER@HOST/DATABASE."`
@@ -197,7 +199,7 @@ func (k Kind) Timings() timings.Kind {
 // The error is ErrMisconfigured. It lists the problems, with line numbers where they are known.
 func Load(path string, flags map[string]string) (Config, error) {
 	c := Config{
-		Listen:          "127.0.0.1:7295",
+		Listen:          defaultListen,
 		LogLevel:        "info",
 		ShutdownDelay:   5 * time.Second,
 		ShutdownTimeout: 20 * time.Second,

@@ -103,7 +103,7 @@ func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 		"store: postgres://a:hunter2@b/c":        "store_password_file",
 		"store: postgres://b/c?password=hunter2": "store_password_file",
 		"store: \"postgres://a:%hunter2@b/c\"":   "store_password_file",
-		"store: sqlite:pawl.db":                  "credentials is missing",
+		"store: sqlite:pawl.db\nlisten: 127.0.0.1:1": "credentials is missing",
 	} {
 		if _, err := Load(write(t, text), nil); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "hunter2") {

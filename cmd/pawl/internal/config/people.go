@@ -81,6 +81,13 @@ func (c Config) listApproverSources(people *desk.People) approverSources {
 	return a
 }
 
+// HasApprovers reports whether any credential or sign-in has the approve permission. If none does, only commands that
+// open the store directly can approve.
+func (c Config) HasApprovers() bool {
+	a := c.listApproverSources(nil)
+	return len(a.tokens)+len(a.applications)+len(a.signIns) > 0
+}
+
 // approvalWarnings reports settings that could let an action bypass its approval rule, or let one user count as two
 // approvers.
 func (c Config) approvalWarnings() []string {

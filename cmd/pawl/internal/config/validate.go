@@ -47,8 +47,7 @@ func (c Config) validate() error {
 	_, err = Loopback(c.MonitoringListen)
 	check(err == nil || c.MonitoringListen == "",
 		"monitoring_listen must be an address with a port, such as 127.0.0.1:9464")
-	check(len(c.Credentials)+len(c.IdentityProviders) > 0,
-		"credentials is missing; without it or identity_providers, no client can call the API")
+	check(c.HasClients() || !c.hasServerKeys(), "%s", MissingClients)
 	for name, credential := range c.Credentials {
 		if err := credential.validate(); err != nil {
 			check(false, "the credential %q %v", name, err)
@@ -87,6 +86,19 @@ func (c Config) validate() error {
 	c.validateConsole(check)
 	slices.Sort(problems)
 	return joinProblems(problems)
+}
+
+// MissingClients explains why a server can't use a configuration for which [Config.HasClients] is false.
+const MissingClients = "credentials is missing; without it or identity_providers, no client can call the API"
+
+// HasClients reports whether any client can authenticate. Without clients, a configuration is only for commands that
+// open the store directly.
+func (c Config) HasClients() bool { return len(c.Credentials)+len(c.IdentityProviders) > 0 }
+
+// hasServerKeys reports whether c has a setting that shows that it is meant for a server.
+func (c Config) hasServerKeys() bool {
+	return c.Listen != defaultListen || c.MonitoringListen != "" || c.TLSCertificate != "" ||
+		c.Console.URL != "" || len(c.Webhooks) > 0 || c.Notify.URL+c.Notify.URLFile != ""
 }
 
 // Loopback reports whether an address accepts only connections from this host.

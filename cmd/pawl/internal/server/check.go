@@ -42,6 +42,10 @@ func Check(ctx context.Context, c config.Config) (facts Report, err error) {
 	} else {
 		err = cmp.Or(withMemoryStore(assemble), err)
 	}
+	if !c.HasClients() {
+		facts.Settings = append(facts.Settings,
+			"no credentials: commands can use this configuration, but pawl serve can't")
+	}
 	if problem := p.auth.Load().certificateProblem(); problem != "" && err == nil {
 		facts.Problems = append(facts.Problems, problem)
 		p.warnings = slices.DeleteFunc(p.warnings, func(w string) bool { return w == problem })

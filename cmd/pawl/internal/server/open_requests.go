@@ -63,6 +63,9 @@ func (s surveyor) findObstacle(known driver.Known, pathsByRule map[string][]appr
 		if !ok {
 			return "no rule covers its amount any more"
 		}
+		if s.directOnly { // the configuration doesn't say who has access to the store
+			return ""
+		}
 		if _, found := pathsByRule[r.Text]; !found {
 			pathsByRule[r.Text] = s.findPaths(r)
 		}

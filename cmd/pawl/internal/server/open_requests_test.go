@@ -69,7 +69,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		for n := range maxRequestWarnings + 2 {
 			post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", n), "")
 		}
-		d.must(p.reload(t.Context(), d.load(app+oneLead)))
+		d.must(p.reload(t.Context(), d.load(app+d.token("eve", "rights: [approve], principal: eve")+oneLead)))
 		all := strings.Join(p.warnings, "\n")
 		if strings.Count(all, "pawl revoke") != maxRequestWarnings || !strings.Contains(all, "2 more pending") {
 			t.Errorf("after a reload, the warnings are:\n%s", all)

@@ -18,6 +18,7 @@ import (
 type Survey struct {
 	Rules       []SurveyedRule
 	Fingerprint string // hash of the rules, the listed users, and the eligible approvers
+	DirectOnly  bool   // no client has the approve permission, so approvers need direct access to the store
 
 	realm string // the store's name, for a metric label
 }
@@ -56,6 +57,7 @@ type surveyor struct {
 	people     []desk.Listed
 	groups     map[string][]string // the groups that have each role
 	tenants    []string            // all tenants in the configuration, sorted
+	directOnly bool                // see Survey.DirectOnly
 }
 
 func (p *process) newSurveyor() surveyor {
@@ -65,6 +67,7 @@ func (p *process) newSurveyor() surveyor {
 		desk:       p.desk(),
 		newSession: func(c service.Credential) *access.Session { return gates.As(internalAPI.Convert(c)) },
 		auth:       p.auth.Load(),
+		directOnly: !p.latestConfig.HasApprovers(),
 	}
 	s.people, s.groups = p.desk().People().Sorted()
 	s.tenants = s.namedTenants()
@@ -74,13 +77,18 @@ func (p *process) newSurveyor() surveyor {
 // updateSurvey recomputes p.latestSurvey, and warns about each rule that has too few eligible approvers.
 func (p *process) updateSurvey(realm string) {
 	s := p.newSurveyor()
-	found := Survey{Rules: []SurveyedRule{}, realm: realm}
+	found := Survey{Rules: []SurveyedRule{}, DirectOnly: s.directOnly, realm: realm}
 	rulings := p.desk().Rulings()
 	for _, r := range rulings {
 		surveyed, maxApprovals := s.surveyRule(r)
 		found.Rules = append(found.Rules, surveyed)
-		if !surveyed.CanBeMet {
+		switch {
+		case surveyed.CanBeMet:
+		case !found.DirectOnly:
 			p.warn(unsatisfiableRuleWarning(r, maxApprovals))
+		case p.latestConfig.HasClients():
+			p.warn("no client has the approve permission, so approvers need direct access to the store; " +
+				"to let them use the server, add approve to their rights")
 		}
 	}
 	found.Fingerprint = fingerprint(rulings, found.Rules, s.people, s.groups, p.startConfig.StrictKinds)

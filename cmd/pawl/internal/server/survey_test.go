@@ -39,7 +39,7 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 	}{
 		"two tokens":     {bob + dora + twoLeads, "person:bob credential:bob tenants:[]; person:dora credential:dora tenants:[]", ""},
 		"free":           {bob + "approvals: [{kind: pay, free: true}]", "", ""},
-		"no one":         {"approvals: [{kind: pay}]", "", "no one has the approve permission"},
+		"no one":         {d.token("kim", lead+"kim, kinds: [mail]") + "approvals: [{kind: pay}]", "", "no one has the approve permission"},
 		"mistyped role":  {bob + "approvals: [{kind: pay, role: leads}]", "", `no one has the role "leads"`},
 		"alike names":    {bob + d.token("phone", lead+"Bob") + twoLeads, "person:bob .*; person:Bob .*", "more than 1 of the 2"},
 		"listed as one":  {bob + dora + twoLeads + "people: {bob: {other_names: [dora]}}", "person:bob .*; person:dora .*", "more than 1 of"},
