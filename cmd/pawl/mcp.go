@@ -38,9 +38,9 @@ type mcpCommand struct {
 	Idempotent       []string          `placeholder:"TOOL" help:"Declare that these tools deduplicate calls by operation ID for an hour, so that Pawl retries a call whose response is lost."`
 	ErrorMeansFailed []string          `placeholder:"TOOL" help:"Declare that these tools return an error only if the call had no effect. Otherwise, an error requires manual reconciliation."`
 	Kind             map[string]string `placeholder:"TOOL=mcp.KIND" help:"Give a tool its own kind, and therefore its own approval rules. Requires a server or a configuration file. The default is mcp.call."`
-	Wait             time.Duration     `placeholder:"45s" help:"How long a call blocks before the agent is asked to retry. The default is longer for MCP hosts that are known to wait longer."`
-	RepeatWithin     time.Duration     `placeholder:"1h" help:"How long identical calls return the recorded outcome, from its first delivery."`
-	Timeout          time.Duration     `placeholder:"2m" help:"The timeout for a tool call. A server's call_timeout also applies."`
+	Wait             time.Duration     `placeholder:"DURATION" help:"How long a call blocks before the agent is asked to retry. The default is 45s, or longer for MCP hosts that are known to wait longer."`
+	RepeatWithin     time.Duration     `placeholder:"DURATION" help:"How long identical calls return the recorded outcome, from its first delivery. The default is 1h."`
+	Timeout          time.Duration     `placeholder:"DURATION" help:"The timeout for a tool call. The default is 2m. A server's call_timeout also applies."`
 	ForwardCancel    bool              `help:"Cancel a running tool when the client cancels its call, instead of at the timeout. Recommended. Unless a canceled tool reports success, its call requires manual reconciliation."`
 	Console          string            `placeholder:"URL" help:"The URL of the server's console, which the agent passes on to the user."`
 	NoDesktop        bool              `help:"Don't show a desktop notification when a call requires approval. Same as setting PAWL_NO_DESKTOP. Notifications appear only if no store, server, or configuration file is set."`

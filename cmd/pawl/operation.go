@@ -19,7 +19,7 @@ type statusCommand struct {
 	backendFlags
 	outputFlags
 	callerOperationRef
-	Wait time.Duration `placeholder:"30s" help:"How long to wait for the outcome."`
+	Wait time.Duration `placeholder:"DURATION" help:"How long to wait for the outcome, such as 30s. By default, the command doesn't wait."`
 }
 
 // Run prints the operation. Like Gate.Status, it returns an error unless the action succeeded.
@@ -105,7 +105,7 @@ func (c *historyCommand) Run(ctx context.Context) error {
 					h.Operation.Details = r.Details
 				}
 			}
-			if err := c.printFields(h.Operation); err != nil {
+			if err := c.print(h.Operation, display.Operation(h.Operation)); err != nil {
 				return err
 			}
 			display.Printf("\n")
@@ -164,6 +164,6 @@ func (c *resolveCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return c.printFields(o)
+		return c.print(o, display.Operation(o))
 	})
 }

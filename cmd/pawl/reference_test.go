@@ -50,3 +50,14 @@ func TestPageOfDurations(t *testing.T) {
 	}
 	pagetest.Check(t, "../../docs/reference/durations.md", "flags", lines)
 }
+
+// Help shows a flag's default as --flag=VALUE, so a placeholder that looks like a value would pass for the default.
+func TestPlaceholdersDoNotLookLikeDefaults(t *testing.T) {
+	for _, c := range newParser(t.Context()).Model.Leaves(true) {
+		for _, flag := range c.Flags {
+			if flag.PlaceHolder != "" && flag.PlaceHolder == strings.ToLower(flag.PlaceHolder) {
+				t.Errorf("pawl %s shows --%s=%s; use a name in capital letters", c.Path(), flag.Name, flag.PlaceHolder)
+			}
+		}
+	}
+}

@@ -29,7 +29,7 @@ func (c *retainKeysCommand) Run(ctx context.Context) error {
 			return nil
 		}
 		display.Printf("Keys of the kind %s are kept for %v after their outcome. "+
-			"Then the same key runs a new action.\n", c.Kind, c.Retention)
+			"Then the same key runs a new action.\n", c.Kind, rules.DurationText(c.Retention))
 		display.Warn("this also deletes the kind's operations that an operator resolved, with their history; " +
 			"if an audit needs them, export them in time with pawl operations --csv")
 		c.warnOfReusedIDs()

@@ -19,7 +19,7 @@ import (
 type askFlags struct {
 	Ask  bool          `help:"Request approval for the command, and wait for the decision. --grant sets the request ID. Without --grant, identical commands count as one action, which runs only once. The default --kind is command.run."`
 	Why  string        `help:"With --ask, the reason, which approvers see."`
-	Wait time.Duration `placeholder:"1h" help:"With --ask, how long to wait for a decision. The default is until the request expires."`
+	Wait time.Duration `placeholder:"DURATION" help:"With --ask, how long to wait for a decision, such as 1h. The default is until the request expires."`
 }
 
 // addCommandToIntent validates the --ask flags. With --ask, it adds the command line to the action's details, so that

@@ -59,7 +59,7 @@ type actionFlags struct {
 	For              string `placeholder:"PRINCIPAL" help:"The principal that the action runs for. On a store, the grant already specifies it. On a server, the default is the caller that your bearer token identifies."`
 	Tenant           string `help:"The principal's tenant."`
 	IdentityProvider string `help:"The principal's identity provider."`
-	Kind             string `help:"The kind of action, such as db.migrate. A grant already specifies it."`
+	Kind             string `help:"The kind of action, such as db.migrate. Required with --key. A grant already specifies it."`
 	Details          string `placeholder:"JSON" help:"The details of the action, as a JSON object. A grant already specifies them."`
 }
 
@@ -75,6 +75,8 @@ func (f actionFlags) buildRequest() (body api.Request, err error) {
 			"specify the grant with --grant, or an action that needs no approval with --key")
 	}
 	switch {
+	case f.Key != "" && f.Kind == "":
+		err = driver.Errorf(driver.ErrInvalid, "--key needs --kind, the type of action, such as --kind deploy")
 	case f.Key != "":
 		r.Intent, err = pawl.NewIntent(f.Kind, []byte(cmp.Or(f.Details, "{}")))
 	case f.Kind != "" && f.Details != "":

@@ -86,7 +86,8 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 		return r, fmt.Errorf("it requires %d approvers; the number must be 1 to %d", r.People, maxApprovers)
 	case min(r.AnswerWithin, r.StartWithin) <= 0 || max(r.AnswerWithin, r.StartWithin) > maxLifetime:
 		return r, fmt.Errorf("its timeouts for deciding and for starting are %v and %v; they must be 1µs to %v",
-			cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin), maxLifetime)
+			cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin),
+			rules.DurationText(maxLifetime))
 	case r.MaxWaiting < 0:
 		return r, errors.New("its limit on pending requests must be positive")
 	case spelling.Flaw(r.Role) != "":

@@ -98,11 +98,12 @@ func newLifetimeError(s driver.SignedGrant, limits driver.GrantLimits) error {
 	lifetime := s.ExpiresAt.Sub(s.IssuedAt)
 	if lifetime > limits.MaxGrantLifetime {
 		return Refused(ReasonLifetime,
-			"the grant lasts for %v; at most %v are allowed", lifetime, limits.MaxGrantLifetime)
+			"the grant lasts for %v; at most %v are allowed",
+			DurationText(lifetime), DurationText(limits.MaxGrantLifetime))
 	}
 	return Refused(ReasonLifetime,
 		"the grant lasts for %v, and at most %v were allowed when it was issued; sign it again with the same ID",
-		lifetime, maxLifetimeAt(limits, s.IssuedAt))
+		DurationText(lifetime), DurationText(maxLifetimeAt(limits, s.IssuedAt)))
 }
 
 // ExplainUsed handles a request whose operation ID already exists. It returns op if the request is a retry of the one

@@ -22,11 +22,12 @@ func CheckRetention(kind string, retention time.Duration, t timings.Timings) err
 	if retention < t.CallWindow {
 		return driver.Errorf(driver.ErrInvalid,
 			"keys can't be kept for only %v, because a call can start for %v; use at least that",
-			retention, t.CallWindow)
+			DurationText(retention), DurationText(t.CallWindow))
 	}
 	if retention > t.RetainOperations {
 		return driver.Errorf(driver.ErrInvalid, "keys can't be kept for %v, because RetainOperations is %v; "+
-			"raise that first, with pawl migrate --adopt-timings", retention, t.RetainOperations)
+			"raise that first, with pawl migrate --adopt-timings",
+			DurationText(retention), DurationText(t.RetainOperations))
 	}
 	return nil
 }

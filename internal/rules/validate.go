@@ -87,7 +87,10 @@ func CheckKind(kind string) error {
 	allowed := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 	}
-	if kind == "" || len(kind) > 64 || strings.IndexFunc(kind, func(r rune) bool { return !allowed(r) }) >= 0 {
+	if kind == "" {
+		return driver.Errorf(driver.ErrInvalid, "the kind is missing; name the type of action, such as refund.create")
+	}
+	if len(kind) > 64 || strings.IndexFunc(kind, func(r rune) bool { return !allowed(r) }) >= 0 {
 		return driver.Errorf(driver.ErrInvalid,
 			"the kind %s must be 1 to 64 of a-z, 0-9, dot, underscore, and hyphen", Quoted(kind))
 	}

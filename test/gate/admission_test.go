@@ -388,9 +388,9 @@ func TestSignedGrantRejectionsStateTheCause(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
 		for want, change := range map[string]func(*driver.SignedGrant){
-			"accepts none from before":     func(g *driver.SignedGrant) { g.IssuedAt = g.IssuedAt.Add(-time.Hour) },
-			"ahead of the store's clock":   func(g *driver.SignedGrant) { g.IssuedAt = g.IssuedAt.Add(time.Minute) },
-			"at most 720h0m0s are allowed": func(g *driver.SignedGrant) { g.ExpiresAt = g.IssuedAt.Add(31 * 24 * time.Hour) },
+			"accepts none from before":    func(g *driver.SignedGrant) { g.IssuedAt = g.IssuedAt.Add(-time.Hour) },
+			"ahead of the store's clock":  func(g *driver.SignedGrant) { g.IssuedAt = g.IssuedAt.Add(time.Minute) },
+			"at most 30 days are allowed": func(g *driver.SignedGrant) { g.ExpiresAt = g.IssuedAt.Add(31 * 24 * time.Hour) },
 		} {
 			_, err := p.Execute(w.Context(), pawl.Request{Under: w.sign(change), Caller: ana})
 			w.fails(want, err, pawl.ErrRefused)

@@ -2,6 +2,8 @@ package display
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
@@ -22,6 +24,17 @@ func Operations(page api.OperationList) Table {
 		rows = append(rows, []any{o.ID, o.Status, o.Kind, o.Grant + o.Key, o.Principal, o.CreatedAt})
 	}
 	return rows.withNextPage(page.Next)
+}
+
+// Operation returns the fields of one operation, for an operator. It leaves out those that only help to determine an
+// outcome that is already known: a settled operation's lease, and whether a successful action was called.
+func Operation(o api.OperatorOperation) Table {
+	if !o.SettledAt.IsZero() {
+		o.LeaseUntil, o.RecoverAt = time.Time{}, time.Time{}
+	}
+	return slices.DeleteFunc(Fields(o), func(row []any) bool {
+		return row[0] == "may have been called" && o.Status == driver.Succeeded.String()
+	})
 }
 
 // Events returns the history of an operation or of a request.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // A Table is a list of rows. A nil row prints an empty line and resets the column alignment.
@@ -60,7 +62,7 @@ func formatCell(value any) string {
 	case time.Time:
 		value = v.UTC().Format("2006-01-02 15:04:05.000 UTC")
 	case time.Duration:
-		value = v.Round(time.Second)
+		value = rules.DurationText(v.Round(time.Second))
 	case json.RawMessage:
 		value = string(v)
 	case []byte:

@@ -1,0 +1,24 @@
+package rules
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// DurationText returns a duration for a message, without rounding: "90 days" instead of "2160h0m0s", and "1h30m"
+// instead of "1h30m0s". Don't store or parse the result.
+func DurationText(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day && d%day == 0:
+		return fmt.Sprintf("%d days", d/day)
+	case d >= 2*day:
+		return fmt.Sprintf("%d days and %s", d/day, DurationText(d%day))
+	case d != 0 && d%time.Hour == 0:
+		return strings.TrimSuffix(d.String(), "0m0s")
+	case d != 0 && d%time.Minute == 0:
+		return strings.TrimSuffix(d.String(), "0s")
+	}
+	return d.String()
+}
