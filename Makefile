@@ -2,9 +2,11 @@
 
 # Tools are pinned in tools/go.mod and tools/api/go.mod. Go builds and caches them. The tests leave vet to make check.
 TOOL := go tool -modfile=tools/go.mod
-TEST := $(TOOL) gotestsum --format pkgname -- -count=1 -timeout 25m -vet=off
+GOTESTSUM := $(TOOL) gotestsum --format pkgname
+TEST_FLAGS := -count=1 -timeout 25m -vet=off
+TEST := $(GOTESTSUM) -- $(TEST_FLAGS)
 
-# The supported platforms. README.md names the same.
+# The supported platforms. docs/operating/install.md names the same.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
 
 # The race detector runs all tests of these packages. It makes SQLite tens of times slower, so the others get a selection.
@@ -23,12 +25,32 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities rest full simulation simulate generated long routers libraries short torture torture-sql torture-mongodb bench pages site fuzz format clean $(PLATFORMS)
+.PHONY: help test test-all test-rest setup check platforms packages snapshot demo examples hosts conformance race race-selection vulnerabilities remaining full simulation simulate generated long routers libraries short torture torture-sql torture-mongodb bench pages site fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-test: setup check platforms demo race race-selection rest simulation generated routers libraries ## everything that must pass before a change lands; names the tests that this machine must skip
+# make test records its results here, so that make test-rest can skip the tests that have passed. See test/tiers.
+RESULTS = $(PAWL_CACHE)/test/results.json
+TIERS = $(PAWL_CACHE)/test/tiers
+
+# These packages mostly wait for processes and leases, so they start first.
+SLOWEST_SHORT := ./cmd/pawl ./test/mcp ./test/sweep ./sqlitestore
+
+test: ## test every package on the memory and SQLite stores; needs only Go and make
+	@echo "Running the tests. The first run also compiles them, which takes a few more minutes."
+	@go build -o "$(TIERS)" ./test/tiers
+	@rm -f "$(RESULTS)"
+	@$(GOTESTSUM) --format-hide-empty-pkg --hide-summary skipped --jsonfile "$(RESULTS)" -- \
+		$(TEST_FLAGS) -short -p 4 -parallel 4 $(SLOWEST_SHORT) ./...; \
+		status=$$?; "$(TIERS)" summary "$(RESULTS)" && exit $$status
+
+short: test
+
+test-all: test ## everything that must pass before a change lands; downloads databases and other tools
+	@$(MAKE) --no-print-directory test-rest
+
+test-rest: setup check platforms demo race race-selection remaining simulation generated routers libraries ## after make test, the rest of make test-all
 
 setup: ## get the servers and tools that the tests need and this machine lacks
 	test/setup
@@ -45,8 +67,8 @@ platforms: $(PLATFORMS) ## compile and vet the code and its tests for each suppo
 $(PLATFORMS):
 	GOOS=$(@D) GOARCH=$(@F) go vet ./...
 
-packages: ## build the wheels and npm tarballs of the clients and the command in dist; needs npm; for one platform, add FOR=linux/amd64
-	go run ./sdk/pack -tag '$(TAG)' $(or $(FOR),$(PLATFORMS) darwin/amd64)
+packages: ## build the wheels and npm tarballs of the clients and the command in dist; for other platforms, add FOR=linux/arm64 or FOR=all
+	go run ./sdk/pack -tag '$(TAG)' $(patsubst all,$(PLATFORMS) darwin/amd64,$(FOR))
 
 snapshot: ## build the files of a release in bin and dist
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*' CGO_ENABLED=0 \
@@ -99,8 +121,10 @@ endif
 SLOWEST := ./test/released ./cmd/pawl ./mongostore ./test/console ./pgstore ./approvals ./test/packages ./examples/agents \
 	./test/torture ./test/stores ./test/mcp ./test/sdk ./test/sweep ./test/history ./test/install
 
-rest: ## the tests of the packages that make race leaves out
-	$(TEST) -p 4 $(SLOWEST) $(if $(HAS_RACE),$(shell go list ./... | grep -E '$(NO_RACE)'),./...)
+remaining: ## the tests that make test didn't run, in the packages that make race leaves out
+	go build -o "$(TIERS)" ./test/tiers
+	$(TEST) -p 4 -exec "'$(TIERS)' exec '$(RESULTS)'" \
+		$(SLOWEST) $(if $(HAS_RACE),$(shell go list ./... | grep -E '$(NO_RACE)'),./...)
 
 full: ## the tests of all packages, without the race detector
 	$(TEST) -p 4 $(SLOWEST) ./...
@@ -132,7 +156,7 @@ simulate: ## the simulation with fresh seeds for TIME (default 1m), and its cove
 generated: ## generated requests to the HTTP API, from 120 random seeds
 	go test -count=3 -vet=off ./service -run FuzzGenerated
 
-long: setup ## the long form of the checks that make test runs only as a sample
+long: setup ## the long form of the checks that make test-all runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk
@@ -144,9 +168,6 @@ routers: ## the HTTP middleware under chi, gin, and echo, and along with other i
 libraries: ## ExecuteTx with database/sql, GORM, sqlx, bun, and sqlc
 	staticcheck=$$($(TOOL) -n staticcheck) && cd test/libraries && $$staticcheck ./...
 	go test -C test/libraries -count=1 -vet=all .
-
-short: ## all tests in short form; those that need more than Go are skipped
-	$(TEST) -short ./...
 
 torture-sql torture-mongodb: export PAWL_TORTURE ?= 3m
 torture: torture-sql torture-mongodb ## harm instances and databases; each part takes PAWL_TORTURE (default 3m), with PAWL_SEED; needs root

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // A wrongDesk is a source patch that injects one bug into package desk, and names the test that must catch it. The
@@ -98,9 +100,8 @@ func wrongDesks() []wrongDesk {
 // TestWrongDesksAreCaught is a mutation test. It builds this package's tests once with all patches, and then enables
 // one bug at a time. Each bug's test must fail with the bug, and pass without it [Q3, Q7, Q11, Q12, Q13].
 func TestWrongDesksAreCaught(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil || testing.Short() {
-		t.Skip("builds these tests again, and needs the go command")
-	}
+	needtest.SecondTier(t, needtest.PlantedBugs)
+	needtest.Programs(t, "go")
 	t.Parallel()
 	dir := t.TempDir()
 	program := filepath.Join(dir, "wrong.test")

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // A wrong describes a store with one planted bug. The store is a copy of package memstore and of the rules for
@@ -160,9 +162,8 @@ var wrongStores = []wrong{
 // TestSuiteCatchesWrongStores builds all wrong stores into one program, and runs on each the check that must
 // fail.
 func TestSuiteCatchesWrongStores(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("needs the go command")
-	}
+	needtest.SecondTier(t, needtest.PlantedBugs)
+	needtest.Programs(t, "go")
 	dir := t.TempDir()
 	program := filepath.Join(dir, "wrong.test")
 	build := exec.Command("go", "test", "-c", "-vet=off", "-o", program, "-overlay", overlay(t, dir), "./wrong")

@@ -121,6 +121,7 @@ func TestGuideConfiguresPrometheus(t *testing.T) {
 
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
+	needtest.SecondTier(t, needtest.Deployment)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		needtest.Missing(t, "promtool is missing; run make setup")
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/telemetry"
 )
@@ -32,9 +33,7 @@ type fault struct {
 // TestHealthSignalsFollowTheStore injects each fault, and checks /readyz, pawl_store_up, and pawl check. It then
 // repairs the store, and the signals must recover without any traffic.
 func TestHealthSignalsFollowTheStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the readiness checks")
-	}
+	needtest.SecondTier(t, needtest.Slow)
 	t.Parallel()
 	var groups sync.WaitGroup // they mostly wait, so -parallel shouldn't limit them
 	defer groups.Wait()

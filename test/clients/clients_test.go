@@ -167,9 +167,7 @@ func run(t *testing.T, env []string, name string, args ...string) string {
 }
 
 func need(t *testing.T, program string) {
-	if testing.Short() {
-		t.Skip("waits for the retries of real clients")
-	}
+	needtest.SecondTier(t, needtest.Languages)
 	needtest.Programs(t, program)
 	t.Parallel()
 }

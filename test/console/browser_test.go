@@ -16,8 +16,9 @@ import (
 // This test runs the scripts in the browser directory in Chromium. If PAWL_SCREENSHOTS names a directory, they save a
 // screenshot of each page there.
 func TestConsoleWorksInChromium(t *testing.T) {
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("the browser's tests aren't short, and send signals")
+	needtest.SecondTier(t, needtest.Browser)
+	if runtime.GOOS == "windows" {
+		t.Skip("the browser's tests send signals")
 	}
 	needtest.Programs(t, "chromium", "node", "npm")
 	browser := chromium()

@@ -31,6 +31,7 @@ func output(t *testing.T, program string, args ...string) string {
 
 // This test builds the image, and runs the Compose file's servers and proxy. It stops one server partway through.
 func TestContainersRunAnActionOnce(t *testing.T) {
+	needtest.SecondTier(t, needtest.Deployment)
 	needtest.Programs(t, "buildah", "caddy", "unshare", "ip", "openssl")
 	if os.Geteuid() != 0 {
 		needtest.Missing(t, "only root can run containers without Docker")
@@ -54,6 +55,7 @@ func TestContainersRunAnActionOnce(t *testing.T) {
 }
 
 func TestSystemdUnitIsValid(t *testing.T) {
+	needtest.SecondTier(t, needtest.Deployment)
 	needtest.Programs(t, "systemd-analyze")
 	unit, err := os.ReadFile("../../deploy/pawl.service")
 	if err != nil {

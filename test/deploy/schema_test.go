@@ -60,11 +60,9 @@ func TestKubernetesManifestsMatchSchema(t *testing.T) {
 // schemaIn returns a JSON Schema that a Go module has.
 func schemaIn(t *testing.T, module, file string) (schema map[string]any) {
 	t.Helper()
+	needtest.SecondTier(t, needtest.Deployment)
 	download := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", module)
 	download.Dir = t.TempDir() // outside this module
-	if testing.Short() {
-		download.Env = append(os.Environ(), "GOPROXY=off")
-	}
 	out, err := download.Output()
 	var found struct{ Dir string }
 	if err := errors.Join(err, json.Unmarshal(out, &found)); err != nil {

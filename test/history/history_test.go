@@ -27,9 +27,7 @@ const smallHistory = rules.BacklogReads + 1000
 
 // The databases run one after the other, because the count for SQLite includes everything that this process reads.
 func TestNoCostGrowsWithTheHistory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("filling the stores takes a minute")
-	}
+	needtest.SecondTier(t, needtest.Slow)
 	largeHistory := 2 * smallHistory
 	if needtest.Long() {
 		largeHistory = 10 * smallHistory

@@ -48,9 +48,7 @@ func wholeRun() bool { return os.Getenv("PAWL_HOSTS") == "1" }
 // installed returns a folder that the set-up has filled.
 func installed(t *testing.T, name string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts Node.js")
-	}
+	needtest.SecondTier(t, needtest.Languages)
 	folder := must(filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), name)))
 	if _, err := os.Stat(filepath.Join(folder, "installed")); err != nil {
 		needtest.Missing(t, "%s isn't installed; run make setup, or for the hosts, make hosts", name)

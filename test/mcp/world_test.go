@@ -14,12 +14,14 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,12 +51,16 @@ func TestMain(m *testing.M) {
 		_, _ = io.Copy(os.Stdout, c)
 		return
 	}
+	// Under nohup, the proxies would inherit an ignored SIGHUP, and keep ignoring it. They don't inherit a handler.
+	if signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	folder := must(os.MkdirTemp("", "pawl-mcp-"))
 	defer os.RemoveAll(folder)
 	binary = filepath.Join(folder, "pawl.exe")
 	if out, err := exec.Command(
-		"go", "build", fmt.Sprint("-race=", racing()), "-o", binary, "../../cmd/pawl",
+		"go", "build", "-buildvcs=false", "-ldflags=-s", fmt.Sprint("-race=", racing()), "-o", binary, "../../cmd/pawl",
 	).CombinedOutput(); err != nil {
 		panic(string(out))
 	}

@@ -97,9 +97,7 @@ func inFirstForm(t *testing.T, file string) string {
 // tool builds a tool of tools/api/go.mod, and returns its path.
 func tool(t *testing.T, name string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds " + name)
-	}
+	needtest.SecondTier(t, needtest.OlderVersions)
 	folder := filepath.Join(releasedtest.Root(t), "tools", "api")
 	if download := command(t, folder, "go", "list", "-deps", "tool"); download.Run() != nil {
 		needtest.Missing(t, "cannot download %s: %s", name, download.Stderr)

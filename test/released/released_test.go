@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
@@ -36,8 +37,9 @@ type versions struct {
 
 // This test builds each version once, for all subtests that run it.
 func TestBinariesStayCompatible(t *testing.T) {
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("builds several versions, and needs a shell and signals")
+	needtest.SecondTier(t, needtest.OlderVersions)
+	if runtime.GOOS == "windows" {
+		t.Skip("this test needs a shell and signals")
 	}
 	current := releasedtest.Build(t, releasedtest.Root(t))
 	var background sync.WaitGroup // on MongoDB, this test mostly waits until the first quota rule takes effect

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -35,6 +36,7 @@ func problemTypes(t *testing.T, release releasedtest.Release) (anchors []string)
 
 // Alert rules, error messages, problem documents, and doc comments of a release link to the manual on the main branch.
 func TestDocumentationURLs(t *testing.T) {
+	needtest.SecondTier(t, needtest.OlderVersions)
 	root := releasedtest.Root(t)
 	for _, release := range releasedtest.Releases() {
 		t.Run(release.String(), func(t *testing.T) {

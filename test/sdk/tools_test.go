@@ -21,9 +21,7 @@ type tools struct {
 
 func installed(t *testing.T) tools {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts Python and Node.js")
-	}
+	needtest.SecondTier(t, needtest.Languages)
 	cache := absolute(t, cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), "sdk")
 	for _, name := range []string{"python", "node", "npm"} {
 		if _, err := os.Stat(filepath.Join(cache, name, "installed")); err != nil {

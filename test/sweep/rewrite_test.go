@@ -11,9 +11,6 @@ import (
 // nginx decodes %2F if proxy_pass has a path. Pawl then responds with "no such call" to the read of a request whose ID
 // has a slash, exactly as a server without approvals does [C1].
 func TestRunComparesTheCommandBehindAProxyThatDecodesSlashes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and starts pawl serve")
-	}
 	needtest.Programs(t, "/bin/sh")
 	s := startServer(t)
 	target, err := url.Parse(s.url)

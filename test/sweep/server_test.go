@@ -75,7 +75,7 @@ type server struct {
 func startServer(t *testing.T) *server {
 	s := &server{root: releasedtest.Root(t), dir: t.TempDir(), transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 	t.Cleanup(s.transport.CloseIdleConnections)
-	s.binary = releasedtest.Build(t, s.root)
+	s.binary = releasedtest.BuildCurrent(t)
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := filepath.Base(r.URL.Path)
 		credit(t, filepath.Join(s.dir, id))

@@ -33,9 +33,6 @@ type sweep struct {
 }
 
 func TestClientsReportCorrectlyUnderFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and starts pawl serve")
-	}
 	s := &sweep{
 		server: startServer(t),
 		seed:   cmp.Or(os.Getenv("PAWL_SEED"), "1"),

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 const (
@@ -54,9 +55,7 @@ func length(t *testing.T) time.Duration {
 
 func TestGuaranteesHoldUnderTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13, E5, O2, O5, R1]
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("the torture takes more than a minute")
-	}
+	needtest.SecondTier(t, needtest.Slow)
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedVariable), "1"), 10, 64)
 	if err != nil {
 		t.Fatalf("%s must be a number", seedVariable)

@@ -15,9 +15,7 @@ import (
 // root is the absolute path of the repository.
 func Installed(tb testing.TB, root, name string) string {
 	tb.Helper()
-	if testing.Short() {
-		tb.Skip("starts Python and Node.js")
-	}
+	needtest.SecondTier(tb, needtest.Languages)
 	dir := filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(root, ".cache")), "agents", name)
 	if _, err := os.Stat(filepath.Join(dir, "installed")); err != nil {
 		needtest.Missing(tb, "the agent frameworks aren't installed; run make examples")

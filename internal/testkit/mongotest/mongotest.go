@@ -46,9 +46,7 @@ func Tools(tb testing.TB) string {
 
 func findPackage(tb testing.TB, name string) string {
 	tb.Helper()
-	if testing.Short() {
-		tb.Skip("MongoDB takes seconds to start")
-	}
+	needtest.SecondTier(tb, needtest.MongoDB)
 	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
 	top, _ := os.Getwd()
 	for !exists(top+"/test/setup") && top != filepath.Dir(top) {

@@ -1,5 +1,9 @@
-// Package needtest skips a test if this machine lacks something that the test needs. With
-// PAWL_REQUIRE_ALL=1, which CI sets, the test fails instead.
+// Package needtest decides which tests run. make test runs in short mode, and skips the tests that call [SecondTier].
+// A test is also skipped if this machine lacks something that it needs. With PAWL_REQUIRE_ALL=1, which CI sets, the
+// test fails instead.
+//
+// Short mode may only skip a test, and never shorten it, because make test-all doesn't repeat a test that has passed.
+// Other packages therefore don't call testing.Short.
 package needtest
 
 import (
@@ -15,13 +19,52 @@ func All() bool { return os.Getenv("PAWL_REQUIRE_ALL") == "1" }
 // Long reports whether tests must run in full (PAWL_LONG=1), as in make long. Otherwise, some run only a sample.
 func Long() bool { return os.Getenv("PAWL_LONG") == "1" }
 
-// Missing skips the test, or fails it if [All] is true. The message should name what is missing and how to get it.
+// A Topic is a group of tests that make test leaves out. Its summary lists the topics.
+type Topic string
+
+// The topics.
+const (
+	Postgres      Topic = "PostgreSQL"
+	MongoDB       Topic = "MongoDB"
+	Languages     Topic = "the Python and TypeScript packages, agent frameworks, and other clients"
+	Browser       Topic = "the console in a browser"
+	OlderVersions Topic = "compatibility with older versions"
+	Deployment    Topic = "installation, containers, and deployment files"
+	PlantedBugs   Topic = "planted bugs, which test the tests"
+	Slow          Topic = "torture, outages, and large stores"
+)
+
+// The messages of skipped tests start with these prefixes, which test/tiers looks for.
+const (
+	SecondTierPrefix = "left to make test-all: "
+	MissingPrefix    = "can't run here: "
+)
+
+// FirstTier reports whether only the tests of make test run. It parses the flags if necessary, so that TestMain can
+// call it.
+func FirstTier() bool {
+	if !flag.Parsed() {
+		flag.Parse()
+	}
+	return testing.Short()
+}
+
+// SecondTier skips the test in make test. Call it in a test that is slow, or that needs more than Go and a shell.
+func SecondTier(tb testing.TB, topic Topic) {
+	tb.Helper()
+	if FirstTier() {
+		tb.Skip(SecondTierPrefix + string(topic))
+	}
+}
+
+// Missing skips the test. If [All] is true, it fails the test instead, except in make test, which installs nothing.
+// The message should name what is missing and how to get it.
 func Missing(tb testing.TB, format string, args ...any) {
 	tb.Helper()
-	if All() {
+	if All() && !FirstTier() {
 		tb.Fatalf(format, args...)
 	}
-	tb.Skipf(format, args...)
+	tb.Skipf(MissingPrefix+format, args...)
 }
 
 // Programs calls [Missing] unless all the named executables are in PATH.

@@ -49,9 +49,10 @@ func (r Release) String() string {
 	return string(r[:7])
 }
 
-// Source extracts a release's files into a temporary directory, and returns its path.
+// Source extracts a release's files into a temporary directory, and returns its path. It skips the test in short mode.
 func Source(tb testing.TB, release Release) string {
 	tb.Helper()
+	needtest.SecondTier(tb, needtest.OlderVersions)
 	data := Git(tb, "archive", "--format=zip", "-0", string(release), "--", ".",
 		":!internal/canonical/testdata") // Windows reserves the name of a file in this directory
 	files, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
@@ -71,13 +72,30 @@ func Build(tb testing.TB, source string) string {
 	return BuildProgram(tb, source, "./cmd/pawl", "pawl")
 }
 
+// BuildCurrent builds the command pawl from the working tree, and returns its path. Unlike [Build], it reuses the
+// packages that go test has compiled, which saves minutes on a new machine.
+func BuildCurrent(tb testing.TB) string {
+	tb.Helper()
+	binary := programPath(tb, "pawl")
+	build := exec.CommandContext(tb.Context(), "go", "build", "-C", Root(tb),
+		"-buildvcs=false", "-ldflags=-s", "-o", binary, "./cmd/pawl")
+	if out, err := build.CombinedOutput(); err != nil {
+		tb.Fatalf("cannot build pawl: %v\n%s", err, out)
+	}
+	return binary
+}
+
+func programPath(tb testing.TB, name string) string {
+	if runtime.GOOS == "windows" {
+		name += ".exe"
+	}
+	return filepath.Join(tb.TempDir(), name)
+}
+
 // BuildProgram builds a main package or a Go file with the version of Pawl in source, and returns the program's path.
 func BuildProgram(tb testing.TB, source, program, name string) string {
 	tb.Helper()
-	binary := filepath.Join(tb.TempDir(), name)
-	if runtime.GOOS == "windows" {
-		binary += ".exe"
-	}
+	binary := programPath(tb, name)
 	// -trimpath keeps the build cache effective, although the source is in a new directory each time.
 	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source,
 		"-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", binary, program)
