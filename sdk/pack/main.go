@@ -1,7 +1,8 @@
 // Command pack builds the Python wheels and npm tarballs for the two client packages and the pawl command. Run it with
 // "make packages".
 //
-// It requires Go, Node.js, and npm. It only writes files, and doesn't publish them.
+// Without arguments, it builds the packages for this machine, and leaves out the tarballs if npm is missing. With a
+// list of platforms, it requires npm. It only writes files, and doesn't publish them.
 package main
 
 import (
@@ -14,6 +15,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 )
 
@@ -25,7 +27,7 @@ func main() {
 	out := flag.String("out", "dist", "output `directory`; existing Pawl packages in it are deleted")
 	tag := flag.String("tag", "", "fail unless the packages have the version of this `tag`, such as v1.2.3")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "Usage, from the repository root: go run ./sdk/pack [FLAGS] OS/ARCH...")
+		fmt.Fprintln(os.Stderr, "Usage, from the repository root: go run ./sdk/pack [FLAGS] [OS/ARCH...]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -45,6 +47,8 @@ type release struct {
 	license []byte
 	outDir  string // absolute path of the directory for the finished packages
 	tempDir string
+
+	wheelsOnly bool
 }
 
 // pack builds both clients, and the command for each named platform, into the directory out. It validates the tag and
@@ -57,6 +61,11 @@ func pack(ctx context.Context, out, tag string, names []string) error {
 	if tag != "" && tag != "v"+r.version {
 		return fmt.Errorf("the tag is %s, but the version is %s; correct %s, and tag again",
 			tag, r.version, versionFile)
+	}
+	if len(names) == 0 {
+		names = []string{runtime.GOOS + "/" + runtime.GOARCH}
+		_, err := exec.LookPath("npm")
+		r.wheelsOnly = err != nil
 	}
 	targets, err := findPlatforms(names)
 	if err != nil {
@@ -75,14 +84,18 @@ func pack(ctx context.Context, out, tag string, names []string) error {
 	if err := r.buildClientWheel(); err != nil {
 		return err
 	}
-	if err := r.buildClientTarball(ctx); err != nil {
+	if r.wheelsOnly {
+		fmt.Println("npm isn't installed, so only the Python packages are built.")
+	} else if err := r.buildClientTarball(ctx); err != nil {
 		return err
 	}
 	for _, p := range targets {
+		fmt.Printf("Building the command for %s/%s. The first build takes a few minutes.\n", p.os, p.arch)
 		if err := r.packCommand(ctx, p); err != nil {
 			return fmt.Errorf("%s/%s: %w", p.os, p.arch, err)
 		}
 	}
+	fmt.Println("The packages are in", r.outDir)
 	return nil
 }
 
@@ -150,6 +163,9 @@ func (r release) packCommand(ctx context.Context, p platform) error {
 	}
 	if err := r.buildCommandWheel(p, binary); err != nil {
 		return err
+	}
+	if r.wheelsOnly {
+		return nil
 	}
 	return r.buildCommandTarball(ctx, p, binary)
 }

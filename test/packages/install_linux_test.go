@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -72,9 +73,7 @@ func (m machine) testInstallPage(t *testing.T) {
 		"PIP_INDEX_URL="+empty.URL, "npm_config_registry="+empty.URL, "npm_config_cache="+t.TempDir(),
 		// pip reads this as --no-build-isolation, and so takes setuptools from PYTHONPATH.
 		"PIP_NO_BUILD_ISOLATION=false",
-		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
-		"GIT_CONFIG_KEY_0=url.file://"+repository.folder+".insteadOf",
-		"GIT_CONFIG_VALUE_0=https://github.com/pawl-go/pawl",
+		"REPOSITORY=file://"+repository.folder,
 	)
 	_, section, _ := strings.Cut(readPage(r.terminal, "operating/install.md"), "\n## Packages")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -148,5 +147,24 @@ func (m machine) testTarballs(t *testing.T) {
 	license := u.run("cat " + filepath.Join(m.root, "LICENSE"))
 	if got := u.run("cat */package/LICENSE"); got != license+license {
 		t.Errorf("the licenses are\n%s", got)
+	}
+}
+
+// testWithoutNPM builds the packages as a Python user does, who has Go but no Node.js.
+func (m machine) testWithoutNPM(t *testing.T) {
+	goRoot, err := exec.CommandContext(t.Context(), "go", "env", "GOROOT").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dist := t.TempDir()
+	pack := exec.CommandContext(t.Context(), "go", "run", "-buildvcs=false", "./sdk/pack", "-out", dist)
+	pack.Dir = m.root
+	pack.Env = append(os.Environ(), "PATH="+filepath.Join(strings.TrimSpace(string(goRoot)), "bin"))
+	if out, err := pack.CombinedOutput(); err != nil || !strings.Contains(string(out), "only the Python packages") {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	files, err := os.ReadDir(dist)
+	if err != nil || len(files) != 2 || filepath.Ext(files[0].Name())+filepath.Ext(files[1].Name()) != ".whl.whl" {
+		t.Errorf("got %v, %v; want two wheels", files, err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -23,9 +22,7 @@ type machine struct {
 }
 
 func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the packages, and waits half a minute until the lease of a killed program ends")
-	}
+	needtest.SecondTier(t, needtest.Languages)
 	m := newMachine(t)
 	// The first two subtests wait for a lease to expire, and the others use that time. With t.Parallel, two cores would
 	// run only two subtests.
@@ -35,6 +32,7 @@ func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
 	running.Go(func() {
 		t.Run("wheels", m.testWheels)
 		t.Run("tarballs", m.testTarballs)
+		t.Run("without npm", m.testWithoutNPM)
 		t.Run("install.md", m.testInstallPage)
 		t.Run("other-languages.md", m.testOtherLanguagesPage)
 	})
@@ -62,7 +60,7 @@ func newMachine(t *testing.T) machine {
 	m.path += ":" + filepath.Join(m.sdk, "python/bin") + ":" + node
 
 	pack := exec.CommandContext(t.Context(),
-		"go", "run", "-buildvcs=false", "./sdk/pack", "-out", m.dist, "linux/"+runtime.GOARCH)
+		"go", "run", "-buildvcs=false", "./sdk/pack", "-out", m.dist)
 	pack.Dir = m.root
 	pack.Env = append(os.Environ(), "PATH="+node+":"+os.Getenv("PATH"))
 	if out, err := pack.CombinedOutput(); err != nil {
