@@ -6,7 +6,7 @@
 // To support a new database, implement [Store] and test it with package storetest. A store is responsible for
 // atomicity, the clock, and retention. The rules for grants, owners, and outcomes are in Pawl itself, and are the same
 // for every store. For the steps, and the features that each optional interface enables, see
-// https://github.com/pawl-go/pawl/blob/main/docs/internals/write-a-store.md.
+// docs/internals/write-a-store.md in Pawl's repository.
 //
 // # Terms
 //

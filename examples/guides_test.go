@@ -41,6 +41,11 @@ func TestGoBlocksMatchSourceFiles(t *testing.T) {
 	if checked == 0 {
 		t.Error("no guide has code from an example")
 	}
+	for _, s := range snippet.FindAllStringSubmatch(read(t, "../README.md"), -1) {
+		if line := firstMissingLine(s[1], read(t, "readme_test.go")); line != "" {
+			t.Errorf("README.md: this line isn't in readme_test.go, or not in this order: %s", line)
+		}
+	}
 }
 
 // firstMissingLine returns the first line of snippet that program lacks or has out of order, or "" if there is none.

@@ -12,7 +12,7 @@
 // Each key is stored as an operation, Pawl's durable record of one action. To retain keys for less than the store's
 // RetainOperations, call admin.RetainKeys with the kind "http.request".
 //
-// All responses and limits are in https://github.com/pawl-go/pawl/blob/main/docs/reference/middleware.md.
+// All responses and limits are in docs/reference/middleware.md in Pawl's repository.
 package idempotency
 
 import (

@@ -24,7 +24,7 @@
 // A rejected token gets a 401 response that doesn't reveal the reason. The server logs the reason with the message
 // "pawl: request failed".
 //
-// For each product's settings, see https://github.com/pawl-go/pawl/blob/main/docs/reference/identity-providers.md.
+// For each product's settings, see docs/reference/identity-providers.md in Pawl's repository.
 package jwtauth
 
 import (

@@ -20,7 +20,7 @@ type violation struct{ message, advice string }
 
 // Each advice constant names a section of the handler guide and quotes it. A test checks the quotations.
 const (
-	guide = "https://github.com/pawl-go/pawl/blob/main/docs/guides/write-a-handler.md"
+	guide = "docs/guides/write-a-handler.md in Pawl's repository"
 
 	adviceKey       = "Step 1: Pass `ctx` to the client, and `c.OperationID` as the idempotency key."
 	adviceFailed    = "Step 1: If you aren't sure that the provider definitively declined the action, return the error."

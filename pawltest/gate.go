@@ -3,7 +3,7 @@
 // [Run] injects faults into a handler's calls to your fake provider or sandbox, and fails the test if one of them
 // causes a duplicate action or a false outcome. [NewGate] returns an in-memory gate with a fake clock.
 //
-// For a walkthrough, see https://github.com/pawl-go/pawl/blob/main/docs/guides/test-a-handler.md.
+// For a walkthrough, see docs/guides/test-a-handler.md in Pawl's repository.
 package pawltest
 
 import (

@@ -6,7 +6,7 @@
 //	gate, err := pawl.New(ctx, store, &pawl.Config{OnEvent: t.OnEvent}, handlers...)
 //	http.Handle("GET /metrics", t)
 //
-// For the metrics, a dashboard, and alert rules, see https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md.
+// For the metrics, a dashboard, and alert rules, see docs/guides/monitor.md in Pawl's repository.
 package telemetry
 
 import (

@@ -6,7 +6,7 @@
 //
 // Admission is the write that creates an operation. An operation's owner is the one process that may call the provider
 // for it, until its lease expires. For diagrams, see
-// https://github.com/pawl-go/pawl/blob/main/docs/reference/timings.md.
+// docs/reference/timings.md in Pawl's repository.
 package timings
 
 import (

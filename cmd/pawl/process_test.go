@@ -42,7 +42,7 @@ func TestDemoPreventsDuplicateCredit(t *testing.T) {
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the demo left %v, %v", left, err)
 	}
-	checkDemoInREADME(t, string(out))
+	checkDemoInManual(t, string(out))
 }
 
 // Scripts read the URL and the token by line and column.

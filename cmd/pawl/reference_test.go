@@ -13,9 +13,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pagetest"
 )
 
-// checkDemoInREADME compares the README's copy of the demo with what it printed, without times and process IDs. It
+// checkDemoInManual compares the manual's copy of the demo with what it printed, without times and process IDs. It
 // ignores the order of lines, because several processes print them.
-func checkDemoInREADME(t *testing.T, printed string) {
+func checkDemoInManual(t *testing.T, printed string) {
 	t.Helper()
 	varying := regexp.MustCompile(`(?m)^ *\d+\.\d s  |kill -9 \d+`)
 	// On a very slow machine, these lines can be missing, or read differently.
@@ -28,8 +28,8 @@ func checkDemoInREADME(t *testing.T, printed string) {
 		slices.Sort(all)
 		return slices.Compact(all)
 	}
-	if shown := lines(pagetest.Read(t, "../../README.md")); !slices.Equal(shown, lines(printed)) {
-		t.Errorf("README.md shows another output of the demo; copy this one:\n%s", printed)
+	if shown := lines(pagetest.Read(t, "../../docs/concepts.md")); !slices.Equal(shown, lines(printed)) {
+		t.Errorf("docs/concepts.md shows another output of the demo; copy this one:\n%s", printed)
 	}
 }
 
@@ -41,8 +41,8 @@ func TestPageOfDurations(t *testing.T) {
 				continue
 			}
 			initial := cmp.Or(flag.Default, "none")
-			if command.Name == "mcp" { // its zero values stand for the defaults, which the placeholders show
-				initial = flag.PlaceHolder
+			if command.Name == "mcp" { // its zero values stand for the defaults, which the help states
+				initial = regexp.MustCompile(`The default is (\w+)`).FindStringSubmatch(flag.Help)[1]
 			}
 			lines = append(lines,
 				pagetest.Row(fmt.Sprintf("`pawl %s --%s`", command.Path(), flag.Name), initial, flag.Help))

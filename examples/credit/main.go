@@ -1,4 +1,4 @@
-// Command credit is the README's example. It executes one grant twice, and the credit runs only once.
+// Command credit is the smallest complete example. It executes one grant twice, and the credit runs only once.
 package main
 
 import (

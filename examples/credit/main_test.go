@@ -6,16 +6,11 @@ import (
 	"testing"
 )
 
-// The README has this program and its output.
-func TestREADMEShowsProgramAndOutput(t *testing.T) {
-	readme, program := read(t, "../../README.md"), read(t, "main.go")
-	program = program[strings.Index(program, "package main"):]
-	if !strings.Contains(readme, "```go\n"+program+"```") {
-		t.Error("the program in README.md differs from examples/credit/main.go")
-	}
+func TestCreditRunsOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if first := output(t); !strings.Contains(readme, "```text\n"+first+"```") {
-		t.Errorf("README.md shows another output than this:\n%s", first)
+	const want = "billing: {A-1187 250.00}\nclick 1: succeeded, cr_8812\nclick 2: succeeded, cr_8812\n"
+	if first := output(t); first != want {
+		t.Errorf("the first run printed this:\n%s", first)
 	}
 	if again := output(t); strings.Contains(again, "billing") ||
 		!strings.Contains(again, "click 2: succeeded, cr_8812") {

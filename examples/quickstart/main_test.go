@@ -30,9 +30,10 @@ func TestQuickstartStepsWork(t *testing.T) {
 	address, dir := listener.Addr().String(), t.TempDir()
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)\n```").
 		FindAllStringSubmatch(strings.ReplaceAll(page, "127.0.0.1:8080", address), -1)
-	if len(blocks) != 5 {
-		t.Fatalf("the page has %d blocks, want 5", len(blocks))
+	if len(blocks) != 6 {
+		t.Fatalf("the page has %d blocks, want 6", len(blocks))
 	}
+	blocks = blocks[1:] // test/install runs the commands that create the module
 	program, curl, pending, billed, succeeded := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1], blocks[4][1]
 	source, binary := filepath.Join(dir, "main.go"), filepath.Join(dir, "credits.exe")
 	if err := os.WriteFile(source, []byte(program), 0o600); err != nil {

@@ -1,5 +1,5 @@
-// Package install tests that users can get Pawl with the go command. The tests publish the files of the
-// working tree, committed or not, in a git repository of their own.
+// Package install tests that a user who has only a clone can run Pawl and install it. The tests commit the files of the
+// working tree to a git repository of their own.
 package install
 
 import (
@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,23 +49,54 @@ func TestModuleIsInstallable(t *testing.T) {
 	}
 }
 
-// This test runs the README's commands in order.
 func TestREADMEStepsWork(t *testing.T) {
-	if testing.Short() {
-		t.Skip("unpacks all dependencies, and builds three programs")
+	user := newUser(t)
+	blocks := user.shellBlocks("README.md", "## Try it")
+	// This test is part of make test-all, so it can't run the tests again. CI runs that command as it is written.
+	demo, makeTest, _ := strings.Cut(blocks[0], "\n")
+	if !strings.HasPrefix(makeTest, "make test ") || !strings.Contains(user.read(".ci/run"), " make test ") {
+		t.Errorf("the README's second command is %q, which .ci/run doesn't run", makeTest)
 	}
-	repository := publish(t)
-	user, gopath := newUser(t, repository)
-	readme := repository.read("README.md")
+	if out := user.shell(demo); !strings.Contains(out, "Credited: 1 × $250.00") {
+		t.Errorf("the demo prints\n%s", out)
+	}
+	if first, second := user.shell(blocks[1]), user.shell(blocks[1]); first != "deploying\n" || second != "" {
+		t.Errorf("the action prints %q and then %q, want it to run once", first, second)
+	}
+}
 
-	user.follow(readme, "Install and run")
-	commit := repository.run("git", "rev-parse", "HEAD")[:12]
-	if version := user.run(filepath.Join(gopath, "bin", "pawl"), "--version"); !strings.Contains(version, commit) {
-		t.Errorf("pawl --version prints %q, want the version of commit %s", version, commit)
+func TestGoQuickstartBuildsFromAClone(t *testing.T) {
+	user := newUser(t)
+	user.shell(user.shellBlocks("docs/quickstarts/go.md", "## 1. Create the service")[0] +
+		`cp "$CLONE/examples/quickstart/main.go" . && go mod tidy && go build`)
+}
+
+func TestInstallPageStepsWork(t *testing.T) {
+	const page = "docs/operating/install.md"
+	user := newUser(t)
+	user.shell(user.shellBlocks(page, "## Binary")[0] + "~/go/bin/pawl version")
+
+	library := user.shellBlocks(page, "## Go library")
+	program := user.read("examples/credit/main.go")
+	newModule := func(variables ...string) terminal {
+		project := terminal{T: t, folder: t.TempDir(), env: slices.Concat(user.env, variables)}
+		project.write("main.go", []byte(program))
+		project.run("go", "mod", "init", "credit")
+		return project
 	}
-	user.follow(repository.read("docs/operating/install.md"), "Binary")
-	if printed, shown := user.follow(readme, "Use the Go library"); printed != shown || shown == "" {
-		t.Errorf("the last step prints\n%s\nbut the README shows\n%s", printed, shown)
+	fromClone := newModule("CLONE=" + user.folder)
+	// Go adds the module to the module cache, so use a new one. -trimpath lets the build cache serve modules in a new
+	// directory, and -modcacherw lets the test delete them.
+	fromURL := newModule("REPOSITORY="+fileURL(user.folder), "GOMODCACHE="+t.TempDir(),
+		"GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0")
+	for i, project := range []terminal{fromClone, fromURL} {
+		if out := project.shell(library[i] + "go run ."); !strings.Contains(out, "click 2: succeeded") {
+			t.Errorf("after\n%sthe program prints\n%s", library[i], out)
+		}
+	}
+	commit := user.run("git", "rev-parse", "HEAD")[:12]
+	if mod := fromURL.read("go.mod"); !strings.Contains(mod, commit) || strings.Contains(mod, "replace") {
+		t.Errorf("go.mod doesn't require the commit %s without a replacement:\n%s", commit, mod)
 	}
 }
 
@@ -104,31 +136,24 @@ func (t terminal) write(name string, text []byte) {
 	}
 }
 
-// follow runs the steps of one section. It returns the last command's output, and the output that the section shows.
-func (t terminal) follow(readme, heading string) (printed, shown string) {
+// shell runs a script, which stops at its first failure.
+func (t terminal) shell(script string) string {
 	t.Helper()
-	_, section, found := strings.Cut(readme, "\n## "+heading+"\n")
-	if !found {
-		t.Fatalf("the README has no section %q", heading)
-	}
+	return t.run("sh", "-ec", script)
+}
+
+// shellBlocks returns the shell code in a section of a page, including its subsections.
+func (t terminal) shellBlocks(page, heading string) (blocks []string) {
+	t.Helper()
+	_, section, _ := strings.Cut(t.read(page), "\n"+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	var file string
-	for _, step := range regexp.MustCompile("(?s)```(\\w*)\n(.*?)```|`([^`]+)`").FindAllStringSubmatch(section, -1) {
-		switch language, block, inline := step[1], step[2], step[3]; {
-		case strings.HasSuffix(inline, ".go"):
-			file = inline
-		case language == "go":
-			t.write(file, []byte(block))
-		case language == "sh", strings.HasPrefix(inline, "go "):
-			for line := range strings.Lines(block + inline) {
-				command, _, _ := strings.Cut(line, " #")
-				printed = t.run(strings.Fields(command)...)
-			}
-		case block != "":
-			shown = block
-		}
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		blocks = append(blocks, block[1])
 	}
-	return printed, shown
+	if blocks == nil {
+		t.Fatalf("%s has no commands under %q", page, heading)
+	}
+	return blocks
 }
 
 // files returns the names of the files that a commit of the whole working tree would have.
@@ -167,26 +192,30 @@ func publish(t *testing.T) terminal {
 	return repository
 }
 
-// newUser returns a terminal in an empty folder, with an empty module cache and no C compiler. It gets Pawl from the
-// repository and all other modules from the developer's module cache, so it needs no network.
-func newUser(t *testing.T, repository terminal) (user terminal, gopath string) {
+// newUser returns a terminal in a clone, with an empty home directory. It shares only the developer's caches and
+// network settings. Nothing redirects Pawl's module path, so a command fails if it needs a published version of Pawl.
+func newUser(t *testing.T) terminal {
 	t.Helper()
+	needtest.SecondTier(t, needtest.Deployment)
+	needtest.Programs(t, "sh")
+	clone := publish(t)
 	// Unlike a build, go mod tidy also needs the modules of other platforms and of the dependencies' tests.
 	if out, err := exec.CommandContext(t.Context(),
-		"go", "mod", "tidy", "-C", repository.folder,
+		"go", "mod", "tidy", "-C", clone.folder,
 	).CombinedOutput(); err != nil {
 		needtest.Missing(t, "cannot download the dependencies; run go mod tidy with a network: %v\n%s", err, out)
 	}
-	setting := func(name string) string { return strings.TrimSpace(repository.run("go", "env", name)) }
-	gopath = t.TempDir()
-	return terminal{t, t.TempDir(), append(repository.env,
-		"GOENV=off", "GOWORK=off", "GOBIN=", "GOPATH="+gopath, "GOMODCACHE=", "CGO_ENABLED=0",
-		"GOPROXY="+fileURL(setting("GOMODCACHE"))+"/cache/download", "GOSUMDB=off", "GONOPROXY="+modulePath,
-		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
-		"GIT_CONFIG_KEY_0=url."+fileURL(repository.folder)+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+modulePath,
-		// -trimpath lets the build cache serve modules in a new folder, and -modcacherw lets the test delete them.
-		"GOCACHE="+setting("GOCACHE"), "GOFLAGS=-trimpath -modcacherw",
-	)}, gopath
+	setting := func(name string) string { return strings.TrimSpace(clone.run("go", "env", name)) }
+	shared := []string{
+		"GOPROXY=" + fileURL(setting("GOMODCACHE")) + "/cache/download," + setting("GOPROXY"),
+		"GOMODCACHE=" + setting("GOMODCACHE"), "GOCACHE=" + setting("GOCACHE"), "GOTOOLCHAIN=" + setting("GOTOOLCHAIN"),
+	}
+	personal := regexp.MustCompile(`^(PAWL_|XDG_|GIT_|GO)`)
+	clone.env = append(slices.DeleteFunc(os.Environ(), personal.MatchString), shared...)
+	clone.env = append(clone.env, "HOME="+t.TempDir(), "GOSUMDB=off") // the clone's go.sum has the checksums
+	// Otherwise, a background process of the go command can write to the home directory while the test deletes it.
+	clone.run("go", "telemetry", "off")
+	return clone
 }
 
 func fileURL(path string) string {

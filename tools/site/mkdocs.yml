@@ -1,7 +1,5 @@
 # make site builds the manual with this configuration; see the script "build".
 site_name: Pawl
-repo_url: https://github.com/pawl-go/pawl
-edit_uri: edit/main/
 docs_dir: !ENV PAGES
 site_dir: ../../dist/site
 use_directory_urls: false
@@ -29,7 +27,7 @@ not_in_nav: |
 nav:
   - README.md
   - Contents: docs/README.md
-  - Overview: [docs/concepts.md, docs/guarantees.md, docs/why-not.md]
+  - Overview: [docs/concepts.md, docs/guarantees.md, docs/why-not.md, docs/requirements.md]
   - Quickstarts:
       - Go: docs/quickstarts/go.md
       - Python: docs/quickstarts/python.md

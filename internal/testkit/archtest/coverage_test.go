@@ -2,6 +2,8 @@ package archtest
 
 import (
 	_ "embed"
+	"go/ast"
+	"go/types"
 	"maps"
 	"path"
 	"regexp"
@@ -96,43 +98,66 @@ func cases(files []*file, report report) {
 	}
 }
 
-// testTable is the heading of the last section of docs/internals/testing.md.
-const testTable = "## Tests for the design's requirements"
+// requirementsPage has tables of situations, each with the code that enforces it and its tests.
+const requirementsPage = "docs/requirements.md"
 
-// namedTests checks that each row of that section's table names existing tests, as `DIR TestName` or `DIR "a subtest"`.
+var (
+	// tableRow matches a row of a table. After a header, it also matches the start of the delimiter.
+	tableRow = regexp.MustCompile(`(?m)^\| .*(\n\|-)?`)
+	// namedTest matches `DIR TestName` and `DIR "a subtest"`.
+	namedTest = regexp.MustCompile("`(\\S+) (Test\\w*|\"[^\"]+\")`")
+	// namedCode matches a link to a source file, whose text is a declaration in a Go file or the name of a SQL file.
+	namedCode = regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./(\\S+\\.(?:go|sql))\\)")
+)
+
+// namedTests checks that each row on requirementsPage names existing code and existing tests.
 func namedTests(files []*file, report report) {
-	const page = "docs/internals/testing.md"
-	var rows []string
-	tests := map[string][]string{} // the texts of the files, by folder
+	texts := map[string]string{}
+	tests := map[string]string{} // the texts of all test files, by directory
 	for _, f := range files {
+		texts[f.path] = f.text
 		if f.ast != nil && f.forTests() {
-			tests[f.dir()] = append(tests[f.dir()], f.text)
-		}
-		if _, section, ok := strings.Cut(f.text, testTable); ok && f.path == page {
-			rows = regexp.MustCompile(`(?m)^\|.*`).FindAllString(section, -1)
+			tests[f.dir()] += f.text
 		}
 	}
-	const header = 2
-	if len(rows) <= header {
-		report(page, "the section %q has no rows", testTable)
-		return
+	rows := slices.DeleteFunc(tableRow.FindAllString(texts[requirementsPage], -1), func(row string) bool {
+		return strings.HasSuffix(row, "|-")
+	})
+	if len(rows) == 0 {
+		report(requirementsPage, "the page has no rows")
 	}
-	name := regexp.MustCompile("`(\\S+) (Test\\w*|\"[^\"]+\")`")
-	for _, row := range rows[header:] {
-		named := name.FindAllStringSubmatch(row, -1)
-		if named == nil {
-			report(page, "the row %.60q names no test", row)
+	for _, row := range rows {
+		if !namedTest.MatchString(row) || !namedCode.MatchString(row) {
+			report(requirementsPage, "the row %.60q names no test or no code", row)
 		}
-		for _, m := range named {
-			folder, declaration := m[1], m[2]
+		for _, m := range namedTest.FindAllStringSubmatch(row, -1) {
+			dir, declaration := m[1], m[2]
 			if strings.HasPrefix(declaration, "Test") {
 				declaration = "\nfunc " + declaration + "("
 			}
-			if !slices.ContainsFunc(tests[folder], func(text string) bool {
-				return strings.Contains(text, declaration)
-			}) {
-				report(page, "%s has no %s", folder, m[2])
+			if !strings.Contains(tests[dir], declaration) {
+				report(requirementsPage, "%s has no %s", dir, m[2])
+			}
+		}
+		for _, m := range namedCode.FindAllStringSubmatch(row, -1) {
+			name, source := m[1], m[2]
+			declaration := regexp.MustCompile(`\n(type|func|func \(.*?\)) ` + regexp.QuoteMeta(name) + `\b`)
+			if name != path.Base(source) && !declaration.MatchString(texts[source]) {
+				report(requirementsPage, "%s has no %s", source, name)
 			}
 		}
 	}
+}
+
+// shortMode finds tests that could do less in make test without being skipped, so that no tier would run them in full.
+func shortMode(f *file, report report) {
+	if f.dir() == "internal/testkit/needtest" || strings.HasPrefix(f.path, "bench/") {
+		return
+	}
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		if selector, ok := n.(*ast.SelectorExpr); ok && types.ExprString(selector) == "testing.Short" {
+			report(f.at(n), "testing.Short")
+		}
+		return true
+	})
 }

@@ -1,6 +1,7 @@
 package archtest
 
 import (
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -48,6 +49,23 @@ func manual(files []*file, report report) {
 	for _, f := range pages {
 		if strings.HasPrefix(f.path, "docs/") && !linked[f.path] {
 			report(f.path, "no other page links to it")
+		}
+	}
+}
+
+// unpublishedAddress matches an address that works only once Pawl is published.
+var unpublishedAddress = regexp.MustCompile(`https://(pkg\.go\.dev/)?github\.com/pawl-go|pawl-go/\S+@latest`)
+
+// unpublishedAddresses finds pages that send the reader to such an address. Configuring git to replace it is allowed.
+func unpublishedAddresses(files []*file, report report) {
+	for _, f := range files {
+		if path.Ext(f.path) != ".md" {
+			continue
+		}
+		for i, line := range strings.Split(f.text, "\n") {
+			if found := unpublishedAddress.FindString(line); found != "" && !strings.Contains(line, ".insteadOf") {
+				report(fmt.Sprintf("%s:%d", f.path, i+1), "%q doesn't exist yet", found)
+			}
 		}
 	}
 }

@@ -40,11 +40,13 @@ func rules() []rule {
 		{"line length", "break the line, or give a part of it a name", each(longLines)},
 		{"machine", "use a relative path, or let the package manager choose its registry", lines(machine)},
 		{"registry", "install a file, such as ./pawl_*.whl, and call the installed path", lines(registryName)},
+		{"short mode", "call needtest.SecondTier, because make test-all doesn't repeat a test that has passed", each(shortMode)},
 		{"manual", "correct the link, or link to the page from an index or a related page", manual},
 		{"blocks", "let a test read the block, and name it in testdata/blocks.txt; or say " + notTested + "** above the block", checkedBlocks},
 		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", guarantees},
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", cases},
-		{"named tests", "name the test that now holds this row, and read it to be sure", namedTests},
+		{"named tests", "name the code and the test that now hold this row, and read them to be sure", namedTests},
+		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
 	}
 }
 
@@ -93,6 +95,8 @@ func TestRulesFindViolations(t *testing.T) {
 		{"terminal output", "cmd/pawl/a.go", "func f() { fmt.Println(id) }", "a.go:2: uses fmt.Println"},
 		{"terminal output", "cmd/pawl/a.go", "func f() { fmt.Sprint(id) }", ""},
 		{"gates", "cmd/pawl/internal/server/a.go", "func f() { pawl.New(ctx, s, nil) }", "a.go:2: uses pawl.New"},
+		{"short mode", "a_test.go", "func f() { g(testing.Short()) }", "a_test.go:2: testing.Short"},
+		{"short mode", "bench/a_test.go", "func f() { g(testing.Short()) }", ""},
 		{"package comment", "timings/a.go", "", "timings: 0 package comments"},
 		{"doc comment", "a.go", "func F() {}", "F has no"},
 		{"doc comment", "a.go", "func (t *T[K]) F() {}", "F has no"},
@@ -143,9 +147,13 @@ func TestRulesFindViolations(t *testing.T) {
 		{"guarantees", "a_test.go", "// [A2]", "A2: no code or SQL cites it"},
 		{"cases", "a_test.go", "func TestCase_CA99_CB1_Race() {}", "a_test.go: names C-A99, which isn't in"},
 		{"cases", "a_test.go", "// C-A1 is elsewhere.", "C-A1: no test names it"},
-		{"named tests", "docs/internals/testing.md", "", "has no rows"},
-		{"named tests", "docs/internals/testing.md", testTable + "\n|\n|\n| a | `driver TestGone` |", "driver has no TestGone"},
-		{"named tests", "docs/internals/testing.md", testTable + "\n|\n|\n| a | b |", "names no test"},
+		{"named tests", requirementsPage, "| a |\n|---|\n", "has no rows"},
+		{"named tests", requirementsPage, "| a | `driver TestGone` |", "driver has no TestGone"},
+		{"named tests", requirementsPage, "| a | [`gone`](../driver/a.go) |", "driver/a.go has no gone"},
+		{"named tests", requirementsPage, "| a | b |", "names no test or no code"},
+		{"unpublished", "a.md", "git clone https://github.com/pawl-go/pawl", "a.md:1"},
+		{"unpublished", "a.md", "go run github.com/pawl-go/pawl/cmd/pawl@latest", "a.md:1"},
+		{"unpublished", "a.md", "git config url.$URL.insteadOf https://github.com/pawl-go/pawl", ""},
 	} {
 		text := c.text
 		if strings.HasSuffix(c.path, ".go") {
