@@ -35,14 +35,14 @@ RESULTS = $(PAWL_CACHE)/test/results.json
 TIERS = $(PAWL_CACHE)/test/tiers
 
 # These packages mostly wait for processes and leases, so they start first.
-SLOWEST_SHORT := ./cmd/pawl ./test/mcp ./test/sweep ./sqlitestore
+SLOWEST_FIRST_TIER := ./cmd/pawl ./test/mcp ./test/sweep ./sqlitestore
 
 test: ## test every package on the memory and SQLite stores; needs only Go and make
-	@echo "Running the tests. The first run also compiles them, which takes a few more minutes."
+	@echo "Running the tests. The first run also compiles them, which takes a minute or two more."
 	@go build -o "$(TIERS)" ./test/tiers
 	@rm -f "$(RESULTS)"
-	@$(GOTESTSUM) --format-hide-empty-pkg --hide-summary skipped --jsonfile "$(RESULTS)" -- \
-		$(TEST_FLAGS) -short -p 4 -parallel 4 $(SLOWEST_SHORT) ./...; \
+	@PAWL_TIER=1 $(GOTESTSUM) --format-hide-empty-pkg --hide-summary skipped --jsonfile "$(RESULTS)" -- \
+		$(TEST_FLAGS) -p 4 -parallel 4 $(SLOWEST_FIRST_TIER) ./...; \
 		status=$$?; "$(TIERS)" summary "$(RESULTS)" && exit $$status
 
 short: test

@@ -27,7 +27,9 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 		if err != nil || raised.Counting {
 			return err
 		}
-		s.options.Logger.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+		if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
+			s.options.Logger.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+		}
 		const done = "versions of Pawl without per_day and only_asker are locked out"
 		if err := s.drainWrites(ctx); err != nil {
 			return wrapPartial(done, err)

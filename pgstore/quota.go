@@ -26,7 +26,9 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 	if err := s.enableRule(ctx, countsVersion); err != nil {
 		return err
 	}
-	s.options.Logger.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+	if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
+		s.options.Logger.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+	}
 	return nil
 }
 

@@ -30,7 +30,9 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.writer.log.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+	if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
+		s.writer.log.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+	}
 	return nil
 }
 

@@ -165,11 +165,10 @@ notify: {format: slack, url_file: chat.url, allow_addresses: [127.0.0.0/8], `+se
 
 // TestApprovals_Guide runs the guide's blocks.
 func TestApprovals_Guide(t *testing.T) {
-	for _, program := range []string{"bash", "curl", "openssl"} {
-		if _, err := exec.LookPath(program); err != nil || runtime.GOOS == "windows" {
-			needtest.Missing(t, "needs %s on Unix", program)
-		}
+	if runtime.GOOS == "windows" {
+		needtest.Missing(t, "the guide's commands need Unix")
 	}
+	needtest.Programs(t, "bash", "curl", "openssl")
 	guide, err := os.ReadFile("../../docs/guides/approvals.md")
 	if err != nil {
 		t.Fatal(err)

@@ -19,11 +19,7 @@ import (
 // language.
 func pageSteps(t *testing.T, page string) (all [][2]string) {
 	t.Helper()
-	for _, tool := range []string{"sh", "openssl", "curl", "sha256sum"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			needtest.Missing(t, "%v", err)
-		}
-	}
+	needtest.Programs(t, "sh", "openssl", "curl", "sha256sum")
 	for _, step := range regexp.MustCompile("(?s) *```(sh|yaml|sql)\n(.*?)```").
 		FindAllStringSubmatch(read(t, "../../docs/operating/"+page), -1) {
 		all = append(all, [2]string{step[1], regexp.MustCompile("(?m)^ {3}").ReplaceAllString(step[2], "")})

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // billingSystem is the provider of the guide. It ignores keys, so that each repeated call shows.
@@ -147,6 +149,7 @@ func TestServerCallsProviderAfterApproval(t *testing.T) {
 // The test runs the shipped provider file and the sample webhook of deploy/pawl.yaml, from an expired key to Stripe's
 // event.
 func TestShippedStripeFileSettlesRefund(t *testing.T) {
+	needtest.Programs(t, "sh", "curl")
 	const secret = "whsec_" + "made-up-for-this-test"
 	refund := func(status, operation string) string {
 		const form = `{"id": "re_1", "object": "refund", "amount": 2500, "currency": "usd", "payment_intent": "pi_1",

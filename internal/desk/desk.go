@@ -102,16 +102,10 @@ func (d *Desk) Guard(ctx context.Context) error {
 	if added := d.kindsNotIn(guarded); len(added) > 0 {
 		d.gate.Logger().InfoContext(ctx, "pawl: these kinds now require approval", "kinds", added)
 	}
-	if len(guarded) == 0 && d.mayHaveOperations(ctx) { // a new store has no older instances to lock out
+	if len(guarded) == 0 && rules.MayBeInUse(d.gate.Store().Operations(ctx, driver.Filter{Limit: 1})) {
 		d.gate.Logger().InfoContext(ctx, "pawl: approvals are enabled, so the store needs Pawl 0.2 or later")
 	}
 	return d.requireCounting(ctx)
-}
-
-// mayHaveOperations reports whether the store has an operation, or can't be read.
-func (d *Desk) mayHaveOperations(ctx context.Context) bool {
-	page, err := d.gate.Store().Operations(ctx, driver.Filter{Limit: 1})
-	return err != nil || len(page.Items) > 0
 }
 
 // GuardIfNeeded is like Guard, but skips the store's Guard call if all kinds already require approval. That saves

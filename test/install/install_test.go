@@ -74,7 +74,11 @@ func TestGoQuickstartBuildsFromAClone(t *testing.T) {
 func TestInstallPageStepsWork(t *testing.T) {
 	const page = "docs/operating/install.md"
 	user := newUser(t)
-	user.shell(user.shellBlocks(page, "## Binary")[0] + "~/go/bin/pawl version")
+	commit := user.run("git", "rev-parse", "HEAD")[:12]
+	version := user.shell(user.shellBlocks(page, "## Binary")[0] + "~/go/bin/pawl version")
+	if !strings.Contains(version, commit) {
+		t.Errorf("pawl version prints %q, want the version of commit %s", version, commit)
+	}
 
 	library := user.shellBlocks(page, "## Go library")
 	program := user.read("examples/credit/main.go")
@@ -85,16 +89,14 @@ func TestInstallPageStepsWork(t *testing.T) {
 		return project
 	}
 	fromClone := newModule("CLONE=" + user.folder)
-	// Go adds the module to the module cache, so use a new one. -trimpath lets the build cache serve modules in a new
-	// directory, and -modcacherw lets the test delete them.
+	// Go adds the module to the module cache, so use a new one. -modcacherw lets the test delete it.
 	fromURL := newModule("REPOSITORY="+fileURL(user.folder), "GOMODCACHE="+t.TempDir(),
-		"GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0")
+		"GOFLAGS=-trimpath -modcacherw")
 	for i, project := range []terminal{fromClone, fromURL} {
 		if out := project.shell(library[i] + "go run ."); !strings.Contains(out, "click 2: succeeded") {
 			t.Errorf("after\n%sthe program prints\n%s", library[i], out)
 		}
 	}
-	commit := user.run("git", "rev-parse", "HEAD")[:12]
 	if mod := fromURL.read("go.mod"); !strings.Contains(mod, commit) || strings.Contains(mod, "replace") {
 		t.Errorf("go.mod doesn't require the commit %s without a replacement:\n%s", commit, mod)
 	}
@@ -213,6 +215,8 @@ func newUser(t *testing.T) terminal {
 	personal := regexp.MustCompile(`^(PAWL_|XDG_|GIT_|GO)`)
 	clone.env = append(slices.DeleteFunc(os.Environ(), personal.MatchString), shared...)
 	clone.env = append(clone.env, "HOME="+t.TempDir(), "GOSUMDB=off") // the clone's go.sum has the checksums
+	// The user has no C compiler. -trimpath lets the build cache serve a clone in a new directory.
+	clone.env = append(clone.env, "CGO_ENABLED=0", "GOFLAGS=-trimpath")
 	// Otherwise, a background process of the go command can write to the home directory while the test deletes it.
 	clone.run("go", "telemetry", "off")
 	return clone

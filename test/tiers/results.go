@@ -127,17 +127,19 @@ func (all results) summary() string {
 		}
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "\nPassed: %d tests and subtests in %d packages, on the memory and SQLite stores.\n",
-		passedTests, passedPackages)
-	if len(failed) > 0 {
-		slices.Sort(failed)
-		fmt.Fprintf(&text, "FAILED: %s\n", strings.Join(failed, ", "))
-	}
-	fmt.Fprintln(&text, "Left out:")
+	fmt.Fprintln(&text, "\nLeft out:")
 	for _, message := range slices.Sorted(maps.Keys(leftOut)) {
-		fmt.Fprintf(&text, "  - %s\n", strings.TrimPrefix(message, needtest.SecondTierPrefix))
+		topic := strings.TrimPrefix(message, needtest.SecondTierPrefix)
+		fmt.Fprintf(&text, "  - %s\n", strings.Replace(topic, needtest.MissingPrefix, "a few tests, because ", 1))
 	}
 	fmt.Fprintln(&text, "  - the linters, the race detector, and most of the simulation")
 	fmt.Fprintln(&text, "To run everything: make test-all. CONTRIBUTING.md lists what it needs.")
+	if len(failed) > 0 {
+		slices.Sort(failed)
+		fmt.Fprintf(&text, "\nFAILED: %s\n", strings.Join(failed, ", "))
+		return text.String()
+	}
+	fmt.Fprintf(&text, "\nPassed: %d tests and subtests in %d packages, on the memory and SQLite stores.\n",
+		passedTests, passedPackages)
 	return text.String()
 }

@@ -36,12 +36,13 @@ func TestFixture(t *testing.T) {
 	})
 }
 
-func runFixture(t *testing.T, flag string) results {
+func runFixture(t *testing.T, tier, skip string) results {
 	t.Helper()
 	needtest.Programs(t, "go")
 	command := exec.CommandContext(t.Context(),
-		"go", "tool", "test2json", "-p", fixture, os.Args[0], "-test.v=test2json", "-test.run=TestFixture", flag)
-	command.Env = append(os.Environ(), "TIERS_FIXTURE=1", "PAWL_REQUIRE_ALL=1")
+		"go", "tool", "test2json", "-p", fixture, os.Args[0], "-test.v=test2json", "-test.run=TestFixture",
+		"-test.skip="+skip)
+	command.Env = append(os.Environ(), "TIERS_FIXTURE=1", "PAWL_REQUIRE_ALL=1", "PAWL_TIER="+tier)
 	events, err := command.Output()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, events)
@@ -54,9 +55,9 @@ func runFixture(t *testing.T, flag string) results {
 }
 
 func TestSecondTierRunsWhatTheFirstLeftOut(t *testing.T) {
-	first := runFixture(t, "-test.short")
+	first := runFixture(t, "1", "")
 	var ran []string
-	for id, r := range runFixture(t, "-test.skip="+first.passedPattern(fixture)) {
+	for id, r := range runFixture(t, "", first.passedPattern(fixture)) {
 		if name, isSubtest := strings.CutPrefix(id.name, "TestFixture/"); isSubtest && r.action == "pass" {
 			ran = append(ran, name)
 		}
@@ -66,10 +67,13 @@ func TestSecondTierRunsWhatTheFirstLeftOut(t *testing.T) {
 	if want := []string{"missing", "mixed", "mixed/ab", "mixed/x", "mixed/x/y"}; !slices.Equal(ran, want) {
 		t.Errorf("the second tier ran %q, want %q", ran, want)
 	}
-	want := "Passed: 7 tests and subtests in 1 packages, on the memory and SQLite stores.\nLeft out:\n" +
-		"  - can't run here: curl isn't in PATH\n  - PostgreSQL\n"
-	if got := first.summary(); !strings.Contains(got, want) {
-		t.Errorf("the summary is%s\nwant\n%s", got, want)
+	for _, want := range []string{
+		"Left out:\n  - PostgreSQL\n  - a few tests, because curl isn't in PATH\n",
+		"\nPassed: 7 tests and subtests in 1 packages",
+	} {
+		if got := first.summary(); !strings.Contains(got, want) {
+			t.Errorf("the summary is%s\nwant\n%s", got, want)
+		}
 	}
 }
 

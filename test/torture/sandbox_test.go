@@ -110,6 +110,7 @@ type volume struct {
 }
 
 func needLoopDevices(t *testing.T) {
+	needtest.SecondTier(t, needtest.Slow)
 	needtest.Programs(t, "mkfs.ext4")
 	if err := unix.Access("/dev/loop-control", unix.W_OK); err != nil {
 		needtest.Missing(t, "this test needs root and loop devices, to cut the power of a volume: %v", err)

@@ -2,8 +2,6 @@ package archtest
 
 import (
 	_ "embed"
-	"go/ast"
-	"go/types"
 	"maps"
 	"path"
 	"regexp"
@@ -147,17 +145,4 @@ func namedTests(files []*file, report report) {
 			}
 		}
 	}
-}
-
-// shortMode finds tests that could do less in make test without being skipped, so that no tier would run them in full.
-func shortMode(f *file, report report) {
-	if f.dir() == "internal/testkit/needtest" || strings.HasPrefix(f.path, "bench/") {
-		return
-	}
-	ast.Inspect(f.ast, func(n ast.Node) bool {
-		if selector, ok := n.(*ast.SelectorExpr); ok && types.ExprString(selector) == "testing.Short" {
-			report(f.at(n), "testing.Short")
-		}
-		return true
-	})
 }

@@ -31,7 +31,7 @@ import (
 // timeout limits each wait. It is generous, because only a failing test reaches it.
 const timeout = 3 * time.Minute
 
-// Programs returns the directory that contains mongod and mongos. It skips the test in short mode, and calls
+// Programs returns the directory that contains mongod and mongos. It skips the test in the first tier, and calls
 // needtest.Missing if MongoDB isn't installed.
 func Programs(tb testing.TB) string {
 	tb.Helper()

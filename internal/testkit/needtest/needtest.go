@@ -1,9 +1,5 @@
-// Package needtest decides which tests run. make test runs in short mode, and skips the tests that call [SecondTier].
-// A test is also skipped if this machine lacks something that it needs. With PAWL_REQUIRE_ALL=1, which CI sets, the
-// test fails instead.
-//
-// Short mode may only skip a test, and never shorten it, because make test-all doesn't repeat a test that has passed.
-// Other packages therefore don't call testing.Short.
+// Package needtest decides which tests run. make test skips the tests that call [SecondTier]. A test is also skipped if
+// this machine lacks something that it needs. With PAWL_REQUIRE_ALL=1, which CI sets, the test fails instead.
 package needtest
 
 import (
@@ -37,16 +33,18 @@ const (
 // The messages of skipped tests start with these prefixes, which test/tiers looks for.
 const (
 	SecondTierPrefix = "left to make test-all: "
-	MissingPrefix    = "can't run here: "
+	MissingPrefix    = "skipped because "
 )
 
-// FirstTier reports whether only the tests of make test run. It parses the flags if necessary, so that TestMain can
-// call it.
+// FirstTier reports whether the tests of the second tier are skipped: with PAWL_TIER=1 or -short. TestMain can call it.
+//
+// make test sets the variable, because -short also makes rapid check fewer cases. The first tier may only skip a test,
+// and never shorten it, because make test-all doesn't repeat a test that has passed.
 func FirstTier() bool {
 	if !flag.Parsed() {
 		flag.Parse()
 	}
-	return testing.Short()
+	return os.Getenv("PAWL_TIER") == "1" || testing.Short()
 }
 
 // SecondTier skips the test in make test. Call it in a test that is slow, or that needs more than Go and a shell.
@@ -72,7 +70,7 @@ func Programs(tb testing.TB, names ...string) {
 	tb.Helper()
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err != nil {
-			Missing(tb, "%s isn't in PATH; see CONTRIBUTING.md", name)
+			Missing(tb, "%s isn't in PATH", name)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (r Release) String() string {
 	return string(r[:7])
 }
 
-// Source extracts a release's files into a temporary directory, and returns its path. It skips the test in short mode.
+// Source extracts a release's files into a temporary directory, and returns its path. The first tier skips the test.
 func Source(tb testing.TB, release Release) string {
 	tb.Helper()
 	needtest.SecondTier(tb, needtest.OlderVersions)

@@ -55,7 +55,7 @@ func playBoth(ctx context.Context, withPawl scenario) error {
 		playWithoutPawl); err != nil {
 		return err
 	}
-	credits, err := playScenario(ctx, "2. With Pawl, and the first server even dies", withPawl)
+	credits, err := playScenario(ctx, "2. With Pawl, even though the first server crashes", withPawl)
 	if err == nil && credits != 1 {
 		err = fmt.Errorf("the demo failed: with Pawl, billing has %d credits instead of one", credits)
 	}

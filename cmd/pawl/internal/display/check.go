@@ -73,7 +73,7 @@ func surveyRows(s server.Survey) (rows Table) {
 		switch {
 		case r.CanBeMet:
 		case s.DirectOnly:
-			rows = append(rows, []any{"  by", "anyone with direct access to the store, with pawl approve"})
+			rows = append(rows, []any{"  by", "approvers with direct access to the store; see pawl help approve"})
 		default:
 			rows = append(rows, []any{"", "this rule can never be met here"})
 		}
