@@ -88,7 +88,7 @@ func load(change func(schema object)) (object, *jsonschema.Compiler) {
 	schemas, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	compiler := jsonschema.NewCompiler()
 	compiler.AssertFormat()
-	if err := cmp.Or(err, compiler.AddResource("openapi.yaml", schemas)); err != nil {
+	if err := cmp.Or(err, compiler.AddResource(documentURL, schemas)); err != nil {
 		panic(err)
 	}
 	return schemas.(object), compiler
@@ -134,7 +134,7 @@ func (c *contract) valid(from *jsonschema.Compiler, at string, value any) error 
 	at = strings.NewReplacer("{", "%7B", "}", "%7D").Replace(at)
 	key := fmt.Sprintf("%p %s", from, at)
 	if c.schemas[key] == nil {
-		schema, err := from.Compile("openapi.yaml" + at)
+		schema, err := from.Compile(documentURL + at)
 		if err != nil {
 			return err
 		}
@@ -269,3 +269,7 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(code)
 }
+
+// documentURL names the document for the schema compiler, which would resolve a relative name incorrectly if the
+// working directory has a space.
+const documentURL = "file:///openapi.yaml"
