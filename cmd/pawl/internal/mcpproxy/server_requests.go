@@ -23,6 +23,7 @@ type serverRequests struct {
 	clientGone     bool
 	roots          jsontext.Value // the client's last roots/list result: the directories that it exposes
 	rootsChangedAt time.Time      // when the server last received new roots
+	rootsOfferedAt time.Time      // when a session without a client told the server that it has roots
 }
 
 // A serverRequest is a request from the server that awaits a response.
@@ -121,8 +122,19 @@ func (reqs *serverRequests) lastRoots() jsontext.Value {
 // Limits on how long a tool call waits for the server to get the client's roots.
 const (
 	rootsTimeout     = 30 * time.Second
+	rootsRequestWait = 5 * time.Second        // for a new server's first request, which it may never send
 	rootsSettleDelay = 500 * time.Millisecond // no message confirms that the server has applied the roots
 )
+
+// expectRootsRequest makes tool calls wait until the server has requested the roots. Otherwise, a call that is already
+// approved could overtake that request.
+func (reqs *serverRequests) expectRootsRequest() {
+	reqs.mu.Lock()
+	defer reqs.mu.Unlock()
+	if reqs.roots != nil {
+		reqs.rootsOfferedAt = time.Now()
+	}
+}
 
 // awaitRoots waits while the server is updating its roots. It returns false if ctx ends first. The filesystem server
 // requests the roots right after initialize, and rejects paths in them until it has applied the response.
@@ -138,7 +150,8 @@ func (reqs *serverRequests) awaitRoots(ctx context.Context) bool {
 func (reqs *serverRequests) areRootsChanging() bool {
 	reqs.mu.Lock()
 	defer reqs.mu.Unlock()
-	return time.Since(reqs.rootsChangedAt) < rootsSettleDelay ||
+	awaitsFirstRequest := reqs.rootsChangedAt.IsZero() && time.Since(reqs.rootsOfferedAt) < rootsRequestWait
+	return awaitsFirstRequest || time.Since(reqs.rootsChangedAt) < rootsSettleDelay ||
 		slices.ContainsFunc(reqs.open, func(req serverRequest) bool {
 			return req.method == "roots/list" && req.serverID != nil && time.Since(req.receivedAt) < rootsTimeout
 		})

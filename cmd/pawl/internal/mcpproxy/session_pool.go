@@ -213,6 +213,7 @@ func (s *session) initializeWithoutClient() {
 	ignore := func(message) {}
 	_, err := s.link.call(ctx, "initialize", params, ignore)
 	if err == nil {
+		s.link.serverRequests.expectRootsRequest()
 		_ = s.handle(ctx, message{Method: "notifications/initialized"}, nil) // a failure surfaces in the next request
 		return
 	}
