@@ -24,7 +24,7 @@ func (v versions) testMove(t *testing.T) {
 	seen := leaveRequests(t, older, "old-")
 	target := v.move(t, folder, older)
 	finishRequests(t, serveOn(t, v.current, folder, target), "old-", seen)
-	if v.release == releasedtest.Third {
+	if v.release.AtLeast(releasedtest.Third) {
 		v.moveThirdStore(t)
 	}
 }
@@ -104,7 +104,7 @@ func (v versions) listings(t *testing.T, folder, store string) map[string]string
 		run("approvals --since 2020-01-01 --role lead --json")
 		run("approvals --csv")
 	}
-	if v.release == releasedtest.Third {
+	if v.release.AtLeast(releasedtest.Third) {
 		run("admin-log --csv")
 	}
 	return printed

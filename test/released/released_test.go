@@ -49,7 +49,7 @@ func TestBinariesStayCompatible(t *testing.T) {
 		v := versions{release: release, released: releasedtest.Build(t, source), current: current, source: source}
 		var waiting sync.WaitGroup // for the tests that mostly wait for the store's clock
 		defer waiting.Wait()
-		if release == releasedtest.Third {
+		if release.AtLeast(releasedtest.Third) {
 			waiting.Go(func() { t.Run("format 3", func(t *testing.T) { onEachStore(t, release, v.testFormat3) }) })
 			t.Run("responses of 0.3", func(t *testing.T) { compare(t, v.released, v.current, thirdResponses) })
 			t.Run("output of 0.3", func(t *testing.T) { compare(t, v.released, v.current, thirdOutput) })

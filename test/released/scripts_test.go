@@ -67,7 +67,7 @@ func (v versions) testScripts(t *testing.T) {
 // runOnServers gives each script a server of its own, because the scripts use the same names.
 func (v versions) runOnServers(t *testing.T, commandBinary, serverBinary string) {
 	names := []string{"approvals", "audit", "grant", "keys", "resolve", "revoke", "run", "task"}
-	if v.release == releasedtest.Third {
+	if v.release.AtLeast(releasedtest.Third) {
 		names = append(names, "adminlog", "people", "same", "several")
 	}
 	for _, name := range names {

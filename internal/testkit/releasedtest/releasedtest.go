@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,11 +29,18 @@ const (
 	Second Release = "79cae871ea76225ab1f4266794ceebb5afe67fbf"
 	// Third, version 0.3, adds the packages for Python and TypeScript, daily quotas, and the audit log.
 	Third Release = "b186fa060c4de3c0bb69fa8c49e3b535abfb8686"
+	// Fourth, version 0.4, adds indexes, the move to PostgreSQL, and the cancellation of tool calls.
+	Fourth Release = "3f24a89c9e650c6d1f9ee71d977b52bf43dc8752"
 )
 
 // Releases returns all releases, oldest first.
 func Releases() []Release {
-	return []Release{First, Second, Third}
+	return []Release{First, Second, Third, Fourth}
+}
+
+// AtLeast reports whether r is the release first or a later one.
+func (r Release) AtLeast(first Release) bool {
+	return slices.Index(Releases(), r) >= slices.Index(Releases(), first)
 }
 
 // SkipOlderUnlessLong skips a slow mixed-version test, unless the release is the newest one or PAWL_LONG is 1.
