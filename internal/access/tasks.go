@@ -137,7 +137,8 @@ func (s *Session) ConfirmTask(ctx context.Context, operationID string, body api.
 	return viewTask(task, watch), nil
 }
 
-// TaskStatus reports whether a task's owner has an outstanding call permit. It writes nothing.
+// TaskStatus reports whether a task's owner has an outstanding call permit. It writes nothing. Only the deprecated
+// route that version 0.4 uses calls it.
 func (s *Session) TaskStatus(ctx context.Context, operationID string, body api.TaskStart) (api.TaskStatus, error) {
 	token := rules.Token(body.Token)
 	if err := s.Need(Execute); err != nil {

@@ -74,13 +74,6 @@ func (r response) completeTask(t api.Task) api.Task {
 	return t
 }
 
-// TaskStatus reports whether a task's owner has an outstanding call permit.
-func (c *Server) TaskStatus(ctx context.Context, operationID string, body api.TaskStart) (api.TaskStatus, error) {
-	req := post("/v1/tasks/{id}/status", body, withFields("has_permit"))
-	req.readOnly = true
-	return fetchByID[api.TaskStatus](ctx, c, operationID, req)
-}
-
 // WaitingTasks lists the operations that require manual reconciliation.
 func (c *Server) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.WaitingList, error) {
 	req := post("/v1/tasks/waiting", body, withFields("waiting"))

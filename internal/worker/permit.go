@@ -21,23 +21,17 @@ func (o *Owner) Permit(ctx context.Context, callTimeout time.Duration) error {
 	return o.releasePermitOnError(ctx, o.acquirePermit(ctx, callTimeout))
 }
 
-// Start is Permit for a task that another process may have used already. It requests the permit only once.
+// Start is Permit for a task that other processes can use too, before or after this one. It requests the permit only
+// once.
 //
-// A "not sent" report names the owner, and releases whichever permit that owner has. So Start first reads whether there
-// is one already. If so, or if the server is too old to tell, it never releases a permit whose response it lost [C3].
+// It never releases a permit whose response it lost [C3]. A "not sent" report names only the owner, and releases
+// whichever permit that owner has when the report arrives, which can be one that a later process has used. A permit that
+// did arrive is safe to release: while it is outstanding, only a provider that deduplicates can be called again.
 func (o *Owner) Start(ctx context.Context) error {
-	before, err := o.Backend.TaskStatus(ctx, o.Task.Operation.ID, api.TaskStart{Token: o.Task.Task.Token})
-	if err != nil && !rules.IsUnsupported(err) {
+	if err := o.requestPermit(ctx, o.Backend.StartTask); err != nil {
 		return err
 	}
-	knownUnused := err == nil && !before.HasPermit
-
-	err = o.requestPermit(ctx, o.Backend.StartTask)
-	if err == nil {
-		return o.releasePermitOnError(ctx, o.checkPermit(0))
-	}
-	o.Holds = knownUnused && rules.MayHaveWritten(err)
-	return o.releasePermitOnError(ctx, err)
+	return o.releasePermitOnError(ctx, o.checkPermit(0))
 }
 
 // releasePermitOnError releases the owner's unused permit if cause isn't nil, and returns the error for the caller.
@@ -57,7 +51,7 @@ func (o *Owner) releasePermitOnError(ctx context.Context, cause error) error {
 func explainSkippedCall(r Result, cause error) error {
 	if r.Outcome.Status == api.NotSent && driver.ClassOf(cause) == driver.ErrNotOwner {
 		return driver.Errorf(driver.ErrUnavailable,
-			"the call permit arrived too late; nothing ran; retry the request in a few seconds")
+			"the call permit arrived too late, so this attempt made no call; retry the request in a few seconds")
 	}
 	return cause
 }
@@ -139,8 +133,9 @@ func (o *Owner) checkPermit(callTimeout time.Duration) error {
 	startWithin = min(startWithin, max(finishWithin-callTimeout, time.Second))
 	if elapsed := o.Task.Elapsed(); elapsed > startWithin {
 		return driver.Errorf(driver.ErrUnavailable,
-			"getting the call permit took %v, but it must take at most %v; nothing ran; retry the request, "+
-				"and if that happens often, raise CallWithin or FirstCallWithin of the store's timings",
+			"getting the call permit took %v, but it must take at most %v; this attempt made no call; "+
+				"retry the request, and if that happens often, "+
+				"raise CallWithin or FirstCallWithin of the store's timings",
 			elapsed.Round(time.Millisecond), startWithin)
 	}
 	return nil
@@ -171,7 +166,7 @@ func CheckTimeout(kind string, callTimeout, finishWithin time.Duration) error {
 	}
 	return driver.Errorf(driver.ErrMisconfigured,
 		"the action can take %v, by --timeout or its default, and the server gives the kind %s only %v; "+
-			"nothing ran; retry the command with a shorter --timeout, "+
+			"this attempt made no call; retry the command with a shorter --timeout, "+
 			"or raise the kind's call_timeout on the server",
 		callTimeout, kind, finishWithin.Truncate(time.Second))
 }

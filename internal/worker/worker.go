@@ -22,8 +22,6 @@ type Backend interface {
 	StartTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
 	// ConfirmTask is an idempotent StartTask, for an owner that hasn't called the provider yet.
 	ConfirmTask(ctx context.Context, id string, s api.TaskStart) (api.Task, error)
-	// TaskStatus reports whether the owner has an outstanding call permit.
-	TaskStatus(ctx context.Context, id string, s api.TaskStart) (api.TaskStatus, error)
 	// ReportTask records an outcome.
 	ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error)
 }

@@ -93,13 +93,6 @@ func (l *faultyConn) ConfirmTask(ctx context.Context, id string, s api.TaskStart
 	return send(l, "ask", func() (api.Task, error) { return l.Session.ConfirmTask(ctx, id, s) })
 }
 
-func (l *faultyConn) TaskStatus(ctx context.Context, id string, s api.TaskStart) (api.TaskStatus, error) {
-	if l.older {
-		return api.TaskStatus{}, errTooOld
-	}
-	return send(l, "status", func() (api.TaskStatus, error) { return l.Session.TaskStatus(ctx, id, s) })
-}
-
 func (l *faultyConn) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
 	return send(l, "report", func() (api.Operation, error) { return l.Session.ReportTask(ctx, id, r) })
 }
@@ -242,24 +235,24 @@ func TestPermit_ReleasesAnUnusablePermit(t *testing.T) {
 }
 
 // [C3, G3]
-func TestStart_ReleasesOnlyAPermitKnownToBeUnused(t *testing.T) {
+// A report of "not sent" could arrive after a retry has received a permit and acted, and would release that permit. So
+// a start that got no permit reports nothing [C3].
+func TestStart_ReleasesOnlyAPermitThatItReceived(t *testing.T) {
 	for name, c := range map[string]struct {
-		fault   func(string, int) fault
-		older   bool
-		permits int
+		fault            fault
+		permits, reports int
 	}{
-		"the response is lost":               {fault: once("ask", fault{lose: true})},
-		"the response is late":               {fault: once("ask", fault{delay: 15 * time.Second})},
-		"the status can't be read":           {fault: once("status", fault{fail: true})},
-		"an older server's response is lost": {fault: once("ask", fault{lose: true}), older: true, permits: 1},
+		"the request is lost":  {fault: fault{fail: true}},
+		"the response is lost": {fault: fault{lose: true}, permits: 1},
+		"the response is late": {fault: fault{delay: 15 * time.Second}, reports: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newFaultyConn(t, timings.Timings{}, c.fault)
-				l.older = c.older
+				l := newFaultyConn(t, timings.Timings{}, once("ask", c.fault))
 				err := l.admit(t).Start(t.Context())
-				if permits := l.row(t).Standing; !errors.Is(err, driver.ErrUnavailable) || permits != c.permits {
-					t.Errorf("got the error %v with %d permits, want %d", err, permits, c.permits)
+				permits, reports := l.row(t).Standing, l.counts["report"]
+				if !errors.Is(err, driver.ErrUnavailable) || permits != c.permits || reports != c.reports {
+					t.Errorf("got the error %v with %d permits and %d reports, want %+v", err, permits, reports, c)
 				}
 			})
 		})

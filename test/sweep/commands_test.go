@@ -108,7 +108,7 @@ func (s taskScript) play(r *run) {
 		admit = append(admit, "--no-start")
 	}
 	admission := verdicts{ok: {"admitted"}}
-	if r.credits() > 0 { // an earlier job used the grant
+	if r.credits() > 0 || s.start { // an earlier job used the grant, or left a permit whose response it lost
 		admission[refused] = []string{"admitted"}
 	}
 	task, admitted := r.callPawl(admission, nil, admit...)
