@@ -15,8 +15,8 @@
 // If a token has email_verified: false, and its user or one of its scopes equals its email address, the user can't
 // approve or deny requests. All other permissions still apply.
 //
-// Pawl uses a token's preferred_username, and its email if email_verified is true, to recognize one user under two
-// names. These claims can block an approval, but never authorize one. See [service.Credential].
+// Pawl uses a token's preferred_username and its email, even an unverified one, to recognize one user under two names.
+// These claims can block an approval, but never authorize one. See [service.Credential].
 //
 // If the identity provider has only one key, tokens can omit kid. Pawl then picks up a new key from a URL within five
 // minutes.
@@ -233,15 +233,6 @@ func (c claims) isUnverifiedEmail(name string) bool {
 	return verified == false || verified == "false" // Amazon Cognito sends a string
 }
 
-// verifiedEmail returns the token's email address, or "" unless the provider has verified it.
-func (c claims) verifiedEmail() string {
-	if verified := c["email_verified"]; verified != true && verified != "true" {
-		return ""
-	}
-	address, _ := c["email"].(string)
-	return address
-}
-
 // Credential maps a user's claims, as decoded by encoding/json, to a credential. It doesn't verify them, so pass only
 // claims that you know come from this provider. It returns ErrRefused if the user or tenant claim is missing.
 func (p IdentityProvider) Credential(verified map[string]any) (service.Credential, error) {
@@ -270,7 +261,7 @@ func (p IdentityProvider) Credential(verified map[string]any) (service.Credentia
 	result.Subject, _ = c["sub"].(string)
 	result.DisplayName, _ = c["name"].(string)
 	result.Username, _ = c["preferred_username"].(string)
-	result.Email = c.verifiedEmail()
+	result.Email, _ = c["email"].(string) // [Q3] it can only block an approval, so it needs no verification
 	result.Groups = c.stringValues(p.Scopes)
 	result.Unverified = c.isUnverifiedEmail(result.Caller.Principal) ||
 		slices.ContainsFunc(result.Groups, c.isUnverifiedEmail)

@@ -184,21 +184,12 @@ func TestExtraNames(t *testing.T) {
 	authenticate := open(t, jwtauth.IdentityProvider{
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")),
 	})
-	for _, c := range []struct {
-		verified any
-		email    string
-	}{
-		{true, "bob@example.com"},
-		{"true", "bob@example.com"},
-		{false, ""},
-		{"false", ""},
-		{nil, ""},
-		{[]string{"true"}, ""},
-	} {
-		token := changed(members{"email": "bob@example.com", "preferred_username": "bob", "email_verified": c.verified})
+	// Entra ID never marks an address as verified [Q3].
+	for _, verified := range []any{true, "true", false, "false", nil, []string{"true"}} {
+		token := changed(members{"email": "bob@example.com", "preferred_username": "bob", "email_verified": verified})
 		got, err := authenticate(t.Context(), token)
-		if err != nil || got.Email != c.email || got.Username != "bob" {
-			t.Errorf("%+v: got %+v, error %v", c, got, err)
+		if err != nil || got.Email != "bob@example.com" || got.Username != "bob" {
+			t.Errorf("with email_verified %v: got %+v, error %v", verified, got, err)
 		}
 	}
 }

@@ -178,11 +178,13 @@ func TestUnverifiedEmailCannotApprove(t *testing.T) {
 func TestExtraNamesBlockApproval(t *testing.T) { // [Q3]
 	withBothCookies(t, func(s *site, p *provider) {
 		s.ask("alice", "ticket", credit(), "")
-		p.idToken["email"] = "alice"
 		p.idToken["preferred_username"] = strings.Repeat("a", 300)
 		p.signIn().reader.get("requests/{ticket}").says(200, "Approve this")
-		p.idToken["email_verified"] = true
-		p.signIn().reader.get("requests/{ticket}").says(200, "!Approve this", "You can only deny")
+		p.idToken["email"] = "alice"
+		for _, verified := range []any{nil, false, true} {
+			p.idToken["email_verified"] = verified
+			p.signIn().reader.get("requests/{ticket}").says(200, "!Approve this", "You can only deny")
+		}
 		delete(p.idToken, "email")
 		p.idToken["preferred_username"] = "alice"
 		page := p.signIn().reader.get("requests/{ticket}").says(200, "!Approve this")

@@ -175,7 +175,7 @@ type Notify struct {
 	Link           string   `yaml:"link,omitempty" help:"The URL for reviewing an approval request, with {id} as a placeholder for its operation ID. The default is the request's console page."`
 	SecretFile     string   `yaml:"secret_file,omitempty" help:"The file containing the Standard Webhooks signing secret. During rotation, it can contain both secrets, one per line."`
 	Events         []Event  `yaml:"events,omitempty" help:"The events to send. The default is all, except request_expiring for the json format and settled for chat formats."`
-	AllowAddresses []string `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. By default, its address must be public."`
+	AllowAddresses []string `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. A receiver at any other address must be public, and use HTTPS."`
 	Proxy          string   `yaml:"proxy,omitempty" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
 }
 

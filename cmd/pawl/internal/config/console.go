@@ -23,7 +23,7 @@ type OpenID struct {
 	Issuer           string   `yaml:"issuer" help:"An issuer from identity_providers. Its claims, permissions, and restrictions apply to the ID token."`
 	ClientID         string   `yaml:"client_id" help:"The console's client ID. Its redirect URI is the console's url followed by signed-in."`
 	ClientSecretFile string   `yaml:"client_secret_file,omitempty" help:"The file containing the client secret. Omit it for a public client."`
-	RequestScopes    []string `yaml:"request_scopes,omitempty" help:"The scopes to request in addition to openid, such as groups."`
+	RequestScopes    []string `yaml:"request_scopes,omitempty" help:"The scopes to request in addition to openid. Include profile and email, which help to prevent self-approval."`
 	RightsClaim      string   `yaml:"rights_claim,omitempty" help:"The ID token claim that determines permissions, such as groups. The default is the identity provider's scopes setting."`
 	CookieSecretFile string   `yaml:"cookie_secret_file,omitempty" help:"The file containing a secret of at least 32 bytes that all servers share. Without it, the cookie holds the whole ID token, which proxies reject if it lists many groups."`
 	UserInfo         bool     `yaml:"userinfo,omitempty" help:"If the ID token lacks rights_claim, read that claim from the userinfo endpoint. Requires cookie_secret_file. The default is false."`
