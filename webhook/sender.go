@@ -39,8 +39,9 @@ type SenderOptions struct {
 	// [driver.EventRequestWaiting]. The default is all except [driver.EventRequestExpiring], or with Chat, all except
 	// [driver.EventSettled].
 	Events []string
-	// AllowAddresses lists the private address ranges that the sender may connect to. If it is nil, the receiver must
-	// have a public address and an https URL. Any non-nil list also permits an http URL, even to a public address.
+	// AllowAddresses lists the private address ranges that the sender may connect to. A receiver that isn't in
+	// them must have a public address and an https URL. With Proxy, the sender must be able to resolve the name in an
+	// http URL.
 	AllowAddresses []netip.Prefix
 	Logger         *slog.Logger // the default is slog.Default
 

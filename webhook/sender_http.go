@@ -30,7 +30,7 @@ import (
 func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
 	target, err := url.Parse(receiver)
 	if err != nil || target.Host == "" ||
-		target.Scheme != "https" && (target.Scheme != "http" || o.AllowAddresses == nil) {
+		target.Scheme != "https" && (target.Scheme != "http" || !mayBeListed(target.Hostname(), o.AllowAddresses)) {
 		hint := spelling.Hint(receiver)
 		if err == nil && target.Scheme == "http" {
 			hint += loopbackHint(target.Hostname())
@@ -40,7 +40,7 @@ func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
 	}
 	allowed := slices.Clone(o.AllowAddresses)
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-		return checkAddress(address, allowed)
+		return checkDial(target.Scheme, address, allowed)
 	}}
 	transport := &http.Transport{
 		DialContext:         dialer.DialContext,
@@ -54,13 +54,55 @@ func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
 			return nil, err
 		}
 		dialer.Control = nil // every connection goes to the proxy, which the operator configured
-		transport.Proxy = http.ProxyURL(proxy)
+		transport.Proxy = func(r *http.Request) (*url.URL, error) {
+			if target.Scheme == "https" {
+				return proxy, nil
+			}
+			return proxy, checkNameIsListed(r.Context(), target.Hostname(), allowed)
+		}
 		transport.OnProxyConnectResponse = checkTunnel
 	}
 	client := httpclient.With(transport)
 	client.Timeout = sendTimeout
 	client.CheckRedirect = httpclient.NoRedirect
 	return client, nil
+}
+
+// mayBeListed reports whether a host can turn out to be in allowed. A name is checked only when it is resolved.
+func mayBeListed(host string, allowed []netip.Prefix) bool {
+	ip, err := netip.ParseAddr(host)
+	return len(allowed) > 0 && (err != nil || !isPublic(ip) || isListed(ip, allowed))
+}
+
+// checkDial returns an error unless the sender may connect to an address for a URL with this scheme.
+func checkDial(scheme, address string, allowed []netip.Prefix) error {
+	if err := checkAddress(address, allowed); err != nil || scheme == "https" {
+		return err
+	}
+	return checkListed(netip.MustParseAddrPort(address).Addr(), allowed) // checkAddress has parsed it
+}
+
+// checkListed returns an error unless plain HTTP to ip is allowed. Anyone on the route can read such a request, whose
+// URL is often a secret.
+func checkListed(ip netip.Addr, allowed []netip.Prefix) error {
+	if !isListed(ip, allowed) {
+		return fmt.Errorf("%s isn't among the allowed addresses, so the receiver's URL must begin with https://", ip)
+	}
+	return nil
+}
+
+// checkNameIsListed is checkListed for each address of a receiver behind a proxy, which the dialer never sees.
+func checkNameIsListed(ctx context.Context, host string, allowed []netip.Prefix) error {
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return fmt.Errorf("plain HTTP needs an allowed address, and the receiver's is unknown: %w", err)
+	}
+	for _, ip := range addresses {
+		if err := checkListed(ip, allowed); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // parseProxy validates the proxy's URL. If the receiver's host is an IP address, it checks that address too, because
@@ -103,21 +145,28 @@ func checkAddress(address string, allowed []netip.Prefix) error {
 		return err
 	}
 	ip := to.Addr().Unmap().WithZone("")
-	contains := func(p netip.Prefix) bool { return p.Contains(ip) }
-	if slices.ContainsFunc(allowed, contains) {
-		return nil
-	}
-	// In IPv6, only 2000::/3 is public. Parts of it tunnel to IPv4 addresses, which can be private.
-	nonPublic := []string{
-		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12",
-		"192.0.0.0/24", "192.168.0.0/16", "198.18.0.0/15", "224.0.0.0/3",
-		"::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
-	}
-	if slices.ContainsFunc(nonPublic, func(p string) bool { return contains(netip.MustParsePrefix(p)) }) {
+	if !isListed(ip, allowed) && !isPublic(ip) {
 		return fmt.Errorf("%s isn't a public address; if it is the right one, allow it%s",
 			ip, loopbackHint(ip.String()))
 	}
 	return nil
+}
+
+func isListed(ip netip.Addr, list []netip.Prefix) bool {
+	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Contains(ip.Unmap().WithZone("")) })
+}
+
+func isPublic(ip netip.Addr) bool {
+	// In IPv6, only 2000::/3 is public. Parts of it tunnel to IPv4 addresses, which can be private.
+	var nonPublic []netip.Prefix
+	for _, text := range []string{
+		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12",
+		"192.0.0.0/24", "192.168.0.0/16", "198.18.0.0/15", "224.0.0.0/3",
+		"::/3", "2001::/23", "2002::/16", "4000::/2", "8000::/1",
+	} {
+		nonPublic = append(nonPublic, netip.MustParsePrefix(text))
+	}
+	return !isListed(ip, nonPublic)
 }
 
 // loopbackHint returns an error suffix that shows how to allow a loopback receiver, or "" for any other host.

@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -319,6 +320,43 @@ func TestLoopbackErrorsSayWhatToAllow(t *testing.T) {
 	}
 	if err := checkAddress("127.0.0.1:443", nil); err == nil || !strings.Contains(err.Error(), hint) {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// No connection leaves this host: the checks come before the dial, and the proxy is the test's own.
+func TestPlainHTTPNeedsAListedAddress(t *testing.T) {
+	other := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
+	for _, allowed := range [][]netip.Prefix{nil, {}, other} {
+		_, err := newHTTPClient("http://192.0.2.1/hook", &SenderOptions{AllowAddresses: allowed})
+		if !errors.Is(err, driver.ErrMisconfigured) {
+			t.Errorf("with the list %v, the error is %v", allowed, err)
+		}
+	}
+	for _, c := range []struct {
+		scheme, address string
+		want            bool
+	}{{"http", "10.1.2.3:80", true}, {"http", "192.0.2.1:80", false}, {"https", "192.0.2.1:443", true}} {
+		if err := checkDial(c.scheme, c.address, other); (err == nil) != c.want {
+			t.Errorf("%+v: the error is %v", c, err)
+		}
+	}
+
+	proxy := httptest.NewServer(http.NotFoundHandler())
+	defer proxy.Close()
+	loopback := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
+	for want, allowed := range map[bool][]netip.Prefix{true: loopback, false: other} {
+		client, err := newHTTPClient("http://localhost/hook", &SenderOptions{AllowAddresses: allowed, Proxy: proxy.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		response, err := client.Get("http://localhost/hook")
+		if err == nil {
+			response.Body.Close()
+		}
+		client.CloseIdleConnections()
+		if (err == nil) != want {
+			t.Errorf("through a proxy with the list %v, the error is %v", allowed, err)
+		}
 	}
 }
 
