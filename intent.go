@@ -14,6 +14,10 @@ import (
 //
 // Two intents are the same if their kinds and their JSON are equal. Use strings for money: a number that JSON parsers
 // would round is invalid.
+//
+// JSON omits unexported fields, so they aren't approved or compared, and are zero in [Call.Intent]. An intent is
+// invalid if that certainly loses data, as with a struct that has only unexported fields and no MarshalJSON method. For
+// an omitted field that may hold data, Pawl logs one warning. Tag the field json:"-" if it isn't part of the action.
 type Intent interface{ Kind() string }
 
 // NewIntent returns an intent of any kind, for applications that receive the details as JSON. details must be a JSON

@@ -104,6 +104,7 @@ type Request struct {
 //   - ErrExpired: the request expired while Ask was waiting. The next call resubmits it.
 //   - ErrKeyReused: the ID is in use for another intent or caller.
 func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
+	core.Unseal(d).Gate().WarnOfOmittedFields(ctx, r.Intent)
 	intent, err := rules.Encode(r.Intent)
 	if err == nil {
 		_, err = core.Unseal(d).Ask(ctx, toPerson(r.For),

@@ -33,6 +33,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -54,6 +55,8 @@ type Client struct {
 	log      *slog.Logger
 	onEvent  func(context.Context, pawl.Event)
 	handlers map[string]core.Handler // by kind
+
+	omittedFields rules.OmittedFieldWarnings
 
 	recoverySlots  *core.Slots // limits concurrent recoveries for each kind
 	lookupThrottle core.Pace   // limits how often Recover looks up escalated operations

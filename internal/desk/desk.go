@@ -73,6 +73,9 @@ func New(gate *core.Gate, list []Rule) (*Desk, error) {
 	return d, nil
 }
 
+// Gate returns the gate whose store d uses.
+func (d *Desk) Gate() *core.Gate { return d.gate }
+
 // People returns the current list of users, with their aliases and roles.
 func (d *Desk) People() *People { return d.people.Load() }
 

@@ -46,7 +46,7 @@ func (i RawIntent) Kind() string { return i.Record.Kind }
 func (i RawIntent) MarshalJSON() ([]byte, error) { return []byte(i.Record.Details), nil }
 
 // Encode converts an application's intent to its stored form. It returns the zero Intent for nil, and ErrInvalid for a
-// typed nil or a value that can't be encoded.
+// typed nil, or a value that can't be encoded or would lose data.
 func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	if i == nil {
 		return driver.Intent{}, nil
@@ -59,6 +59,9 @@ func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	}
 	// Reject invalid UTF-8. encoding/json would silently replace it, and the action would run with altered details.
 	details, err := jsonv2.Marshal(i, jsonv1.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
+	if err == nil {
+		err = checkOmittedFields(i)
+	}
 	if err != nil {
 		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the intent %T can't be written as JSON: %w", i, err)
 	}

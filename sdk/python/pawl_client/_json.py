@@ -2,8 +2,11 @@
 
 import dataclasses
 import datetime
+import enum
+import functools
 import hashlib
 import json
+import logging
 import re
 import uuid
 from collections.abc import Mapping
@@ -34,6 +37,8 @@ def copy_details(details: object) -> JSON:
 
 
 def _copy_value(value: object, depth: int) -> Any:
+    if _has_omitted_attributes(value):
+        _warn_of_omitted_attributes(f"{type(value).__module__}.{type(value).__qualname__}")
     if value is None or isinstance(value, str | bool):
         return value
     if isinstance(value, int | float):
@@ -48,7 +53,26 @@ def _copy_value(value: object, depth: int) -> Any:
         raise Invalid(f"the details have a value of the type {type(value).__name__}; write it as a string")
     if not all(isinstance(name, str) for name in value):
         raise Invalid("each key in the details must be a string")
+    get_all = getattr(type(value), "getlist", None) or getattr(type(value), "getall", None)  # a web framework's form
+    if get_all and any(len(get_all(value, name)) > 1 for name in value):
+        raise Invalid("a key in the details has several values, and JSON would keep only one; put them in a list")
     return {name: _copy_value(item, depth + 1) for name, item in value.items()}
+
+
+def _has_omitted_attributes(value: object) -> bool:
+    """Reports whether value extends a JSON type with public attributes, such as an int with a currency."""
+    if isinstance(value, enum.Enum) or not isinstance(value, str | int | float | list | tuple | dict):
+        return False
+    keys = value if isinstance(value, dict) else ()  # some dicts mirror their keys as attributes
+    return any(not name.startswith("_") and name not in keys for name in getattr(value, "__dict__", ()))
+
+
+@functools.cache
+def _warn_of_omitted_attributes(type_name: str) -> None:
+    logging.getLogger("pawl").warning(
+        "pawl: JSON omits the attributes of %s in the details; put them in a dict if they are part of the action",
+        type_name,
+    )
 
 
 def agrees(approved: Any, reported: Any, allow_null: bool) -> bool:

@@ -61,6 +61,7 @@ export interface Action<D, V> {
 export class Pawl {
   readonly #options: Options;
   readonly #kinds = new Map<string, Kind>();
+  readonly #warnedPrototypes = new WeakSet<object>();
   #openSession: Session | undefined;
   #closed: Promise<unknown> = Promise.resolve();
 
@@ -99,10 +100,15 @@ export class Pawl {
       const request = new Request(this.#session, kind, id, options);
       return request.run(() => steps(request), this.#options.deadlineMs) as Promise<Result<Recorded<V>>>;
     };
+    const copy = (details: unknown) =>
+      copyDetails(details, (prototype, problem) => {
+        if (!this.#warnedPrototypes.has(prototype)) this.#session.warn(`${problem}, if that is part of the action`);
+        this.#warnedPrototypes.add(prototype);
+      });
     return {
       ask: async (id, details, options) =>
-        run(id, requireUser(options), (request) => request.ask(copyDetails(details), options.why)),
-      once: async (id, details, options = {}) => run(id, options, (request) => request.once(copyDetails(details))),
+        run(id, requireUser(options), (request) => request.ask(copy(details), options.why)),
+      once: async (id, details, options = {}) => run(id, options, (request) => request.once(copy(details))),
       status: async (id, options = {}) => run(id, options, (request) => request.status()),
       withdraw: async (id, options) => run(id, requireUser(options), (request) => request.withdraw(options.why)),
     };

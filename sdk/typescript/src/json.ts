@@ -18,25 +18,49 @@ export function isRecord(value: unknown): value is Details {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 
+/** Receives the prototype of a class whose instances may hold data that isn't copied, and a description of that data. */
+export type OnOmitted = (prototype: object, problem: string) => void;
+
 /** Returns a deep copy of details. Throws Invalid if a JSON round trip could change them. */
-export function copyDetails(details: unknown): Details {
+export function copyDetails(details: unknown, onOmitted?: OnOmitted): Details {
   if (!isRecord(details)) throw new Invalid("the details must be an object");
-  return copyValue(details, 0) as Details;
+  return copyValue(details, 0, onOmitted) as Details;
 }
 
-function copyValue(value: unknown, depth: number): unknown {
+function copyValue(value: unknown, depth: number, onOmitted?: OnOmitted): unknown {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (typeof value === "number") {
     if (Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value; // not true of NaN
     throw new Invalid("the details have a number that readers of JSON could change; write it as a string");
   }
   if (depth > maxDepth) throw new Invalid("the details are nested too deeply, or contain themselves");
-  if (Array.isArray(value)) return Array.from(value, (item) => copyValue(item, depth + 1));
+  if (Array.isArray(value)) return Array.from(value, (item) => copyValue(item, depth + 1, onOmitted));
   if (!isRecord(value) || typeof value.toJSON === "function") {
     throw new Invalid(`the details have a value of the type ${typeName(value)}; write it as a string`);
   }
   const fields = Object.entries(value).filter(([, item]) => item !== undefined);
-  return Object.fromEntries(fields.map(([name, item]) => [name, copyValue(item, depth + 1)]));
+  const omitted = findOmittedField(value);
+  if (omitted) {
+    const problem = `JSON omits ${omitted} of ${typeName(value)} in the details; pass a plain object instead`;
+    if (fields.length === 0) throw new Invalid(problem);
+    onOmitted?.(Object.getPrototypeOf(value), problem);
+  }
+  return Object.fromEntries(fields.map(([name, item]) => [name, copyValue(item, depth + 1, onOmitted)]));
+}
+
+/** Describes a getter, an inherited value, or a private field of an object, or returns undefined if it has none. */
+function findOmittedField(value: object): string | undefined {
+  // The last prototype is Object.prototype, which can be that of another realm.
+  for (let p = Object.getPrototypeOf(value); p && Object.getPrototypeOf(p); p = Object.getPrototypeOf(p)) {
+    for (const [name, property] of Object.entries(Object.getOwnPropertyDescriptors(p))) {
+      const holdsData = property.get !== undefined || typeof property.value !== "function";
+      if (holdsData && !Object.hasOwn(value, name)) return `the field ${name}`;
+    }
+    // Only the class's source shows its private fields. Compilers for older targets replace them with helpers.
+    const privateField = /\bthis\.#[\w$]+|__classPrivateField|__private(Add|Set)/;
+    if (Object.hasOwn(p, "constructor") && privateField.test(String(p.constructor))) return "the private fields";
+  }
+  return undefined;
 }
 
 export function typeName(value: unknown): string {

@@ -42,6 +42,40 @@ test("details that would change are refused", async (t) => {
   }
 });
 
+test("details that JSON omits are rejected, or cause one warning", async (t) => {
+  class Money {
+    #cents;
+    constructor(cents) {
+      this.#cents = cents;
+    }
+    format() {
+      return `${this.#cents} cents`;
+    }
+  }
+  class Price extends Money {
+    currency = "USD";
+  }
+  class Total {
+    get cents() {
+      return 4000;
+    }
+  }
+  class Order {
+    id = "17";
+    describe() {}
+  }
+  const warnings = [];
+  const echo = action(t, (_, { x }) => x, { logger: { warn: (message) => warnings.push(message) } });
+  for (const x of [new Money(4000), [new Total()], Object.create({ cents: 4000 })]) {
+    await assert.rejects(echo.once(randomUUID(), { x }, alice), { name: "Invalid", message: /^JSON omits the / });
+  }
+  for (const x of [new Order(), Object.create(null), new Price(1), new Price(2)]) {
+    assert.deepEqual((await echo.once(randomUUID(), { x }, alice)).value, { ...x });
+  }
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0], /the private fields of Price/);
+});
+
 test("the server names the TypeScript option", async (t) => {
   const nothing = action(t, () => {});
   await assert.rejects(nothing.once(randomUUID(), {}, { user: null }), /name the user with the option user$/);

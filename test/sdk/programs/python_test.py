@@ -217,6 +217,24 @@ called.wait()
         for value in (2**53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "9007199254740993", "😀"):
             self.assertEqual(once(action, x=value).value, value)
 
+    def test_details_that_json_omits_are_rejected_or_logged(self) -> None:
+        class Form(dict[str, str]):
+            def getlist(self, name: str) -> list[str]:
+                return self[name].split("&")
+
+        class Money(int):
+            currency = ""
+
+        action = self.action(lambda call, x: x)
+        self.assertRaises(Invalid, once, action, x=Form(order="17&18"))
+        price = Money(4000)
+        price.currency = "USD"
+        with self.assertLogs("pawl", "WARNING") as logs:
+            for value in (Form(order="17"), price, price):
+                self.assertEqual(once(action, x=value).value, value)
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("Money in the details", logs.output[0])
+
     def test_details_that_dont_fit_are_refused(self) -> None:
         id, action = new_id(), self.action(lambda call, order: order)
         for details in ({}, {"order": 1, "more": 2}, {"order": 1, "call": 2}):

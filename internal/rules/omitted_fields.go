@@ -1,0 +1,271 @@
+package rules
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding"
+	"fmt"
+	"go/token"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+)
+
+// This file finds the fields of a Go intent that JSON omits without an error. Nobody approves such a value, two intents
+// that differ only in it are equal, and the handler receives a zero [A5].
+//
+// Some omissions are certainly lost data, such as a struct that encodes as {}, and make the intent invalid. Others can
+// be a cache or a setting, and only cause a warning. A field that can't hold data, such as a client or a lock, is
+// harmless, and so is one that is tagged json:"-".
+
+const omittedFieldAdvice = `export it under a name of its own, give its type MarshalJSON and UnmarshalJSON methods, ` +
+	`or tag it json:"-" if it isn't part of the action`
+
+// OmittedFieldWarnings logs the omitted fields that may hold data, once for each struct type. The zero value is ready
+// to use, and is safe for concurrent use.
+type OmittedFieldWarnings struct{ logged sync.Map }
+
+// Log inspects an intent, which may be nil. It logs only the names of types and fields.
+func (w *OmittedFieldWarnings) Log(ctx context.Context, logger *slog.Logger, intent any) {
+	search := omissionSearch{onDoubt: func(t reflect.Type, fields []string) {
+		if _, logged := w.logged.LoadOrStore(t, true); !logged {
+			logger.WarnContext(ctx, "pawl: JSON omits a field of an intent, so it isn't approved or compared, "+
+				"and the handler doesn't receive it; "+omittedFieldAdvice, "type", t.String(), "fields", fields)
+		}
+	}}
+	_ = search.inspect(reflect.ValueOf(intent), 0) // Encode returns this error
+}
+
+// checkOmittedFields returns an error if encoding the intent certainly loses data.
+func checkOmittedFields(intent any) error {
+	return omissionSearch{onDoubt: func(reflect.Type, []string) {}}.inspect(reflect.ValueOf(intent), 0)
+}
+
+// An omissionSearch walks the values that JSON encodes.
+type omissionSearch struct {
+	onDoubt func(t reflect.Type, fields []string) // receives the omitted fields that may hold data
+}
+
+// maxInspectionDepth ends the search in a cyclic value. Valid details are far less deeply nested.
+const maxInspectionDepth = 256
+
+func (s omissionSearch) inspect(v reflect.Value, depth int) error {
+	if depth > maxInspectionDepth {
+		return nil
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return s.inspect(v.Elem(), depth+1)
+	case reflect.Struct:
+		if marshalsItself(v) {
+			return checkPromotedMarshaler(v)
+		}
+		return s.inspectStruct(v, depth)
+	case reflect.Slice, reflect.Array, reflect.Map:
+		if v.Type().Elem().Kind() == reflect.Uint8 || marshalsItself(v) {
+			return nil
+		}
+		for _, item := range v.Seq2() {
+			if err := s.inspect(item, depth+1); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s omissionSearch) inspectStruct(v reflect.Value, depth int) error {
+	fields := listJSONFields(v.Type(), nil, nil)
+	var doubtful []string
+	for _, f := range fields {
+		value, err := v.FieldByIndexErr(f.index)
+		if err != nil { // an embedded pointer is nil
+			continue
+		}
+		switch f.fateAmong(fields) {
+		case fieldEncoded:
+			if err := s.inspect(value, depth+1); err != nil {
+				return fmt.Errorf("in %s, %w", f.goName, err)
+			}
+		case fieldLost:
+			if !value.IsZero() {
+				return lostFieldError(v.Type(), f.goName)
+			}
+		case fieldDoubtful: // don't read the value, which another goroutine may be changing
+			doubtful = append(doubtful, f.goName)
+		}
+	}
+	if doubtful != nil {
+		s.onDoubt(v.Type(), doubtful)
+	}
+	return nil
+}
+
+func lostFieldError(t reflect.Type, field string) error {
+	return fmt.Errorf("JSON omits the field %s of %v; %s", field, t, omittedFieldAdvice)
+}
+
+// A fieldFate is what becomes of a struct's field in JSON.
+type fieldFate int
+
+const (
+	fieldEncoded  fieldFate = iota
+	fieldLost               // omitted, although its author evidently meant it to be encoded
+	fieldDoubtful           // omitted, and may hold data
+)
+
+// A jsonField is a field of a struct, or of a struct that it embeds.
+type jsonField struct {
+	goName   string
+	index    []int
+	fate     fieldFate // unless another field has the same jsonName
+	jsonName string    // empty if the field is unexported
+	tagged   bool      // whether jsonName is from a tag
+}
+
+// fateAmong applies JSON's rules for fields with the same name: the least deeply embedded one wins, and then the tagged
+// one. Hiding an embedded field can be intentional, but if no field wins, JSON omits them all.
+func (f jsonField) fateAmong(all []jsonField) fieldFate {
+	fate := f.fate
+	for _, other := range all {
+		if f.jsonName == "" || other.jsonName != f.jsonName || slices.Equal(other.index, f.index) {
+			continue
+		}
+		sameDepth := len(other.index) == len(f.index)
+		if len(other.index) < len(f.index) || sameDepth && other.tagged && !f.tagged {
+			return fieldDoubtful
+		}
+		if sameDepth && other.tagged == f.tagged {
+			fate = fieldLost
+		}
+	}
+	return fate
+}
+
+// listJSONFields returns the fields of t that are encoded or may hold data. index leads to t from the outermost struct,
+// and parents are the structs that embed it.
+func listJSONFields(t reflect.Type, index []int, parents []reflect.Type) (fields []jsonField) {
+	if slices.Contains(parents, t) || isLock(t) {
+		return nil
+	}
+	onlyHiddenData := true
+	for f := range t.Fields() {
+		tag := f.Tag.Get("json")
+		name, _, _ := strings.Cut(tag, ",")
+		field := jsonField{goName: f.Name, index: slices.Concat(index, f.Index)}
+		target := f.Type
+		if target.Kind() == reflect.Pointer {
+			target = target.Elem()
+		}
+		embedsStruct := f.Anonymous && target.Kind() == reflect.Struct
+		switch {
+		case tag == "-" || f.Name == "_":
+		case embedsStruct && name == "":
+			fields = append(fields, listJSONFields(target, field.index, append(parents, t))...)
+			onlyHiddenData = false
+		case f.IsExported() || embedsStruct:
+			field.jsonName, field.tagged = cmp.Or(name, f.Name), name != ""
+			fields = append(fields, field)
+			onlyHiddenData = false
+		case tag != "":
+			field.fate = fieldLost
+			fields = append(fields, field)
+		case isData(f.Type, nil):
+			field.fate = fieldDoubtful
+			fields = append(fields, field)
+		default:
+			onlyHiddenData = false
+		}
+	}
+	// Such a struct encodes as {}. The exceptions are an intent that is its own handler, whose fields can be settings,
+	// and a private type that is embedded like any other unexported field.
+	isPrivatePart := index != nil && !token.IsExported(t.Name())
+	if onlyHiddenData && !isPrivatePart && !isHandler(t) {
+		for i := range fields {
+			fields[i].fate = fieldLost
+		}
+	}
+	return fields
+}
+
+// isData reports whether a value of type t can consist only of numbers, strings, and collections of them. A client, a
+// logger, or a lock can't. parents are the types that contain t.
+func isData(t reflect.Type, parents []reflect.Type) bool {
+	if slices.Contains(parents, t) {
+		return true
+	}
+	switch t.Kind() {
+	case reflect.Func, reflect.Chan, reflect.UnsafePointer:
+		return false
+	case reflect.Interface:
+		return t.NumMethod() == 0
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return isData(t.Elem(), append(parents, t))
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if !isData(f.Type, append(parents, t)) {
+				return false
+			}
+		}
+		return !isLock(t)
+	}
+	return true
+}
+
+func isLock(t reflect.Type) bool { return t.PkgPath() == "sync" }
+
+func isHandler(t reflect.Type) bool {
+	_, ok := reflect.PointerTo(t).MethodByName("Perform")
+	return ok
+}
+
+// marshalsItself reports whether JSON calls a method of v. It calls a pointer's method only if v is addressable.
+func marshalsItself(v reflect.Value) bool {
+	t := v.Type()
+	if v.CanAddr() && t.Kind() != reflect.Pointer {
+		t = reflect.PointerTo(t)
+	}
+	return t.Implements(reflect.TypeFor[jsonv2.Marshaler]()) ||
+		t.Implements(reflect.TypeFor[jsonv2.MarshalerTo]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextAppender]())
+}
+
+// checkPromotedMarshaler returns an error if the struct v has inherited its method from an embedded field, such as a
+// time.Time. JSON then encodes only that field, and omits the others.
+func checkPromotedMarshaler(v reflect.Value) error {
+	for embedded, embeddedValue := range v.Fields() {
+		if !embedded.Anonymous || !marshalsItself(embeddedValue) {
+			continue
+		}
+		for other, value := range v.Fields() {
+			isSet := other.IsExported() && other.Tag.Get("json") != "-" && !value.IsZero()
+			if isSet && other.Name != embedded.Name && haveSameJSON(v, embeddedValue) {
+				return fmt.Errorf("JSON omits the field %s of %v, because it calls the method of the embedded %s; "+
+					"give that field a name instead of embedding it", other.Name, v.Type(), embedded.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func haveSameJSON(a, b reflect.Value) bool {
+	encode := func(v reflect.Value) []byte {
+		if v.CanAddr() {
+			v = v.Addr()
+		}
+		if !v.CanInterface() {
+			return nil
+		}
+		text, _ := jsonv2.Marshal(v.Interface(), jsonv1.DefaultOptionsV1()) // the whole intent was encoded before
+		return text
+	}
+	first := encode(a)
+	return first != nil && bytes.Equal(first, encode(b))
+}

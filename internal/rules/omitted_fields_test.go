@@ -1,0 +1,154 @@
+package rules_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"math/big"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+type (
+	Money  struct{ cents int64 }
+	Source struct{ Account string }
+	Target struct{ Account string }
+	memo   struct{ total int64 }
+
+	// Price has the same JSON for any amount.
+	Price struct {
+		Currency string
+		cents    int64
+	}
+
+	// Currency is a map key that ignores case, so that two keys can merge.
+	Currency struct{ Code string }
+
+	// Stamped has its own method, which includes the field beside the embedded one.
+	Stamped struct {
+		time.Time
+		Note string
+	}
+
+	wrapper     struct{ Value any }
+	forgotten   struct{ account string }
+	selfHandler struct{ url string }
+)
+
+func (wrapper) Kind() string                { return "test" }
+func (forgotten) Kind() string              { return "test" }
+func (selfHandler) Kind() string            { return "test" }
+func (selfHandler) Perform(context.Context) {}
+
+func (c Currency) MarshalText() ([]byte, error) { return []byte(strings.ToUpper(c.Code)), nil }
+func (s Stamped) MarshalJSON() ([]byte, error)  { return []byte(`"` + s.Note + `"`), nil }
+
+type intent = interface{ Kind() string }
+
+func TestEncodeRejectsLostData(t *testing.T) { // [A5]
+	type transfer struct {
+		*Source
+		Target
+	}
+	type embedding struct {
+		Account string
+		*Money
+	}
+	type dated struct {
+		time.Time
+		Amount string
+	}
+	for name, c := range map[string]struct {
+		intent intent
+		want   string
+	}{
+		"a value":                    {wrapper{Money{1}}, "in Value, JSON omits the field cents of rules_test.Money; export"},
+		"a pointer":                  {wrapper{&Money{1}}, "cents"},
+		"a slice":                    {wrapper{[]Money{{}, {1}}}, "cents"},
+		"a map":                      {wrapper{map[string]any{"a": [1]Money{{1}}}}, "cents"},
+		"an embedded value":          {wrapper{embedding{"a", &Money{1}}}, "cents"},
+		"a method that isn't called": {wrapper{*big.NewInt(1)}, "of big.Int"},
+		"a URL's user":               {wrapper{url.URL{User: url.User("bob")}}, "in User"},
+		"two fields of one name":     {wrapper{transfer{Target: Target{"a"}}}, "the field Account"},
+		"an inherited method":        {wrapper{dated{time.Now(), "1"}}, "the field Amount"},
+		"the whole intent":           {forgotten{"a"}, "the field account"},
+		"keys that merge":            {wrapper{map[Currency]int{{"usd"}: 1, {"USD"}: 2}}, "duplicate"},
+		"a number that is rounded":   {wrapper{int64(1<<53 + 1)}, "string"},
+		"invalid UTF-8":              {wrapper{"\xff"}, "UTF-8"},
+	} {
+		_, err := rules.Encode(c.intent)
+		if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want ErrInvalid with %q", name, err, c.want)
+		}
+	}
+}
+
+func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
+	type harmless struct {
+		Account string
+		Log     *slog.Logger
+		Ignored Money `json:"-"`
+		cents   int64 `json:"-"`
+		client  *http.Client
+		onDone  func()
+		Lock    *sync.RWMutex
+		mu      sync.Mutex
+		*Money
+	}
+	type cached struct {
+		Account string
+		memo
+	}
+	type hiding struct {
+		Account string
+		Source
+	}
+	type loop struct {
+		Name string
+		*Source
+		next *loop
+	}
+	cyclic := &loop{Name: "a"}
+	cyclic.next = cyclic
+	full := &harmless{
+		Log: slog.Default(), Ignored: Money{1}, cents: 1, client: http.DefaultClient, onDone: func() {},
+		Lock: &sync.RWMutex{},
+	}
+	full.mu.Lock()
+	full.Lock.RLock()
+	for name, c := range map[string]struct {
+		intent intent
+		want   string // a part of the warning; empty if there is none
+	}{
+		"clients, locks, and tags":    {wrapper{full}, ""},
+		"zero values":                 {wrapper{[]any{Money{}, &Money{}, (*Money)(nil), nil, struct{}{}}}, ""},
+		"types that encode":           {wrapper{[]any{time.Now(), big.NewInt(1), Stamped{Note: "a"}, []byte{1}}}, ""},
+		"data beside exported data":   {wrapper{[]Price{{"USD", 12345}, {"EUR", 1}}}, "rules_test.Price fields=[cents]"},
+		"a private embedded type":     {wrapper{cached{"a", memo{12345}}}, "fields=[total]"},
+		"a hidden embedded field":     {wrapper{hiding{"a", Source{"12345"}}}, "fields=[Account]"},
+		"a cycle":                     {wrapper{cyclic}, "fields=[next]"},
+		"an intent that is a handler": {selfHandler{"12345"}, "fields=[url]"},
+	} {
+		var log bytes.Buffer
+		var warnings rules.OmittedFieldWarnings
+		for range 2 {
+			if _, err := rules.Encode(c.intent); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+			warnings.Log(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), c.intent)
+		}
+		_, message, _ := strings.Cut(log.String(), "msg=")
+		lines := strings.Count(message, "\n")
+		if lines != min(len(c.want), 1) || !strings.Contains(message, c.want) || strings.Contains(message, "12345") {
+			t.Errorf("%s: got the log %q, want %q at most once, and no value", name, message, c.want)
+		}
+	}
+}
