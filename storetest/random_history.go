@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -17,20 +18,28 @@ import (
 )
 
 // checkRandomHistories is a model-based test. It makes the same random sequence of calls on the store and on a
-// memstore, which serves as the model, and compares the results.
-func checkRandomHistories(t *testing.T, create New) {
+// memstore, which serves as the model, and compares the results. A store can take other paths once it has approval
+// rules, so it runs both without and with them.
+func checkRandomHistories(t *testing.T, create New, withApprovals bool) {
 	var reusable *storePair // nil after a failure, because the stores then differ
 	rapid.Check(t, func(rt *rapid.T) {
 		p := reusable
 		if reusable = nil; p == nil {
 			p = newStorePair(t, create)
+			if withApprovals {
+				p.enableApprovals()
+			}
 		}
 		p.t = rt
-		rt.Repeat(map[string]func(*rapid.T){
+		calls := map[string]func(*rapid.T){
 			"issue": p.issue, "admit": p.admit, "revoke": p.revoke, "change": p.change, "report": p.report,
 			"take over": p.takeOver, "raise the epoch": p.raiseEpoch,
 			"erase": p.erase, "purge": p.purge, "wait": p.wait,
-		})
+		}
+		if withApprovals {
+			maps.Copy(calls, p.approvalCalls())
+		}
+		rt.Repeat(calls)
 		p.compareAndReset()
 		reusable = p
 	})
@@ -105,11 +114,13 @@ func (p *storePair) drawOp(t *rapid.T) driver.NewOperation {
 	return n
 }
 
+const otherDetails = `{"amount":"9999.00"}`
+
 // varyBinding sometimes changes the intent or the caller, so that some grants and operations don't match.
 func (p *storePair) varyBinding(t *rapid.T, i *driver.Intent, c *driver.Caller) {
 	switch drawOne(t, "another", "", "", "", "intent", "caller") {
 	case "intent":
-		i.Details = `{"amount":"9999.00"}`
+		i.Details = otherDetails
 	case "caller":
 		c.Principal = "eve"
 	}
@@ -251,7 +262,7 @@ func (p *storePair) compareAndReset() {
 			})
 		})
 	}
-	p.waitFor(p.timings.RetainOperations + p.timings.MaxGrantLifetime + time.Hour)
+	p.waitFor(p.timings.RetainOperations + p.timings.MaxGrantLifetime + 3*time.Hour)
 	p.purge(p.t)
 	if left := len(compareCall(p, "Operations", list).Items) + len(compareCall(p, "Grants", grants).Items); left > 0 {
 		p.t.Fatalf("%d rows are left after everything expired", left)

@@ -96,7 +96,11 @@ func Run(t *testing.T, create New) {
 	}
 	t.Run("any history gives the same rows as in memory", func(t *testing.T) {
 		t.Parallel()
-		checkRandomHistories(t, create)
+		checkRandomHistories(t, create, false)
+	})
+	t.Run("any history with approvals gives the same rows as in memory", func(t *testing.T) {
+		t.Parallel()
+		checkRandomHistories(t, create, true)
 	})
 }
 
