@@ -34,6 +34,7 @@ func (w *world) startUser(o *order, times int, maxInterval time.Duration, act fu
 			time.Sleep(w.rng.upTo(maxInterval))
 			timeout := w.rng.upTo(pick(w.rng, 100*time.Millisecond, 30*time.Second, 30*time.Second, 30*time.Second))
 			ctx, cancel := context.WithTimeout(withCall(context.Background(), o), timeout)
+			w.locked(func() { callOf(ctx).afterEffect = o.effects() > 0 })
 			act(ctx, o)
 			cancel()
 		}
@@ -180,7 +181,11 @@ const approverRole = "lead"
 func (w *world) startApprovers(o *order) {
 	lead := func(name string) pawl.Caller { return pawl.Caller{Principal: name, Scopes: []string{approverRole}} }
 	third := pick(w.rng, lead("dave"), pawl.Caller{Principal: "eve"}, o.caller())
-	for _, approver := range []pawl.Caller{lead("bob"), lead(formerEmployee), third} {
+	users := []pawl.Caller{lead("bob"), lead(formerEmployee), third}
+	if w.scenario.ruleChanges {
+		users = append(users, lead("fay"), lead("gil"))
+	}
+	for _, approver := range users {
 		w.startUser(o, 6, 25*time.Second, func(ctx context.Context, o *order) { w.decide(ctx, o, approver) })
 	}
 	if w.rng.chance(40) {
@@ -198,7 +203,7 @@ func (w *world) invalidateApprovals(ctx context.Context, o *order) {
 	w.locked(func() {
 		// If Pawl has confirmed the invalidation without writing it, the approval must still not count [Q11].
 		if err == nil && before != nil && o.records.Grant == nil && len(o.records.Request.Log) == len(before.Log) {
-			delete(o.approvers, formerEmployee)
+			delete(o.approval.approvers, formerEmployee)
 		}
 	})
 }
@@ -209,15 +214,30 @@ func (w *world) decide(ctx context.Context, o *order, user pawl.Caller) {
 		return
 	}
 	_, b := w.chooseBackend(o)
+	read := reading{by: user.Principal}
+	w.locked(func() { read.firstSubmission = o.approval.submissions })
 	review, err := b.Review(ctx, user, records.Request.Use.Name)
 	if err != nil {
 		return
 	}
-	time.Sleep(w.rng.upTo(3 * time.Second)) // the request can change while the user reads it
+	var othersSeen string
+	w.locked(func() {
+		read.lastSubmission, read.people = o.approval.submissions, review.People
+		if o.approval.lastReader != user.Principal {
+			othersSeen = o.approval.lastSeen
+		}
+		o.approval.lastReader, o.approval.lastSeen = user.Principal, review.Seen
+	})
+	// The request can change while the user reads it. A slow reader can even miss its expiry and its renewal.
+	time.Sleep(w.rng.upTo(pick(w.rng, 3*time.Second, 3*time.Second, 3*time.Second, 30*time.Second)))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.rng.upTo(30*time.Second))
+	defer cancel()
 	action := "an approval"
 	switch {
-	case w.rng.chance(90):
-		w.locked(func() { o.sentApprovals = append(o.sentApprovals, user.Principal) })
+	case othersSeen != "" && w.rng.chance(10): // this must not count, because it doesn't prove what the user read
+		_, err = b.Approve(ctx, user, othersSeen, "")
+	case w.rng.chance(93):
+		w.locked(func() { o.approval.approvedReadings = append(o.approval.approvedReadings, read) })
 		_, err = b.Approve(ctx, user, review.Seen, "")
 	case user.Principal == o.name:
 		action = "a withdrawal"

@@ -2,7 +2,7 @@ package simulation
 
 import (
 	"context"
-	"slices"
+	"regexp"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -60,7 +60,7 @@ func (w *world) checkCallStart(ctx context.Context, o *order, p permit, details 
 		w.violatef(o, "a call can outlast its lease")
 	case details != detailsOf(o.amount):
 		w.violatef(o, "a call has other details: %s", details)
-	case o.needsApproval() && !o.autoApproved && len(o.approvers) < 2: // [Q3, Q5, Q11]
+	case o.needsApproval() && !o.autoApproved && !o.approval.isComplete: // [Q3, Q5, Q11]
 		w.violatef(o, "a call starts without the required approvals")
 	}
 }
@@ -127,7 +127,7 @@ func (w *world) checkEscalation(o *order) {
 	canRetry := w.scenario.provider.deduplicates && !w.scenario.undeclaredKeys && o.authority != byHTTPKey
 	switch {
 	case o.mismatchReported:
-	case o.sentCalls == 0 && !o.ownerDisrupted && !o.proxyAddedPermit:
+	case o.sentCalls == 0 && !o.ownerDisrupted && !o.unknownPermit:
 		// The owner knew that it made no call, and could have released its permit [G1, G3].
 		w.violatef(o, "the operation is escalated needlessly: no call was sent, and nothing disrupted its owner")
 	case canRetry && !o.wasDeclined() && w.isInCallWindow(o.records.Operation):
@@ -136,46 +136,22 @@ func (w *world) checkEscalation(o *order) {
 }
 
 // isOwnerDisrupted reports whether something has kept the holder of o's last permit from the store since it was
-// requested. Faults of unrelated processes and orders are no excuse, and neither are lost messages.
+// requested, for long enough to explain why it didn't release the permit. That is half a lease, because lost messages
+// and backoff can use up the rest. Faults of unrelated processes and orders are no excuse.
 func (w *world) isOwnerDisrupted(o *order) bool {
 	p := o.lastPermit
-	disruptions := []*deadline{&w.storeDown, &o.delayed, &p.holder.paused, &p.holder.delayed}
+	causes := []*disruptions{&w.storeDown, &o.delayed, &p.holder.paused, &p.holder.delayed}
 	if p.holder.runsTasks { // its requests can reach any node
-		disruptions = append(disruptions, &w.nodePaused)
+		causes = append(causes, &w.nodePaused)
 	}
-	return p.holder.exiting.Load() ||
-		slices.ContainsFunc(disruptions, func(d *deadline) bool { return !d.time().Before(p.requestedAt) })
+	var total time.Duration
+	for _, cause := range causes {
+		total += cause.lengthSince(p.requestedAt)
+	}
+	return p.holder.exiting.Load() || total >= w.timings.ExecutionLease/2
 }
 
-// checkRequestChange follows the new entries in the log of o's approval request, and tracks which approvals count.
-func (w *world) checkRequestChange(o *order, before driver.Known) {
-	request, seen := o.records.Request, 0
-	if request == nil {
-		return
-	}
-	if before.Request != nil {
-		seen = min(len(before.Request.Log), len(request.Log))
-	}
-	for _, entry := range request.Log[seen:] {
-		w.logf(o.name, "the request's log gets %q by %s", entry.Type, entry.By)
-		switch {
-		case entry.Type == "asked": // [Q7] approvals don't survive a renewal
-			clear(o.approvers)
-		case entry.Type == "voided":
-			delete(o.approvers, formerEmployee)
-		case entry.By == o.name || entry.By == "eve": // [Q3] they may not approve
-		case entry.Type == "yes" && slices.Contains(o.sentApprovals, entry.By):
-			o.approvers[entry.By] = true
-		}
-	}
-	if before.Request == nil && o.records.Grant != nil && o.authority == byApproval && o.amount == smallAmount {
-		o.autoApproved = true
-		w.autoApprovals++
-		if w.autoApprovals > dailyQuota { // [Q12]
-			w.violatef(o, "the daily quota is exceeded")
-		}
-	}
-}
+var nothingRan = regexp.MustCompile(`(?i)nothing (has run|ran|happened)`)
 
 // checkResponse checks the result that a caller received for a valid request.
 func (w *world) checkResponse(ctx context.Context, what string, err error) {
@@ -185,6 +161,8 @@ func (w *world) checkResponse(ctx context.Context, what string, err error) {
 	o := c.order
 	w.logf(o.name, "%s returns %s", what, describeError(err))
 	switch class := driver.ClassOf(err); {
+	case err != nil && c.afterEffect && !w.restored.Load() && nothingRan.MatchString(err.Error()): // [A6]
+		w.violatef(o, "an error claims that nothing ran: %v", err)
 	case err == nil:
 		if o.effects() == 0 { // [C1]
 			w.violatef(o, "a caller got a success without an effect")
@@ -230,7 +208,7 @@ func (w *world) checkProgress(o *order) {
 	case o.status().Open():
 		w.violatef(o, "the operation is neither settled nor escalated")
 	case request == nil || request.ApprovedAt.IsZero():
-	case o.status() == 0 && w.disrupted.time().Before(request.ApprovedAt): // [Q9]
+	case o.status() == 0 && w.disrupted.lengthSince(request.ApprovedAt) < o.approval.grantLifetime/2: // [Q9]
 		w.violatef(o, "an approved action never started")
 	}
 }

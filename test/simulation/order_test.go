@@ -45,8 +45,8 @@ type order struct {
 	under     pawl.SingleUse
 	lifetime  time.Duration // of a stored or signed grant
 	startsAt  time.Time
-	delayed   deadline // until when a message about it is delayed
-	inFlight  deadline // until when the provider can still change the ledger
+	delayed   disruptions // of the messages about it
+	inFlight  deadline    // until when the provider can still change the ledger
 
 	// The world's lock guards these fields.
 	id               driver.OperationID
@@ -56,13 +56,12 @@ type order struct {
 	permits          map[*process]permit // the latest one of each process
 	lastPermit       permit
 	ownerDisrupted   bool     // an owner has lost its permit to a takeover, and a disruption explains that
-	proxyAddedPermit bool     // a proxy's duplicate has added a permit, which its sender may not know about
+	unknownPermit    bool     // a proxy's duplicate or a script's retry may have added a permit that nobody knows about
 	gaveUp           bool     // a script or a tool has reported a failure that isn't in the ledger
-	sentApprovals    []string // who has tried to approve
 	sawSuccess       *process // received the provider's success
 	mismatchReported bool
-	rejection        string          // a final response which means that the action will never happen
-	approvers        map[string]bool // whose approvals currently count
+	rejection        string // a final response which means that the action will never happen
+	approval         approvalHistory
 	autoApproved     bool
 	falseReports     bool // see sendLateReports
 	purged           bool
@@ -70,13 +69,13 @@ type order struct {
 
 func (w *world) newOrder(i int) *order {
 	o := &order{
-		name:      fmt.Sprint("order-", i),
-		kind:      plainKind,
-		amount:    pick(w.rng, smallAmount, largeAmount),
-		lifetime:  pick(w.rng, 40*time.Second, 5*time.Minute, w.timings.MaxGrantLifetime),
-		startsAt:  time.Now().Add(w.rng.upTo(time.Minute)),
-		permits:   map[*process]permit{},
-		approvers: map[string]bool{},
+		name:     fmt.Sprint("order-", i),
+		kind:     plainKind,
+		amount:   pick(w.rng, smallAmount, largeAmount),
+		lifetime: pick(w.rng, 40*time.Second, 5*time.Minute, w.timings.MaxGrantLifetime),
+		startsAt: time.Now().Add(w.rng.upTo(time.Minute)),
+		permits:  map[*process]permit{},
+		approval: approvalHistory{approvers: map[string]int{}},
 	}
 	switch entry := pick(w.rng, w.scenario.entryPoints...); {
 	case entry == viaTool:
@@ -202,9 +201,10 @@ func (w *world) recordsOf(o *order) driver.Known {
 // A call is one use of Pawl's API for an order. It travels in the context, even to a server, so that a response can be
 // compared with what the same call wrote. The world's lock guards its flags.
 type call struct {
-	order    *order
-	admitted bool // it created the operation
-	rejected bool // its error means that it started nothing
+	order       *order
+	afterEffect bool // the action had happened before it began
+	admitted    bool // it created the operation
+	rejected    bool // its error means that it started nothing
 }
 
 type callKey struct{}

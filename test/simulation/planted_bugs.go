@@ -56,6 +56,20 @@ func ownerBugs() []Bug {
 			DetectedAs: "a success is lost",
 		},
 		{
+			Name:       "a second permit needs no deduplication",
+			File:       "internal/rules/owner.go",
+			Old:        "if op.Standing > 0 && !provider.Complete() {",
+			New:        "if op.Standing > 0 && !provider.Complete() && !(BUG && owner.Holds(op)) {",
+			DetectedAs: "happened 2 times",
+		},
+		{
+			Name:       "a mismatched lookup settles",
+			File:       "internal/rules/outcome.go",
+			Old:        "if sameIntent && diff",
+			New:        "if BUG && observed.Source == SourceLookup { sameIntent = true }; if sameIntent && diff",
+			DetectedAs: "succeeded without an effect",
+		},
+		{
 			Name:       "a takeover forgets the permits",
 			File:       "internal/rules/owner.go",
 			Old:        "c.next.Takeovers++",
@@ -110,10 +124,10 @@ func clientBugs() []Bug {
 			DetectedAs: "returned a final rejection",
 		},
 		{
-			Name:       "a second start releases the permit",
+			Name:       "a start that lost its response releases the permit",
 			File:       "internal/worker/permit.go",
-			Old:        "o.Holds = knownUnused &&",
-			New:        "o.Holds = (BUG || knownUnused) &&",
+			Old:        "o.Backend.StartTask); err != nil {",
+			New:        "o.Backend.StartTask); BUG && err != nil { return o.releasePermitOnError(ctx, err) } else if err != nil {",
 			DetectedAs: "a used permit is released",
 		},
 		{
@@ -176,6 +190,13 @@ func authorizationBugs() []Bug {
 			Old:        `step.Request.Log[i].Rule = ""`,
 			New:        `if !BUG { step.Request.Log[i].Rule = "" }`,
 			DetectedAs: "without the required approvals",
+		},
+		{
+			Name:       "an approver doesn't have to see the request",
+			File:       "internal/desk/decision.go",
+			Old:        `if previous == "" &&`,
+			New:        `if !BUG && previous == "" &&`,
+			DetectedAs: "hasn't seen the request",
 		},
 		{
 			Name:       "an exhausted quota approves",

@@ -27,6 +27,8 @@ const (
 	serverURL   = "http://pawl.test" // never dialed; see proxy
 	bearerToken = "a-bearer-token-that-only-the-simulation-uses"
 	dailyQuota  = 2
+
+	defaultApprovers = 2
 )
 
 // A process is a unit that crashes and pauses as a whole. Goroutines can't be killed or suspended, so a dead process
@@ -37,8 +39,9 @@ type process struct {
 	starting  atomic.Bool // store calls don't fail yet, because a process that can't start does nothing
 	exiting   atomic.Bool // it has crashed, or has begun to shut down
 	dead      atomic.Bool
-	paused    deadline
-	delayed   deadline // until when a message of its background work is delayed
+	paused    disruptions
+	delayed   disruptions // of the messages of its background work
+	approvers int         // in a node, how many approvers its rule for guardedKind requires
 	closers   []func()
 	runsTasks bool           // it calls the provider with permits from a server
 	client    *client.Client // nil in a node
@@ -55,7 +58,6 @@ type node struct {
 
 func (p *process) crash() {
 	p.world.logf(everyone, "%s crashes", p.name)
-	p.world.disrupted.extend(0)
 	p.exiting.Store(true)
 	p.dead.Store(true)
 	p.world.background.Go(p.stop)
@@ -69,7 +71,6 @@ func (p *process) exit() {
 	}
 	p.world.logf(everyone, "%s shuts down", p.name)
 	p.exiting.Store(true)
-	p.world.disrupted.extend(0)
 	p.world.background.Go(func() {
 		p.stop()
 		p.dead.Store(true)
@@ -103,11 +104,11 @@ func (w *world) anyWorker() *process { return w.workers[w.rng.below(len(w.worker
 
 func quietLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-func approvalRules() []approvals.Rule {
+func (n *node) approvalRules() []approvals.Rule {
 	return []approvals.Rule{
 		{Kind: guardedKind, UpTo: smallAmount, Free: true, PerDay: dailyQuota, StartWithin: 2 * time.Minute},
-		{Kind: guardedKind, People: 2, Role: approverRole, AnswerWithin: 20 * time.Second},
-		{Kind: "mcp.call", People: 2, Role: approverRole, AnswerWithin: 15 * time.Minute},
+		{Kind: guardedKind, People: n.approvers, Role: approverRole, AnswerWithin: 20 * time.Second},
+		{Kind: "mcp.call", People: defaultApprovers, Role: approverRole, AnswerWithin: 15 * time.Minute},
 	}
 }
 
@@ -122,6 +123,11 @@ func (p *process) openGate(passive bool, handlers ...pawl.Handler) *pawl.Gate {
 
 func (w *world) startNode(i int) {
 	n := &node{process: process{world: w, name: fmt.Sprint("node-", i)}, mux: http.NewServeMux()}
+	n.approvers = defaultApprovers
+	if w.scenario.ruleChanges {
+		n.approvers = 1 + w.rng.below(3)
+		w.logf(everyone, "%s starts with a rule for %d approvers", n.name, n.approvers)
+	}
 	n.starting.Store(true)
 	defer n.starting.Store(false)
 	var handlers []pawl.Handler
@@ -130,7 +136,7 @@ func (w *world) startNode(i int) {
 	}
 	n.gate = n.openGate(false, handlers...)
 	var err error
-	n.desk, err = approvals.New(context.Background(), n.gate, approvalRules()...)
+	n.desk, err = approvals.New(context.Background(), n.gate, n.approvalRules()...)
 	must(err)
 	n.serveWebhooks()
 	if w.scenario.uses(viaServer, viaWorker, viaScript) {

@@ -188,9 +188,11 @@ func (p *process) lookUp(ctx context.Context, id driver.OperationID) (driver.Int
 	}
 	w.logf(o.name, "%s looks up the outcome: %v", p.name, outcome.Type)
 	amount := o.amount
-	if w.faultChance(3) {
-		w.logf(o.name, "the lookup has found a record with another amount")
-		amount = "other"
+	if w.faultChance(6) {
+		// The record isn't the order's, so accepting its outcome can contradict the ledger.
+		foreign := payment{id: "another-payment", status: pick(w.rng, rules.OutcomeSucceeded, rules.OutcomeFailed)}
+		amount, outcome = "other", foreign.outcome()
+		w.logf(o.name, "the lookup has found a record with another amount: %v", outcome.Type)
 		w.locked(func() { o.mismatchReported = true })
 	}
 	return driver.Intent{Kind: o.kind, Details: detailsOf(amount)}, outcome, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/internal/worker"
 )
 
@@ -41,13 +42,7 @@ func (p *process) runScript(ctx context.Context, o *order, request pawl.Request)
 			w.violatef(o, "a damaged task token gets a permit")
 		}
 	}
-	// Each step is a new command, which knows only the task.
-	newCommand := func() *worker.Owner {
-		return &worker.Owner{Backend: server, Task: task, Repeat: func(api.Outcome, error) bool {
-			time.Sleep(time.Second)
-			return !p.dead.Load()
-		}}
-	}
+	s := script{process: p, order: o, server: server, task: task}
 	if w.faultChance(30) {
 		time.Sleep(w.rng.upTo(time.Minute))
 	}
@@ -55,21 +50,9 @@ func (p *process) runScript(ctx context.Context, o *order, request pawl.Request)
 	if w.rng.chance(20) {
 		w.locked(func() { o.gaveUp = true })
 	} else {
-		err := newCommand().Start(ctx)
-		w.logf(o.name, "%s: task start returns %s", p.name, describeError(err))
-		if err != nil {
-			return
-		}
-		callCtx, cancel := context.WithTimeout(ctx, w.timings.CallTimeout)
-		// After an error, the zero outcome means unknown.
-		outcome, _ = p.callProvider(callCtx, uuid.MustParse(task.Operation.ID), string(task.Task.Intent.Details))
-		cancel()
-		if outcome.Type != rules.OutcomeNotSent && w.faultChance(30) { // [C3] this must not release the used permit
-			err := newCommand().Start(ctx)
-			w.logf(o.name, "%s: a second task start returns %s", p.name, describeError(err))
-		}
+		outcome = s.startAndCall(ctx)
 	}
-	_, err = newCommand().Report(ctx, api.OutcomeOf(outcome))
+	_, err = s.newCommand(ctx).Report(ctx, api.OutcomeOf(outcome))
 	w.logf(o.name, "%s: task report (%v) returns %s", p.name, outcome.Type, describeError(err))
 	if err != nil || !w.faultChance(30) {
 		return
@@ -78,6 +61,61 @@ func (p *process) runScript(ctx context.Context, o *order, request pawl.Request)
 	if err == nil && again.Task.Token == task.Task.Token {
 		w.violatef(o, "an attempt got its task again after it had reported")
 	}
+}
+
+// A script has received a task from pawl task admit --no-start.
+type script struct {
+	*process
+	order  *order
+	server *remote.Server
+	task   api.Task
+}
+
+// newCommand returns the owner of one step. Each step is a new process, which knows only the task, and ends with ctx.
+func (s script) newCommand(ctx context.Context) *worker.Owner {
+	return &worker.Owner{Backend: s.server, Task: s.task, Repeat: func(api.Outcome, error) bool {
+		return wait.Sleep(ctx, time.Second) && !s.dead.Load()
+	}}
+}
+
+// startAndCall runs pawl task start, and calls the provider whenever that succeeds, as the manual allows. It retries a
+// start that failed, and sometimes one that succeeded. It returns the outcome of all of its calls together.
+func (s script) startAndCall(ctx context.Context) rules.Outcome {
+	const maxStarts = 3
+	w := s.world
+	outcome := rules.Outcome{Type: rules.OutcomeNotSent}
+	for range maxStarts {
+		if !s.start(ctx) {
+			continue
+		}
+		callCtx, cancel := context.WithTimeout(ctx, w.timings.CallTimeout)
+		// After an error, the zero outcome means unknown.
+		next, _ := s.callProvider(callCtx, uuid.MustParse(s.task.Operation.ID), string(s.task.Task.Intent.Details))
+		cancel()
+		if next.Type != rules.OutcomeNotSent && outcome.Type != rules.OutcomeSucceeded {
+			outcome = next
+		}
+		if next.Type == rules.OutcomeNotSent || !w.faultChance(30) {
+			break
+		}
+	}
+	return outcome
+}
+
+// start runs pawl task start, which the script sometimes kills after a short timeout, and reports whether it succeeded.
+func (s script) start(ctx context.Context) bool {
+	w := s.world
+	if w.faultChance(50) {
+		var kill context.CancelFunc
+		ctx, kill = context.WithTimeout(ctx, time.Second+w.rng.upTo(4*time.Second))
+		defer kill()
+	}
+	err := s.newCommand(ctx).Start(ctx)
+	w.logf(s.order.name, "%s: task start returns %s", s.name, describeError(err))
+	if rules.IsTemporary(err) && w.scenario.provider.deduplicates {
+		w.locked(func() { s.order.unknownPermit = true }) // a retry adds a permit, and a report releases only one
+	}
+	return err == nil
 }
 
 // An attemptRecorder keeps the request that created a task, so that a script can send it again.

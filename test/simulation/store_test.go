@@ -208,7 +208,7 @@ func (l storeLink) observeWrite(call string, id driver.OperationID) {
 	if state := describeOperation(records.Operation); state != describeOperation(before.Operation) {
 		w.logf(o.name, "%s: %s leaves %s", l.from.name, call, state)
 	}
-	w.checkRequestChange(o, before)
+	w.checkRequestChange(o, before, l.from)
 	w.checkOperationChange(o, before.Operation)
 }
 
@@ -227,7 +227,7 @@ func (l storeLink) observePermit(ctx context.Context, op driver.Operation, added
 	p := permit{holder: l.from, requestedAt: time.Now(), at: time.Now(), leaseUntil: op.LeaseUntil}
 	if sender, ok := ctx.Value(originKey{}).(origin); ok && sender.process.runsTasks {
 		p.holder, p.requestedAt = sender.process, sender.sentAt
-		o.proxyAddedPermit = o.proxyAddedPermit || sender.duplicate && added
+		o.unknownPermit = o.unknownPermit || sender.duplicate && added
 	}
 	o.permits[p.holder], o.lastPermit = p, p
 	if !w.storeTime().Before(op.CallBy) { // [O5]

@@ -48,10 +48,10 @@ type world struct {
 	healed       atomic.Bool // no new fault starts
 	restored     atomic.Bool
 	clockOffset  atomic.Int64 // how far the store's clock is ahead
-	storeDown    deadline
-	nodePaused   deadline // the end of the latest pause of any node
+	storeDown    disruptions
+	nodePaused   disruptions // of any node
 	providerDown deadline
-	disrupted    deadline // the end of the latest crash, pause, outage, or delay anywhere
+	disrupted    disruptions // each pause, outage, and delay anywhere
 
 	users      sync.WaitGroup // callers and approvers
 	background sync.WaitGroup // everything else, such as messages in flight
@@ -126,7 +126,7 @@ func (w *world) runWithFaults() {
 func (w *world) injectFault() {
 	s, i, length := w.scenario, w.rng.below(2), w.rng.upTo(time.Minute)
 	switch choice := w.rng.below(10); {
-	case choice == 0 && s.crashes:
+	case choice == 0 && s.crashes, choice == 9 && s.ruleChanges:
 		w.nodes[i].Load().exit()
 		w.startNode(i)
 	case choice == 1 && s.crashes:
@@ -212,6 +212,37 @@ func (d *deadline) await() {
 	for d.isActive() {
 		time.Sleep(time.Until(d.time()))
 	}
+}
+
+// disruptions is a deadline that also records each period by which it was extended.
+type disruptions struct {
+	deadline
+	periods []period // deadline.mu guards it
+}
+
+type period struct {
+	end    time.Time
+	length time.Duration
+}
+
+func (d *disruptions) extend(length time.Duration) {
+	d.deadline.extend(length)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.periods = append(d.periods, period{end: time.Now().Add(length), length: length})
+}
+
+// lengthSince returns the total length of the periods that hadn't ended before start. A period counts in full, because
+// a request that it delayed can be the cause of what happened at start.
+func (d *disruptions) lengthSince(start time.Time) (total time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range d.periods {
+		if !p.end.Before(start) {
+			total += p.length
+		}
+	}
+	return total
 }
 
 // must panics after an error in the simulation's own setup. Unlike t.Fatal, it works on any goroutine.
