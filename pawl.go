@@ -36,7 +36,7 @@ const (
 	ErrRefused       = driver.ErrRefused       // the grant doesn't allow this, or the caller's session changed
 	ErrExpired       = driver.ErrExpired       // the grant expired, and no operation is known yet
 	ErrKeyReused     = driver.ErrKeyReused     // the grant or key was used for a different intent
-	ErrNotConfirmed  = driver.ErrNotConfirmed  // nothing has run yet, but it can still run; retry the same request
+	ErrNotConfirmed  = driver.ErrNotConfirmed  // the action may have run, or can still run; retry the same request
 	ErrUnavailable   = driver.ErrUnavailable   // the store can't be reached; retry the call
 	ErrPending       = driver.ErrPending       // the outcome isn't known yet
 	ErrFailed        = driver.ErrFailed        // the provider declined the action, and nothing happened

@@ -31,6 +31,7 @@ func (c *Client) IssueToken(ctx context.Context, a pawl.Approval) (pawl.Token, e
 }
 
 func (c *Client) issue(ctx context.Context, a pawl.Approval, signed bool) (api.Issued, error) {
+	c.omittedFields.Log(ctx, c.log, a.Intent)
 	body, err := api.ApprovalOf(a, signed)
 	if err != nil {
 		return api.Issued{}, err
@@ -58,6 +59,7 @@ func (c *Client) Revoke(ctx context.Context, grant pawl.SingleUse, r pawl.Revoca
 // those of [pawl.Gate.Execute], with one difference: after ErrUnavailable or ErrNotConfirmed, the server may have
 // performed the action already. Retry the same request.
 func (c *Client) Execute(ctx context.Context, r pawl.Request) (pawl.Operation, error) {
+	c.omittedFields.Log(ctx, c.log, r.Intent)
 	if len(c.handlers) > 0 {
 		return c.executeLocally(ctx, r, nil)
 	}

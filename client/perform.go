@@ -28,6 +28,7 @@ func ExecuteFunc[I pawl.Intent](
 	if perform == nil {
 		return pawl.Operation{}, driver.Errorf(driver.ErrInvalid, "ExecuteFunc needs a function")
 	}
+	c.omittedFields.Log(ctx, c.log, r.Intent)
 	var p pawl.Performer[I] = performerFunc[I](perform)
 	if _, ok := any(new(I)).(*pawl.Intent); ok {
 		p = anyKindPerformer[I]{p}
@@ -93,7 +94,8 @@ func (c *Client) executeLocally(ctx context.Context, r pawl.Request, h *core.Han
 	}
 	exec := newExecution()
 	if !c.startWork(func() { c.admitAndPerform(context.WithoutCancel(ctx), r, h, exec) }) {
-		return pawl.Operation{}, driver.Errorf(driver.ErrNotConfirmed, "the client is closed; nothing ran")
+		return pawl.Operation{}, driver.Errorf(driver.ErrNotConfirmed,
+			"the client is closed, so this request started nothing")
 	}
 	select {
 	case result := <-exec.result:
@@ -116,7 +118,7 @@ func notConfirmed(cause error) error {
 		Class: driver.ErrNotConfirmed,
 		Cause: cause,
 		Text: "the server didn't confirm the operation; " +
-			"nothing has run yet, but it can still run; retry the same request",
+			"the action may have run, or can still run; retry the same request",
 	}
 }
 

@@ -82,7 +82,7 @@ func (m *middleware) readBody(w http.ResponseWriter, r *request) *Problem {
 	}
 	if err != nil && !errors.Is(err, http.ErrBodyReadAfterClose) {
 		return newProblem(http.StatusBadRequest, "invalid",
-			"the request's body is incomplete, and nothing ran; send the request again")
+			"the request's body is incomplete, so this request started nothing; send the request again")
 	}
 	// Outer middleware that parsed an upload can leave a few trailing bytes, which are the same in all uploads. Discard
 	// them, so that the fingerprint covers the parsed form instead.
@@ -166,7 +166,7 @@ func (m *middleware) buildIntent(r *request, fingerprint func(*http.Request) ([]
 	bodySum, err := r.applyFingerprint(fingerprint)
 	if err != nil { // omit its text, which could reveal parts of the body or server internals
 		return driver.Intent{}, driver.Errorf(driver.ErrInvalid,
-			"the server can't read the request's body, and nothing ran; correct the request")
+			"the server can't read the request's body, so this request started nothing; correct the request")
 	}
 	target := r.http.RequestURI // http.StripPrefix can make the URLs of two routes equal
 	if !strings.HasPrefix(target, "/") {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -246,9 +247,7 @@ func TestRoutesMatchOpenAPIDocument(t *testing.T) {
 // TestMain also reports documented responses that no test has produced.
 func TestMain(m *testing.M) {
 	code := m.Run()
-	whole := !slices.ContainsFunc(os.Args, func(a string) bool {
-		return strings.HasPrefix(a, "-test.run=") || strings.HasPrefix(a, "-test.fuzz")
-	})
+	whole := !slices.ContainsFunc(os.Args, regexp.MustCompile(`^-test\.(run=|skip=.|fuzz)`).MatchString)
 	if code == 0 && whole {
 		c := document()
 		for call, op := range c.calls {

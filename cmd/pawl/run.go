@@ -175,7 +175,7 @@ func (c *runCommand) expectsRejection(ctx context.Context, b backend, by *api.Ca
 
 func cannotRunError(why error) error {
 	return driver.Errorf(driver.ErrInvalid,
-		"the command can't be run: %w; nothing ran, and the grant or key can still be used", why)
+		"the command can't be run: %w; this run started nothing, and didn't use the grant or key", why)
 }
 
 // surviveBrokenPipe catches SIGPIPE. Otherwise, writing to a closed pipe would kill this process, and lose an outcome

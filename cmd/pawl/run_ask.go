@@ -83,7 +83,7 @@ func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id str
 	if !c.hasDifferentCommand(review.Details) {
 		return nil
 	}
-	const text = "the approvers approved another command as %q, and nothing ran; " +
+	const text = "the approvers approved another command as %q, so this run started nothing; " +
 		"run the one that pawl approvals %s shows"
 	return rules.Refused(rules.ReasonIntent, text, c.Grant, review.OperationID)
 }

@@ -178,7 +178,7 @@ func retryUntilSignal[T any](signals <-chan T) func(api.Outcome, error) bool {
 		}
 		state := fmt.Sprintf("the command's outcome is %q, and isn't recorded yet", out.Status)
 		if out.Status == "" || out.Status == api.NotSent {
-			state = "nothing has run"
+			state = "this process hasn't started the action"
 		}
 		delay := backoff.Next()
 		display.Errorf("pawl: %v; %s; trying again in %v\n", err, state, delay)

@@ -169,7 +169,7 @@ type startCommand struct {
 // Help returns the long description that kong adds to --help.
 func (c *startCommand) Help() string {
 	return `Perform the action only if the exit code is 0. Don't run this command concurrently for the same task.
-If the response is lost, the command releases the call permit, unless the task already had one.`
+After the exit code 4, the call permit may have been recorded. Retry this command, or, if you haven't acted and never will with this task, run pawl task report not_sent.`
 }
 
 // Run acquires a call permit, and prints the task with the remaining time.
@@ -180,8 +180,6 @@ func (c *startCommand) Run(ctx context.Context) error {
 	}
 	return c.withBackend(ctx, func(b backend) error {
 		owner := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())}
-		// An earlier process may hold a permit for this task. Unlike Permit, Start checks for one before it releases a
-		// permit whose response was lost.
 		if err := owner.Start(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}

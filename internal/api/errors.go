@@ -25,7 +25,7 @@ func Explain(err error) (text string, hidden bool) {
 	}
 	switch driver.ClassOf(err) {
 	case driver.ErrNotConfirmed:
-		return "the store didn't confirm the request; nothing has run yet, but it can still run; " +
+		return "the store didn't confirm the request; the action may have run, or can still run; " +
 			"retry the same request", true
 	case driver.ErrUnavailable:
 		return "Pawl, its store, or a service that it needs is unavailable; retry the same request", true

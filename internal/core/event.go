@@ -129,5 +129,10 @@ func Log(ctx context.Context, log *slog.Logger, ev Event) { (&engine{log: log}).
 // Logger returns the gate's logger.
 func (g *Gate) Logger() *slog.Logger { return g.log }
 
+// WarnOfOmittedFields logs the fields of an application's intent that JSON omits, once for each type.
+func (g *Gate) WarnOfOmittedFields(ctx context.Context, intent any) {
+	g.omittedFields.Log(ctx, g.log, intent)
+}
+
 // Tell emits an event to the gate's logger and its OnEvent callback.
 func (g *Gate) Tell(ctx context.Context, e Event) { g.emitEvent(ctx, e) }

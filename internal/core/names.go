@@ -53,7 +53,7 @@ func (g *Gate) checkName(ctx context.Context, use driver.Use, caller driver.Call
 	return &driver.Error{
 		Class:  driver.ErrInvalid,
 		Reason: rules.ReasonName,
-		Text:   fmt.Sprintf("the name %+q has %s, and nothing ran: %s", use.Name, flaw, advice),
+		Text:   fmt.Sprintf("the name %+q has %s, so this request started nothing: %s", use.Name, flaw, advice),
 	}
 }
 

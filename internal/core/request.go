@@ -58,7 +58,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		}
 		if r.Intent.Kind != "" && r.Intent != target.Signed.Intent {
 			return rules.Target{}, rules.WithTypes(target.Signed.Intent, r.Intent, rules.Refused(rules.ReasonIntent,
-				"the request's intent differs from the approved intent; nothing ran; "+
+				"the request's intent differs from the approved intent, so this request started nothing; "+
 					"request a new approval for the changed intent"))
 		}
 		target.Intent = target.Signed.Intent

@@ -59,7 +59,7 @@ func NotFound() error {
 // NotConfirmed returns the error for an admission that the store didn't confirm, and that may still have committed.
 // cause may be nil.
 func NotConfirmed(cause error) error {
-	text := "the store didn't confirm the operation; nothing has run yet, but it can still run; " +
+	text := "the store didn't confirm the operation; the action may have run, or can still run; " +
 		"retry the same request"
 	if errors.Is(cause, context.DeadlineExceeded) { // a timeout carries no diagnosis, so suggest the likely causes
 		text += "; if this lasts, the store may be down or lack a standby, which pawl check shows"

@@ -61,7 +61,7 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 		return NotFor(target.Caller, known.Grant.For, NotGranted(target.Use))
 	case termIntent:
 		return WithTypes(known.Grant.Intent, target.Intent, Refused(ReasonIntent,
-			"the intent that was approved as %s differs from this request's intent; nothing ran; "+
+			"the intent that was approved as %s differs from this request's intent, so this request started nothing; "+
 				"request a new approval for the changed intent",
 			Quoted(target.Use.Name)))
 	case termEpoch:

@@ -130,7 +130,7 @@ func (h *Holder) Free(ctx context.Context, s Server, name string) (free bool, er
 	if matchesAny(name, h.options.Refused...) {
 		return false, &Error{
 			Code:    CodeParams,
-			Message: fmt.Sprintf("the operator doesn't allow the tool %.128q; nothing ran", name),
+			Message: fmt.Sprintf("the operator doesn't allow the tool %.128q, so this call started nothing", name),
 		}
 	}
 	t, ok := h.cachedTool(name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -172,4 +173,60 @@ func TestSuccessOutlastsAStoreThatRejectsReports(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An owner can't know whether a write that failed has recorded its permit, so it must release that permit if it makes
+// no call [G3].
+func TestOwnerReleasesAPermitWhoseResponseWasLost(t *testing.T) {
+	scenario(t, func(w *world) {
+		w.config.Passive = true
+		first := w.start(pawl.Handle[credit](blind{teller{
+			bank: w.bank,
+			perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				return pawl.NotSent("no connection"), nil
+			},
+		}}))
+		op, _ := first.Execute(w.Context(), under("order-17"))
+		time.Sleep(10 * time.Second) // until recovery is due
+
+		second := w.start(pawl.Handle[credit](blind{teller{bank: w.bank}}))
+		second.link.disturb(func(call string) fault {
+			return fault{lose: call == "Change" && w.row(op.ID).Takeovers > 0}
+		})
+		var recovery sync.WaitGroup
+		recovery.Go(func() { _ = second.Recover(w.Context()) }) // it fails, because the gate closes
+		time.Sleep(time.Second)
+		if w.row(op.ID).Standing != 1 {
+			w.Fatalf("the lost write recorded no permit: %s", describeOperation(w, op.ID))
+		}
+		w.ok(second.Close())
+		recovery.Wait()
+
+		w.config.Passive = false
+		w.ends(w.start(pawl.Handle[credit](blind{teller{bank: w.bank}})), under("order-17"), pawl.StatusSucceeded, 1)
+	})
+}
+
+// Clients report an admitted operation that has a reason as "nothing has run yet" [A6].
+func TestSecondCallThatWasNotSentLeavesTheOutcomeUnknown(t *testing.T) {
+	scenario(t, func(w *world) {
+		w.config.Passive = true
+		crashed := w.start(pawl.Handle[credit](teller{bank: w.bank}))
+		crashed.link.disturb(func(call string) fault { return fault{fail: call != "Admit"} })
+		op, _ := crashed.Execute(w.Context(), under("order-17"))
+		w.ok(crashed.Close())
+		time.Sleep(time.Minute)
+
+		next := w.start(pawl.Handle[credit](idempotentWithoutLookup{blind{teller{
+			bank: w.bank,
+			perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				return pawl.NotSent("no connection"), nil
+			},
+		}}}))
+		w.ok(next.Recover(w.Context()))
+		if got, _ := next.Status(w.Context(), under("order-17")); got.Status != pawl.StatusUnknown ||
+			w.bank.count(op.ID) != 1 {
+			w.Errorf("with %d credits, the operation is %s", w.bank.count(op.ID), describeOperation(w, op.ID))
+		}
+	})
 }
