@@ -1,0 +1,128 @@
+package core_test
+
+import (
+	"context"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+// failingWrites is a store that rejects a number of writes after the admission.
+type failingWrites struct {
+	driver.Store
+	left atomic.Int32
+}
+
+func (s *failingWrites) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+	if s.left.Add(-1) >= 0 {
+		return driver.Errorf(driver.ErrUnavailable, "the store is down")
+	}
+	return s.Store.Change(ctx, id, decide)
+}
+
+// performOnce executes the order with a handler that returns outcome, and returns the stored row a minute later.
+func performOnce(t *testing.T, store driver.Store, outcome rules.Outcome) driver.Operation {
+	t.Helper()
+	perform := func(context.Context, core.Call) (rules.Outcome, error) { return outcome, nil }
+	handlers := []core.Handler{{Kind: order.Intent.Kind, Perform: perform}}
+	gate, err := core.New(t.Context(), store, core.Config{Passive: true}, handlers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	op, _ := gate.Execute(t.Context(), order) // the error only repeats the status
+	time.Sleep(time.Minute)
+	if err := gate.Close(); err != nil {
+		t.Fatal(err)
+	}
+	found, err := store.Find(t.Context(), op.ID)
+	if err != nil || found.Operation == nil {
+		t.Fatalf("the operation is missing: %v", err)
+	}
+	return *found.Operation
+}
+
+func newMemoryStore(t *testing.T) *memstore.Store {
+	t.Helper()
+	store, err := memstore.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
+func TestProviderIDOutlastsAnOutage(t *testing.T) { // [G3, G7]
+	synctest.Test(t, func(t *testing.T) {
+		store := &failingWrites{Store: newMemoryStore(t)}
+		store.left.Store(6)
+		op := performOnce(t, store, rules.Outcome{Reason: rules.Pending(""), ProviderID: "cr_1"})
+		if rules.ProviderID(op.Reason) != "cr_1" {
+			t.Errorf("the operation is %v with the reason %q, which lacks the provider's ID", op.Status, op.Reason)
+		}
+	})
+}
+
+func TestFirstCallWithOtherDetailsIsALoggedConflict(t *testing.T) { // [G8]
+	synctest.Test(t, func(t *testing.T) {
+		other := func(driver.Intent) driver.Intent {
+			return driver.Intent{Kind: order.Intent.Kind, Details: `{"amount":"9.00"}`}
+		}
+		outcome := rules.Outcome{Type: rules.OutcomeSucceeded, Record: rules.Record{Intent: other}}
+		op := performOnce(t, newMemoryStore(t), outcome)
+		if op.Status != driver.Conflict || op.Marks != driver.Mismatched || op.Entries != 1 {
+			t.Errorf("the operation is %v, with the marks %v and %d log entries", op.Status, op.Marks, op.Entries)
+		}
+	})
+}
+
+func TestEachOfManyTasksGetsItsOwnResult(t *testing.T) {
+	const moreThanTheCacheHolds = 4097
+	o := newTaskFixture(t)
+	tasks := make([]core.Task, moreThanTheCacheHolds)
+	for i := range tasks {
+		request := order
+		request.Under.Name = strconv.Itoa(i)
+		task, _, err := o.AdmitTask(t.Context(), request, true, "")
+		o.must(err)
+		tasks[i] = task
+	}
+	for i, task := range tasks {
+		result := strconv.Itoa(i)
+		_, err := o.ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)})
+		o.must(err)
+		if got := o.row(task.Operation.ID); string(got.Result) != result || got.Marks != 0 {
+			t.Fatalf("task %d is %v with the result %q", i, got.Status, got.Result)
+		}
+	}
+}
+
+func TestTaskGoesOnlyToAnAttemptThatMayRunIt(t *testing.T) { // [C3, O1]
+	o := newTaskFixture(t)
+	first := o.admit(false)
+	o.now = o.now.Add(time.Minute)
+	second := o.admit(false)
+	if standing := o.row(second.Operation.ID).Standing; standing != 0 {
+		t.Errorf("a takeover that requested no permit recorded %d", standing)
+	}
+
+	_, err := o.StartTask(t.Context(), second.Token)
+	o.must(err)
+	_, err = o.ReportTask(t.Context(), second.Token, rules.Outcome{Type: rules.OutcomeAbsent})
+	o.wantRejection("a report of a lookup's outcome", err, string(driver.ErrInvalid))
+	_, err = o.ReportTask(t.Context(), second.Token, rules.Outcome{Type: rules.OutcomeUnknown})
+	o.must(err)
+	if task, fresh, err := o.AdmitTask(t.Context(), order, true, "another attempt"); fresh || task.Token != "" {
+		t.Errorf("another attempt got the task after a call, with the error %v", err)
+	}
+
+	_, err = o.HandOverTask(t.Context(), second.Token, "no response")
+	o.must(err)
+	_, err = o.HandOverTask(t.Context(), first.Token, "no response")
+	o.wantRejection("a former owner's escalation", err, rules.ReasonNotOwner)
+}
