@@ -166,6 +166,7 @@ func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (driver.Page[d
 	for id, r := range s.rows {
 		if g := r.grant; g != nil && isSelected(f.Tenants, g.For.Tenant) && isSelected(f.Kinds, g.Intent.Kind) {
 			if k := s.snapshot(id, now); f.Cursor == "" || newestFirst(after, position(k)) < 0 {
+				k.Request = nil // no store lists requests with its grants
 				rows = append(rows, k)
 			}
 		}

@@ -85,6 +85,7 @@ func (p *storePair) consider(t *rapid.T) {
 			case event == "approve" && stage == driver.StageWaiting:
 				p.approve(&step, known)
 				step.Grant.For, step.Grant.Intent = request.For, request.Intent
+				step.Grant.For.Scopes, step.Grant.For.Generation = nil, "" // a grant names only an identity
 			case event == "deny":
 				p.deny(&step, known)
 				step.Revocation.StoreID = step.StoreID
