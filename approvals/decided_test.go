@@ -2,6 +2,7 @@ package approvals_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,5 +69,16 @@ func TestApprovedRequestBelongsOnlyToItsRequester(t *testing.T) { // [Q5, S1]
 	w.billing.check = errors.New("the account A-1187 is closed")
 	if _, err := w.execute("ticket-1", eve); !errors.Is(err, pawl.ErrRefused) || errors.Is(err, w.billing.check) {
 		t.Errorf("another caller got the error %v, want one that reveals nothing about the intent", err)
+	}
+}
+
+func TestOlderDuplicateThatWasNotShownIsReadFirst(t *testing.T) { // [Q13]
+	w := inMemory(t)
+	w.pending("ticket-1", "ticket-2", "ticket-3")
+	seen := w.get(bob, "ticket-3").Seen
+	cut := strings.LastIndex(seen, ".") + 1 // the token ends with one mark for each duplicate that it showed
+	prefix, marks := seen[:cut], seen[cut:]
+	for _, oneMark := range []string{marks[:len(marks)/2], marks[len(marks)/2:]} {
+		w.class("an approval after one of two duplicates", w.answer(w.desk.Approve, bob, prefix+oneMark, ""), pawl.ErrExpired)
 	}
 }

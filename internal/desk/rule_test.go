@@ -92,3 +92,36 @@ func TestInvalidRulesAreRejected(t *testing.T) {
 	}
 	mustParse(t, Rule{Kind: "k", People: maxApprovers, StartWithin: longestGrant}, Rule{Kind: "other", Free: true})
 }
+
+func TestLimitWithoutCurrencyCoversNoAmountThatMayHaveOne(t *testing.T) {
+	r, err := parseRule(Rule{Kind: "credit.create", UpTo: "20", Free: true}, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for details, want := range map[string]bool{
+		`{"amount":5}`:                  true,
+		`{"amount":5,"Currency":"BTC"}`: false,
+		`{"amount":5,"currency":840}`:   false,
+		`{"amount":5,"currency":""}`:    false,
+	} {
+		if got := r.covers(details); got != want {
+			t.Errorf("the limit covers %s: %v, want %v", details, got, want)
+		}
+	}
+}
+
+func TestLimitsOfOneKindReadTheSameCurrencyField(t *testing.T) {
+	if _, err := parseRules([]Rule{
+		{Kind: "credit.create", UpTo: "20.00 USD", Free: true},
+		{Kind: "credit.create", UpTo: "500.00 USD", Currency: "unit"},
+	}, time.Hour); err == nil {
+		t.Error("two limits read different fields")
+	}
+}
+
+// Older versions would let any user approve such a request.
+func TestRequesterOnlyRuleLocksOutOlderVersions(t *testing.T) {
+	if !(ruleSet{{Rule: Rule{OnlyAsker: true}}}).needsCounter() {
+		t.Error("older versions can still use the store")
+	}
+}

@@ -1,0 +1,64 @@
+package desk
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+func TestEachSharedIdentifierMakesOneUser(t *testing.T) { // [Q3]
+	people, err := NewPeople([]Listed{{Name: "bob", OtherNames: []string{"00u1"}}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		a, b userNames
+		same bool
+	}{
+		"a name, listed once": {userNames{name: "eve", listedName: "eve.adams"}, userNames{name: "Eve"}, true},
+		"a listed subject":    {userNames{name: "robert", subject: "00u1"}, userNames{name: "bob"}, true},
+		"a subject":           {userNames{name: "eve", subject: "7"}, userNames{name: "eva", subject: "7"}, true},
+		"only a provider":     {userNames{name: "eve", subject: "7"}, userNames{name: "eva", subject: "8"}, false},
+	} {
+		if got := people.isSameUser(c.a, c.b); got != c.same {
+			t.Errorf("users who share %s are the same: %v, want %v", name, got, c.same)
+		}
+	}
+}
+
+func TestVoidFindsAnApproverByEachIdentifier(t *testing.T) { // [Q11]
+	store, err := memstore.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gate, err := core.New(t.Context(), store, core.Config{Passive: true}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gate.Close()
+	d, err := New(gate, []Rule{{Kind: "credit.create", People: 2}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	alice := Person{Caller: driver.Caller{Principal: "alice"}}
+	bob := Person{Caller: driver.Caller{Principal: "bob"}, Answers: true, Subject: "00u1", Holder: "chat-bot"}
+	request := Request{ID: "ticket-1", Intent: driver.Intent{Kind: "credit.create", Details: "{}"}}
+	if _, err := d.Ask(t.Context(), alice, request); !errors.Is(err, driver.ErrPending) {
+		t.Fatal(err)
+	}
+	for _, name := range []string{bob.Principal, bob.Subject, bob.Holder} {
+		review, err := d.Get(t.Context(), bob, request.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Answer(t.Context(), bob, review.Seen, "", true); err != nil {
+			t.Fatal(err)
+		}
+		if changed, err := d.Void(t.Context(), alice, name, "stolen"); err != nil || len(changed) != 1 {
+			t.Fatalf("invalidating the approvals of %q changed %d requests, with the error %v", name, len(changed), err)
+		}
+	}
+}
