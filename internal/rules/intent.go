@@ -60,7 +60,7 @@ func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	// Reject invalid UTF-8. encoding/json would silently replace it, and the action would run with altered details.
 	details, err := jsonv2.Marshal(i, jsonv1.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
 	if err == nil {
-		err = checkOmittedFields(i)
+		err = checkOmittedFields(i, i.Kind())
 	}
 	if err != nil {
 		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the intent %T can't be written as JSON: %w", i, err)

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding"
+	"errors"
 	"fmt"
-	"go/token"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -33,7 +33,7 @@ type OmittedFieldWarnings struct{ logged sync.Map }
 
 // Log inspects an intent, which may be nil. It logs only the names of types and fields.
 func (w *OmittedFieldWarnings) Log(ctx context.Context, logger *slog.Logger, intent any) {
-	search := omissionSearch{onDoubt: func(t reflect.Type, fields []string) {
+	search := omissionSearch{onlyWarns: true, onDoubt: func(t reflect.Type, fields []string) {
 		if _, logged := w.logged.LoadOrStore(t, true); !logged {
 			logger.WarnContext(ctx, "pawl: JSON omits a field of an intent, so it isn't approved or compared, "+
 				"and the handler doesn't receive it; "+omittedFieldAdvice, "type", t.String(), "fields", fields)
@@ -42,29 +42,35 @@ func (w *OmittedFieldWarnings) Log(ctx context.Context, logger *slog.Logger, int
 	_ = search.inspect(reflect.ValueOf(intent), 0) // Encode returns this error
 }
 
-// checkOmittedFields returns an error if encoding the intent certainly loses data.
-func checkOmittedFields(intent any) error {
-	return omissionSearch{onDoubt: func(reflect.Type, []string) {}}.inspect(reflect.ValueOf(intent), 0)
+// checkOmittedFields returns an error if encoding the intent, which has the given kind, certainly loses data.
+func checkOmittedFields(intent any, kind string) error {
+	search := omissionSearch{kind: kind, onDoubt: func(reflect.Type, []string) {}}
+	return search.inspect(reflect.ValueOf(intent), 0)
 }
 
 // An omissionSearch walks the values that JSON encodes.
 type omissionSearch struct {
-	onDoubt func(t reflect.Type, fields []string) // receives the omitted fields that may hold data
+	kind      string
+	onlyWarns bool                                  // continue after an unexported field that Encode may reject
+	onDoubt   func(t reflect.Type, fields []string) // receives the omitted fields that may hold data
 }
 
-// maxInspectionDepth ends the search in a cyclic value. Valid details are far less deeply nested.
-const maxInspectionDepth = 256
+// maxInspectionDepth ends the whole search in a cyclic value. Valid details are far less deeply nested.
+const maxInspectionDepth = 512
 
 func (s omissionSearch) inspect(v reflect.Value, depth int) error {
 	if depth > maxInspectionDepth {
-		return nil
+		return errors.New("the value is nested too deeply")
 	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		return s.inspect(v.Elem(), depth+1)
 	case reflect.Struct:
 		if marshalsItself(v) {
-			return checkPromotedMarshaler(v)
+			return s.checkPromotedMarshaler(v)
+		}
+		if v.Type() == reflect.TypeFor[sync.Map]() {
+			s.onDoubt(v.Type(), []string{"its entries"})
 		}
 		return s.inspectStruct(v, depth)
 	case reflect.Slice, reflect.Array, reflect.Map:
@@ -82,22 +88,26 @@ func (s omissionSearch) inspect(v reflect.Value, depth int) error {
 
 func (s omissionSearch) inspectStruct(v reflect.Value, depth int) error {
 	fields := listJSONFields(v.Type(), nil, nil)
+	// Such a struct encodes as {}. The exception is an intent that is its own handler, whose fields can be settings.
+	hasOnlyHiddenData := !slices.ContainsFunc(fields, func(f jsonField) bool { return f.fate != fieldHidden }) &&
+		!isHandler(v.Type())
 	var doubtful []string
 	for _, f := range fields {
 		value, err := v.FieldByIndexErr(f.index)
 		if err != nil { // an embedded pointer is nil
 			continue
 		}
-		switch f.fateAmong(fields) {
-		case fieldEncoded:
+		switch fate := f.fateAmong(fields); {
+		case fate == fieldEncoded:
 			if err := s.inspect(value, depth+1); err != nil {
 				return fmt.Errorf("in %s, %w", f.goName, err)
 			}
-		case fieldLost:
-			if !value.IsZero() {
-				return lostFieldError(v.Type(), f.goName)
+		case fate == fieldLost || hasOnlyHiddenData:
+			isInKind := value.Kind() == reflect.String && slices.Contains(kindParts(s.kind), value.String())
+			if !value.IsZero() && !isInKind && !s.onlyWarns {
+				return fmt.Errorf("JSON omits the field %s of %v; %s", f.goName, v.Type(), omittedFieldAdvice)
 			}
-		case fieldDoubtful: // don't read the value, which another goroutine may be changing
+		case fate != fieldHarmless: // don't read the value, which another goroutine may be changing
 			doubtful = append(doubtful, f.goName)
 		}
 	}
@@ -107,9 +117,8 @@ func (s omissionSearch) inspectStruct(v reflect.Value, depth int) error {
 	return nil
 }
 
-func lostFieldError(t reflect.Type, field string) error {
-	return fmt.Errorf("JSON omits the field %s of %v; %s", field, t, omittedFieldAdvice)
-}
+// kindParts returns a kind and its segments. The kind is stored, so a field that only supplies it isn't lost.
+func kindParts(kind string) []string { return append(strings.Split(kind, "."), kind) }
 
 // A fieldFate is what becomes of a struct's field in JSON.
 type fieldFate int
@@ -117,7 +126,9 @@ type fieldFate int
 const (
 	fieldEncoded  fieldFate = iota
 	fieldLost               // omitted, although its author evidently meant it to be encoded
+	fieldHidden             // omitted, and holds data, which is lost unless it is a cache or a setting
 	fieldDoubtful           // omitted, and may hold data
+	fieldHarmless           // omitted, and can't hold data
 )
 
 // A jsonField is a field of a struct, or of a struct that it embeds.
@@ -148,13 +159,12 @@ func (f jsonField) fateAmong(all []jsonField) fieldFate {
 	return fate
 }
 
-// listJSONFields returns the fields of t that are encoded or may hold data. index leads to t from the outermost struct,
+// listJSONFields returns the fields of t that aren't tagged json:"-". index leads to t from the outermost struct,
 // and parents are the structs that embed it.
 func listJSONFields(t reflect.Type, index []int, parents []reflect.Type) (fields []jsonField) {
 	if slices.Contains(parents, t) || isLock(t) {
 		return nil
 	}
-	onlyHiddenData := true
 	for f := range t.Fields() {
 		tag := f.Tag.Get("json")
 		name, _, _ := strings.Cut(tag, ",")
@@ -166,30 +176,24 @@ func listJSONFields(t reflect.Type, index []int, parents []reflect.Type) (fields
 		embedsStruct := f.Anonymous && target.Kind() == reflect.Struct
 		switch {
 		case tag == "-" || f.Name == "_":
-		case embedsStruct && name == "":
+			continue
+		case embedsStruct && name == "" && !isLock(target):
 			fields = append(fields, listJSONFields(target, field.index, append(parents, t))...)
-			onlyHiddenData = false
+			continue
+		case embedsStruct && name == "":
+			field.fate = fieldHarmless
 		case f.IsExported() || embedsStruct:
 			field.jsonName, field.tagged = cmp.Or(name, f.Name), name != ""
-			fields = append(fields, field)
-			onlyHiddenData = false
 		case tag != "":
 			field.fate = fieldLost
-			fields = append(fields, field)
 		case isData(f.Type, nil):
+			field.fate = fieldHidden
+		case f.Type.Kind() == reflect.Interface: // it can hold an amount as well as a client
 			field.fate = fieldDoubtful
-			fields = append(fields, field)
 		default:
-			onlyHiddenData = false
+			field.fate = fieldHarmless
 		}
-	}
-	// Such a struct encodes as {}. The exceptions are an intent that is its own handler, whose fields can be settings,
-	// and a private type that is embedded like any other unexported field.
-	isPrivatePart := index != nil && !token.IsExported(t.Name())
-	if onlyHiddenData && !isPrivatePart && !isHandler(t) {
-		for i := range fields {
-			fields[i].fate = fieldLost
-		}
+		fields = append(fields, field)
 	}
 	return fields
 }
@@ -239,17 +243,28 @@ func marshalsItself(v reflect.Value) bool {
 
 // checkPromotedMarshaler returns an error if the struct v has inherited its method from an embedded field, such as a
 // time.Time. JSON then encodes only that field, and omits the others.
-func checkPromotedMarshaler(v reflect.Value) error {
+func (s omissionSearch) checkPromotedMarshaler(v reflect.Value) error {
 	for embedded, embeddedValue := range v.Fields() {
 		if !embedded.Anonymous || !marshalsItself(embeddedValue) {
 			continue
 		}
+		var others []string
 		for other, value := range v.Fields() {
-			isSet := other.IsExported() && other.Tag.Get("json") != "-" && !value.IsZero()
-			if isSet && other.Name != embedded.Name && haveSameJSON(v, embeddedValue) {
-				return fmt.Errorf("JSON omits the field %s of %v, because it calls the method of the embedded %s; "+
-					"give that field a name instead of embedding it", other.Name, v.Type(), embedded.Name)
+			if other.IsExported() && other.Tag.Get("json") != "-" && other.Name != embedded.Name && !value.IsZero() {
+				others = append(others, other.Name)
 			}
+		}
+		switch inner := reflect.Indirect(embeddedValue); {
+		case !embeddedValue.CanInterface(): // reflection can't call its method, to see whether v overrides it
+			if others != nil {
+				s.onDoubt(v.Type(), others)
+			}
+		case !haveSameJSON(v, embeddedValue):
+		case others != nil:
+			return fmt.Errorf("JSON omits the field %s of %v, because it calls the method of the embedded %s; "+
+				"give that field a name instead of embedding it", others[0], v.Type(), embedded.Name)
+		case inner.Kind() == reflect.Struct: // it can have inherited the method too
+			return s.checkPromotedMarshaler(inner)
 		}
 	}
 	return nil
@@ -263,7 +278,7 @@ func haveSameJSON(a, b reflect.Value) bool {
 		if !v.CanInterface() {
 			return nil
 		}
-		text, _ := jsonv2.Marshal(v.Interface(), jsonv1.DefaultOptionsV1()) // the whole intent was encoded before
+		text, _ := jsonv2.Marshal(v.Interface(), jsonv1.DefaultOptionsV1()) // Encode returns any error
 		return text
 	}
 	first := encode(a)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/big"
 	"net/http"
@@ -41,14 +42,18 @@ type (
 	wrapper     struct{ Value any }
 	forgotten   struct{ account string }
 	selfHandler struct{ url string }
+	job         struct{ verb string }
+	code        struct{ Text string }
 )
 
 func (wrapper) Kind() string                { return "test" }
 func (forgotten) Kind() string              { return "test" }
+func (j job) Kind() string                  { return "test." + j.verb }
 func (selfHandler) Kind() string            { return "test" }
 func (selfHandler) Perform(context.Context) {}
 
 func (c Currency) MarshalText() ([]byte, error) { return []byte(strings.ToUpper(c.Code)), nil }
+func (c code) MarshalText() ([]byte, error)     { return []byte(c.Text), nil }
 func (s Stamped) MarshalJSON() ([]byte, error)  { return []byte(`"` + s.Note + `"`), nil }
 
 type intent = interface{ Kind() string }
@@ -58,14 +63,12 @@ func TestEncodeRejectsLostData(t *testing.T) { // [A5]
 		*Source
 		Target
 	}
-	type embedding struct {
-		Account string
-		*Money
-	}
-	type dated struct {
+	type embedding struct{ *Money }
+	type Dated struct {
 		time.Time
 		Amount string
 	}
+	type outer struct{ Dated }
 	for name, c := range map[string]struct {
 		intent intent
 		want   string
@@ -74,11 +77,12 @@ func TestEncodeRejectsLostData(t *testing.T) { // [A5]
 		"a pointer":                  {wrapper{&Money{1}}, "cents"},
 		"a slice":                    {wrapper{[]Money{{}, {1}}}, "cents"},
 		"a map":                      {wrapper{map[string]any{"a": [1]Money{{1}}}}, "cents"},
-		"an embedded value":          {wrapper{embedding{"a", &Money{1}}}, "cents"},
+		"an embedded value":          {wrapper{embedding{&Money{1}}}, "cents"},
 		"a method that isn't called": {wrapper{*big.NewInt(1)}, "of big.Int"},
 		"a URL's user":               {wrapper{url.URL{User: url.User("bob")}}, "in User"},
 		"two fields of one name":     {wrapper{transfer{Target: Target{"a"}}}, "the field Account"},
-		"an inherited method":        {wrapper{dated{time.Now(), "1"}}, "the field Amount"},
+		"an inherited method":        {wrapper{Dated{time.Now(), "1"}}, "the field Amount"},
+		"a method inherited twice":   {wrapper{outer{Dated{time.Now(), "1"}}}, "the field Amount"},
 		"the whole intent":           {forgotten{"a"}, "the field account"},
 		"keys that merge":            {wrapper{map[Currency]int{{"usd"}: 1, {"USD"}: 2}}, "duplicate"},
 		"a number that is rounded":   {wrapper{int64(1<<53 + 1)}, "string"},
@@ -94,14 +98,13 @@ func TestEncodeRejectsLostData(t *testing.T) { // [A5]
 func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 	type harmless struct {
 		Account string
-		Log     *slog.Logger
+		log     *slog.Logger
 		Ignored Money `json:"-"`
 		cents   int64 `json:"-"`
 		client  *http.Client
 		onDone  func()
-		Lock    *sync.RWMutex
-		mu      sync.Mutex
-		*Money
+		Guard   *sync.RWMutex
+		sync.Mutex
 	}
 	type cached struct {
 		Account string
@@ -116,14 +119,23 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		*Source
 		next *loop
 	}
+	type configured struct {
+		Account string
+		*Money
+	}
+	type coded struct {
+		code
+		Cents int
+	}
+	type boxed struct{ amount fmt.Stringer }
 	cyclic := &loop{Name: "a"}
 	cyclic.next = cyclic
 	full := &harmless{
-		Log: slog.Default(), Ignored: Money{1}, cents: 1, client: http.DefaultClient, onDone: func() {},
-		Lock: &sync.RWMutex{},
+		log: slog.Default(), Ignored: Money{1}, cents: 1, client: http.DefaultClient, onDone: func() {},
+		Guard: &sync.RWMutex{},
 	}
-	full.mu.Lock()
-	full.Lock.RLock()
+	full.Lock()
+	full.Guard.RLock()
 	for name, c := range map[string]struct {
 		intent intent
 		want   string // a part of the warning; empty if there is none
@@ -134,6 +146,11 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		"data beside exported data":   {wrapper{[]Price{{"USD", 12345}, {"EUR", 1}}}, "rules_test.Price fields=[cents]"},
 		"a private embedded type":     {wrapper{cached{"a", memo{12345}}}, "fields=[total]"},
 		"a hidden embedded field":     {wrapper{hiding{"a", Source{"12345"}}}, "fields=[Account]"},
+		"an embedded setting":         {wrapper{configured{"a", &Money{12345}}}, "fields=[cents]"},
+		"a private type's method":     {wrapper{coded{code{"a"}, 12345}}, "fields=[Cents]"},
+		"an interface":                {wrapper{boxed{big.NewInt(12345)}}, "fields=[amount]"},
+		"a concurrent map":            {wrapper{&sync.Map{}}, "sync.Map"},
+		"a part of the kind":          {job{"retry"}, ""},
 		"a cycle":                     {wrapper{cyclic}, "fields=[next]"},
 		"an intent that is a handler": {selfHandler{"12345"}, "fields=[url]"},
 	} {
@@ -150,5 +167,15 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		if lines != min(len(c.want), 1) || !strings.Contains(message, c.want) || strings.Contains(message, "12345") {
 			t.Errorf("%s: got the log %q, want %q at most once, and no value", name, message, c.want)
 		}
+	}
+}
+
+func TestBranchingCycleIsRejectedWithoutALongSearch(t *testing.T) {
+	type node struct{ Children []*node }
+	root := &node{}
+	root.Children = []*node{root, root}
+	new(rules.OmittedFieldWarnings).Log(t.Context(), slog.Default(), wrapper{root})
+	if _, err := rules.Encode(wrapper{root}); !errors.Is(err, driver.ErrInvalid) {
+		t.Errorf("got %v, want ErrInvalid", err)
 	}
 }

@@ -60,11 +60,12 @@ def _copy_value(value: object, depth: int) -> Any:
 
 
 def _has_omitted_attributes(value: object) -> bool:
-    """Reports whether value extends a JSON type with public attributes, such as an int with a currency."""
+    """Reports whether value extends a JSON type with attributes, such as an int with a currency."""
     if isinstance(value, enum.Enum) or not isinstance(value, str | int | float | list | tuple | dict):
         return False
     keys = value if isinstance(value, dict) else ()  # some dicts mirror their keys as attributes
-    return any(not name.startswith("_") and name not in keys for name in getattr(value, "__dict__", ()))
+    names = [*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ())]
+    return any(not name.startswith("__") and name not in keys for name in names)
 
 
 @functools.cache

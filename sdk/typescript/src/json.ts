@@ -42,25 +42,30 @@ function copyValue(value: unknown, depth: number, onOmitted?: OnOmitted): unknow
   const omitted = findOmittedField(value);
   if (omitted) {
     const problem = `JSON omits ${omitted} of ${typeName(value)} in the details; pass a plain object instead`;
-    if (fields.length === 0) throw new Invalid(problem);
-    onOmitted?.(Object.getPrototypeOf(value), problem);
+    if (omitted === privateFields && Object.keys(value).length === 0) throw new Invalid(problem);
+    onOmitted?.(Object.getPrototypeOf(value) ?? Object.prototype, problem);
   }
   return Object.fromEntries(fields.map(([name, item]) => [name, copyValue(item, depth + 1, onOmitted)]));
 }
 
-/** Describes a getter, an inherited value, or a private field of an object, or returns undefined if it has none. */
+const privateFields = "the private fields";
+
+/** Describes the private fields, a getter, or another field that JSON omits. Returns undefined if there is none. */
 function findOmittedField(value: object): string | undefined {
+  let name = Reflect.ownKeys(value).find(
+    (key) => typeof key === "symbol" || !Object.prototype.propertyIsEnumerable.call(value, key),
+  );
   // The last prototype is Object.prototype, which can be that of another realm.
   for (let p = Object.getPrototypeOf(value); p && Object.getPrototypeOf(p); p = Object.getPrototypeOf(p)) {
-    for (const [name, property] of Object.entries(Object.getOwnPropertyDescriptors(p))) {
-      const holdsData = property.get !== undefined || typeof property.value !== "function";
-      if (holdsData && !Object.hasOwn(value, name)) return `the field ${name}`;
-    }
     // Only the class's source shows its private fields. Compilers for older targets replace them with helpers.
     const privateField = /\bthis\.#[\w$]+|__classPrivateField|__private(Add|Set)/;
-    if (Object.hasOwn(p, "constructor") && privateField.test(String(p.constructor))) return "the private fields";
+    if (Object.hasOwn(p, "constructor") && privateField.test(String(p.constructor))) return privateFields;
+    for (const [key, property] of Object.entries(Object.getOwnPropertyDescriptors(p))) {
+      const holdsData = property.get !== undefined || typeof property.value !== "function";
+      if (holdsData && !Object.hasOwn(value, key)) name ??= key;
+    }
   }
-  return undefined;
+  return name === undefined ? undefined : `the field ${String(name)}`;
 }
 
 export function typeName(value: unknown): string {

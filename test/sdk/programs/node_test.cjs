@@ -66,7 +66,7 @@ test("details that JSON omits are rejected, or cause one warning", async (t) => 
   }
   const warnings = [];
   const echo = action(t, (_, { x }) => x, { logger: { warn: (message) => warnings.push(message) } });
-  for (const x of [new Money(4000), [new Total()], Object.create({ cents: 4000 })]) {
+  for (const x of [new Money(4000), [new Money(4000)]]) {
     await assert.rejects(echo.once(randomUUID(), { x }, alice), { name: "Invalid", message: /^JSON omits the / });
   }
   for (const x of [new Order(), Object.create(null), new Price(1), new Price(2)]) {
@@ -74,6 +74,10 @@ test("details that JSON omits are rejected, or cause one warning", async (t) => 
   }
   assert.equal(warnings.length, 1);
   assert.match(warnings[0], /the private fields of Price/);
+  for (const x of [new Total(), Object.create({ cents: 4000 }), Object.defineProperty({}, "cents", { value: 4000 })]) {
+    await echo.once(randomUUID(), { x }, alice);
+    assert.match(warnings.pop(), /the field cents/);
+  }
 });
 
 test("the server names the TypeScript option", async (t) => {

@@ -235,6 +235,12 @@ called.wait()
         self.assertEqual(len(logs.output), 1)
         self.assertIn("Money in the details", logs.output[0])
 
+        class Amount(dict[str, str]):
+            __slots__ = ("_cents",)
+
+        with self.assertLogs("pawl", "WARNING"):
+            once(action, x=Amount())
+
     def test_details_that_dont_fit_are_refused(self) -> None:
         id, action = new_id(), self.action(lambda call, order: order)
         for details in ({}, {"order": 1, "more": 2}, {"order": 1, "call": 2}):
