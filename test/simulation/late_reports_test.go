@@ -28,7 +28,10 @@ func (w *world) sendLateReports(gate *pawl.Gate, o *order) {
 	for range reports {
 		before := w.readRecords(o.id).Operation
 		amount, user := pick(w.rng, o.amount, o.amount, "other"), pick(w.rng, o.name, o.name, "other")
-		outcome := pick(w.rng, pawl.Succeeded("other"), pawl.Failed(providerText), pawl.Absent(), pawl.Outcome{})
+		outcome, succeeded := pick(w.rng, pawl.Failed(providerText), pawl.Absent(), pawl.Outcome{}), w.rng.chance(25)
+		if succeeded {
+			outcome = pawl.Succeeded("other")
+		}
 		err := gate.Observe(ctx, pawl.Observation{
 			OperationID: o.id.String(),
 			Intent:      o.intent(amount),
@@ -37,7 +40,11 @@ func (w *world) sendLateReports(gate *pawl.Gate, o *order) {
 			Source:      "webhook",
 		})
 		w.logf(o.name, "a late report of %s for %s returns %s", amount, user, describeError(err))
-		w.checkLateReport(o, before, amount == o.amount && user == o.name)
+		matches := amount == o.amount && user == o.name
+		w.checkLateReport(o, before, matches)
+		if err == nil && succeeded && matches && w.readRecords(o.id).Operation.Status == driver.Failed { // [M3]
+			w.violatef(o, "a late success doesn't correct a failure")
+		}
 	}
 	before := w.readRecords(o.id).Operation
 	_, err := admin.Resolve(ctx, gate.Store(), o.id.String(), admin.Resolution{

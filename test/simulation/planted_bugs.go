@@ -28,6 +28,13 @@ func ownerBugs() []Bug {
 			DetectedAs: "after the call window",
 		},
 		{
+			Name:       "a failure is final",
+			File:       "internal/rules/outcome.go",
+			Old:        "case op.Status == driver.Revoked:",
+			New:        "case op.Status == driver.Revoked || BUG && op.Status == driver.Failed:",
+			DetectedAs: "doesn't correct a failure",
+		},
+		{
 			Name:       "no second time check",
 			File:       "internal/core/owner.go",
 			Old:        "err == nil && sinceAdmission.Elapsed() <= validFor",
