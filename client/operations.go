@@ -56,8 +56,8 @@ func (c *Client) Revoke(ctx context.Context, grant pawl.SingleUse, r pawl.Revoca
 // Execute performs an action at most once, and returns its operation. If the error is nil, the action happened.
 //
 // If the client has handlers, it calls the provider in this process. Otherwise, the server does. The errors are
-// those of [pawl.Gate.Execute], with one difference: after ErrUnavailable or ErrNotConfirmed, the server may have
-// performed the action already. Retry the same request.
+// those of [pawl.Gate.Execute], with one difference: after ErrUnavailable or ErrNotConfirmed, even this call may
+// have performed the action on the server. Retry the same request.
 func (c *Client) Execute(ctx context.Context, r pawl.Request) (pawl.Operation, error) {
 	c.omittedFields.Log(ctx, c.log, r.Intent)
 	if len(c.handlers) > 0 {

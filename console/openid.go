@@ -27,7 +27,7 @@ type OpenID struct {
 	Issuer       string
 	ClientID     string
 	ClientSecret string   // empty for a public client
-	Scopes       []string // scopes to request in addition to openid, such as groups
+	Scopes       []string // scopes to request in addition to openid, such as profile and email
 
 	// Authenticate verifies an ID token and returns its credential. Use [jwtauth.New], with ClientID as the audience.
 	// The console calls it for each request or, if CookieSecret is set, only once per ID token.

@@ -150,10 +150,10 @@ func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
 		return x.unrecordedOutcomeError(out, err)
 	case x.cannotStart:
 		return driver.Errorf(driver.ErrInvalid,
-			"%s; nothing ran; fix the command, and run it with the same grant or key", out.Reason)
+			"%s; this run started nothing; fix the command, and run it with the same grant or key", out.Reason)
 	case out.Type == rules.OutcomeNotSent:
 		return driver.Errorf(driver.ErrUnavailable,
-			"%s; nothing ran; retry the same command in a few seconds", out.Reason)
+			"%s; this run started nothing; retry the same command in a few seconds", out.Reason)
 	}
 	return api.StatusError(ended.Operation.Operation)
 }

@@ -169,7 +169,7 @@ type startCommand struct {
 // Help returns the long description that kong adds to --help.
 func (c *startCommand) Help() string {
 	return `Perform the action only if the exit code is 0. Don't run this command concurrently for the same task.
-After the exit code 4, the call permit may have been recorded. Retry this command, or, if you haven't acted and never will with this task, run pawl task report not_sent.`
+After the exit code 4, the call permit may have been recorded. Retry this command, or, if no process has acted or will act with this task, run pawl task report not_sent.`
 }
 
 // Run acquires a call permit, and prints the task with the remaining time.
