@@ -79,6 +79,7 @@ func TestOlderDuplicateThatWasNotShownIsReadFirst(t *testing.T) { // [Q13]
 	cut := strings.LastIndex(seen, ".") + 1 // the token ends with one mark for each duplicate that it showed
 	prefix, marks := seen[:cut], seen[cut:]
 	for _, oneMark := range []string{marks[:len(marks)/2], marks[len(marks)/2:]} {
-		w.class("an approval after one of two duplicates", w.answer(w.desk.Approve, bob, prefix+oneMark, ""), pawl.ErrExpired)
+		err := w.answer(w.desk.Approve, bob, prefix+oneMark, "")
+		w.class("an approval after one of two duplicates", err, pawl.ErrExpired)
 	}
 }

@@ -94,7 +94,8 @@ func TestEachOfManyTasksGetsItsOwnResult(t *testing.T) {
 	}
 	for i, task := range tasks {
 		result := strconv.Itoa(i)
-		_, err := o.ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)})
+		success := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}
+		_, err := o.ReportTask(t.Context(), task.Token, success)
 		o.must(err)
 		if got := o.row(task.Operation.ID); string(got.Result) != result || got.Marks != 0 {
 			t.Fatalf("task %d is %v with the result %q", i, got.Status, got.Result)

@@ -166,7 +166,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 		if owner.Holds(op) && op.Standing > 1 { // Permit logged this as "another call", so log its release too
 			c.addEntry(entry, out, effectLogged)
 		}
-		if c.next.Standing > 0 { // clients read Admitted with a reason as "nothing has run", but an earlier call may have
+		if c.next.Standing > 0 { // to clients, Admitted with a reason means "nothing has run", but a call may have
 			c.next.Status = driver.Unknown
 		}
 		c.setReason(out)

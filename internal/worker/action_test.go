@@ -49,8 +49,9 @@ func TestRun_ReportsWhatItsLookupFound(t *testing.T) { // [E2]
 			},
 		}
 		result, err := owner.Run(t.Context(), worker.Action{Timeout: time.Second, Lookup: lookup})
-		if stored := conn.row(t).Status; err != nil || stored != want || string(result.Operation.Status) != want.String() {
-			t.Errorf("after %v, stored %v and returned %v, with the error %v", found, stored, result.Operation.Status, err)
+		stored, returned := conn.row(t).Status, string(result.Operation.Status)
+		if err != nil || stored != want || returned != want.String() {
+			t.Errorf("after %v, stored %v and returned %v, with the error %v", found, stored, returned, err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (o *Owner) Permit(ctx context.Context, callTimeout time.Duration) error {
 // once.
 //
 // It never releases a permit whose response it lost [C3]. A "not sent" report names only the owner, and releases
-// whichever permit that owner has when the report arrives, which can be one that a later process has used. A permit that
+// whichever permit that owner has when the report arrives, even if a later process has used it. A permit that
 // did arrive is safe to release: while it is outstanding, only a provider that deduplicates can be called again.
 func (o *Owner) Start(ctx context.Context) error {
 	if err := o.requestPermit(ctx, o.Backend.StartTask); err != nil {

@@ -42,7 +42,8 @@ func TestIssueDoesNotReturnTheGrantOfAFailedAction(t *testing.T) {
 		}))
 		_, err := p.Execute(w.Context(), w.issue(p, "ticket-1"))
 		w.fails("the action", err, pawl.ErrFailed)
-		if _, err := p.Issue(w.Context(), pawl.Approval{ID: "ticket-1", By: "bob", For: ana, Intent: c250}); err == nil {
+		_, err = p.Issue(w.Context(), pawl.Approval{ID: "ticket-1", By: "bob", For: ana, Intent: c250})
+		if err == nil {
 			w.Error("Issue returned a grant that can never run")
 		}
 	})

@@ -131,10 +131,11 @@ func clientBugs() []Bug {
 			DetectedAs: "returned a final rejection",
 		},
 		{
-			Name:       "a start that lost its response releases the permit",
-			File:       "internal/worker/permit.go",
-			Old:        "o.Backend.StartTask); err != nil {",
-			New:        "o.Backend.StartTask); BUG && err != nil { return o.releasePermitOnError(ctx, err) } else if err != nil {",
+			Name: "a start that lost its response releases the permit",
+			File: "internal/worker/permit.go",
+			Old:  "o.Backend.StartTask); err != nil {",
+			New: "o.Backend.StartTask); BUG && err != nil { return o.releasePermitOnError(ctx, err) } " +
+				"else if err != nil {",
 			DetectedAs: "a used permit is released",
 		},
 		{

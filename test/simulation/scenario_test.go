@@ -27,7 +27,7 @@ type scenario struct {
 	passiveWorkers bool // workers recover in a periodic job, so a caller's retry often takes over first
 	undeclaredKeys bool // only the workers, and not the servers, are configured for a provider that deduplicates
 	operator       bool // an operator resolves operations while the faults last
-	ruleChanges    bool // each node starts with a random rule, and nodes restart, as during changes of the configuration
+	ruleChanges    bool // each node starts with a random rule, and nodes restart, as when the configuration changes
 
 	// Pawl must make progress despite these faults.
 	lossPercent int  // how many messages are lost, rejected, or duplicated

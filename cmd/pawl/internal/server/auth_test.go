@@ -54,7 +54,7 @@ identity_providers:
 			},
 			Rights: []service.Right{service.Execute},
 			Limits: pawl.Limits{Tenants: []string{"acme"}, Issuers: []string{"b"}},
-			Groups: []string{"agents"}, OwnTenant: true,
+			Groups: []string{"agents"}, OwnTenant: true, Email: "alice",
 		},
 		"0123456789abcdef": {
 			Caller: pawl.Caller{Principal: "carol", Tenant: "acme", IdentityProvider: "login"}, Name: "carol", Rate: 7,
