@@ -47,7 +47,7 @@ func factRows(f driver.Facts) Table {
 // backlogRows summarizes pending and expired requests, and undelivered notifications. It returns nil if there are none.
 func backlogRows(b access.Backlog) (rows Table) {
 	if b.Waiting > 0 || b.Expired > 0 {
-		requests := fmt.Sprintf("%d pending, and %d of these expire soon; %d expired in the last 24 hours",
+		requests := fmt.Sprintf("%d wait for an answer, and %d of these expire soon; %d expired in the last 24 hours",
 			b.Waiting, b.Expiring, b.Expired)
 		if b.Waiting > 0 {
 			requests += "; the oldest has waited for " + formatCell(b.Oldest)
