@@ -217,8 +217,7 @@ func (c *mcpCommand) storeOpener() (func(context.Context, func(driver.Store) err
 		return storeurl.Address{Path: path}.Create, err
 	}
 	c.startsAction = true
-	_, err := c.address() // report an invalid location before any other problem
-	return c.withStore, err
+	return c.opener()
 }
 
 // listen serves MCP clients over HTTP. It fails if the token file is empty, rather than serve without authentication.

@@ -72,17 +72,23 @@ func (f storeFlags) loadConfigOrDefault() (c config.Config, err error) {
 	return c, nil
 }
 
-// withStore opens the selected store, calls do, and closes the store. The store must exist, except that a command that
-// starts an action creates the development store. A typo can't select that store, because its path is fixed.
-func (f storeFlags) withStore(ctx context.Context, do func(driver.Store) error) error {
+// opener returns the function that opens the selected store. The store must exist, except that a command that starts an
+// action creates the development store. A typo can't select that store, because its path is fixed.
+func (f storeFlags) opener() (func(context.Context, func(driver.Store) error) error, error) {
 	a, err := f.address()
+	if f.startsAction && f.usesDevStore() {
+		return a.Create, err
+	}
+	return a.With, err
+}
+
+// withStore opens the selected store, calls do, and closes the store.
+func (f storeFlags) withStore(ctx context.Context, do func(driver.Store) error) error {
+	open, err := f.opener()
 	if err != nil {
 		return err
 	}
-	if f.startsAction && f.usesDevStore() {
-		return a.Create(ctx, do)
-	}
-	return a.With(ctx, do)
+	return open(ctx, do)
 }
 
 // ensureDataDir returns Pawl's per-user data directory, and creates it if necessary.
