@@ -14,8 +14,7 @@ import (
 
 func TestDecisionOnADeniedRequestSaysThatItWasDenied(t *testing.T) {
 	w := inMemory(t)
-	_, err := w.ask("ticket-1", usd("250.00"))
-	w.class("the request", err, pawl.ErrPending)
+	w.pending("ticket-1")
 	carolSaw := w.seen(carol, "ticket-1")
 	w.class("the denial", w.answer(w.desk.Deny, bob, w.seen(bob, "ticket-1"), "no"), nil)
 	for name, decide := range map[string]decision{"approval": w.desk.Approve, "denial": w.desk.Deny} {
@@ -59,11 +58,10 @@ func TestRelaxedRuleNeverAutoApprovesAPendingRequest(t *testing.T) { // [Q7]
 
 func TestApprovedRequestBelongsOnlyToItsRequester(t *testing.T) { // [Q5, S1]
 	w := inMemory(t)
-	_, err := w.ask("ticket-1", usd("250.00"))
-	w.class("the request", err, pawl.ErrPending)
+	w.pending("ticket-1")
 	w.class("the approval", w.approve(bob, "ticket-1"), nil)
 
-	_, err = w.gate.Issue(t.Context(), pawl.Approval{ID: "ticket-1", By: "eve", For: alice, Intent: usd("250.00")})
+	_, err := w.gate.Issue(t.Context(), pawl.Approval{ID: "ticket-1", By: "eve", For: alice, Intent: usd("250.00")})
 	w.class("Issue with the request's ID", err, pawl.ErrRefused)
 
 	w.billing.check = errors.New("the account A-1187 is closed")

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
-	"github.com/pawl-go/pawl/memstore"
 )
 
 func TestEachSharedIdentifierMakesOneUser(t *testing.T) { // [Q3]
@@ -30,22 +28,10 @@ func TestEachSharedIdentifierMakesOneUser(t *testing.T) { // [Q3]
 }
 
 func TestVoidFindsAnApproverByEachIdentifier(t *testing.T) { // [Q11]
-	store, err := memstore.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	gate, err := core.New(t.Context(), store, core.Config{Passive: true}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer gate.Close()
-	d, err := New(gate, []Rule{{Kind: "credit.create", People: 2}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := newDesk(t, Rule{People: 2})
 	alice := Person{Caller: driver.Caller{Principal: "alice"}}
 	bob := Person{Caller: driver.Caller{Principal: "bob"}, Answers: true, Subject: "00u1", Holder: "chat-bot"}
-	request := Request{ID: "ticket-1", Intent: driver.Intent{Kind: "credit.create", Details: "{}"}}
+	request := Request{ID: "ticket-1", Intent: driver.Intent{Kind: "deploy", Details: "{}"}}
 	if _, err := d.Ask(t.Context(), alice, request); !errors.Is(err, driver.ErrPending) {
 		t.Fatal(err)
 	}

@@ -94,10 +94,7 @@ func TestInvalidRulesAreRejected(t *testing.T) {
 }
 
 func TestLimitWithoutCurrencyCoversNoAmountThatMayHaveOne(t *testing.T) {
-	r, err := parseRule(Rule{Kind: "credit.create", UpTo: "20", Free: true}, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := mustParse(t, Rule{Kind: "credit.create", UpTo: "20", Free: true})[0]
 	for details, want := range map[string]bool{
 		`{"amount":5}`:                  true,
 		`{"amount":5,"Currency":"BTC"}`: false,

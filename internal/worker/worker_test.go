@@ -234,9 +234,8 @@ func TestPermit_ReleasesAnUnusablePermit(t *testing.T) {
 	}
 }
 
-// [C3, G3]
 // A report of "not sent" could arrive after a retry has received a permit and acted, and would release that permit. So
-// a start that got no permit reports nothing [C3].
+// a start that got no permit reports nothing [C3, G3].
 func TestStart_ReleasesOnlyAPermitThatItReceived(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault            fault
