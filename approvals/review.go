@@ -97,8 +97,11 @@ type Review struct {
 	Agent     string `json:"agent,omitempty"`
 	Directory string `json:"directory,omitempty"`
 	// ExitedAt is when the agent exited or disconnected while its tool call was pending. CanceledAt is then set too.
-	// Approving the request still runs the call, but possibly not until the agent's next start.
+	// Approving the request still runs the call, but possibly not until the agent's next session.
 	ExitedAt time.Time `json:"exited_at,omitzero"`
+	// EndedAt is when Pawl stopped running a tool call that hasn't succeeded. Unlike SettledAt, it is also set if the
+	// outcome is unknown. For a tool that is still running after its timeout, it is the time of that timeout.
+	EndedAt time.Time `json:"ended_at,omitzero"`
 }
 
 // SinceAsked returns the events from the request's latest submission onward. Earlier decisions no longer count.

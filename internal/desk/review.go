@@ -43,8 +43,8 @@ type Review struct {
 	Candidates []string
 	Can        []string
 
-	Agent, Directory string
-	ExitedAt         time.Time
+	Agent, Directory  string
+	ExitedAt, EndedAt time.Time
 }
 
 // The values in Review.Can, which lists the actions available to the user.
@@ -220,6 +220,7 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 		review.Result, review.Reason = strings.ToValidUTF8(string(op.Result), "\ufffd"), op.Reason
 		if op.Status != driver.Revoked {
 			review.SettledAt = op.SettledAt
+			review.EndedAt = rules.ToolEndedAt(*op)
 		}
 	}
 	amount := d.rules.parseAmount(req.Intent)

@@ -449,6 +449,9 @@ func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
 // former owner and can no longer change the status, except by reporting a success [M2].
 func (c *changeBuilder) setFinalStatus(out Outcome) {
 	op := &c.next
+	if isOverdueTool(*op) {
+		op.LeaseUntil = c.now // see ToolEndedAt
+	}
 	op.Status, op.Result, op.Reason = driver.Failed, nil, out.Reason
 	if out.Type == OutcomeSucceeded {
 		op.Status, op.Result, op.Reason = driver.Succeeded, out.Result, ""

@@ -62,12 +62,26 @@ func ToolLabel(s string) string {
 }
 
 // HandOverAgain returns the change for an owner that escalates op a second time. That is normally a retry, and changes
-// nothing. If op is an overdue tool call, the new reason records how the tool ended, so that other proxies stop waiting
-// for it [T1].
+// nothing. If op is an overdue tool call, the new reason records how the tool ended, which other proxies can't see
+// otherwise [T5].
 func HandOverAgain(op driver.Operation, owner Owner, reason string, now time.Time) driver.Change {
 	c := changeBuilder{next: op, now: now}
-	if IsToolKind(op.Intent.Kind) && op.Reason == ToolOverdue && reason != ToolOverdue {
+	if isOverdueTool(op) && reason != ToolOverdue {
+		c.next.LeaseUntil = now // see ToolEndedAt
 		c.escalate(owner, reason)
 	}
 	return c.build()
+}
+
+func isOverdueTool(op driver.Operation) bool {
+	return IsToolKind(op.Intent.Kind) && op.Status == driver.NeedsReconciliation && op.Reason == ToolOverdue
+}
+
+// ToolEndedAt returns when a tool call ended without a known success, or zero for any other operation. That is the end
+// of its last lease. An overdue tool outlives its lease, so the change that records its end also moves the lease's.
+func ToolEndedAt(op driver.Operation) time.Time {
+	if !IsToolKind(op.Intent.Kind) || op.Status.Open() || op.Status == driver.Succeeded {
+		return time.Time{}
+	}
+	return op.LeaseUntil
 }

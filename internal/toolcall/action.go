@@ -50,7 +50,7 @@ func (h *Holder) actionOf(from api.From, d details) (action, error) {
 type parsedCall struct {
 	action
 	agent       string   // the name and version that the client reports
-	rerunOf     string   // the request ID in the pawl_again argument, if any
+	again       string   // the pawl_again argument, if any
 	droppedMeta []string // the _meta fields that the tool won't receive
 }
 
@@ -65,7 +65,7 @@ func (h *Holder) parseCall(c Call) (call parsedCall, err error) {
 		return call, err
 	}
 	call.agent = strings.TrimSpace(c.Client.Name + " " + c.Client.Version)
-	call.rerunOf = Read[string](Members(d.Arguments)[againArgument])
+	call.again = Read[string](Members(d.Arguments)[againArgument])
 	d.Arguments = withoutField(d.Arguments, againArgument)
 	d.Meta, call.droppedMeta = h.splitMeta(Members(c.Params["_meta"]))
 	call.action, err = h.actionOf(c.From, d)

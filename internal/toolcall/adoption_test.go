@@ -128,7 +128,7 @@ func (b killedWhileOverdue) ReportTask(ctx context.Context, id string, r api.Tas
 	return b.Backend.ReportTask(ctx, id, r)
 }
 
-func TestCallAfterAnOverdueOneIsAdopted(t *testing.T) { // [Q9]
+func TestCallBehindAnInterruptedOneIsNotAdopted(t *testing.T) { // [T5]
 	for _, killed := range []bool{false, true} {
 		inWorld(t, func(w *world) {
 			w.options.ForwardCancel = true
@@ -142,17 +142,15 @@ func TestCallAfterAnOverdueOneIsAdopted(t *testing.T) { // [Q9]
 			w.behave(nil)
 			w.wrap = nil
 			w.start()
-			w.pass(2 * adoptionGrace)
-			if killed {
-				w.equal("the later call at first", w.review(ids[1]).Status, "approved")
-				w.pass(overdueGrace)
-			}
-			w.equal("the later call", w.review(ids[1]).Status, "succeeded")
+			w.pass(20 * time.Minute)
+			w.runDespite(ids[1], "credit", `{"amount":1}`)
+			w.call("succeeded", "credit", `{"amount":2}`)
+			w.runDespite(ids[0], "write", `{"n":2}`)
 		})
 	}
 }
 
-func TestResolvingAnOverdueCallUnblocksTheNext(t *testing.T) { // [T4]
+func TestResolvingAnOverdueCallStopsIt(t *testing.T) { // [T4]
 	inWorld(t, func(w *world) {
 		w.options.ForwardCancel = true
 		w.respondWhenCanceled(nil, context.Canceled)
@@ -162,8 +160,8 @@ func TestResolvingAnOverdueCallUnblocksTheNext(t *testing.T) { // [T4]
 		w.behave(nil)
 		failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "it hangs", MayStillRun: true}
 		must(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, failed))
-		w.pass(2 * time.Second)
-		w.equal("the later call", w.review(ids[1]).Status, "succeeded")
+		w.pass(time.Minute)
+		w.runDespite(ids[0], "write", `{"n":2}`)
 	})
 }
 
@@ -175,6 +173,7 @@ func TestAbandonedCallOfAnotherOriginBlocksOnlyBriefly(t *testing.T) { // [T1]
 		w.start()
 		w.approve(ids[0], w.call("waiting", "write", `{"n":2}`).id)
 		w.pass(2 * adoptionGrace)
+		w.runDespite(ids[0], "write", `{"n":2}`)
 		w.equal("the calls", w.ran(), `{"n":2}`)
 		w.call("succeeded", "write", `{"n":1}`)
 	})

@@ -48,18 +48,23 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	waiting, cancel := context.WithTimeout(ctx, attempt.holdTimeout)
 	defer cancel()
 	attempt.waiting = waiting
+	attempt.stopWaiting = cancel
 
 	var resolved resolvedRequest
 	var j *job
 	parsed, err := h.parseCall(c)
 	if err == nil {
+		h.hasReceivedCall.Store(true)
+		attempt.again = parsed.again
 		resolved, err = h.resolveRequest(ctx, parsed)
 	}
 	if err == nil && inProgress(resolved.Review) {
 		j = h.ensureJob(parsed.action, resolved.Review, attempt)
 	} else if err == nil && isOverdue(resolved.Review) {
 		j = h.jobOf(resolved.OperationID) // exists while this process waits for the tool
-		if j == nil {
+		if j != nil {
+			j.setAttempt(attempt)
+		} else {
 			// The job may have saved the outcome and ended since the request was read.
 			resolved.Review, err = h.backend.Review(ctx, resolved.OperationID, parsed.from.Caller)
 			err = rules.KeepUncertain(err) // [C2]
@@ -71,7 +76,7 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	if err != nil {
 		return h.buildErrorReply(err).encode(c.Params)
 	}
-	s := jobStatus{request: resolved.Review}
+	input := replyInput{jobStatus: jobStatus{request: resolved.Review}, rerunErr: resolved.rerunErr}
 	if j != nil {
 		if err := j.dialog.acceptAnswer(c.Params); err != nil {
 			return nil, err
@@ -80,9 +85,13 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 			return question, nil
 		}
 		h.forwardCancellation(ctx, j)
-		s = j.status()
+		input.jobStatus = j.status()
+		input.awaited = h.awaitedBy(j)
+		if input.isPaused() && ctx.Err() == nil {
+			j.setReported(input.blockers)
+		}
 	}
-	return h.deliver(ctx, parsed, s, resolved.rerunErr).encode(c.Params)
+	return h.deliver(ctx, parsed, input).encode(c.Params)
 }
 
 // awaitJob sends progress notifications until the job is done or waiting ends, and then returns nil. If the tool
@@ -90,8 +99,8 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 func (h *Holder) awaitJob(waiting context.Context, j *job, c Call) (question jsontext.Value) {
 	ticker := time.NewTicker(progressInterval)
 	defer ticker.Stop()
-	if r := j.status().request; r.Status == rules.RequestWaiting {
-		c.Progress.Send(h.progressOf(r))
+	if j.status().request.Status == rules.RequestWaiting {
+		c.Progress.Send(h.progressOf(j))
 	}
 	for {
 		question, next := j.dialog.pendingQuestion()
@@ -101,7 +110,7 @@ func (h *Holder) awaitJob(waiting context.Context, j *job, c Call) (question jso
 		select {
 		case <-next:
 		case <-ticker.C:
-			c.Progress.Send(h.progressOf(j.status().request))
+			c.Progress.Send(h.progressOf(j))
 		case <-j.done:
 			return nil
 		case <-waiting.Done():
@@ -111,18 +120,17 @@ func (h *Holder) awaitJob(waiting context.Context, j *job, c Call) (question jso
 }
 
 // deliver builds the reply to a call that has finished waiting. If the request has ended and the client hasn't
-// canceled, it marks the outcome as delivered. rerunErr, if not nil, is why the call couldn't become a new request.
-func (h *Holder) deliver(ctx context.Context, call parsedCall, s jobStatus, rerunErr error) agentReply {
-	r, canceled := s.request, ctx.Err() != nil
+// canceled, it marks the outcome as delivered.
+func (h *Holder) deliver(ctx context.Context, call parsedCall, input replyInput) agentReply {
+	r, canceled := input.request, ctx.Err() != nil
 	if canceled && r.Status == rules.RequestWaiting {
 		// Show the approver that the client has stopped waiting.
 		_ = h.annotate(h.lifetime, call.action, api.Ask{ID: r.ID, Canceled: true})
 	}
-	if s.isUnfinished() {
+	if input.isUnfinished() {
 		h.deliveries.markPending(r.OperationID)
 	}
-	input := replyInput{jobStatus: s, rerunErr: rerunErr}
-	if s.isUnfinished() || canceled { // a client doesn't read the reply to a call that it has canceled
+	if input.isUnfinished() || canceled { // a client doesn't read the reply to a call that it has canceled
 		return h.buildReply(input)
 	}
 	input.toolResponse = h.deliveries.takeResponse(r.OperationID, statusOf(r) == driver.Succeeded)

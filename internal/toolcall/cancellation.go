@@ -18,10 +18,11 @@ import (
 
 const canceledReason = "the client canceled the call after it had started, so the tool may have done part of its work"
 
-// forwardCancellation cancels j's tool if the client has canceled the call that ctx belongs to, and this process has
-// started the operation. A call that hasn't started stays queued, because clients also cancel on timeout.
+// forwardCancellation cancels j's tool if the client has canceled the call that ctx belongs to, no other call waits for
+// the tool, and this process has started it. A call that hasn't started stays queued, because clients also cancel on
+// timeout.
 func (h *Holder) forwardCancellation(ctx context.Context, j *job) {
-	if h.options.ForwardCancel && errors.Is(ctx.Err(), context.Canceled) && j.status().started {
+	if h.options.ForwardCancel && errors.Is(ctx.Err(), context.Canceled) && j.status().started && !j.hasWaiters() {
 		j.cancelTool(context.Cause(ctx))
 	}
 }
@@ -35,51 +36,41 @@ func (h *Holder) cancelTask(s Server, id jsontext.Value) {
 	_, _ = s(ctx, "tasks/cancel", Object{"taskId": id}) // best effort, like any cancellation
 }
 
-// An overdueError reports that a request has reached the timeout and is still in flight.
+// An overdueError reports that a tool call has reached the timeout and is still in flight.
 type overdueError struct{ response <-chan callResult }
 
 func (*overdueError) Error() string { return rules.ToolOverdue }
 
-// toolServer returns the server for the requests of j's tool call. With Options.ForwardCancel, only running can cancel
-// a request. If the request's own context times out, the error is an *overdueError.
-func (h *Holder) toolServer(running context.Context, j *job) Server {
-	server := j.lastAttempt().server
+// callWithin calls j's tool, and cancels it after limit. With Options.ForwardCancel, only ctx can end the call, even
+// while it awaits the user's answer, and the error after limit is an *overdueError.
+func (h *Holder) callWithin(ctx context.Context, limit time.Duration, j *job, t api.Task, described tool) callResult {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	if !h.options.ForwardCancel {
-		return server
+		return h.callTool(limited, j, t, described)
 	}
-	return func(ctx context.Context, method string, params Object) (jsontext.Value, error) {
-		if ctx.Err() != nil {
-			return nil, ErrNotSent
-		}
-		response := make(chan callResult, 1)
-		h.goroutines.Go(func() {
-			result, err := server(running, method, params)
-			if err != nil && method == "tasks/result" && j.isCanceled() {
-				h.cancelTask(server, params["taskId"])
-			}
-			response <- callResult{result: result, err: err}
-		})
-		var res callResult
-		select {
-		case res = <-response:
-		case <-ctx.Done():
-			if running.Err() == nil {
-				j.update(func(s *jobStatus) { s.overdue = true })
-				return nil, &overdueError{response: response}
-			}
-			res = <-response
-		}
-		return res.result, res.err
+	if limited.Err() != nil {
+		return callResult{err: ErrNotSent}
 	}
+	response := make(chan callResult, 1)
+	h.goroutines.Go(func() { response <- h.callTool(ctx, j, t, described) })
+	select {
+	case res := <-response:
+		return res
+	case <-limited.Done():
+	}
+	if ctx.Err() != nil {
+		return <-response
+	}
+	j.update(func(s *jobStatus) { s.overdue = true })
+	return callResult{err: &overdueError{response: response}}
 }
 
-// awaitOverdue waits until an overdue tool responds, is canceled, or loses its connection, and saves how it ended. The
-// job keeps its turn meanwhile. awaitOverdue returns res with the response.
-func (h *Holder) awaitOverdue(j *job, t api.Task, res callResult, overdue *overdueError) callResult {
+// awaitOverdue waits until an overdue tool responds, is canceled, or loses its connection, and saves and returns how it
+// ended. The job keeps its turn meanwhile.
+func (h *Holder) awaitOverdue(j *job, t api.Task, overdue *overdueError) callResult {
 	defer j.update(func(s *jobStatus) { s.overdue = false })
-	response, resolved := h.awaitResponse(j, overdue)
-	res.result = response.result
-	res.err = response.err
+	res, resolved := h.awaitResponse(j, overdue)
 	h.cacheResponse(j, res)
 	out := h.outcomeOf(j, t, res)
 	if out.Status != api.Succeeded && out.Status != api.Failed {

@@ -50,7 +50,10 @@ func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 				w.behave(nil)
 				w.call("approved", "credit", `{"amount":2}`)
 				id := w.callAndCancel("credit", `{"amount":1}`)
-				w.call("succeeded", "credit", `{"amount":2}`)
+				w.pass(time.Minute)
+				if c.want != "succeeded" {
+					w.runDespite(id, "credit", `{"amount":2}`)
+				}
 				w.pass(10 * time.Minute)
 				w.equal(name, w.review(id).Status, c.want)
 				if c.want != "succeeded" {
@@ -60,6 +63,23 @@ func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 			})
 		}
 	}
+}
+
+func TestOnlyTheLastWaitingCallCancelsTheTool(t *testing.T) { // [T4]
+	inWorld(t, func(w *world) {
+		w.options.ForwardCancel = true
+		w.options.Wait = time.Minute
+		w.respondWhenCanceled(nil, context.Canceled)
+		w.start()
+		ctx, cancel := context.WithCancel(w.Context())
+		go w.send(ctx, Call{Params: paramsOf("credit", `{"amount":1}`)})
+		id := w.callAndCancel("credit", `{"amount":1}`)
+		w.pass(time.Second)
+		w.equal("while another call waits", w.review(id).Status, "admitted")
+		cancel()
+		w.pass(time.Second)
+		w.equal("after that call has left", w.review(id).Reason, canceledReason)
+	})
 }
 
 func TestCancellationIsNotForwardedByDefault(t *testing.T) {

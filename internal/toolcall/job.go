@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,20 +36,25 @@ type job struct {
 	uncanceled context.Context
 	cancelTool context.CancelCauseFunc
 
-	mu      sync.Mutex
-	attempt clientAttempt
-	latest  jobStatus
+	mu         sync.Mutex
+	attempt    clientAttempt
+	waiters    []clientAttempt // the calls that may still be waiting for the job
+	latest     jobStatus
+	reported   string // the acknowledgment token in the last reply that named the job's blockers
+	reportedAt wait.Stopwatch
 }
 
 // A clientAttempt is the client's latest call for a job. If only another process has received the call, only server
 // is set. Even that is nil if the call must not run in this process, and the job exists only to keep calls in order.
 type clientAttempt struct {
 	waiting     context.Context // ends when the call stops waiting
+	stopWaiting context.CancelFunc
 	waited      wait.Stopwatch
 	holdTimeout time.Duration
 	server      Server
 	params      Object
 	session     any
+	again       string // the pawl_again argument
 }
 
 func (a clientAttempt) isWaiting() bool { return a.waiting != nil && a.waiting.Err() == nil }
@@ -58,10 +64,13 @@ type jobStatus struct {
 	request approvals.Review
 	lastErr error // why the last poll made no progress, or nil
 
+	blockers     []approvals.Review // as of the last poll at which the job had no other to wait for
+	acknowledged string             // the tokens of the blockers that the agent has acknowledged
+
 	started       bool // this process has started the operation
 	awaitingInput bool // the tool waits for an answer from this process's client
 	overdue       bool // the tool has exceeded its timeout, and this process still waits for it
-	skipped       bool // the call can't run in this process, and no other process has started it in time
+	abandoned     bool // the call can't run in this process, and no other process has started it in time
 }
 
 // isUnfinished reports whether the agent should call again for the outcome.
@@ -108,7 +117,8 @@ func (h *Holder) ensureJob(a action, r approvals.Review, attempt clientAttempt) 
 		wake:      make(chan struct{}, 1),
 		done:      make(chan struct{}),
 		attempt:   attempt,
-		latest:    jobStatus{request: r},
+		waiters:   []clientAttempt{attempt},
+		latest:    jobStatus{request: r, acknowledged: attempt.again},
 	}
 	j.uncanceled, j.cancelTool = context.WithCancelCause(context.WithoutCancel(h.lifetime))
 	if h.lifetime.Err() != nil {
@@ -134,6 +144,7 @@ func (h *Holder) jobOf(operation string) *job {
 func (h *Holder) runJob(j *job) {
 	for h.advanceJob(j) && h.awaitNextPoll(j) {
 	}
+	h.recordIfUnsuccessful(j.status().request)
 	h.mu.Lock()
 	delete(h.jobs, j.operation)
 	h.mu.Unlock()
@@ -145,7 +156,6 @@ func (h *Holder) runJob(j *job) {
 func (h *Holder) advanceJob(j *job) bool {
 	r, err := h.readRequest(j)
 	if err == nil {
-		h.recordIfOverdue(r)
 		j.update(func(s *jobStatus) { s.setRequest(r) })
 		err = h.performIfReady(j, r)
 	}
@@ -195,7 +205,7 @@ func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 	if !approved && !statusOf(r).Open() {
 		return nil
 	}
-	if j.status().skipped && !isRunning(r) && j.lastAttempt().server == nil {
+	if j.status().abandoned && !isRunning(r) && j.lastAttempt().server == nil {
 		return nil
 	}
 	turn, err := h.takeTurn(j)
@@ -237,7 +247,7 @@ func (h *Holder) admitAndPerform(j *job, id string) error {
 func (h *Holder) probeTool(j *job) (tool, error) {
 	server := j.lastAttempt().server
 	if server == nil {
-		return tool{}, api.Unavailable("the proxy that received the call has stopped")
+		return tool{}, errReceiverStopped()
 	}
 	t, err := h.fetchTool(h.lifetime, server, j.tool)
 	if rpcErr, ok := errors.AsType[*Error](err); ok && rpcErr.Status != 0 {
@@ -250,7 +260,14 @@ func (h *Holder) probeTool(j *job) (tool, error) {
 	if err != nil {
 		return t, api.Unavailable("the MCP server doesn't answer")
 	}
+	if h.isIdleSession() { // checked last, because the client can connect during the probe
+		return t, errReceiverStopped()
+	}
 	return t, nil
+}
+
+func errReceiverStopped() error {
+	return api.Unavailable("the proxy that received the call has stopped")
 }
 
 // awaitNextPoll sleeps until the next poll is due or the job is woken. It returns false if the holder is closed.
@@ -261,9 +278,9 @@ func (h *Holder) awaitNextPoll(j *job) bool {
 	switch s := j.status(); {
 	case s.lastErr != nil:
 		delay = max(delay, errorRetryDelay)
-	case j.lastAttempt().isWaiting():
+	case j.hasWaiters():
 		delay = heldPollInterval
-	case s.blocksAll() || s.blocksLater() && j.nextSince != nil: // the caller's other jobs wait for this one
+	case s.isBusy() || s.isReady() && j.nextSince != nil: // the caller's other jobs wait for this one
 		delay = idlePollInterval
 	}
 	wait.SleepUnless(h.lifetime, j.wake, delay)
@@ -277,12 +294,47 @@ func (j *job) wakeUp() {
 	}
 }
 
+// setAttempt records a client's call. The call acknowledges the blockers that were reported before it arrived.
 func (j *job) setAttempt(attempt clientAttempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.attempt = attempt
-	j.latest.skipped = false
+	j.waiters = slices.DeleteFunc(j.waiters, func(a clientAttempt) bool { return !a.isWaiting() })
+	j.waiters = append(j.waiters, attempt)
+	j.latest.abandoned = false
+	j.latest.acknowledged = attempt.again
+	if j.reported != "" && attempt.waited.Elapsed() <= j.reportedAt.Elapsed() {
+		j.latest.acknowledged += "," + j.reported
+	}
 	j.wakeUp()
+}
+
+func (j *job) hasWaiters() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.waiters, clientAttempt.isWaiting)
+}
+
+// setBlockers records the job's blockers. If they pause it, the waiting calls get their replies at once.
+func (j *job) setBlockers(blockers []approvals.Review) (paused bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.latest.blockers = blockers
+	paused = j.latest.isPaused()
+	for _, a := range j.waiters {
+		if paused && a.isWaiting() {
+			a.stopWaiting()
+		}
+	}
+	return paused
+}
+
+// setReported records that a reply has named these blockers.
+func (j *job) setReported(blockers []approvals.Review) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.reported = acknowledgmentOf(blockers...)
+	j.reportedAt = wait.Start()
 }
 
 // refreshRequest applies r, which another goroutine has read, and wakes the job, if r shows that the request has been

@@ -6,17 +6,20 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file runs each caller's approved tool calls sequentially, in the order in which they were requested [T1]. A job
-// must hold its caller's turn, an in-process lock, to call a tool. It gets the turn only if no other call is running
-// and no earlier call is due, so a request that is still pending doesn't block later ones.
+// This file decides when an approved tool call starts. takeTurn applies three rules:
+//
+//  1. One caller's approved calls run one at a time, in the order in which they were requested [T1]. A job must hold
+//     its caller's turn, an in-process lock, to call a tool.
+//  2. A call that is queued behind an approved call (queue.go) starts only if that one succeeds, or if the agent calls
+//     again after it was told what happened (pause.go) [T5].
+//  3. Otherwise, a call starts even if nobody is waiting, if necessary in another process (adoption.go) [T6].
 //
 // Processes share no lock. Instead, each has a job for the others' requests too, and derives the same order from their
-// stored statuses. adoption.go decides when such a job may run its call.
+// stored statuses.
 
 // An identity identifies the caller of a request.
 type identity struct {
@@ -27,43 +30,47 @@ func identityOf(r approvals.Review) identity {
 	return identity{identityProvider: r.IdentityProvider, tenant: r.Tenant, principal: r.For}
 }
 
-// isDue reports whether a request is approved and its tool hasn't been called. That includes an operation whose owner
-// released it without a call, which has the status Admitted and a reason.
-func isDue(r approvals.Review) bool {
-	return r.Status == rules.RequestApproved || statusOf(r) == driver.Admitted && r.Reason != ""
+// isReady reports whether the job only awaits its turn, so that later jobs must wait for it. Behind a job that is due
+// but not ready, they are paused instead, because they could otherwise wait until its grant expires.
+func (s jobStatus) isReady() bool {
+	return isDue(s.request) && !s.abandoned && !s.isPaused() && s.canProgress()
 }
 
-// isRunning reports whether a process has started a request's operation, and hasn't reported on it. If that process has
-// crashed, this remains true until the lease expires.
-func isRunning(r approvals.Review) bool {
-	return statusOf(r) == driver.Admitted && r.Reason == ""
-}
-
-// blocksLater reports whether the job is due, so that later jobs must wait for it. A job that can't run in this process
-// doesn't block, because it would hold up the others until it expired.
-func (s jobStatus) blocksLater() bool {
-	return isDue(s.request) && !s.skipped && s.canProgress()
-}
-
-// blocksAll reports whether the job's tool is running, so that earlier jobs must wait for it too.
-func (s jobStatus) blocksAll() bool {
-	return s.overdue || isRunning(s.request) && !s.awaitingInput && s.canProgress()
+// isBusy reports whether the job's tool is running, so that all other jobs must wait for it. A tool that awaits the
+// user's answer pauses them instead, because the client may have dropped the question.
+func (s jobStatus) isBusy() bool {
+	return !s.awaitingInput && (s.overdue || isRunning(s.request) && s.canProgress())
 }
 
 func (s jobStatus) canProgress() bool {
 	return s.lastErr == nil || rules.IsTemporary(s.lastErr) || rules.IsSetupError(s.lastErr)
 }
 
-// isBlocked reports whether j must wait for another job in its caller's queue, judging by their last known statuses.
-func isBlocked(j *job, queue []*job) bool {
-	position := slices.Index(queue, j)
-	for i, other := range queue {
+// findAwaited returns a request that j must wait for, or nil. jobs are its caller's, in order. A request's status comes
+// from q if it is there, and otherwise from its job's last poll.
+func findAwaited(j *job, jobs []*job, q queue) (awaited *approvals.Review) {
+	position := slices.Index(jobs, j)
+	for i, other := range jobs {
 		s := other.status()
-		if i != position && s.blocksAll() || i < position && s.blocksLater() {
-			return true
+		if r, found := q[other.operation]; found {
+			s.request = r
+		}
+		switch {
+		case i != position && s.isBusy():
+			return new(s.request)
+		case i < position && awaited == nil && s.isReady():
+			awaited = new(s.request)
 		}
 	}
-	return false
+	return awaited
+}
+
+// awaitedBy returns the request that j waits for, or nil if there is none or j isn't due.
+func (h *Holder) awaitedBy(j *job) *approvals.Review {
+	if !isDue(j.status().request) {
+		return nil
+	}
+	return findAwaited(j, h.jobsOf(j.caller), nil)
 }
 
 // jobsOf returns a caller's jobs, oldest request first.
@@ -93,6 +100,9 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	if isRunning(j.status().request) {
 		return h.claimTurn(j), nil
 	}
+	if h.isIdleSession() {
+		return false, nil
+	}
 	next, err := h.isNext(j)
 	if !next {
 		j.nextSince = nil
@@ -101,38 +111,35 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	if j.nextSince == nil {
 		j.nextSince = new(wait.Start())
 	}
-	if j.lastAttempt().waiting == nil {
-		if adopt, err := h.mayAdopt(j); !adopt {
-			return false, err
-		}
-	}
-	return h.claimTurn(j), nil
+	return h.mayRunHere(j) && h.claimTurn(j), nil
 }
 
-// isNext reports whether no other call blocks j. Jobs poll independently, and another process may have received a call
-// since the last scan, so isNext consults the store before it returns true.
+// isNext reports whether the first two rules let j start. Jobs poll independently, and another process may have
+// received a call since the last scan, so isNext consults the store before it returns true.
 func (h *Holder) isNext(j *job) (bool, error) {
-	if isBlocked(j, h.jobsOf(j.caller)) {
+	if h.staysPaused(j) {
 		return false, nil
 	}
-	read, err := h.scanCaller(j)
+	if findAwaited(j, h.jobsOf(j.caller), nil) != nil {
+		j.setBlockers(nil)
+		return false, nil
+	}
+	q, err := h.scanQueue(j)
 	if err != nil {
 		return false, err
 	}
-	queue := h.jobsOf(j.caller)
-	for _, other := range queue {
-		r, found := read[other.operation]
-		if !found && other != j && other.status().request.Status == rules.RequestWaiting {
-			r, err = h.backend.Review(h.lifetime, other.operation, other.from.Caller)
-			if err != nil && !isNotFound(err) {
-				return false, err
-			}
-		}
-		if other != j {
-			other.refreshRequest(r)
-		}
+	call := j.status().request
+	current, found := q[j.operation]
+	hasChanged := found && current.Status != call.Status // for example, another process has started it
+	if hasChanged || findAwaited(j, h.jobsOf(j.caller), q) != nil {
+		j.setBlockers(nil)
+		return false, nil
 	}
-	return !isBlocked(j, queue), nil
+	if paused := j.setBlockers(q.blockersOf(call)); paused {
+		h.endTurn(j)
+		return false, nil
+	}
+	return true, nil
 }
 
 // claimTurn gives j its caller's turn, regardless of order. It returns false if the turn is taken.
@@ -164,7 +171,7 @@ func (h *Holder) endTurn(j *job) {
 	}
 	h.mu.Unlock()
 	for _, next := range h.jobsOf(j.caller) {
-		if !next.status().blocksLater() {
+		if !next.status().isReady() {
 			continue
 		}
 		if next != j {

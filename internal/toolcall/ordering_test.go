@@ -97,7 +97,7 @@ func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
 	})
 }
 
-func TestCallThatCannotRunBlocksNoOtherCall(t *testing.T) { // [T1]
+func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 	question := jsontext.Value(`{"resultType":"input_required","inputRequests":{"q":{}}}`)
 	for name, first := range map[string]func(w *world, id string){
 		"it waits":    func(*world, string) {},
@@ -119,9 +119,13 @@ func TestCallThatCannotRunBlocksNoOtherCall(t *testing.T) { // [T1]
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
-				first(w, w.call("waiting", "write", `{"n":1}`).id)
+				id := w.call("waiting", "write", `{"n":1}`).id
+				first(w, id)
 				w.pass(5 * time.Second)
 				w.behave(nil)
+				if strings.HasPrefix(name, "its tool") { // the first call is approved and hasn't ended
+					w.has(w.call("approved", "credit", `{"amount":1}`).text, id)
+				}
 				w.call("succeeded", "credit", `{"amount":1}`)
 			})
 		})

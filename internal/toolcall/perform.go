@@ -56,9 +56,7 @@ func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) 
 			return err
 		},
 		Call: func(_ context.Context, limit time.Duration) api.Outcome {
-			ctx, cancel := context.WithTimeout(running, limit)
-			defer cancel()
-			res = h.callTool(ctx, running, j, task, described)
+			res = h.callWithin(running, limit, j, task, described)
 			// Cache the response first, because a client's call can see the outcome as soon as the store has it.
 			h.cacheResponse(j, res)
 			return h.outcomeOf(j, task, res)
@@ -69,7 +67,7 @@ func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) 
 	}
 	if overdue, ok := errors.AsType[*overdueError](res.err); ok {
 		defer context.AfterFunc(h.lifetime, endCall)()
-		res = h.awaitOverdue(j, task, res, overdue)
+		res = h.awaitOverdue(j, task, overdue)
 	}
 	if late, ok := errors.AsType[*Late](res.err); ok {
 		h.goroutines.Go(func() { h.awaitLateResponse(j, task, late) })
@@ -180,10 +178,10 @@ func (j *job) approvedDetails(t api.Task) details {
 }
 
 // callTool calls the tool with the stored, approved arguments. It fetches the result of a tool that must run as an MCP
-// task, and relays the tool's questions to the client. running is like ctx, but has no timeout.
-func (h *Holder) callTool(ctx, running context.Context, j *job, task api.Task, described tool) (res callResult) {
+// task, and relays the tool's questions to the client.
+func (h *Holder) callTool(ctx context.Context, j *job, task api.Task, described tool) (res callResult) {
 	attempt, approved := j.lastAttempt(), j.approvedDetails(task)
-	server := h.toolServer(running, j)
+	server := attempt.server
 	params := Object{
 		"name":      JSON(approved.Tool),
 		"arguments": approved.Arguments,
@@ -196,6 +194,9 @@ func (h *Holder) callTool(ctx, running context.Context, j *job, task api.Task, d
 	if id := Members(Members(res.result)["task"])["taskId"]; id != nil && described.needsTask {
 		res = callResult{continued: true, task: true}
 		res.result, res.err = server(ctx, "tasks/result", Object{"taskId": id})
+		if res.err != nil && j.isCanceled() {
+			h.cancelTask(server, id)
+		}
 	}
 	for res.err == nil && asksForInput(Members(res.result)) {
 		question := Members(res.result)
@@ -204,7 +205,7 @@ func (h *Holder) callTool(ctx, running context.Context, j *job, task api.Task, d
 			break
 		}
 		attempt = j.lastAttempt()
-		server = h.toolServer(running, j)
+		server = attempt.server
 		params["_meta"] = attempt.buildMeta(task, approved.Meta)
 		res.result, res.err = server(ctx, "tools/call", params)
 	}
@@ -216,7 +217,7 @@ func asksForInput(result Object) bool {
 }
 
 // relayQuestion sends a tool's question to the client, and adds the answer to params. It releases the job's turn while
-// it waits, so that the caller's other calls can run.
+// it waits, so that a question that the client has dropped doesn't block the caller's other calls forever.
 func (h *Holder) relayQuestion(ctx context.Context, j *job, question, params Object) error {
 	params["requestState"] = question["requestState"]
 	ctx, cancel := context.WithCancel(ctx)

@@ -71,8 +71,9 @@ func (h *Holder) buildErrorReply(err error) agentReply {
 type replyInput struct {
 	jobStatus
 	toolResponse
-	toolErrored bool  // the outcome is unknown only because the tool returned an error
-	rerunErr    error // why the call couldn't become a new request, or nil
+	awaited     *approvals.Review // the request that this one waits for, or nil
+	toolErrored bool              // the outcome is unknown only because the tool returned an error
+	rerunErr    error             // why the call couldn't become a new request, or nil
 }
 
 func (h *Holder) buildReply(input replyInput) agentReply {
@@ -83,6 +84,10 @@ func (h *Holder) buildReply(input replyInput) agentReply {
 	switch status := statusOf(input.request); {
 	case status == driver.Succeeded:
 		a = h.buildSuccessReply(input)
+	case input.isPaused():
+		a.note = describePaused(input.jobStatus)
+	case input.awaited != nil && isDue(input.request):
+		a.note = h.describeQueued(input.request, *input.awaited)
 	case input.isUnfinished():
 		a.note = h.describePending(input.request)
 	default:
@@ -140,6 +145,17 @@ func (h *Holder) describePending(r approvals.Review) string {
 		r.ID, h.directionsForUser("approve or deny", "requests", r), callAgain, warningOf(r))
 }
 
+// describeQueued returns the note for an approved call that waits for its turn.
+func (h *Holder) describeQueued(r, awaited approvals.Review) string {
+	note := fmt.Sprintf("not done yet. The request %s is approved, and is queued behind %s. %s",
+		r.ID, describeBlockers(awaited), callAgain)
+	if isOverdue(awaited) {
+		note += " If the other call hangs, resolving it stops it. " +
+			h.directionsForUser("resolve", "operations", awaited)
+	}
+	return note
+}
+
 // describeUnsuccessful returns the note for a request that has ended without a known success.
 func (h *Holder) describeUnsuccessful(input replyInput) string {
 	switch r := input.request; {
@@ -171,9 +187,13 @@ func (h *Holder) describeUnsuccessful(input replyInput) string {
 
 // progressOf returns the params of a held call's progress notification. Hosts show its message to the user, not to the
 // model.
-func (h *Holder) progressOf(r approvals.Review) Object {
+func (h *Holder) progressOf(j *job) Object {
+	r := j.status().request
+	awaited := h.awaitedBy(j)
 	text := fmt.Sprintf("Pawl: the request %s waits for approval", r.ID)
 	switch o := h.options; {
+	case awaited != nil:
+		text = fmt.Sprintf("Pawl: the request %s is approved, and is queued behind %s", r.ID, awaited.ID)
 	case r.Status != rules.RequestWaiting:
 		text = fmt.Sprintf("Pawl: the request %s is approved", r.ID)
 	case o.Console != "":

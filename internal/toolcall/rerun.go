@@ -73,10 +73,10 @@ func (h *Holder) successorOf(
 	}
 	delivered, age := h.deliveryOf(r, state)
 	tooOld := r.Status == rules.RequestExpired || delivered && age >= h.options.RepeatWithin
-	if !unknown && (call.rerunOf == r.ID || tooOld) {
+	if !unknown && (call.again == r.ID || tooOld) {
 		return h.planRerun(ctx, call.action, r)
 	}
-	superseded = call.rerunOf == r.ID
+	superseded = call.again == r.ID
 	if !superseded {
 		superseded, err = h.hasSuccessor(ctx, call.action, r, number)
 	}

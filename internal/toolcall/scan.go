@@ -2,6 +2,7 @@ package toolcall
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -38,6 +39,7 @@ func (h *Holder) runScanLoop() {
 		if err == nil {
 			complete = true
 			backoff.Reset()
+			h.pruneUnsuccessful()
 		} else {
 			delay = backoff.Next()
 		}
@@ -96,39 +98,78 @@ func (h *Holder) scan(ctx context.Context) error {
 	return nil
 }
 
-// callerScanPageSize is small, because scanCaller runs before every tool call.
-const callerScanPageSize = 20
-
-// scanCaller passes the newest requests of j's caller to adoptRequest, and returns them by operation ID. Calls run in
-// order, so it stops at the first page that ends with a finished request. The periodic scan finds any older ones.
-func (h *Holder) scanCaller(j *job) (map[string]approvals.Review, error) {
-	read := map[string]approvals.Review{}
-	f := approvals.Filter{Kinds: h.options.kinds(), For: j.caller.principal, Limit: callerScanPageSize}
-	for {
-		page, err := h.backend.Reviews(h.lifetime, f, nil)
-		if driver.ClassOf(err) == driver.ErrInvalid && f.For != "" { // an older server lacks this filter
-			f.For = ""
+// scanQueue returns the current state of the requests that can keep j from starting, and starts any missing jobs.
+func (h *Holder) scanQueue(j *job) (queue, error) {
+	call := j.status().request
+	q, err := readQueue(h.lifetime, h.backend.Reviews, nil, call, h.options.kinds())
+	if err != nil {
+		return nil, err
+	}
+	// A request that was pending for a long time may no longer be among the newest.
+	for _, known := range h.knownRequests(j.caller) {
+		_, found := q[known.OperationID]
+		if found || !inProgress(known) && !q.blocks(known, call) {
+			continue
+		}
+		r, err := h.backend.Review(h.lifetime, known.OperationID, j.from.Caller)
+		if isNotFound(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		finished := false
-		for _, r := range page.Approvals {
-			finished = !inProgress(r)
-			if identityOf(r) != j.caller {
-				continue
-			}
-			read[r.OperationID] = r
-			if (!finished || isOverdue(r)) && h.jobOf(r.OperationID) == nil {
-				h.adoptRequest(r)
-			}
-		}
-		if finished || page.Next == "" {
-			return read, nil
-		}
-		f.Cursor = page.Next
+		q[r.OperationID] = r
 	}
+	for operation, r := range q {
+		switch other := h.jobOf(operation); {
+		case other == nil && inProgress(r):
+			h.adoptRequest(r)
+		case other != nil && other != j:
+			other.refreshRequest(r)
+		}
+	}
+	return q, nil
+}
+
+// knownRequests returns the last known state of a caller's requests that are in progress or were unsuccessful.
+func (h *Holder) knownRequests(caller identity) (known []approvals.Review) {
+	for _, j := range h.jobsOf(caller) {
+		known = append(known, j.status().request)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, r := range h.unsuccessful {
+		if identityOf(r) == caller {
+			known = append(known, r)
+		}
+	}
+	return known
+}
+
+// recordIfUnsuccessful remembers an approved call that has ended without a success, and so has no job anymore.
+func (h *Holder) recordIfUnsuccessful(r approvals.Review) {
+	if inProgress(r) || !wasApproved(r) || statusOf(r) == driver.Succeeded {
+		return
+	}
+	r.Details = nil // they can be large
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.unsuccessful[r.OperationID] = r
+}
+
+// pruneUnsuccessful forgets the calls that ended before any request in progress was made. Call it after a scan.
+func (h *Holder) pruneUnsuccessful() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	oldest := h.scannedUpTo.Add(-scanInterval)
+	for _, j := range h.jobs {
+		if askedAt := j.status().request.AskedAt; askedAt.Before(oldest) {
+			oldest = askedAt
+		}
+	}
+	maps.DeleteFunc(h.unsuccessful, func(_ string, r approvals.Review) bool {
+		return !isOverdue(r) && endOf(r).Before(oldest)
+	})
 }
 
 // adoptRequest starts a job for r if it is in progress, and this holder would have created an identical request. The
@@ -158,7 +199,7 @@ func (h *Holder) adoptRequest(r approvals.Review) {
 		case err != nil:
 		case a.name == name:
 			h.recordNumber(name, number)
-			h.recordIfOverdue(r)
+			h.recordIfUnsuccessful(r)
 			var attempt clientAttempt
 			if hasOrigin(r, h.options.Origin) && !matchesAny(a.tool, h.options.Refused...) {
 				attempt.server = h.server

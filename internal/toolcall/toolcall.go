@@ -11,6 +11,8 @@
 //   - A retry is an identical call that maps to an existing approval request. A rerun is one that creates a new
 //     request.
 //   - A job is the goroutine that polls one approval request, and calls the tool after the approval.
+//   - A call's blockers are the approved calls that it is queued behind and that haven't succeeded. It is paused if it
+//     needs the agent's acknowledgment to start without them. ordering.go has the rules.
 //   - A call is overdue if its tool was left running at the timeout, as Options.ForwardCancel requires.
 //   - An exempt tool ("free" in the API) needs no approval, and its calls aren't recorded.
 //   - A host is an application that runs an agent and acts as its MCP client.
@@ -19,6 +21,7 @@ package toolcall
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -111,17 +114,20 @@ type Holder struct {
 
 	deliveries deliveryTracker
 
+	hasOwnClient    atomic.Bool // see ClientConnected
+	hasReceivedCall atomic.Bool
+
 	mu              sync.Mutex
-	initialScanErr  error                     // the latest scan's error, until a scan has succeeded
-	scannedUpTo     time.Time                 // creation time of the newest request in the last scan
-	tools           map[string]tool           // cache of the server's tool list, by name
-	jobs            map[string]*job           // by operation ID
-	jobsStarted     int                       // source of job.sequence
-	running         map[identity]*job         // for each caller, the one job that may call a tool now
-	overdueCalls    map[string]identity       // the callers of overdue calls, by operation ID
-	lateCalls       []*context.CancelFunc     // ends the wait for each canceled call's response, oldest first
-	highestNumber   map[string]int            // by action name; only for actions with several requests
-	foreignRequests map[string]foreignRequest // identical calls from other directories, by action name
+	initialScanErr  error                       // the latest scan's error, until a scan has succeeded
+	scannedUpTo     time.Time                   // creation time of the newest request in the last scan
+	tools           map[string]tool             // cache of the server's tool list, by name
+	jobs            map[string]*job             // by operation ID
+	jobsStarted     int                         // source of job.sequence
+	running         map[identity]*job           // for each caller, the one job that may call a tool now
+	unsuccessful    map[string]approvals.Review // ended calls that others may be queued behind, by operation ID
+	lateCalls       []*context.CancelFunc       // ends the wait for each canceled call's response, oldest first
+	highestNumber   map[string]int              // by action name; only for actions with several requests
+	foreignRequests map[string]foreignRequest   // identical calls from other directories, by action name
 }
 
 // New returns a holder, or ErrMisconfigured if an option is invalid. Call [Holder.Start] next.
@@ -137,7 +143,7 @@ func New(ctx context.Context, b Backend, o Options) (*Holder, error) {
 		tools:           map[string]tool{},
 		jobs:            map[string]*job{},
 		running:         map[identity]*job{},
-		overdueCalls:    map[string]identity{},
+		unsuccessful:    map[string]approvals.Review{},
 		highestNumber:   map[string]int{},
 		foreignRequests: map[string]foreignRequest{},
 	}

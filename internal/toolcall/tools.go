@@ -21,7 +21,8 @@ type tool struct {
 }
 
 // againArgument is the extra tool argument with which an agent requests a rerun of an identical call. Its value is the
-// earlier request's ID, so that retrying the rerun doesn't create a third request.
+// earlier request's ID, so that retrying the rerun doesn't create a third request. For a paused call, its value is an
+// acknowledgment token.
 const againArgument = "pawl_again"
 
 // Limits on reading a server's tool list.

@@ -169,6 +169,7 @@ func reviewRows(r approvals.Review) Table {
 	r.Agent = ""
 	r.Directory = ""
 	r.ExitedAt = time.Time{}
+	r.EndedAt = time.Time{}
 	return Fields(r)
 }
 

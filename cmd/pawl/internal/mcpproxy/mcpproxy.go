@@ -141,6 +141,7 @@ func (c *stdioClient) handleLine(s *session, line []byte) bool {
 	case err != nil:
 		return c.write(errorResponse(m.ID, err))
 	}
+	s.link.holder.ClientConnected()
 	c.mu.Lock()
 	closed := c.closed
 	if !closed && m.isRequest() {

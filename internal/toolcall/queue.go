@@ -1,0 +1,154 @@
+package toolcall
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file determines which calls an approved call is queued behind [T5]. It uses only stored statuses and the store's
+// timestamps, so that every process reaches the same result.
+
+// A queue contains requests of one caller to one MCP server, by operation ID.
+type queue map[string]approvals.Review
+
+// A Lister lists approval requests, like [Backend.Reviews].
+type Lister func(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error)
+
+// The limits of readQueue. Pages are small, because it runs before every tool call.
+const (
+	queuePageSize = 20
+	maxQueuePages = 50
+	queueLookback = 10 // the finished requests to read that are older than the call
+)
+
+// readQueue returns the newest requests that have the same caller and server as call, and one of the given kinds.
+func readQueue(
+	ctx context.Context, list Lister, reader *api.Caller, call approvals.Review, kinds []string,
+) (queue, error) {
+	q := queue{}
+	server := serverOf(call)
+	f := approvals.Filter{Kinds: kinds, For: call.For, Limit: queuePageSize}
+	finished := 0
+	for range maxQueuePages {
+		page, err := list(ctx, f, reader)
+		if driver.ClassOf(err) == driver.ErrInvalid && f.For != "" { // an older server lacks this filter
+			f.For = ""
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page.Approvals {
+			if !inProgress(r) && r.AskedAt.Before(call.AskedAt) && !endOf(r).After(call.AskedAt) {
+				finished++
+			}
+			if identityOf(r) == identityOf(call) && rules.IsToolKind(r.Kind) && serverOf(r) == server {
+				q[r.OperationID] = r
+			}
+		}
+		if finished >= queueLookback || page.Next == "" {
+			break
+		}
+		f.Cursor = page.Next
+	}
+	return q, nil
+}
+
+func serverOf(r approvals.Review) string { return Read[details](r.Details).Server }
+
+// blockersOf returns the approved calls that call is queued behind and that haven't succeeded, oldest first.
+func (q queue) blockersOf(call approvals.Review) []approvals.Review {
+	all := slices.SortedFunc(maps.Values(q), func(a, b approvals.Review) int { return a.AskedAt.Compare(b.AskedAt) })
+	return slices.DeleteFunc(all, func(r approvals.Review) bool { return !q.blocks(r, call) })
+}
+
+// blocks reports whether call, whose tool hasn't been called, is queued behind r, and r hasn't succeeded.
+func (q queue) blocks(r, call approvals.Review) bool {
+	switch {
+	case r.OperationID == call.OperationID || !wasApproved(r) || statusOf(r) == driver.Succeeded:
+		return false
+	case r.ID == call.After: // the agent has requested this rerun in response to r's outcome
+		return false
+	case !hasStarted(r) && !r.AskedAt.Before(call.AskedAt):
+		return false
+	case r.AskedAt.After(call.AskedAt): // r started first, for example because it was approved first
+		return !endedBefore(r, approvedAt(call))
+	}
+	return !endedBefore(r, call.AskedAt) && !q.wasOvertaken(r, call.AskedAt)
+}
+
+// wasOvertaken reports whether a call that r had blocked in its current state was run to its end before t. That proves
+// that the agent has chosen to continue without r. Otherwise, an abandoned request would block every new call.
+func (q queue) wasOvertaken(r approvals.Review, t time.Time) bool {
+	if hasStarted(r) && inProgress(r) { // no timestamp shows since when it has been in this state
+		return false
+	}
+	since := cmp.Or(r.EndedAt, approvedAt(r))
+	for _, later := range q {
+		ranBefore := hasStarted(later) && !inProgress(later) && cmp.Or(endOf(later), later.AskedAt).Before(t)
+		if ranBefore && later.AskedAt.After(since) {
+			return true
+		}
+	}
+	return false
+}
+
+// isDue reports whether a request is approved and its tool hasn't been called. That includes an operation whose owner
+// released it without a call, which has the status Admitted and a reason.
+func isDue(r approvals.Review) bool {
+	return r.Status == rules.RequestApproved || statusOf(r) == driver.Admitted && r.Reason != ""
+}
+
+// hasStarted reports whether a request's tool may have been called.
+func hasStarted(r approvals.Review) bool { return statusOf(r) != 0 && !isDue(r) }
+
+// isRunning reports whether a process has started a request's operation, and hasn't reported on it. If that process has
+// crashed, this remains true until the lease expires.
+func isRunning(r approvals.Review) bool {
+	return statusOf(r) == driver.Admitted && r.Reason == ""
+}
+
+// isOverdue reports whether a tool was left running at its timeout, and no outcome has been recorded since. Only the
+// process that called the tool knows whether it is still running.
+func isOverdue(r approvals.Review) bool {
+	return statusOf(r) == driver.NeedsReconciliation && r.Reason == rules.ToolOverdue
+}
+
+// wasApproved reports whether a request got all of its approvals, even if its grant then expired or was revoked.
+func wasApproved(r approvals.Review) bool {
+	if r.Status == rules.RequestExpired || r.Status == rules.RequestWithdrawn {
+		return len(r.Approved) >= r.People
+	}
+	return r.Status != rules.RequestWaiting && r.Status != rules.RequestDenied
+}
+
+// approvedAt returns when an approved request got its last approval, or was auto-approved.
+func approvedAt(r approvals.Review) time.Time {
+	for _, e := range slices.Backward(r.SinceAsked()) {
+		if e.Outcome == rules.EntryYes {
+			return e.At
+		}
+	}
+	return r.AskedAt
+}
+
+// endOf returns when a request stopped being in progress, or zero if an older server doesn't report that.
+func endOf(r approvals.Review) time.Time {
+	if statusOf(r) == 0 && len(r.Events) > 0 {
+		return r.Events[len(r.Events)-1].At
+	}
+	return cmp.Or(r.EndedAt, r.SettledAt)
+}
+
+// endedBefore reports whether a request is known to have ended before t.
+func endedBefore(r approvals.Review, t time.Time) bool {
+	return !inProgress(r) && !isOverdue(r) && !endOf(r).IsZero() && endOf(r).Before(t)
+}
