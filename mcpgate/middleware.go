@@ -37,7 +37,7 @@ func installMiddleware(ctx context.Context, server *mcp.Server, b toolcall.Backe
 		m.next = next
 		return m.handle
 	})
-	server.AddSendingMiddleware(mergeProgress)
+	server.AddSendingMiddleware(mergeProgress, recordAnswers)
 	holder.Start(m.sendWithoutClient)
 	return holder, nil
 }
@@ -122,14 +122,30 @@ func mergeProgress(next mcp.MethodHandler) mcp.MethodHandler {
 	}
 }
 
-// A valuesContext combines one context's cancellation with another's values. A tool that runs after its request has
+// recordAnswers is sending middleware that shows the holder how the user answered a handler's question.
+func recordAnswers(next mcp.MethodHandler) mcp.MethodHandler {
+	return func(ctx context.Context, method string, r mcp.Request) (mcp.Result, error) {
+		result, err := next(ctx, method, r)
+		if answer, _ := result.(*mcp.ElicitResult); answer != nil {
+			toolcall.RecordAnswer(ctx, toolcall.JSON(map[string]string{"action": answer.Action}))
+		}
+		return result, err
+	}
+}
+
+// A valuesContext adds another context's values to a context. A tool that runs after its request has
 // ended can then still see what other middleware added to the request's context.
 type valuesContext struct {
 	context.Context
 	values context.Context
 }
 
-func (c valuesContext) Value(key any) any { return c.values.Value(key) }
+func (c valuesContext) Value(key any) any {
+	if value := c.values.Value(key); value != nil {
+		return value
+	}
+	return c.Context.Value(key)
+}
 
 func (m *middleware) callerOf(r *mcp.CallToolRequest) api.From {
 	var c pawl.Caller

@@ -52,6 +52,7 @@ const (
 	ToolError       = "the tool answered with an error: "
 	ToolServerError = "the MCP server answered with an error: "
 	ToolQuestion    = "the tool answered with a question, and the client didn't answer that in time"
+	ToolDeclined    = "the user declined or dismissed the tool's question, and the tool responded: "
 )
 
 // ApprovedAgain returns the prefix of the reason of a tool call that was recorded as failed because a later request for

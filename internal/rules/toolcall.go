@@ -30,7 +30,8 @@ func ToolAnswered(op driver.Operation) bool {
 func IsToolAnswer(reason string) bool {
 	return strings.HasPrefix(reason, ToolError) ||
 		strings.HasPrefix(reason, ToolServerError) ||
-		strings.HasPrefix(reason, ToolQuestion)
+		strings.HasPrefix(reason, ToolQuestion) ||
+		strings.HasPrefix(reason, ToolDeclined)
 }
 
 // OrderedDetails returns a tool call's details as canonical JSON, but with the field order of the original JSON

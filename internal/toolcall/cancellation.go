@@ -128,7 +128,7 @@ func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
 	defer cancel()
 	result, err := late.Wait(ctx)
 	res := callResult{result: result, err: err}
-	out := h.classifyResult(j.tool, true, res)
+	out := h.classifyResult(j, true, res)
 	if out.Status != api.Succeeded {
 		return
 	}

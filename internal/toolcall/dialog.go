@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -16,11 +17,26 @@ import (
 // requestState, and acceptAnswer unblocks askClient. A question stays pending until it is answered, because a client
 // can drop it.
 type dialog struct {
+	declined atomic.Bool // the user has declined or dismissed one of the tool's questions
+
 	mu       sync.Mutex
 	states   []string       // the requestState of each question so far
 	question jsontext.Value // the pending question, or nil
 	answer   chan Object    // receives the answer to the pending question
 	next     chan struct{}  // closed when the next question is published
+}
+
+// dialogKey is the key of a job's *dialog in the context of its tool call.
+type dialogKey struct{}
+
+// RecordAnswer notes the client's response to a question from a tool. ctx is the context in which a [Server] received
+// the tool call. A Server must call it for the questions that it relays itself, as before MCP 2026-07-28.
+func RecordAnswer(ctx context.Context, response jsontext.Value) {
+	d, isHeld := ctx.Value(dialogKey{}).(*dialog)
+	action := Read[string](Members(response)["action"])
+	if isHeld && (action == "decline" || action == "cancel") {
+		d.declined.Store(true)
+	}
 }
 
 // askClient publishes a question, and returns the params of the call that answers it, or errNoAnswer if ctx ends. It

@@ -42,7 +42,7 @@ func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) 
 		s.lastErr = nil
 		s.started = true
 	})
-	running, endCall := context.WithCancel(j.uncanceled)
+	running, endCall := context.WithCancel(context.WithValue(j.uncanceled, dialogKey{}, &j.dialog))
 	defer endCall()
 	var described tool
 	var res callResult
@@ -99,6 +99,9 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 	if errors.Is(res.err, ErrNotSent) && !res.continued {
 		return
 	}
+	if j.dialog.declined.Load() && isResult(Members(res.result)) {
+		res.result = withField(res.result, "isError", JSON(true))
+	}
 	rpcErr, _ := errors.AsType[*Error](res.err)
 	h.deliveries.saveResponse(j.operation, j.caller, toolResponse{ranHere: true, result: res.result, rpcError: rpcErr})
 }
@@ -110,21 +113,21 @@ func (h *Holder) outcomeOf(j *job, task api.Task, res callResult) api.Outcome {
 	if _, overdue := errors.AsType[*overdueError](res.err); overdue {
 		return newOutcome(api.NeedsReconciliation, rules.ToolOverdue)
 	}
-	out := h.classifyResult(j.tool, task.Task.MayHaveBeenCalled, res)
+	out := h.classifyResult(j, task.Task.MayHaveBeenCalled, res)
 	if j.isCanceled() && out.Status != api.Succeeded {
 		return newOutcome(api.NeedsReconciliation, canceledReason)
 	}
 	return out
 }
 
-// classifyResult returns the outcome that a call of the named tool proves. A tool can take effect and then return an
+// classifyResult returns the outcome that a call of j's tool proves. A tool can take effect and then return an
 // error, so an error counts as a failure only if the tool is in ErrorMeansFailed. calledBefore means that an earlier
 // attempt may have reached the tool, which rules out a definite failure.
-func (h *Holder) classifyResult(name string, calledBefore bool, res callResult) api.Outcome {
+func (h *Holder) classifyResult(j *job, calledBefore bool, res callResult) api.Outcome {
 	members := Members(res.result)
 	rpcErr, isRPCError := errors.AsType[*Error](res.err)
 	failure := api.NeedsReconciliation
-	if matchesAny(name, h.options.ErrorMeansFailed...) && !calledBefore { // [M3]
+	if matchesAny(j.tool, h.options.ErrorMeansFailed...) && !calledBefore { // [M3]
 		failure = api.Failed
 	}
 	switch {
@@ -139,14 +142,18 @@ func (h *Holder) classifyResult(name string, calledBefore bool, res callResult) 
 		return newOutcome(api.NeedsReconciliation, reasonForRPCError(rpcErr))
 	case errors.Is(res.err, errNoAnswer):
 		return newOutcome(api.NeedsReconciliation, rules.ToolQuestion)
-	case res.err != nil && matchesAny(name, h.options.Idempotent...):
+	case res.err != nil && matchesAny(j.tool, h.options.Idempotent...):
 		return newOutcome(api.Unknown, lostResponse)
 	case res.err != nil:
 		return newOutcome(api.NeedsReconciliation, lostResponse)
+	case Read[bool](members["isError"]) && j.dialog.declined.Load():
+		return newOutcome(failure, rules.ToolDeclined+textOf(members))
 	case Read[bool](members["isError"]):
 		return newOutcome(failure, rules.ToolError+textOf(members))
 	case !isResult(members):
 		return newOutcome(api.NeedsReconciliation, "the MCP server answered with something other than a tool's result")
+	case j.dialog.declined.Load(): // the tool may have stopped, or may have continued without the answer
+		return newOutcome(api.NeedsReconciliation, rules.ToolDeclined+textOf(members))
 	}
 	result := strings.ToValidUTF8(string(res.result), "\ufffd")
 	return api.OutcomeOf(rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)})
@@ -232,6 +239,9 @@ func (h *Holder) relayQuestion(ctx context.Context, j *job, question, params Obj
 	}
 	if !h.resumeTurn(ctx, j) {
 		return errNoAnswer
+	}
+	for _, response := range Members(answer["inputResponses"]) {
+		RecordAnswer(ctx, response)
 	}
 	params["inputResponses"] = answer["inputResponses"]
 	maps.DeleteFunc(params, func(_ string, v jsontext.Value) bool { return v == nil })

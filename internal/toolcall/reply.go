@@ -166,6 +166,10 @@ func (h *Holder) describeUnsuccessful(input replyInput) string {
 		return fmt.Sprintf("the request %s was %s, and nothing ran: %q. "+
 			"Don't try to get the same effect in another way. %s",
 			r.ID, r.Status, cmp.Or(r.Reason, "no reason given"), input.rerunHint())
+	case strings.HasPrefix(r.Reason, rules.ToolDeclined) && input.rerunErr == nil &&
+		(input.toolErrored || statusOf(r) == driver.Failed):
+		return fmt.Sprintf("the request %s doesn't count as a success: %q. "+
+			"Call again only if the user wants that. The new call requires human approval.", r.ID, r.Reason)
 	case statusOf(r) == driver.Failed:
 		return fmt.Sprintf("the request %s failed, and nothing happened: %q. "+
 			"Retrying this call returns the same result. %s",

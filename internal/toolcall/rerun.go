@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
@@ -141,10 +142,11 @@ const (
 )
 
 // isOutdated reports whether the same call could have a different effect now than when r ran. That is the case if r's
-// error required the client to do something first, such as signing in, or if another of the caller's tool calls has
-// succeeded since.
+// error required the client to do something first, such as signing in, if the user declined its tool's question, or if
+// another of the caller's tool calls has succeeded since.
 func (h *Holder) isOutdated(ctx context.Context, a action, r approvals.Review) (bool, error) {
-	if statusOf(r) != driver.Succeeded && IsForClient(parseRPCErrorCode(r.Reason)) {
+	neededUser := IsForClient(parseRPCErrorCode(r.Reason)) || strings.HasPrefix(r.Reason, rules.ToolDeclined)
+	if statusOf(r) != driver.Succeeded && neededUser {
 		return true, nil
 	}
 	since := r.SettledAt

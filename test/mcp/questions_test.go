@@ -234,3 +234,15 @@ func TestNewSessionGetsNoAnswerToAnOldQuestion(t *testing.T) {
 		w.lacks(answers.String(), "accept")
 	})
 }
+
+func TestDeclinedQuestionIsNoSuccess(t *testing.T) { // [T2]
+	each(t, allWays, func(w *world) {
+		a := w.agent()
+		for _, action := range []string{"decline", "cancel"} {
+			a.nextAnswer.Store(&action)
+			w.has(a.run("needs_reconciliation", "close_account", `{}`).text, "cr_", "declined or dismissed")
+		}
+		a.run("succeeded", "close_account", `{}`)
+		w.equal("the requests", len(w.requests()), 3)
+	})
+}

@@ -287,6 +287,8 @@ type agent struct {
 	stop    func()
 	heard   notes
 	meta    mcp.Meta // further fields of each call
+
+	nextAnswer atomic.Pointer[string] // to a tool's question; the default is accept
 }
 
 func (w *world) agent() *agent {
@@ -325,6 +327,9 @@ func (a *agent) connect(transport mcp.Transport) *agent {
 		},
 		ToolListChangedHandler: func(context.Context, *mcp.ToolListChangedRequest) { a.heard.add("tools changed") },
 		ElicitationHandler: func(context.Context, *mcp.ElicitRequest) (*mcp.ElicitResult, error) {
+			if action := a.nextAnswer.Swap(nil); action != nil {
+				return &mcp.ElicitResult{Action: *action}, nil
+			}
 			return &mcp.ElicitResult{Action: "accept"}, nil
 		},
 	}).Connect(a.w.Context(), transport, nil)

@@ -45,7 +45,9 @@ type link struct {
 
 // An exchange is a request that awaits the server's response.
 type exchange struct {
-	id, token jsontext.Value  // the sender's own ID and progress token
+	id, token jsontext.Value // the sender's own ID and progress token
+	method    string
+	caller    context.Context // the sender's context
 	sentToken string          // the progress token that the server received
 	reply     func(message)   // receives the server's related messages, and finally the response
 	awaiting  context.Context // ends when the request is completed
@@ -66,7 +68,7 @@ func (l *link) forwardRequest(ctx context.Context, m message, reply func(message
 // ID, and leaves the request pending.
 func (l *link) sendRequest(ctx context.Context, m message, reply func(message), interrupted func(id jsontext.Value)) {
 	meta := m.meta()
-	x := &exchange{id: m.ID, token: meta["progressToken"], reply: reply}
+	x := &exchange{id: m.ID, token: meta["progressToken"], method: m.Method, caller: ctx, reply: reply}
 	l.mu.Lock()
 	if l.lifetime.Err() != nil || ctx.Err() != nil {
 		l.mu.Unlock()
@@ -201,7 +203,7 @@ func (l *link) receive(m message, parseErr error, streamRequestID jsontext.Value
 func (l *link) forwardToClient(m message, streamRequestID jsontext.Value) {
 	switch {
 	case m.isRequest():
-		id, forClient := l.serverRequests.add(m)
+		id, forClient := l.serverRequests.add(m, l.findAskers(streamRequestID)...)
 		if !forClient {
 			l.respondForClient(id, m.Method)
 			return
@@ -215,6 +217,20 @@ func (l *link) forwardToClient(m message, streamRequestID jsontext.Value) {
 	if x, certain := l.findRelatedExchange(m, streamRequestID); certain || !l.onUnsolicited(m) && x != nil {
 		x.reply(m)
 	}
+}
+
+// findAskers returns the contexts of the requests that may have caused a request from the server. Only an HTTP stream
+// identifies one. Otherwise, they are all pending requests, so that a declined question never counts as a success.
+func (l *link) findAskers(streamRequestID jsontext.Value) (askers []context.Context) {
+	if x := l.exchangeOf(streamRequestID); x != nil {
+		return []context.Context{x.caller}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, x := range l.pending {
+		askers = append(askers, x.caller)
+	}
+	return askers
 }
 
 const metaSubscription = toolcall.MetaProtocol + "subscriptionId"
