@@ -256,3 +256,33 @@ func TestListenFollowsTheHTTPRules(t *testing.T) {
 		w.equal("requests", len(w.requests()), 1)
 	})
 }
+
+func TestClientSeesOnlyItsOwnRequestIDs(t *testing.T) {
+	each(t, proxies[:1], func(w *world) {
+		w.useScript(func(m rpc, send func(string)) {
+			if m.Method != "subscriptions/listen" {
+				return
+			}
+			meta := fmt.Sprintf(`"_meta":{"io.modelcontextprotocol/subscriptionId":%s}`, m.ID)
+			notify := func(method, params string) {
+				send(fmt.Sprintf(`{"jsonrpc":"2.0","method":"notifications/%s","params":{%s}}`, method, params))
+			}
+			notifyAll := func() {
+				notify("progress", fmt.Sprintf(`"progressToken":%s`, m.ID))
+				notify("resources/updated", meta)
+				notify("cancelled", fmt.Sprintf(`"requestId":%s,%s`, m.ID, meta))
+			}
+			notifyAll()
+			send(m.answer(result("{" + meta + "}")))
+			notifyAll() // too late, so the client must not get them
+			notify("message", `"data":"the end"`)
+		})
+		p := w.proxy()
+		w.has(p.send(`{"jsonrpc":"2.0","id":"mine","method":"subscriptions/listen","params":{"_meta":`+
+			`{"io.modelcontextprotocol/protocolVersion":"2026-07-28","progressToken":"token"}}}`), `Token":"token"`)
+		w.has(p.line(), "updated", `subscriptionId":"mine"`)
+		w.has(p.line(), `"requestId":"mine"`, `subscriptionId":"mine"`)
+		w.has(p.line(), `"id":"mine"`, `subscriptionId":"mine"`)
+		w.has(p.line(), "the end")
+	})
+}

@@ -38,9 +38,10 @@ type link struct {
 	lifetime context.Context // its cause is the reason for the shutdown
 	stop     context.CancelCauseFunc
 
-	mu      sync.Mutex
-	lastID  int64
-	pending map[int64]*exchange // by the ID that was sent to the server
+	mu             sync.Mutex
+	lastID         int64
+	pending        map[int64]*exchange // by the ID that was sent to the server
+	replacesTokens bool                // progress tokens are the link's IDs
 }
 
 // An exchange is a request that awaits the server's response.
@@ -78,6 +79,7 @@ func (l *link) sendRequest(ctx context.Context, m message, reply func(message), 
 	l.lastID++
 	m.ID = toolcall.JSON(l.lastID)
 	if x.token != nil && meta[toolcall.MetaVersion] != nil { // stateless clients share a link, so tokens could collide
+		l.replacesTokens = true
 		meta["progressToken"] = m.ID
 		m.Params["_meta"] = toolcall.JSON(meta)
 	}
@@ -125,12 +127,18 @@ func (l *link) completeRequest(m message) bool {
 	x := l.pending[number]
 	delete(l.pending, number)
 	l.mu.Unlock()
-	if x != nil {
-		x.release()
-		m.ID = x.id
-		x.reply(m)
+	if x == nil {
+		return false
 	}
-	return x != nil
+	x.release()
+	m.ID = x.id
+	if x.method == methodListen && m.Result.Kind() == '{' {
+		result := toolcall.Members(m.Result)
+		x.restoreSubscriptionID(result)
+		m.Result = toolcall.JSON(result)
+	}
+	x.reply(m)
+	return true
 }
 
 // call sends one of the proxy's own requests, and waits for the response. onRelated receives the server's other
@@ -210,12 +218,39 @@ func (l *link) forwardToClient(m message, streamRequestID jsontext.Value) {
 		}
 		m.ID = id
 	case m.Method == "notifications/cancelled":
-		l.serverRequests.withdraw(m.Params)
+		if !l.serverRequests.withdraw(m.Params) {
+			l.forwardSubscriptionEnd(m)
+			return
+		}
 	case m.Method == "notifications/tools/list_changed":
 		l.holder.Forget()
 	}
-	if x, certain := l.findRelatedExchange(m, streamRequestID); certain || !l.onUnsolicited(m) && x != nil {
+	x, certain := l.findRelatedExchange(m, streamRequestID)
+	if !certain && l.onUnsolicited(m) {
+		return
+	}
+	if x != nil {
 		x.reply(m)
+	}
+}
+
+// forwardSubscriptionEnd forwards the cancellation with which a server ends a client's subscription. It drops one that
+// names anything else, because the client could mistake the link's ID for one of its own.
+func (l *link) forwardSubscriptionEnd(m message) {
+	x := l.exchangeOf(m.Params["requestId"])
+	if x == nil || x.method != methodListen {
+		return
+	}
+	m.Params["requestId"] = x.id
+	x.restoreSubscriptionID(m.Params)
+	x.reply(m)
+}
+
+// restoreSubscriptionID replaces the link's ID with the sender's, in the _meta of a message's params or result.
+func (x *exchange) restoreSubscriptionID(fields toolcall.Object) {
+	if meta := toolcall.Members(fields["_meta"]); meta[metaSubscription] != nil {
+		meta[metaSubscription] = x.id
+		fields["_meta"] = toolcall.JSON(meta)
 	}
 }
 
@@ -233,18 +268,24 @@ func (l *link) findAskers(streamRequestID jsontext.Value) (askers []context.Cont
 	return askers
 }
 
-const metaSubscription = toolcall.MetaProtocol + "subscriptionId"
+// The request that starts a subscription, and the _meta field in which the server's messages repeat that request's ID.
+const (
+	methodListen     = "subscriptions/listen"
+	metaSubscription = toolcall.MetaProtocol + "subscriptionId"
+)
 
 // findRelatedExchange returns the pending request that m refers to by its subscription ID, progress token, or stream,
-// and restores the client's own ID or token in m. Without a match, certain is false, and the result is the newest
-// request or nil.
+// and restores the client's own ID or token in m. If m has the link's ID for a request that has ended, the result
+// is nil and certain. Otherwise, without a match, certain is false, and the result is the newest request or nil.
 func (l *link) findRelatedExchange(m message, streamRequestID jsontext.Value) (_ *exchange, certain bool) {
 	meta, newest := m.meta(), int64(0)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.pending[toolcall.Read[int64](meta[metaSubscription])]; x != nil {
-		meta[metaSubscription] = x.id
-		m.Params["_meta"] = toolcall.JSON(meta)
+	if id := meta[metaSubscription]; id != nil {
+		x := l.pending[toolcall.Read[int64](id)]
+		if x != nil {
+			x.restoreSubscriptionID(m.Params)
+		}
 		return x, true
 	}
 	for number, x := range l.pending {
@@ -253,6 +294,9 @@ func (l *link) findRelatedExchange(m message, streamRequestID jsontext.Value) (_
 			return x, true
 		}
 		newest = max(newest, number)
+	}
+	if l.replacesTokens && m.Params["progressToken"] != nil {
+		return nil, true
 	}
 	if x := l.pending[toolcall.Read[int64](streamRequestID)]; x != nil || m.Params["progressToken"] != nil {
 		return x, x != nil

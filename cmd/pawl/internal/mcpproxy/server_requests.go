@@ -89,7 +89,8 @@ func (reqs *serverRequests) complete(response message) jsontext.Value {
 }
 
 // withdraw removes the request that the server canceled, and puts its client-side ID into the notification's params.
-func (reqs *serverRequests) withdraw(params toolcall.Object) {
+// It returns false if there is no such request.
+func (reqs *serverRequests) withdraw(params toolcall.Object) bool {
 	reqs.mu.Lock()
 	defer reqs.mu.Unlock()
 	i := slices.IndexFunc(reqs.open, func(req serverRequest) bool {
@@ -99,6 +100,7 @@ func (reqs *serverRequests) withdraw(params toolcall.Object) {
 		params["requestId"] = reqs.open[i].id
 		reqs.open = slices.Delete(reqs.open, i, i+1)
 	}
+	return i >= 0
 }
 
 // expire records that the server's session has expired, so that responses to its open requests are discarded.
