@@ -12,9 +12,10 @@ import (
 
 // Field names in _meta, the metadata object of MCP requests and results.
 const (
-	MetaProtocol  = "io.modelcontextprotocol/"       // prefix of the names that MCP defines
-	MetaVersion   = MetaProtocol + "protocolVersion" // sent only by stateless clients, which skip initialize
-	MetaOperation = "pawl/operationId"
+	MetaProtocol     = "io.modelcontextprotocol/"       // prefix of the names that MCP defines
+	MetaVersion      = MetaProtocol + "protocolVersion" // sent only by stateless clients, which skip initialize
+	MetaCapabilities = MetaProtocol + "clientCapabilities"
+	MetaOperation    = "pawl/operationId"
 )
 
 // isProtocolMeta reports whether MCP defines this _meta field.
@@ -49,8 +50,8 @@ func (a clientAttempt) buildMeta(t api.Task, approved Object) jsontext.Value {
 		switch name {
 		case MetaVersion, MetaProtocol + "clientInfo", MetaProtocol + "logLevel", "traceparent", "tracestate":
 			meta[name] = value
-		case MetaProtocol + "clientCapabilities":
-			meta[name] = withoutTasks(Members(value))
+		case MetaCapabilities:
+			meta[name] = WithoutTasks(Members(value))
 		case "progressToken":
 			if a.isWaiting() {
 				meta[name] = value
@@ -60,9 +61,9 @@ func (a clientAttempt) buildMeta(t api.Task, approved Object) jsontext.Value {
 	return JSON(meta)
 }
 
-// withoutTasks removes the tasks extension from a client's capabilities. Otherwise, the server could respond with an
+// WithoutTasks removes the tasks extension from a client's capabilities. Otherwise, the server could respond with an
 // asynchronous task, whose outcome only the client would see.
-func withoutTasks(capabilities Object) jsontext.Value {
+func WithoutTasks(capabilities Object) jsontext.Value {
 	if extensions := Read[Object](capabilities["extensions"]); extensions != nil {
 		delete(extensions, MetaProtocol+"tasks")
 		capabilities["extensions"] = JSON(extensions)

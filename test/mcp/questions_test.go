@@ -246,3 +246,15 @@ func TestDeclinedQuestionIsNoSuccess(t *testing.T) { // [T2]
 		w.equal("the requests", len(w.requests()), 3)
 	})
 }
+
+func TestAdoptedCallHasTheConnectedClientsCapabilities(t *testing.T) { // [T6]
+	each(t, []string{"stdio to command", "listen to command"}, func(w *world) {
+		a := w.agent()
+		id := a.call("waiting", create, credit).id
+		a.stop()
+		w.agent().call("waiting", create, `{}`)
+		w.approve(id)
+		w.awaitStatus("succeeded", id)
+		w.has(w.calls.String(), `"elicitation"`)
+	})
+}

@@ -17,7 +17,8 @@ func (s *session) holdCall(ctx context.Context, m message, ticket queueTicket, r
 			reply(message{Method: "notifications/progress", Params: params})
 		}
 	})
-	server := s.server(m.meta()[toolcall.MetaVersion], func(related message) {
+	version := m.meta()[toolcall.MetaVersion]
+	server := s.server(version, func(related message) {
 		switch {
 		case related.Method == "notifications/progress":
 			progress.Send(related.Params)
@@ -37,6 +38,9 @@ func (s *session) holdCall(ctx context.Context, m message, ticket queueTicket, r
 	if free {
 		s.link.forwardRequest(ctx, m, reply)
 		return
+	}
+	if version != nil { // this can be a stateless client's first request, and adopted calls may have to run before it
+		s.setReady(version)
 	}
 	result, err := holder.Call(ctx, toolcall.Call{
 		Params:   m.Params,

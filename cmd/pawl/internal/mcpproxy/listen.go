@@ -30,9 +30,7 @@ func Listen(ctx context.Context, h *toolcall.Holder, t Target, l net.Listener, t
 	for _, token := range tokens {
 		f.tokenHashes = append(f.tokenHashes, sha256.Sum256([]byte("Bearer "+token)))
 	}
-	h.Start(pinServerPerCall(func(ctx context.Context) (toolcall.Server, error) {
-		return f.serverWithoutClient(ctx, f.latestRoots())
-	}))
+	h.Start(pinServerPerCall(f.serverForAdoptedCall))
 	server := &http.Server{Handler: f, ReadHeaderTimeout: transferTimeout, IdleTimeout: 620 * time.Second}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	err := server.Serve(l)

@@ -28,6 +28,7 @@ type session struct {
 	mu             sync.Mutex
 	client         toolcall.Client                     // from initialize
 	version        jsontext.Value                      // protocol version of a stateless client, or nil
+	capabilities   jsontext.Value                      // from a stateless client's latest request, or nil
 	requests       map[*context.CancelCauseFunc]string // each open request's ID, by its cancel function
 	openHandshakes int                                 // initialize and server/discover requests in flight
 	lastHandshake  time.Time                           // when the last one ended, or else when the session began
@@ -82,7 +83,11 @@ func (s *session) trackRequest(
 	if isHandshake {
 		s.openHandshakes++
 	}
-	version := request.meta()[toolcall.MetaVersion]
+	meta := request.meta()
+	version := meta[toolcall.MetaVersion]
+	if version != nil {
+		s.capabilities = meta[toolcall.MetaCapabilities]
+	}
 	return ctx, func(m message) {
 		if m.Method != "" {
 			reply(m)
@@ -123,10 +128,17 @@ func (s *session) setReady(version jsontext.Value) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version = version
+	if !s.isReady() {
+		close(s.ready)
+	}
+}
+
+func (s *session) isReady() bool {
 	select {
 	case <-s.ready:
+		return true
 	default:
-		close(s.ready)
+		return false
 	}
 }
 
@@ -141,17 +153,19 @@ func (s *session) server(version jsontext.Value, onRelated func(message)) toolca
 		if !open || method == "tools/call" && !s.link.serverRequests.awaitRoots(ctx) {
 			return nil, toolcall.ErrNotSent
 		}
-		return s.link.call(ctx, method, withVersion(params, version), onRelated)
+		return s.link.call(ctx, method, s.withVersion(params, version), onRelated)
 	}
 }
 
-// withVersion returns a copy of params with the _meta fields that a stateless request needs. It adds nothing if version
-// is nil.
-func withVersion(params toolcall.Object, version jsontext.Value) toolcall.Object {
+// withVersion returns a copy of params with the _meta fields that a stateless request needs, including the connected
+// client's capabilities. It adds nothing if version is nil.
+func (s *session) withVersion(params toolcall.Object, version jsontext.Value) toolcall.Object {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	params = maps.Clone(params)
 	if meta := toolcall.Members(params["_meta"]); version != nil && meta[toolcall.MetaVersion] == nil {
 		meta[toolcall.MetaVersion] = version
-		meta[toolcall.MetaProtocol+"clientCapabilities"] = []byte("{}")
+		meta[toolcall.MetaCapabilities] = toolcall.WithoutTasks(toolcall.Members(s.capabilities))
 		params["_meta"] = toolcall.JSON(meta)
 	}
 	return params
@@ -187,12 +201,7 @@ const clientConnectTimeout = 5 * time.Second
 // awaitClient waits until the client has initialized the session. It returns false if ctx ends, or if no handshake has
 // been in flight for clientConnectTimeout.
 func (s *session) awaitClient(ctx context.Context) bool {
-	for {
-		select {
-		case <-s.ready:
-			return true
-		default:
-		}
+	for !s.isReady() {
 		s.mu.Lock()
 		silent := s.openHandshakes == 0 && time.Since(s.lastHandshake) > clientConnectTimeout
 		s.mu.Unlock()
@@ -200,6 +209,7 @@ func (s *session) awaitClient(ctx context.Context) bool {
 			return false
 		}
 	}
+	return true
 }
 
 // close waits for the session's running approved calls, and then closes its transport.

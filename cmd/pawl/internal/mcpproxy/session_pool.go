@@ -148,6 +148,18 @@ func (pool *sessionPool) latestRoots() jsontext.Value {
 	return nil
 }
 
+// serverForAdoptedCall returns the server for a call that another process received. It prefers the stateless clients'
+// session, so that the tool can ask them questions. Any other client's session has state of its own.
+func (pool *sessionPool) serverForAdoptedCall(ctx context.Context) (toolcall.Server, error) {
+	if s, release, err := pool.acquireSession(sharedSession, false); err == nil {
+		context.AfterFunc(ctx, release)
+		if s.isReady() {
+			return s.readyServer(), nil
+		}
+	}
+	return pool.serverWithoutClient(ctx, pool.latestRoots())
+}
+
 // serverWithoutClient returns the server of the proxy's own session with these roots, and starts that session if
 // necessary. The server is valid until ctx ends. roots can be nil.
 func (pool *sessionPool) serverWithoutClient(ctx context.Context, roots jsontext.Value) (toolcall.Server, error) {
@@ -218,7 +230,7 @@ func (s *session) initializeWithoutClient() {
 		return
 	}
 	version := toolcall.JSON(statelessSince)
-	if _, err := s.link.call(ctx, "server/discover", withVersion(toolcall.Object{}, version), ignore); err != nil {
+	if _, err := s.link.call(ctx, "server/discover", s.withVersion(toolcall.Object{}, version), ignore); err != nil {
 		s.link.shutDown(err)
 		return
 	}
