@@ -30,7 +30,12 @@ const (
 	minDelayAfterStale = 2 * time.Second
 )
 
-const watchPrompt = "Approve this? Type y or n, and optionally a reason. Enter skips: "
+const (
+	watchPrompt        = "Approve this? Type y or n, and optionally a reason. Enter skips: "
+	confirmationPrompt = "An approval can't be partial, so your text is only a comment.\n" +
+		"To get a different action, deny this one with a reason.\n" +
+		"Approve all of it, exactly as shown? Type y to confirm. Enter goes back: "
+)
 
 // A watcher implements pawl approvals --watch. It polls for pending requests, and prompts for a decision on each.
 //
@@ -239,28 +244,53 @@ func (w *watcher) readDecision(ctx context.Context, b backend, r approvals.Revie
 	polling.Go(func() { cancel(w.pollUntilStale(ctx, b, r)) })
 	for {
 		display.Printf(watchPrompt)
-		line, err := terminal.ReadLine(ctx)
-		switch {
-		case ctx.Err() != nil:
-			_ = terminal.Discard() // keep partial input from the shell; showRequest discards again and checks errors
-			return "", "", context.Cause(ctx)
-		case errors.Is(err, io.EOF):
-			return "", "", errInputEnded
-		case err != nil:
-			return "", "", driver.Errorf(driver.ErrInvalid, "cannot read from the terminal: %w", err)
+		line, err := readLine(ctx)
+		if err != nil || line == "" {
+			return "", "", err
 		}
-		word, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if word == "" {
-			return "", "", nil
+		decision, why = parseDecision(line)
+		if decision == rules.EntryYes && why != "" { // the text may be a condition, which Pawl can't apply
+			display.Printf(confirmationPrompt)
+			line, err = readLine(ctx)
+			if err != nil {
+				return "", "", err
+			}
+			if confirmation, more := parseDecision(line); confirmation != rules.EntryYes || more != "" {
+				decision = ""
+			}
 		}
-		switch strings.ToLower(strings.TrimRight(word, ",:")) {
-		case "y", "yes":
-			return rules.EntryYes, strings.TrimSpace(reason), nil
-		case "n", "no":
-			return rules.EntryNo, strings.TrimSpace(reason), nil
+		if decision != "" {
+			return decision, why, nil
 		}
 		display.Printf("No decision was recorded. Type y, yes, n, or no.\n")
 	}
+}
+
+// readLine returns the next line from the terminal, without surrounding spaces.
+func readLine(ctx context.Context) (string, error) {
+	line, err := terminal.ReadLine(ctx)
+	switch {
+	case ctx.Err() != nil:
+		_ = terminal.Discard() // keep partial input from the shell; showRequest discards again and checks errors
+		return "", context.Cause(ctx)
+	case errors.Is(err, io.EOF):
+		return "", errInputEnded
+	case err != nil:
+		return "", driver.Errorf(driver.ErrInvalid, "cannot read from the terminal: %w", err)
+	}
+	return strings.TrimSpace(line), nil
+}
+
+// parseDecision splits a line into "yes" or "no" and the text after it. For any other line, both are "".
+func parseDecision(line string) (decision, why string) {
+	word, rest, _ := strings.Cut(line, " ")
+	switch strings.ToLower(strings.TrimRight(word, ",:")) {
+	case "y", "yes":
+		return rules.EntryYes, strings.TrimSpace(rest)
+	case "n", "no":
+		return rules.EntryNo, strings.TrimSpace(rest)
+	}
+	return "", ""
 }
 
 // pollUntilStale returns a staleRequestError once the request differs from shown, or nil when ctx is canceled.

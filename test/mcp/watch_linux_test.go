@@ -144,6 +144,14 @@ func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
 		id := a.call("waiting", create, fmt.Sprintf(`{"sql":%q,"fail":1}`, sql)).id
 		s.shows(bell)
 		w.has(s.visibleAtPrompt(), create, `INSERT INTO "archive"`, "DELETE FROM orders;")
+		for _, refusal := range []string{"", "n", "yes, as I said"} {
+			s.types("yes, but only the first statement\n")
+			s.shows("An approval can't be partial", "Enter goes back: ")
+			s.types(refusal + "\n")
+			s.shows("No decision was recorded", prompt)
+		}
+		s.types("y I have a backup\n")
+		s.shows("Enter goes back: ")
 		s.types("y\n")
 		s.shows("is approved by you", "Unknown outcome: "+id, "If it didn't:", "pawl ")
 		w.runPawl(0, strings.Fields(s.shows("\n"))...)
