@@ -11,7 +11,8 @@
 // If there is no outcome within Options.Wait, the result instructs the agent to call again. Identical calls are
 // deduplicated: they map to the same request. An approved call runs even if the agent has disconnected or the server
 // has restarted. Each caller's approved calls run sequentially, in the order in which they were requested, even on
-// several instances. A handler that keeps running after its context is canceled can overlap with the next call.
+// several instances. If one doesn't succeed, a call that was queued behind it starts only after the agent has been told
+// and has called again. A handler that keeps running after its context is canceled can overlap with later calls.
 //
 // # Writing a tool handler
 //
@@ -88,6 +89,9 @@ type Options struct {
 	// recommended. Unless a canceled handler reports success, an operator must determine the outcome, even if the tool
 	// is in Idempotent or ErrorMeansFailed. A handler that exceeds Timeout has an unknown outcome until it returns, and
 	// the caller's later calls wait for it.
+	//
+	// On stateless HTTP, you must also set [mcp.StreamableHTTPOptions.PropagateRequestCancellation]. Otherwise, the SDK
+	// reports no cancellation. It reports none there for clients older than MCP 2026-07-28 either.
 	ForwardCancel bool
 }
 

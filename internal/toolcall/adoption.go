@@ -32,3 +32,13 @@ func (h *Holder) mayRunHere(j *job) bool {
 	}
 	return true
 }
+
+// probeBeforeFirstCall is like probeTool, but fails in an idle session. It checks that last, because the client can
+// connect during the probe.
+func (h *Holder) probeBeforeFirstCall(j *job) (tool, error) {
+	t, err := h.probeTool(j)
+	if err == nil && h.isIdleSession() {
+		return t, errReceiverStopped()
+	}
+	return t, err
+}

@@ -220,13 +220,16 @@ func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 	if err != nil || resumed.Task == nil {
 		return err
 	}
-	return h.perform(j, *resumed.Task, h.probeTool)
+	if resumed.Task.Task.MayHaveBeenCalled { // only an idempotent tool is retried, and it can be interrupted again
+		return h.perform(j, *resumed.Task, h.probeTool)
+	}
+	return h.perform(j, *resumed.Task, h.probeBeforeFirstCall)
 }
 
 // admitAndPerform uses the approval's grant to create the operation, and calls the tool. It returns nil without a call
 // if another process has used the grant first.
 func (h *Holder) admitAndPerform(j *job, id string) error {
-	described, err := h.probeTool(j)
+	described, err := h.probeBeforeFirstCall(j)
 	if err != nil { // the grant stays unused, and can still be revoked
 		return err
 	}
@@ -259,9 +262,6 @@ func (h *Holder) probeTool(j *job) (tool, error) {
 	}
 	if err != nil {
 		return t, api.Unavailable("the MCP server doesn't answer")
-	}
-	if h.isIdleSession() { // checked last, because the client can connect during the probe
-		return t, errReceiverStopped()
 	}
 	return t, nil
 }

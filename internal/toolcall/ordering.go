@@ -100,7 +100,7 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	if isRunning(j.status().request) {
 		return h.claimTurn(j), nil
 	}
-	if h.isIdleSession() {
+	if h.isIdleSession() && isDue(j.status().request) {
 		return false, nil
 	}
 	next, err := h.isNext(j)

@@ -12,7 +12,7 @@ import (
 var cancelWays = []string{"mcpgate", "stdio to command", "stdio to url", "stdio to url, old", "listen to command, old"}
 
 func TestClientStopsARunningTool(t *testing.T) { // [T4]
-	each(t, cancelWays, func(w *world) {
+	each(t, append([]string{"mcpgate over HTTP"}, cancelWays...), func(w *world) {
 		const small = `{"amount":"1.00"}`
 		w.autoApprove()
 		w.options.ForwardCancel = true
@@ -72,5 +72,28 @@ func TestOverdueToolDoesNotBlockShutdown(t *testing.T) {
 		}
 		w.ok(a.proxy.in.Close())
 		w.ok(a.proxy.wait())
+	})
+}
+
+func TestStoppingAToolPausesTheCallBehindIt(t *testing.T) { // [T5]
+	each(t, proxies[:1], func(w *world) {
+		w.onLaptop()
+		w.options.ForwardCancel = true
+		a := w.agent()
+		first, second := a.call("waiting", create, credit).id, a.call("waiting", create, `{}`).id
+		w.hang()
+		w.runPawl(0, "approve", first, second)
+		w.await(&w.events, "hangs")
+		w.has(a.call("approved", create, `{}`).text, "not done yet", first)
+		w.eventually("the cancellation", func() bool {
+			ctx, cancel := context.WithTimeout(w.Context(), w.options.Wait/2)
+			defer cancel()
+			_, _ = a.CallTool(ctx, &mcp.CallToolParams{Name: create, Arguments: json.RawMessage(credit)})
+			return w.events.has("canceled")
+		})
+		w.has(a.until("approved", create, `{}`).text, first, "was canceled", "call again")
+		w.has(w.runPawl(0, "approvals", second), first, "was canceled", "pawl revoke")
+		w.ran(1)
+		a.until("succeeded", create, `{}`)
 	})
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // This test kills the proxy before and after each of its writes, and during the tool call. The next proxy must finish
-// the request without a call from the agent [Q9], and may call the tool again only with --idempotent [E5].
+// the request without the agent's retry [Q9], and may call the tool again only with --idempotent [E5].
 func TestNextProxyFinishesTheRequestAfterAKill(t *testing.T) {
 	type end struct {
 		status string
@@ -67,7 +67,7 @@ func TestNextProxyFinishesTheRequestAfterAKill(t *testing.T) {
 		if w.await(&w.events, "killed"); !w.is("approvals") {
 			w.pass(3 * time.Minute) // the lease ends
 		}
-		next := w.agent()
+		next := w.activeAgent()
 		w.awaitStatus(want.status, r.ID)
 		next.call(want.status, create, credit)
 		w.ran(want.calls)
@@ -81,9 +81,29 @@ func TestApprovedCallRunsAfterARestart(t *testing.T) {
 		id := a.call("waiting", create, `{"account":"<A&B>"}`).id
 		a.stop()
 		w.approve(id)
-		w.agent()
+		w.activeAgent()
 		w.awaitStatus("succeeded", id)
 		w.ran(1)
+	})
+}
+
+func TestIdleSessionStartsNoOldCall(t *testing.T) { // [T6]
+	each(t, proxies[:2], func(w *world) {
+		a := w.agent()
+		r := a.call("waiting", create, credit)
+		a.stop()
+		w.approve(r.id)
+		w.around.Store(new(func(request *http.Request, serve func()) {
+			serve()
+			w.events.add(request.URL.String())
+		}))
+		a = w.agent()
+		a.call("", "list_credits", `{}`)
+		w.eventually("more polls than an adoption takes", func() bool {
+			return strings.Count(w.events.String(), r.operation) > 8
+		})
+		w.equal("the old call", w.review(r.id).Status, "approved")
+		a.until("succeeded", create, credit)
 	})
 }
 

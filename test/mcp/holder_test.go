@@ -74,7 +74,7 @@ func TestToolGetsTheCallThatTheAgentMade(t *testing.T) {
 		a.stop()
 
 		w.approve(r.ID)
-		w.agent()
+		w.activeAgent()
 		w.awaitStatus("succeeded", r.ID)
 		w.has(w.calls.String(), index, `"tenant":"a"`)
 		w.lacks(w.calls.String(), "not approved")

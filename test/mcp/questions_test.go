@@ -197,6 +197,7 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 		p := w.proxy()
 		p.greet()
 		w.has(p.line(), "roots/list")
+		p.send(request("tools/call", `{"name":"create_credit","arguments":{"account":"unrelated"}}`))
 		w.awaitStatus("admitted", id)
 		time.Sleep(300 * time.Millisecond) // a slow client
 		fmt.Fprintln(p.in, projectRoots)
@@ -252,7 +253,7 @@ func TestAdoptedCallHasTheConnectedClientsCapabilities(t *testing.T) { // [T6]
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
 		a.stop()
-		w.agent().call("waiting", create, `{}`)
+		w.activeAgent()
 		w.approve(id)
 		w.awaitStatus("succeeded", id)
 		w.has(w.calls.String(), `"elicitation"`)

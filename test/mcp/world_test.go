@@ -163,10 +163,7 @@ func newWorld(t *testing.T, way string) *world {
 	}
 	w.env = append(w.env, "PAWL_NO_DESKTOP=true")
 	if server := w.server(w.is("old")); w.is("to url") {
-		o := &mcp.StreamableHTTPOptions{Stateless: !w.is("old"), PropagateRequestCancellation: true}
-		w.target = []string{
-			"--url", w.serve(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, o)),
-		}
+		w.target = []string{"--url", w.serveMCP(server)}
 	} else {
 		w.useCommand(func(r io.Reader, c net.Conn) {
 			_ = server.Run(context.Background(), &mcp.IOTransport{Reader: io.NopCloser(r), Writer: c})
@@ -183,6 +180,11 @@ func (w *world) serve(h http.Handler) string {
 	s := httptest.NewServer(h)
 	w.Cleanup(func() { _ = s.Config.Close() })
 	return s.URL
+}
+
+func (w *world) serveMCP(server *mcp.Server) string {
+	o := &mcp.StreamableHTTPOptions{Stateless: !w.is("old"), PropagateRequestCancellation: true}
+	return w.serve(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, o))
 }
 
 // useCommand makes the target a command whose input and output go to serve.
@@ -303,10 +305,14 @@ func (w *world) agent() *agent {
 		} else {
 			gate = must(mcpgate.New(w.Context(), server, w.gate, w.desk, w.options))
 		}
+		a.stop = func() { w.ok(gate.Close()) }
+		w.Cleanup(a.stop)
+		if w.is("over HTTP") {
+			return a.connect(&mcp.StreamableClientTransport{Endpoint: w.serveMCP(server)})
+		}
 		ours, theirs := mcp.NewInMemoryTransports()
 		must(server.Connect(w.Context(), ours, nil))
-		transport, a.stop = theirs, func() { w.ok(gate.Close()) }
-		w.Cleanup(a.stop)
+		transport = theirs
 	case w.is("listen"):
 		a.proxy = w.proxy("--listen", "127.0.0.1:0")
 		a.address, a.stop = a.proxy.line(), a.proxy.kill
@@ -316,6 +322,13 @@ func (w *world) agent() *agent {
 		transport, a.stop = a.proxy.transport(), a.proxy.kill
 	}
 	return a.connect(transport)
+}
+
+// activeAgent returns a new agent that has made an unrelated call, so that its session adopts older calls.
+func (w *world) activeAgent() *agent {
+	a := w.agent()
+	a.call("waiting", create, `{"account":"unrelated"}`)
+	return a
 }
 
 func (a *agent) connect(transport mcp.Transport) *agent {
