@@ -159,6 +159,7 @@ generated: ## generated requests to the HTTP API, from 120 random seeds
 long: setup ## the long form of the checks that make test-all runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
+	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
 	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk
 	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep ./test/history
 

@@ -1,0 +1,300 @@
+package toolcall
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file generates histories of one agent's calls through several processes. model_checks_test.go compares them
+// with the contract, using only what the agent, the approver, and the tools have observed.
+
+var seeds = flag.Uint64("seeds", 40, "the number of histories in TestHistoriesFollowTheStartRules")
+
+const (
+	modelTimeout = 10 * time.Second
+	modelCalls   = 5
+	modelSteps   = 30
+)
+
+// A modelCall is one action of the agent. A zero time means that the event hasn't happened.
+type modelCall struct {
+	n        int
+	duration time.Duration
+	response string // "success", "error", "lost", or "question", which succeeds after the answer
+
+	id                                      string
+	askedAt, approvedAt, startedAt, endedAt time.Time
+	process                                 *process  // where the tool started
+	canceledAt                              time.Time // when the client canceled the started tool
+	executing, succeeded                    bool
+	received                                bool // the agent has the tool's result or error
+
+	told, acknowledged map[*modelCall]time.Time // when a reply named each blocker
+	token, question    string                   // from the latest replies
+	silentAt           time.Time                // when the last reply failed to explain a delay
+}
+
+// A process is a proxy with its own session.
+type process struct {
+	*world
+	lifetime  context.Context // ends when the process is killed
+	kill      context.CancelFunc
+	active    bool // it has received a call
+	stoppedAt time.Time
+	waiting   map[*context.CancelFunc]*modelCall
+}
+
+// killableBackend saves no outcome after its process was killed.
+type killableBackend struct {
+	Backend
+	lifetime context.Context
+}
+
+func (b killableBackend) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
+	if b.lifetime.Err() != nil {
+		return api.Operation{}, rules.NotFound()
+	}
+	return b.Backend.ReportTask(ctx, id, r)
+}
+
+// A history is one run of the model. Its test holds mu, except while it advances the clock.
+type history struct {
+	*world
+	random     *rand.Rand
+	goroutines sync.WaitGroup
+
+	mu        sync.Mutex
+	actions   []*modelCall
+	processes []*process
+}
+
+func TestHistoriesFollowTheStartRules(t *testing.T) { // [T1, T2, T3, T4, T5, T6, Q9]
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			inWorld(t, func(w *world) { runHistory(w, seed) })
+		})
+	}
+}
+
+func runHistory(w *world, seed uint64) {
+	h := &history{world: w, random: rand.New(rand.NewPCG(seed, 0))}
+	w.options.ForwardCancel = seed%4 != 0
+	w.options.Timeout = modelTimeout
+	w.options.Wait = 4 * time.Second
+	defer h.goroutines.Wait()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for range 2 + h.random.IntN(2) {
+		h.processes = append(h.processes, h.startProcess())
+	}
+	for range modelSteps {
+		h.step()
+		h.advance(pick(h, 0, 0, time.Second, 3*time.Second, 8*time.Second))
+	}
+
+	h.sendCall(h.processes[0], h.newCall()) // so that one session isn't idle
+	h.advance(3 * time.Minute)
+	h.checkUnblockedCallsStarted()
+	for _, i := range h.random.Perm(len(h.actions)) {
+		h.repeatUntilStarted(h.actions[i])
+	}
+	for _, p := range h.processes {
+		h.stopProcess(p, true)
+	}
+}
+
+func pick[T any](h *history, choices ...T) T { return choices[h.random.IntN(len(choices))] }
+
+// advance lets a little more than d pass, so that no step coincides with a poll.
+func (h *history) advance(d time.Duration) {
+	h.mu.Unlock()
+	defer h.mu.Lock()
+	h.pass(d + time.Duration(2000+h.random.IntN(50000))*time.Microsecond)
+}
+
+func (h *history) record(format string, args ...any) {
+	h.Logf(time.Now().Format("04:05.000 ")+format, args...)
+}
+
+func (h *history) step() {
+	i := h.random.IntN(len(h.processes)) * h.random.IntN(2) // most calls go to the first process
+	p := h.processes[i]
+	switch roll := h.random.IntN(20); {
+	case len(h.actions) == 0 || roll < 5 && len(h.actions) < modelCalls:
+		h.sendCall(p, h.newCall())
+	case roll < 10:
+		h.approveCall(pick(h, h.actions...))
+	case roll < 14:
+		h.sendCall(p, pick(h, h.actions...))
+	case roll < 18:
+		c := pick(h, h.actions...)
+		cancel := h.sendCall(p, c)
+		h.advance(0)
+		h.cancelCall(p, c, cancel)
+	default:
+		h.stopProcess(p, roll == 19)
+		h.processes[i] = h.startProcess()
+	}
+}
+
+func (h *history) newCall() *modelCall {
+	c := &modelCall{
+		n:            len(h.actions),
+		duration:     pick(h, time.Millisecond, modelTimeout/2, 5*modelTimeout/2),
+		response:     pick(h, "success", "success", "success", "error", "lost", "question"),
+		askedAt:      time.Now(),
+		told:         map[*modelCall]time.Time{},
+		acknowledged: map[*modelCall]time.Time{},
+	}
+	c.id = must(h.processes[0].holder.parseCall(Call{Params: c.params()})).name
+	h.actions = append(h.actions, c)
+	return c
+}
+
+func (c *modelCall) params() Object {
+	params := paramsOf("write", again(c.token, fmt.Sprintf(`{"n":%d}`, c.n)))
+	if c.question != "" {
+		params["requestState"] = JSON(c.question)
+		params["inputResponses"] = []byte(`{"sure":{"action":"accept"}}`)
+	}
+	return params
+}
+
+func (h *history) approveCall(c *modelCall) {
+	if c.approvedAt.IsZero() {
+		h.record("%d is approved", c.n)
+		c.approvedAt = time.Now()
+		h.approve(c.id)
+	}
+}
+
+func (h *history) startProcess() *process {
+	p := &process{world: h.otherProcess(), waiting: map[*context.CancelFunc]*modelCall{}}
+	p.lifetime, p.kill = context.WithCancel(h.Context())
+	p.wrap = func(b Backend) Backend { return killableBackend{Backend: b, lifetime: p.lifetime} }
+	p.behave(func(ctx context.Context, params Object) (jsontext.Value, error) { return h.runTool(ctx, p, params) })
+	p.start()
+	p.holder.ClientConnected()
+	return p
+}
+
+func (h *history) stopProcess(p *process, kill bool) {
+	h.record("%p stops; killed: %t", p, kill)
+	p.stoppedAt = time.Now()
+	if kill {
+		p.kill()
+	}
+	p.holder.stop()
+	h.goroutines.Go(func() { h.equal("Close", p.holder.Close(), nil) })
+}
+
+// sendCall makes a call in the background, and returns its key in p.waiting.
+func (h *history) sendCall(p *process, c *modelCall) *context.CancelFunc {
+	h.record("%d is sent to %p", c.n, p)
+	ctx, cancel := context.WithCancel(h.Context())
+	p.active = true
+	p.waiting[&cancel] = c
+	maps.Copy(c.acknowledged, c.told)
+	call := Call{Params: c.params()}
+	sentAt := time.Now()
+	h.goroutines.Go(func() {
+		r := p.send(ctx, call)
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(p.waiting, &cancel)
+		if ctx.Err() == nil {
+			h.readReply(p, c, r, sentAt)
+		}
+	})
+	return &cancel
+}
+
+func (h *history) readReply(p *process, c *modelCall, r reply, sentAt time.Time) {
+	h.record("%d gets %s", c.n, r.text)
+	if state := Read[string](r.result["requestState"]); state != "" {
+		c.question = state
+		return
+	}
+	if p.stoppedAt.IsZero() {
+		h.checkReply(c, r, sentAt)
+	}
+	c.received = c.received || r.status == "succeeded" || strings.Contains(r.text, "To try once more")
+	token := acknowledgmentPattern.FindString(r.text)
+	if token == "" {
+		return
+	}
+	if c.n%2 == 0 { // the other calls are repeated unchanged
+		c.token = token
+	}
+	for _, other := range h.actions {
+		if strings.Contains(r.text, other.id) {
+			c.told[other] = time.Now()
+		}
+	}
+}
+
+func (h *history) cancelCall(p *process, c *modelCall, cancel *context.CancelFunc) {
+	h.record("%d is canceled", c.n)
+	stopsTool := h.options.ForwardCancel && c.process == p && p.waiting[cancel] != nil
+	for other, waiter := range p.waiting {
+		stopsTool = stopsTool && (other == cancel || waiter != c)
+	}
+	if stopsTool {
+		c.canceledAt = time.Now()
+	}
+	(*cancel)()
+	h.advance(0)
+	if stopsTool && c.executing {
+		h.Errorf("T4: the cancellation of %d didn't reach its tool", c.n)
+	}
+}
+
+func (h *history) runTool(ctx context.Context, p *process, params Object) (jsontext.Value, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.actions[Read[int](Members(params["arguments"])["n"])]
+	h.record("%d runs in %p for %v, with the response %s", c.n, p, c.duration, c.response)
+	if params["inputResponses"] == nil {
+		h.checkStart(p, c)
+		c.startedAt = time.Now()
+		c.process = p
+		if c.response == "question" {
+			return []byte(`{"resultType":"input_required","inputRequests":{"sure":{}}}`), nil
+		}
+	}
+	c.executing = true
+	h.mu.Unlock()
+	select {
+	case <-time.After(c.duration):
+	case <-ctx.Done():
+	case <-p.lifetime.Done():
+	}
+	h.mu.Lock()
+	h.record("%d ends", c.n)
+	c.executing = false
+	c.endedAt = time.Now()
+	if ctx.Err() != nil && h.options.ForwardCancel && c.canceledAt.IsZero() && p.stoppedAt.IsZero() {
+		h.Errorf("T4: %d was stopped, although its last waiting call wasn't canceled", c.n)
+	}
+	switch {
+	case ctx.Err() != nil || p.lifetime.Err() != nil || c.response == "lost":
+		return nil, errors.New("the connection broke")
+	case c.response == "error":
+		return toolError("the disk is full"), nil
+	}
+	c.succeeded = true
+	return text("done"), nil
+}
