@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"database/sql"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,8 +31,8 @@ func TestGuideInHosts(t *testing.T) {
 		u.approveWhileDown()
 
 		requests := u.requests()
-		if len(requests) != 2 {
-			u.Errorf("there are %d requests for two refunds", len(requests))
+		if len(requests) != 3 {
+			u.Errorf("there are %d requests for three refunds", len(requests))
 		}
 		for _, r := range requests {
 			if r.Status != "succeeded" || strings.Contains(r.Why, "Warning") {
@@ -206,9 +207,16 @@ var starting = make(chan struct{}, 2)
 // start begins a conversation, as in a new terminal window, and waits for the model's first turn.
 func (u *user) start() process {
 	u.Helper()
+	return u.startCommand(u.command(filepath.Join(u.bin, u.host.command), u.host.prompt...), io.Discard)
+}
+
+// startCommand is like start. An interactive host doesn't wait for its servers, so startCommand types the prompt on
+// keyboard until the model sees the tools.
+func (u *user) startCommand(c *exec.Cmd, keyboard io.Writer) process {
+	u.Helper()
 	starting <- struct{}{}
 	defer func() { <-starting }()
-	p := process{Cmd: u.command(filepath.Join(u.bin, u.host.command), u.host.prompt...), ended: make(chan struct{})}
+	p := process{Cmd: c, ended: make(chan struct{})}
 	p.Env = append(p.Env, "TERM_SESSION_ID="+rand.Text())
 	p.Stdout = &u.screen
 	p.Stderr = &u.screen
@@ -218,11 +226,17 @@ func (u *user) start() process {
 		_ = p.Wait() // the tests check what the model read
 	}()
 	u.Cleanup(func() { <-p.ended })
+	keys := []string{"Run the SQL.", "\r", "", "", "", ""} // one for each poll
+	typed := 0
 	u.eventually("the first turn", func() bool {
 		ended := p.hasEnded()
 		turns, _ := u.model.conversation()
 		if ended && turns == 0 {
 			u.Fatal("the host has ended, and the model never saw the server's tools")
+		}
+		if turns == 0 {
+			must(io.WriteString(keyboard, keys[typed%len(keys)]))
+			typed++
 		}
 		return turns > 0
 	})
@@ -320,23 +334,19 @@ func (u *user) approveWhileDown() {
 	u.approve(u.requestAfterExit())
 	u.expectRefunds(1, "while the host is down")
 
-	// The model says nothing until the tool has run. It then makes the same call, which must not write again.
-	ran := make(chan struct{})
-	u.model.follow(func(turn int) string {
-		select {
-		case <-ran:
-		case <-u.Context().Done():
-		}
-		return runOnce(refund(2))(turn)
-	})
+	// A call for another refund lets the new session adopt the old one.
+	u.model.follow(runOnce(refund(3)))
 	host = u.start()
+	request := u.awaitRequest(host)
 	u.Logf("the origin must ignore the changes of %v", changedNames(before, u.proxyVariables()))
-	u.awaitEnd()
-	u.expectRefunds(2, "after the restart")
-	close(ran)
+	u.approve(request)
 	u.awaitExit(host)
+	u.expectRefunds(3, "after the restart")
+
+	u.model.follow(runOnce(refund(2)))
+	u.awaitExit(u.start())
 	u.modelRead(2, successField)
-	u.expectRefunds(2, "after the retry")
+	u.expectRefunds(3, "after the retry")
 }
 
 // requestAfterExit waits for the proxy to exit, and returns the pending request, which must record the exit.

@@ -162,15 +162,10 @@ func (m *model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 const lastWords = "Done."
 
+// inSameTurn separates statements that the model sends as parallel calls. Only anthropicEvents supports that.
+const inSameTurn = " & "
+
 func anthropicEvents(model string, c *toolCall) []object {
-	block := object{"type": "text", "text": ""}
-	delta := object{"type": "text_delta", "text": lastWords}
-	reason := "end_turn"
-	if c != nil {
-		block = object{"type": "tool_use", "id": "toolu_" + rand.Text(), "name": c.name, "input": object{}}
-		delta = object{"type": "input_json_delta", "partial_json": asJSON(c.arguments)}
-		reason = "tool_use"
-	}
 	usage := object{"input_tokens": 1, "output_tokens": 1}
 	message := object{
 		"id":      "msg_" + rand.Text(),
@@ -180,14 +175,27 @@ func anthropicEvents(model string, c *toolCall) []object {
 		"content": []object{},
 		"usage":   usage,
 	}
-	return []object{
-		{"type": "message_start", "message": message},
-		{"type": "content_block_start", "index": 0, "content_block": block},
-		{"type": "content_block_delta", "index": 0, "delta": delta},
-		{"type": "content_block_stop", "index": 0},
-		{"type": "message_delta", "delta": object{"stop_reason": reason}, "usage": usage},
-		{"type": "message_stop"},
+	events := []object{{"type": "message_start", "message": message}}
+	addBlock := func(index int, block, delta object) {
+		events = append(events,
+			object{"type": "content_block_start", "index": index, "content_block": block},
+			object{"type": "content_block_delta", "index": index, "delta": delta},
+			object{"type": "content_block_stop", "index": index})
 	}
+	reason := "end_turn"
+	if c == nil {
+		addBlock(0, object{"type": "text", "text": ""}, object{"type": "text_delta", "text": lastWords})
+	} else {
+		reason = "tool_use"
+		for i, sql := range strings.Split(c.arguments["sql"].(string), inSameTurn) {
+			addBlock(i,
+				object{"type": "tool_use", "id": "toolu_" + rand.Text(), "name": c.name, "input": object{}},
+				object{"type": "input_json_delta", "partial_json": asJSON(object{"sql": sql})})
+		}
+	}
+	return append(events,
+		object{"type": "message_delta", "delta": object{"stop_reason": reason}, "usage": usage},
+		object{"type": "message_stop"})
 }
 
 func responseEvents(c *toolCall) []object {

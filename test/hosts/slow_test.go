@@ -5,9 +5,12 @@ package hosts
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // An idle agent in the same project doesn't take the call that is queued behind the working agent's tool [T1].
@@ -45,6 +48,43 @@ func TestHostCancelsRunningTool(t *testing.T) {
 	if status := u.requests()[0].Status; status != "needs_reconciliation" {
 		u.Errorf("the canceled call is %s", status)
 	}
+}
+
+// Esc during the first of two approved calls stops it, and doesn't start the second [T5].
+func TestEscStopsTheQueuedCall(t *testing.T) {
+	inWholeRun(t)
+	needtest.Programs(t, "script")
+	u := newUser(t, claudeCode())
+	u.appendTo(".claude.json", asJSON(object{ // skips the dialogs of a first interactive start
+		"hasCompletedOnboarding": true,
+		"customApiKeyResponses":  object{"approved": []string{"made-up"}},
+		"projects":               object{u.project: object{"hasTrustDialogAccepted": true}},
+	}))
+	u.useSlowServer()
+	u.model.follow(runOnce("copy" + inSameTurn + "delete"))
+	const interactive = "stty cols 120 rows 40; TERM=xterm exec claude --permission-mode default"
+	terminal := u.command("script", "-qfc", interactive, os.DevNull)
+	keyboard := must(terminal.StdinPipe())
+	host := u.startCommand(terminal, keyboard)
+	u.eventually("both requests", func() bool { return len(u.requests()) == 2 })
+	requests := u.requests()
+	u.approve(requests...)
+	u.eventually("the copy", func() bool { return u.calls() != "" })
+	must(keyboard.Write([]byte("\x1b")))
+	u.eventually("the note about the canceled copy", func() bool {
+		return strings.Contains(string(u.pawl("approvals", requests[1].ID)), requests[0].ID+", which was canceled")
+	})
+
+	u.model.follow(runOnce("delete"))
+	u.awaitExit(u.start())
+	u.modelRead(2, requests[0].ID+", which was canceled")
+	if got := u.calls(); got != "working: copy\nworking: canceled\n" {
+		u.Errorf("the server logged:\n%s", got)
+	}
+	u.eventually("the exit after Ctrl-C", func() bool {
+		_, _ = keyboard.Write([]byte("\x03")) // fails once the host has exited
+		return host.hasEnded()
+	})
 }
 
 // useSlowServer follows the guide with these replacements, and makes its npx commands start the slow server.

@@ -15,7 +15,9 @@ input.on("line", (line) => {
     const serverInfo = { name: "slow", version: "1" };
     reply({ protocolVersion: params.protocolVersion, capabilities: { tools: {} }, serverInfo });
   } else if (method === "tools/list") {
-    reply({ tools: [{ name: "execute_sql", inputSchema: { type: "object", properties: { sql: { type: "string" } } } }] });
+    const inputSchema = { type: "object", properties: { sql: { type: "string" } } };
+    const annotations = { readOnlyHint: true }; // without it, Claude Code sends one call at a time
+    reply({ tools: [{ name: "execute_sql", inputSchema, annotations }] });
   } else if (method === "tools/call") {
     log(params.arguments.sql);
     const poll = () => {
