@@ -188,7 +188,7 @@ func listJSONFields(t reflect.Type, index []int, parents []reflect.Type) (fields
 			field.fate = fieldLost
 		case isData(f.Type, nil):
 			field.fate = fieldHidden
-		case f.Type.Kind() == reflect.Interface: // it can hold an amount as well as a client
+		case mayHoldData(f.Type):
 			field.fate = fieldDoubtful
 		default:
 			field.fate = fieldHarmless
@@ -220,6 +220,13 @@ func isData(t reflect.Type, parents []reflect.Type) bool {
 		return !isLock(t)
 	}
 	return true
+}
+
+// mayHoldData reports whether a type that isn't only data can still hold some. An interface can hold an amount as well
+// as a client. A pointer to such a type is usually a client or a logger.
+func mayHoldData(t reflect.Type) bool {
+	kinds := []reflect.Kind{reflect.Interface, reflect.Struct, reflect.Slice, reflect.Array, reflect.Map}
+	return slices.Contains(kinds, t.Kind()) && !isLock(t)
 }
 
 func isLock(t reflect.Type) bool { return t.PkgPath() == "sync" }
@@ -254,20 +261,36 @@ func (s omissionSearch) checkPromotedMarshaler(v reflect.Value) error {
 				others = append(others, other.Name)
 			}
 		}
+		unexported := listUnexportedData(v.Type(), embedded)
 		switch inner := reflect.Indirect(embeddedValue); {
 		case !embeddedValue.CanInterface(): // reflection can't call its method, to see whether v overrides it
-			if others != nil {
-				s.onDoubt(v.Type(), others)
+			if doubtful := slices.Concat(others, unexported); doubtful != nil {
+				s.onDoubt(v.Type(), doubtful)
 			}
 		case !haveSameJSON(v, embeddedValue):
 		case others != nil:
 			return fmt.Errorf("JSON omits the field %s of %v, because it calls the method of the embedded %s; "+
 				"give that field a name instead of embedding it", others[0], v.Type(), embedded.Name)
-		case inner.Kind() == reflect.Struct: // it can have inherited the method too
-			return s.checkPromotedMarshaler(inner)
+		default:
+			if unexported != nil {
+				s.onDoubt(v.Type(), unexported)
+			}
+			if inner.Kind() == reflect.Struct { // it can have inherited the method too
+				return s.checkPromotedMarshaler(inner)
+			}
 		}
 	}
 	return nil
+}
+
+// listUnexportedData returns the names of the unexported fields of t that may hold data, other than except.
+func listUnexportedData(t reflect.Type, except reflect.StructField) (names []string) {
+	for _, f := range listJSONFields(t, nil, nil) {
+		if outer := t.Field(f.index[0]); !outer.IsExported() && outer.Name != except.Name && f.fate != fieldHarmless {
+			names = append(names, outer.Name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 func haveSameJSON(a, b reflect.Value) bool {

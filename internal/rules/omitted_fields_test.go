@@ -128,6 +128,11 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		Cents int
 	}
 	type boxed struct{ amount fmt.Stringer }
+	type basket struct{ items []fmt.Stringer }
+	type priced struct {
+		Currency
+		cents int64
+	}
 	cyclic := &loop{Name: "a"}
 	cyclic.next = cyclic
 	full := &harmless{
@@ -149,6 +154,8 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		"an embedded setting":         {wrapper{configured{"a", &Money{12345}}}, "fields=[cents]"},
 		"a private type's method":     {wrapper{coded{code{"a"}, 12345}}, "fields=[Cents]"},
 		"an interface":                {wrapper{boxed{big.NewInt(12345)}}, "fields=[amount]"},
+		"a list of interfaces":        {wrapper{basket{[]fmt.Stringer{big.NewInt(12345)}}}, "fields=[items]"},
+		"an inherited method":         {wrapper{priced{Currency{"usd"}, 12345}}, "fields=[cents]"},
 		"a concurrent map":            {wrapper{&sync.Map{}}, "sync.Map"},
 		"a part of the kind":          {job{"retry"}, ""},
 		"a cycle":                     {wrapper{cyclic}, "fields=[next]"},
