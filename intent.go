@@ -18,6 +18,7 @@ import (
 // JSON omits unexported fields, so they aren't approved or compared, and are zero in [Call.Intent]. An intent is
 // invalid if that certainly loses data, as with a struct that has only unexported fields and no MarshalJSON method. For
 // an omitted field that may hold data, Pawl logs one warning. Tag the field json:"-" if it isn't part of the action.
+// Pawl doesn't check what a type's own MarshalJSON or IsZero method omits.
 type Intent interface{ Kind() string }
 
 // NewIntent returns an intent of any kind, for applications that receive the details as JSON. details must be a JSON
@@ -52,7 +53,8 @@ func decodeIntent[I Intent](stored driver.Intent) (intent I, err error) {
 		encodeErr != nil || !hasCanonicalForm(encoded, stored.Details) {
 		err = driver.Errorf(ErrInvalid,
 			"an intent of the kind %s doesn't fit the type %T, which must hold all of it; "+
-				"give fields that you add later the option omitempty",
+				"give fields that you add later the option omitempty, "+
+				"and give each type that has MarshalJSON or MarshalText the matching Unmarshal method",
 			stored.Kind, intent)
 		return intent, rules.ExplainTypes(err, stored.Details, "the intent", string(encoded), "the type")
 	}
