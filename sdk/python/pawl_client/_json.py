@@ -11,6 +11,7 @@ import re
 import uuid
 from collections.abc import Mapping
 from decimal import Decimal
+from types import MemberDescriptorType
 from typing import Any, NoReturn
 
 from ._errors import Invalid
@@ -64,7 +65,10 @@ def _has_omitted_attributes(value: object) -> bool:
     if isinstance(value, enum.Enum) or not isinstance(value, str | int | float | list | tuple | dict):
         return False
     keys = value if isinstance(value, dict) else ()  # some dicts mirror their keys as attributes
-    names = [*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ())]
+    names = list(getattr(value, "__dict__", ()))
+    for cls in type(value).__mro__:
+        if "__slots__" in vars(cls):  # which can be one string, and lists private names before they are mangled
+            names += (name for name, member in vars(cls).items() if isinstance(member, MemberDescriptorType))
     return any(not name.startswith("__") and name not in keys for name in names)
 
 

@@ -34,7 +34,14 @@ function copyValue(value: unknown, depth: number, onOmitted?: OnOmitted): unknow
     throw new Invalid("the details have a number that readers of JSON could change; write it as a string");
   }
   if (depth > maxDepth) throw new Invalid("the details are nested too deeply, or contain themselves");
-  if (Array.isArray(value)) return Array.from(value, (item) => copyValue(item, depth + 1, onOmitted));
+  if (Array.isArray(value)) {
+    const items = Array.from(value, (item) => copyValue(item, depth + 1, onOmitted));
+    if (Object.keys(value).length > items.length) {
+      const problem = `JSON omits the named fields of an array in the details; pass a plain object instead`;
+      onOmitted?.(Object.getPrototypeOf(value) ?? Array.prototype, problem);
+    }
+    return items;
+  }
   if (!isRecord(value) || typeof value.toJSON === "function") {
     throw new Invalid(`the details have a value of the type ${typeName(value)}; write it as a string`);
   }

@@ -78,6 +78,8 @@ test("details that JSON omits are rejected, or cause one warning", async (t) => 
     await echo.once(randomUUID(), { x }, alice);
     assert.match(warnings.pop(), /the field cents/);
   }
+  await echo.once(randomUUID(), { x: Object.assign([4000], { currency: "USD" }) }, alice);
+  assert.match(warnings.pop(), /the named fields of an array/);
 });
 
 test("the server names the TypeScript option", async (t) => {

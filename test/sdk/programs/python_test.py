@@ -236,10 +236,13 @@ called.wait()
         self.assertIn("Money in the details", logs.output[0])
 
         class Amount(dict[str, str]):
-            __slots__ = ("_cents",)
+            __slots__ = ("__cents",)
+
+        class Refund(Amount):
+            __slots__ = ()
 
         with self.assertLogs("pawl", "WARNING"):
-            once(action, x=Amount())
+            once(action, x=Refund())
 
     def test_details_that_dont_fit_are_refused(self) -> None:
         id, action = new_id(), self.action(lambda call, order: order)
