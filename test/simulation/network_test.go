@@ -107,6 +107,10 @@ type origin struct {
 
 type originKey struct{}
 
+// stalledUntilKey marks a command whose start the proxy loses, and whose report it delays until just after the given
+// time. The report then races with the next command. Independent faults almost never produce that sequence [C3].
+type stalledUntilKey struct{}
+
 // A proxy carries one process's HTTP requests to a random node.
 type proxy struct{ from *process }
 
@@ -119,6 +123,16 @@ func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	sender := origin{process: p.from, sentAt: time.Now()}
 	message := r.Method + " " + path.Base(r.URL.Path)
 	f := p.from.chooseFate(orderOf(r.Context()), message, maxLatency)
+	if until, ok := r.Context().Value(stalledUntilKey{}).(time.Time); ok {
+		switch message {
+		case "POST start":
+			f.requestLost = true
+			w.logf(f.subject, "%s: %s is lost", p.from.name, message)
+		case "POST report":
+			f.requestDelay = time.Until(until) + w.rng.upTo(time.Second/2)
+			w.logf(f.subject, "%s: %s takes %v", p.from.name, message, f.requestDelay)
+		}
+	}
 	if f.duplicated {
 		w.later(10*time.Second, func() {
 			w.logf(f.subject, "the proxy sends a duplicate of %s's %s", p.from.name, message)

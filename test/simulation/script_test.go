@@ -109,6 +109,10 @@ func (s script) start(ctx context.Context) bool {
 		var kill context.CancelFunc
 		ctx, kill = context.WithTimeout(ctx, time.Second+w.rng.upTo(4*time.Second))
 		defer kill()
+		if w.faultChance(30) {
+			killedAt, _ := ctx.Deadline()
+			ctx = context.WithValue(ctx, stalledUntilKey{}, killedAt)
+		}
 	}
 	err := s.newCommand(ctx).Start(ctx)
 	w.logf(s.order.name, "%s: task start returns %s", s.name, describeError(err))
