@@ -68,6 +68,16 @@ func TestProviderIDOutlastsAnOutage(t *testing.T) { // [G3, G7]
 	})
 }
 
+func TestFailureOutlastsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &failingWrites{Store: newMemoryStore(t)}
+		store.left.Store(6)
+		if op := performOnce(t, store, rules.Outcome{Type: rules.OutcomeFailed}); op.Status != driver.Failed {
+			t.Errorf("the operation is %v, want failed", op.Status)
+		}
+	})
+}
+
 func TestFirstCallWithOtherDetailsIsALoggedConflict(t *testing.T) { // [G8]
 	synctest.Test(t, func(t *testing.T) {
 		other := func(driver.Intent) driver.Intent {

@@ -225,6 +225,34 @@ func TestHangingPrechecksDontStarveApprovedActions(t *testing.T) { // [Q9]
 	})
 }
 
+// failingPrecheck rejects every action before a given time.
+type failingPrecheck struct {
+	teller
+	until time.Time
+}
+
+func (p failingPrecheck) Precheck(context.Context, pawl.Call[credit]) error {
+	if time.Now().Before(p.until) {
+		return errors.New("the account is locked")
+	}
+	return nil
+}
+
+func TestApprovedActionIsRetriedAfterAFailedStart(t *testing.T) { // [Q9]
+	scenario(t, func(w *world) {
+		w.store = w.storeWith(timings.Timings{})
+		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
+		p := w.start(pawl.Handle[credit](failingPrecheck{teller{bank: w.bank}, time.Now().Add(30 * time.Second)}))
+		desk, err := approvals.New(w.Context(), p.Gate, approvals.Rule{Kind: "credit.create"})
+		w.ok(err)
+		w.approve(desk, "ticket-42", c250)
+		time.Sleep(time.Minute)
+		if calls := w.bank.called(); calls != 1 {
+			w.Errorf("got %d provider calls, want 1", calls)
+		}
+	})
+}
+
 // If only writes fail, as on a full disk, the searches for their rows must not fill the concurrency limiter.
 func TestAdmitsAgainAfterFailedWrites(t *testing.T) { // [G2]
 	scenario(t, func(w *world) {
