@@ -18,7 +18,7 @@ import (
 // JSON omits unexported fields, so they aren't approved or compared, and are zero in [Call.Intent]. An intent is
 // invalid if that certainly loses data, as with a struct that has only unexported fields and no MarshalJSON method. For
 // an omitted field that may hold data, Pawl logs one warning. Tag the field json:"-" if it isn't part of the action.
-// Pawl doesn't check what a type's own MarshalJSON or IsZero method omits.
+// Pawl can't detect everything that a type's own MarshalJSON or IsZero method omits.
 type Intent interface{ Kind() string }
 
 // NewIntent returns an intent of any kind, for applications that receive the details as JSON. details must be a JSON

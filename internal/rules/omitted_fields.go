@@ -67,6 +67,7 @@ func (s omissionSearch) inspect(v reflect.Value, depth int) error {
 		return s.inspect(v.Elem(), depth+1)
 	case reflect.Struct:
 		if marshalsItself(v) {
+			s.inspectMarshalerFields(v)
 			return s.checkPromotedMarshaler(v)
 		}
 		if v.Type() == reflect.TypeFor[sync.Map]() {
@@ -248,6 +249,22 @@ func marshalsItself(v reflect.Value) bool {
 		t.Implements(reflect.TypeFor[encoding.TextAppender]())
 }
 
+// inspectMarshalerFields reports the exported fields that the method of v appears to encode as {}. Many such methods
+// only adjust the default encoding, and so lose the same data.
+func (s omissionSearch) inspectMarshalerFields(v reflect.Value) {
+	if !s.onlyWarns {
+		return
+	}
+	for f, value := range v.Fields() {
+		if !f.IsExported() || f.Tag.Get("json") == "-" || !value.CanInterface() {
+			continue
+		}
+		if checkOmittedFields(value.Interface(), "") != nil && bytes.Contains(encodeValue(v), []byte("{}")) {
+			s.onDoubt(v.Type(), []string{f.Name})
+		}
+	}
+}
+
 // checkPromotedMarshaler returns an error if the struct v has inherited its method from an embedded field, such as a
 // time.Time. JSON then encodes only that field, and omits the others.
 func (s omissionSearch) checkPromotedMarshaler(v reflect.Value) error {
@@ -294,16 +311,17 @@ func listUnexportedData(t reflect.Type, except reflect.StructField) (names []str
 }
 
 func haveSameJSON(a, b reflect.Value) bool {
-	encode := func(v reflect.Value) []byte {
-		if v.CanAddr() {
-			v = v.Addr()
-		}
-		if !v.CanInterface() {
-			return nil
-		}
-		text, _ := jsonv2.Marshal(v.Interface(), jsonv1.DefaultOptionsV1()) // Encode returns any error
-		return text
+	first := encodeValue(a)
+	return first != nil && bytes.Equal(first, encodeValue(b))
+}
+
+func encodeValue(v reflect.Value) []byte {
+	if v.CanAddr() {
+		v = v.Addr()
 	}
-	first := encode(a)
-	return first != nil && bytes.Equal(first, encode(b))
+	if !v.CanInterface() {
+		return nil
+	}
+	text, _ := jsonv2.Marshal(v.Interface(), jsonv1.DefaultOptionsV1()) // Encode returns any error
+	return text
 }

@@ -3,6 +3,7 @@ package rules_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -55,6 +56,14 @@ func (selfHandler) Perform(context.Context) {}
 func (c Currency) MarshalText() ([]byte, error) { return []byte(strings.ToUpper(c.Code)), nil }
 func (c code) MarshalText() ([]byte, error)     { return []byte(c.Text), nil }
 func (s Stamped) MarshalJSON() ([]byte, error)  { return []byte(`"` + s.Note + `"`), nil }
+
+// delegating has a method that calls the default encoding.
+type delegating struct{ Amount Money }
+
+func (d delegating) MarshalJSON() ([]byte, error) {
+	type plain delegating
+	return json.Marshal(plain(d))
+}
 
 type intent = interface{ Kind() string }
 
@@ -156,6 +165,7 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		"an interface":                {wrapper{boxed{big.NewInt(12345)}}, "fields=[amount]"},
 		"a list of interfaces":        {wrapper{basket{[]fmt.Stringer{big.NewInt(12345)}}}, "fields=[items]"},
 		"an inherited method":         {wrapper{priced{Currency{"usd"}, 12345}}, "fields=[cents]"},
+		"a method that delegates":     {wrapper{delegating{Money{12345}}}, "fields=[Amount]"},
 		"a concurrent map":            {wrapper{&sync.Map{}}, "sync.Map"},
 		"a part of the kind":          {job{"retry"}, ""},
 		"a cycle":                     {wrapper{cyclic}, "fields=[next]"},
