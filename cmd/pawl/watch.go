@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,7 @@ const (
 const (
 	watchPrompt        = "Approve this? Type y or n, and optionally a reason. Enter skips: "
 	confirmationPrompt = "An approval can't be partial, so your text is only a comment.\n" +
-		"To get a different action, deny this one with a reason.\n" +
-		"Approve all of it, exactly as shown? Type y to confirm. Enter goes back: "
+		"Approve all of it, exactly as shown? Type y to approve, or n to deny. Enter goes back: "
 )
 
 // A watcher implements pawl approvals --watch. It polls for pending requests, and prompts for a decision on each.
@@ -255,7 +255,10 @@ func (w *watcher) readDecision(ctx context.Context, b backend, r approvals.Revie
 			if err != nil {
 				return "", "", err
 			}
-			if confirmation, more := parseDecision(line); confirmation != rules.EntryYes || more != "" {
+			switch confirmation, more := parseDecision(line); {
+			case confirmation == rules.EntryNo:
+				return rules.EntryNo, cmp.Or(more, why), nil
+			case confirmation == "" || more != "":
 				decision = ""
 			}
 		}

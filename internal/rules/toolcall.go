@@ -79,7 +79,7 @@ func isOverdueTool(op driver.Operation) bool {
 }
 
 // ToolEndedAt returns when a tool call ended without a known success, or zero for any other operation. That is the end
-// of its last lease. An overdue tool outlives its lease, so the change that records its end also moves the lease's.
+// of its last lease. An overdue tool outlives its lease, so the change that records its end also updates LeaseUntil.
 func ToolEndedAt(op driver.Operation) time.Time {
 	if !IsToolKind(op.Intent.Kind) || op.Status.Open() || op.Status == driver.Succeeded {
 		return time.Time{}

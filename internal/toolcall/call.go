@@ -85,6 +85,7 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 			return question, nil
 		}
 		h.forwardCancellation(ctx, j)
+		awaitCancellation(ctx, j)
 		input.jobStatus = j.status()
 		input.awaited = h.awaitedBy(j)
 		if input.isPaused() && ctx.Err() == nil {

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // This file pauses a call whose blockers haven't succeeded, and explains that to the agent and the user [T5].
@@ -50,11 +52,23 @@ func (h *Holder) staysPaused(j *job) bool {
 	return err == nil && acknowledgmentOf(current) == acknowledgmentOf(blocker)
 }
 
+// cancellationGrace is how long a host can take to cancel all calls of one turn.
+const cancellationGrace = 2 * time.Second
+
+// awaitCancellation delays the reply to a call that is paused behind a canceled one. The host is probably about to
+// cancel this call too, and would discard a reply that then counted as read.
+func awaitCancellation(ctx context.Context, j *job) {
+	wasCanceled := func(r approvals.Review) bool { return r.Reason == canceledReason }
+	if s := j.status(); s.isPaused() && slices.ContainsFunc(s.blockers, wasCanceled) {
+		wait.Sleep(ctx, cancellationGrace)
+	}
+}
+
 // describePaused returns the agent's note for a paused call.
 func describePaused(s jobStatus) string {
 	return fmt.Sprintf("the request %s is approved, but wasn't started, because it is queued behind %s. "+
-		"If it depends on that work, stop and tell the user. It starts by itself only if that work succeeds. "+
-		"Only if it is safe to run anyway, call again with the same arguments and the additional argument %q: %q.",
+		"Repeating this call starts it without that work. If it depends on that work, stop and tell the user. "+
+		"Only if it is safe to run now, call again with the same arguments and the additional argument %q: %q.",
 		s.request.ID, describeBlockers(s.blockers...), againArgument, acknowledgmentOf(s.blockers...))
 }
 
@@ -75,16 +89,22 @@ func ExplainDelay(ctx context.Context, list Lister, reader *api.Caller, call app
 		return "No recent call that you can read blocks this one. " +
 			"If its agent has exited, start the agent, and have it repeat the call. " + toStop
 	}
-	return fmt.Sprintf("This call is queued behind %s. It starts if that work succeeds. "+
-		"Otherwise, it starts only if the agent repeats the call after Pawl has told it what happened. %s",
+	return fmt.Sprintf("This call is queued behind %s. "+
+		"Unless all calls ahead of it succeed, it starts only if the agent repeats the call "+
+		"after Pawl has told it what happened. %s "+
+		"To record an unknown outcome, or to stop a tool that has exceeded its timeout, use pawl resolve.",
 		describeBlockers(blockers...), toStop)
 }
 
 // describeBlockers lists requests with their states. It quotes no reason, which could contain a tool's text.
 func describeBlockers(blockers ...approvals.Review) string {
+	const maxNamed = 10
 	var parts []string
-	for _, r := range blockers {
+	for _, r := range blockers[:min(maxNamed, len(blockers))] {
 		parts = append(parts, fmt.Sprintf("the request %s, which %s", r.ID, describeState(r)))
+	}
+	if len(blockers) > maxNamed {
+		parts = append(parts, fmt.Sprintf("%d more that haven't succeeded", len(blockers)-maxNamed))
 	}
 	return strings.Join(parts, ", and ")
 }
@@ -94,9 +114,9 @@ func describeState(r approvals.Review) string {
 	case isDue(r):
 		return "is approved but hasn't run"
 	case isRunning(r):
-		return "has started and hasn't finished"
+		return "has started, and may still be running or waiting for the user's answer"
 	case isOverdue(r):
-		return "has exceeded its timeout and may still be running"
+		return "has exceeded its timeout, and may still be running or waiting for the user's answer"
 	case statusOf(r) == 0 || statusOf(r) == driver.Failed:
 		return rules.InWords(r.Status, false)
 	case r.Reason == canceledReason:

@@ -142,3 +142,36 @@ func TestUserLearnsWhatBlocksACall(t *testing.T) {
 		w.lacks(explain(), "disk")
 	})
 }
+
+func TestReplyThatCrossesACancellationAcknowledgesNothing(t *testing.T) { // [T5]
+	inWorld(t, func(w *world) {
+		w.options.ForwardCancel = true
+		w.options.Wait = time.Minute
+		w.respondWhenCanceled(nil, context.Canceled)
+		ids, arguments := w.askInOrder(2)
+		w.approve(ids...)
+		ctx, cancel := context.WithCancel(w.Context())
+		go w.send(ctx, Call{Params: paramsOf("write", arguments[1])})
+		w.callAndCancel("write", arguments[0])
+		w.pass(time.Second)
+		cancel()
+		w.pass(time.Minute)
+		w.behave(nil)
+		w.runDespite(ids[0], "write", arguments[1])
+	})
+}
+
+func TestSkippedCallStaysSkippedAfterCallsToAnotherServer(t *testing.T) { // [T6]
+	inWorld(t, func(w *world) {
+		ids, _ := w.askInOrder(2)
+		w.failFirstOf(ids...)
+		w.runDespite(ids[1], "credit", `{"amount":1}`)
+		other := w.otherProcess()
+		other.options.Name = "another"
+		defer other.stop()
+		for n := range 2 * queuePageSize {
+			other.call("succeeded", "credit", fmt.Sprintf(`{"amount":1,"n":%d}`, n))
+		}
+		w.call("succeeded", "credit", `{"amount":2}`)
+	})
+}

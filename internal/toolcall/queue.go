@@ -22,21 +22,23 @@ type queue map[string]approvals.Review
 // A Lister lists approval requests, like [Backend.Reviews].
 type Lister func(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error)
 
-// The limits of readQueue. Pages are small, because it runs before every tool call.
+// The limits of readQueue. Its first page is small, because it runs before every tool call.
 const (
-	queuePageSize = 20
-	maxQueuePages = 50
-	queueLookback = 10 // the finished requests to read that are older than the call
+	queuePageSize      = 20
+	laterQueuePageSize = 100
+	maxQueuePages      = 10
+	queueLookback      = 10 // the finished requests to read that are older than the call
 )
 
-// readQueue returns the newest requests that have the same caller and server as call, and one of the given kinds.
+// readQueue returns the newest requests that have the same caller and server as call, and one of the given kinds. It
+// continues until it has one that ran before call was requested, which wasOvertaken needs.
 func readQueue(
 	ctx context.Context, list Lister, reader *api.Caller, call approvals.Review, kinds []string,
 ) (queue, error) {
 	q := queue{}
 	server := serverOf(call)
 	f := approvals.Filter{Kinds: kinds, For: call.For, Limit: queuePageSize}
-	finished := 0
+	finished, hasEarlierRun := 0, false
 	for range maxQueuePages {
 		page, err := list(ctx, f, reader)
 		if driver.ClassOf(err) == driver.ErrInvalid && f.For != "" { // an older server lacks this filter
@@ -47,17 +49,20 @@ func readQueue(
 			return nil, err
 		}
 		for _, r := range page.Approvals {
-			if !inProgress(r) && r.AskedAt.Before(call.AskedAt) && !endOf(r).After(call.AskedAt) {
+			isEarlier := !inProgress(r) && r.AskedAt.Before(call.AskedAt) && !endOf(r).After(call.AskedAt)
+			if isEarlier {
 				finished++
 			}
 			if identityOf(r) == identityOf(call) && rules.IsToolKind(r.Kind) && serverOf(r) == server {
 				q[r.OperationID] = r
+				hasEarlierRun = hasEarlierRun || isEarlier && hasStarted(r)
 			}
 		}
-		if finished >= queueLookback || page.Next == "" {
+		if finished >= queueLookback && hasEarlierRun || page.Next == "" {
 			break
 		}
 		f.Cursor = page.Next
+		f.Limit = laterQueuePageSize
 	}
 	return q, nil
 }

@@ -149,6 +149,10 @@ func (h *Holder) describePending(r approvals.Review) string {
 func (h *Holder) describeQueued(r, awaited approvals.Review) string {
 	note := fmt.Sprintf("not done yet. The request %s is approved, and is queued behind %s. %s",
 		r.ID, describeBlockers(awaited), callAgain)
+	if isRunning(awaited) {
+		note += fmt.Sprintf(" If the other call's process was killed, the wait ends soon after its timeout of %v.",
+			h.options.Timeout)
+	}
 	if isOverdue(awaited) {
 		note += " If the other call hangs, resolving it stops it. " +
 			h.directionsForUser("resolve", "operations", awaited)

@@ -31,6 +31,7 @@ func TestLocalApprovalResolvesTheEarlierCall(t *testing.T) {
 			`{"fail":1,"account":"by-command"}`, "pawl approvals "+earlier,
 			`The earlier call "`+earlier+`" is now recorded as failed`)
 		w.has(w.runPawl(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
+		a.until("needs_reconciliation", create, `{"fail":1,"account":"by-command"}`) // so that nothing is behind it
 
 		earlier, _ = w.afterError(a, "by-browser")
 		w.browser("approvals", "--open").answer("by-browser", "approve")

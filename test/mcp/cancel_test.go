@@ -3,10 +3,15 @@ package mcp_test
 import (
 	"context"
 	"encoding/json"
+	"net/http"
+	"path"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 var cancelWays = []string{"mcpgate", "stdio to command", "stdio to url", "stdio to url, old", "listen to command, old"}
@@ -95,5 +100,32 @@ func TestStoppingAToolPausesTheCallBehindIt(t *testing.T) { // [T5]
 		w.has(w.runPawl(0, "approvals", second), first, "was canceled", "pawl revoke")
 		w.ran(1)
 		a.until("succeeded", create, `{}`)
+	})
+}
+
+func TestCallThatArrivedBeforeAFailureIsQueuedBehindIt(t *testing.T) { // [T5]
+	each(t, proxies[:1], func(w *world) {
+		w.autoApprove()
+		a := w.agent()
+		resume := w.pause()
+		go func() { _, _ = a.try(create, `{"amount":"1.00","fail":1}`) }()
+		w.await(&w.calls, create)
+		var once sync.Once
+		reported, onReport := context.WithCancel(w.Context())
+		defer onReport()
+		w.around.Store(new(func(r *http.Request, serve func()) {
+			if r.Method == http.MethodPost && r.URL.Path == "/v1/approvals" {
+				once.Do(func() { // the store is slow, and the first tool fails meanwhile
+					resume()
+					wait.Sleep(reported, time.Second)
+				})
+			}
+			serve()
+			if path.Base(r.URL.Path) == "report" {
+				onReport()
+			}
+		}))
+		w.has(a.until("approved", create, `{"amount":"2.00"}`).text, "wasn't started")
+		w.ran(1)
 	})
 }

@@ -136,6 +136,8 @@ func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
 			old, strings.Replace(old, "limit_4 = 10", "limit_4 = 90", 1)))
 		s.shows(bell)
 		w.has(s.visibleAtPrompt(), create, "self-reported", `"a.ini"`, "- | limit_4 = 10\n  + | limit_4 = 90\n")
+		s.types("y if it is 20\n")
+		s.shows("Enter goes back: ")
 		s.types("n\n")
 		s.shows("is denied by you")
 
@@ -144,7 +146,7 @@ func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
 		id := a.call("waiting", create, fmt.Sprintf(`{"sql":%q,"fail":1}`, sql)).id
 		s.shows(bell)
 		w.has(s.visibleAtPrompt(), create, `INSERT INTO "archive"`, "DELETE FROM orders;")
-		for _, refusal := range []string{"", "n", "yes, as I said"} {
+		for _, refusal := range []string{"", "yes, as I said"} {
 			s.types("yes, but only the first statement\n")
 			s.shows("An approval can't be partial", "Enter goes back: ")
 			s.types(refusal + "\n")

@@ -93,6 +93,14 @@ func (l *arrivalQueue) join() queueTicket {
 	return p
 }
 
+// awaitAll waits until the calls that are in the queue now have left it.
+func (l *arrivalQueue) awaitAll() {
+	l.mu.Lock()
+	last := l.last
+	l.mu.Unlock()
+	queueTicket{ahead: last}.await()
+}
+
 func (p queueTicket) await() {
 	if p.ahead == nil {
 		return

@@ -211,7 +211,7 @@ func (l *link) receive(m message, parseErr error, streamRequestID jsontext.Value
 func (l *link) forwardToClient(m message, streamRequestID jsontext.Value) {
 	switch {
 	case m.isRequest():
-		id, forClient := l.serverRequests.add(m, l.findAskers(streamRequestID)...)
+		id, forClient := l.serverRequests.add(m, l.findSources(streamRequestID)...)
 		if !forClient {
 			l.respondForClient(id, m.Method)
 			return
@@ -254,18 +254,18 @@ func (x *exchange) restoreSubscriptionID(fields toolcall.Object) {
 	}
 }
 
-// findAskers returns the contexts of the requests that may have caused a request from the server. Only an HTTP stream
+// findSources returns the contexts of the requests that may have caused a request from the server. Only an HTTP stream
 // identifies one. Otherwise, they are all pending requests, so that a declined question never counts as a success.
-func (l *link) findAskers(streamRequestID jsontext.Value) (askers []context.Context) {
+func (l *link) findSources(streamRequestID jsontext.Value) (sources []context.Context) {
 	if x := l.exchangeOf(streamRequestID); x != nil {
 		return []context.Context{x.caller}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, x := range l.pending {
-		askers = append(askers, x.caller)
+		sources = append(sources, x.caller)
 	}
-	return askers
+	return sources
 }
 
 // The request that starts a subscription, and the _meta field in which the server's messages repeat that request's ID.

@@ -32,7 +32,7 @@ type serverRequest struct {
 	serverID   jsontext.Value // nil if the server's session has expired
 	method     string
 	receivedAt time.Time
-	askers     []context.Context // of the tool calls that may have caused the request
+	sources    []context.Context // of the tool calls that may have caused the request
 }
 
 var errClientGone = errors.New("the client that made this call has disconnected")
@@ -52,7 +52,7 @@ func sameID(a, b jsontext.Value) bool {
 
 // add registers a request, and returns its client-side ID. It returns false if the proxy must respond itself, because
 // the client has disconnected or too many requests are open.
-func (reqs *serverRequests) add(m message, askers ...context.Context) (jsontext.Value, bool) {
+func (reqs *serverRequests) add(m message, sources ...context.Context) (jsontext.Value, bool) {
 	reqs.mu.Lock()
 	defer reqs.mu.Unlock()
 	id := m.ID
@@ -60,7 +60,7 @@ func (reqs *serverRequests) add(m message, askers ...context.Context) (jsontext.
 		id = toolcall.JSON("again-" + string(bytes.Trim(id, `"`)))
 	}
 	reqs.open = append(reqs.open, serverRequest{
-		id: id, serverID: m.ID, method: m.Method, receivedAt: time.Now(), askers: askers,
+		id: id, serverID: m.ID, method: m.Method, receivedAt: time.Now(), sources: sources,
 	})
 	return id, !reqs.clientGone && len(reqs.open) <= maxOpenRequests
 }
@@ -76,7 +76,7 @@ func (reqs *serverRequests) complete(response message) jsontext.Value {
 	}
 	req := reqs.open[i]
 	reqs.open = slices.Delete(reqs.open, i, i+1)
-	for _, call := range req.askers {
+	for _, call := range req.sources {
 		toolcall.RecordAnswer(call, response.Result)
 	}
 	// Some servers request the roots during every call. Unchanged roots must not restart rootsSettleDelay.

@@ -153,6 +153,10 @@ func (s *session) server(version jsontext.Value, onRelated func(message)) toolca
 		if !open || method == "tools/call" && !s.link.serverRequests.awaitRoots(ctx) {
 			return nil, toolcall.ErrNotSent
 		}
+		if method == "tools/call" {
+			// Calls that have already arrived must be stored before this outcome, to be queued behind it [T5].
+			defer s.arrivals.awaitAll()
+		}
 		return s.link.call(ctx, method, s.withVersion(params, version), onRelated)
 	}
 }
