@@ -99,6 +99,8 @@ func describeEvent(e admin.Event) eventText {
 		return eventText{Text: "A worker got a permit to call the provider again, with the same key"}
 	case "hand over":
 		return eventText{"", "Pawl escalated the operation to an operator", e.Reason, "ask"}
+	case rules.EntryConflict:
+		return eventText{"", "Pawl recorded a conflict", e.Reason, "bad"}
 	case "resolution":
 		return eventText{e.Source, "recorded it as " + e.Outcome, e.Reason, ""}
 	case "report", "observation":

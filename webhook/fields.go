@@ -32,9 +32,9 @@ type Fields struct {
 	Succeeded []string // the statuses that mean that the action happened
 	Failed    []string // the statuses that mean that nothing happened and nothing will; any other status is ignored
 
-	// Result is the path of the operation's result. The value must equal the result that the handler reports.
-	// Otherwise, Pawl flags the operation as a suspected duplicate. A failure that has the recorded result, such as a
-	// returned refund, always flags it.
+	// Result is the path of the operation's result. The value must equal the result that the handler reports, or a
+	// field of it such as id. Otherwise, Pawl flags the operation as a suspected duplicate. A failure that has the
+	// recorded result, such as a returned refund, always flags it.
 	Result string
 
 	// For optionally maps the caller attributes that the provider echoes to their paths. The keys are principal,

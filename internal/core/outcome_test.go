@@ -85,7 +85,7 @@ func TestFirstCallWithOtherDetailsIsALoggedConflict(t *testing.T) { // [G8]
 		}
 		outcome := rules.Outcome{Type: rules.OutcomeSucceeded, Record: rules.Record{Intent: other}}
 		op := performOnce(t, newMemoryStore(t), outcome)
-		if op.Status != driver.Conflict || op.Marks != driver.Mismatched || op.Entries != 1 {
+		if op.Status != driver.Conflict || op.Marks != driver.Mismatched || op.Entries != 2 {
 			t.Errorf("the operation is %v, with the marks %v and %d log entries", op.Status, op.Marks, op.Entries)
 		}
 	})

@@ -11,9 +11,10 @@ import (
 // Values of driver.Entry.Effect, which records what an outcome changed. The effects that mark the operation as a
 // suspected duplicate must start with "marked"; see EffectMarks.
 const (
-	effectApplied   = "applied"
-	effectLogged    = "logged"
-	effectDuplicate = "duplicate"
+	effectApplied     = "applied"
+	effectLogged      = "logged"
+	effectDuplicate   = "duplicate"
+	effectAddedResult = "added the result"
 
 	effectMismatched   = "marked as a mismatch"
 	effectDiverged     = "marked as another result"
@@ -63,6 +64,9 @@ func ApprovedAgain(laterID string) string {
 
 // providerIDSeparator precedes the provider's ID for the action, at the end of an operation's reason.
 const providerIDSeparator = "; the provider's ID is "
+
+// failedIDSeparator precedes the ID of a record that was reported as failed. Only the provider's ID can follow it.
+const failedIDSeparator = "; a failure was reported for "
 
 // pendingPrefix starts an operation's reason if the provider last reported the action as pending.
 const pendingPrefix = "the provider has no final outcome yet"

@@ -2,6 +2,9 @@ package rules
 
 import (
 	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
@@ -64,24 +67,54 @@ func CallerDifference(log []driver.Entry) string {
 // describeIntentDiff returns the line about the intent. For a success, it includes the reported kind and the differing
 // fields, which an operator needs to resolve the conflict. A field that the provider omitted appears as null.
 func describeIntentDiff(op driver.Operation, observed Observation) string {
-	var approved, reported map[string]any
-	// An erased operation has no details to parse, so the reported details stay out of its log too.
-	if observed.Outcome.Type != OutcomeSucceeded || json.Unmarshal([]byte(observed.Intent.Details), &reported) != nil ||
-		json.Unmarshal([]byte(op.Intent.Details), &approved) != nil || reported == nil {
+	reported := differingFields(op, observed)
+	if reported == nil {
 		return anotherIntent
-	}
-	for name, a := range approved {
-		if r, ok := reported[name]; !ok {
-			reported[name] = nil
-		} else if (&intentMatcher{allowNull: true}).matchValues(a, r) {
-			delete(reported, name)
-		}
 	}
 	var fields strings.Builder
 	e := json.NewEncoder(&fields)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(reported) // can't fail: the value was decoded from JSON
 	return anotherIntent + ": " + observed.Intent.Kind + " " + strings.TrimSpace(fields.String())
+}
+
+// differingFields returns the reported values of the details in which an observed success differs from op, or nil if
+// they can't be compared.
+func differingFields(op driver.Operation, observed Observation) map[string]any {
+	var approved, reported map[string]any
+	// An erased operation has no details to parse, so the reported details stay out of its log too.
+	if observed.Outcome.Type != OutcomeSucceeded || json.Unmarshal([]byte(observed.Intent.Details), &reported) != nil ||
+		json.Unmarshal([]byte(op.Intent.Details), &approved) != nil || reported == nil {
+		return nil
+	}
+	for name, a := range approved {
+		if r, ok := reported[name]; !ok {
+			reported[name] = nil
+		} else if (&intentMatcher{allowNull: true}).matchValues(name, a, r) {
+			delete(reported, name)
+		}
+	}
+	return reported
+}
+
+// EntryConflict is the type of the log entry that follows the observation that caused a conflict. It is a separate
+// entry because the format of that observation's reason is frozen.
+const EntryConflict = "conflict"
+
+// describeConflict returns the reason of an EntryConflict, with which an operator can find the provider's record.
+func describeConflict(op driver.Operation, observed Observation, diff callerDiff) string {
+	names := slices.Sorted(maps.Keys(differingFields(op, observed)))
+	if diff.fields != "" {
+		names = append(names, diff.fields)
+	}
+	result := "the provider reported no result"
+	if len(observed.Outcome.Result) > 0 {
+		result = "the provider's result: " + string(observed.Outcome.Result)
+	}
+	if len(names) == 0 {
+		return result
+	}
+	return fmt.Sprintf("what differs: %.200s; %s", strings.Join(names, ", "), result)
 }
 
 // Difference returns the kind and the differing fields of the first success that was reported for a different intent.

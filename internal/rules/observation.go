@@ -2,7 +2,6 @@ package rules
 
 import (
 	"encoding/json"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,7 +12,8 @@ import (
 )
 
 // This file compares the intent that a provider reports, in a webhook or a lookup, with the approved intent. The
-// comparison tolerates differences in JSON types. It is never used for callers' requests, which must match exactly.
+// comparison tolerates differences in JSON types, and in the notation of money. It is never used for callers' requests,
+// which must match exactly. The Python and TypeScript packages mirror it, and test/sdk compares their results.
 
 // CompareAndObserve compares the observed intent with op's, and passes the result to [Observe]. It follows the rules of
 // [Agrees], except that an erased operation requires an exact match.
@@ -28,7 +28,10 @@ func CompareAndObserve(secret [32]byte, op driver.Operation, observed Observatio
 	if record.Intent != nil && observed.Intent.Kind == op.Intent.Kind {
 		observed.Intent = record.Intent(op.Intent)
 	}
-	c := intentMatcher{allowNull: observed.Outcome.Type != OutcomeFailed || record.isNamedBy(op)}
+	c := intentMatcher{
+		allowNull: observed.Outcome.Type != OutcomeFailed || record.isNamedBy(op),
+		sameUnit:  record.SameUnit,
+	}
 	same := c.matchIntents(op.Intent, observed.Intent)
 	if c.sawNull && observed.Outcome.Type == OutcomeSucceeded {
 		observed.Outcome.Reason = "some details are null, so the provider didn't confirm them"
@@ -37,7 +40,8 @@ func CompareAndObserve(secret [32]byte, op driver.Operation, observed Observatio
 }
 
 // Agrees reports whether the intent that a provider reported with the given outcome matches the approved intent.
-// The provider may send a number or a boolean as a string.
+// The provider may send a number or a boolean as a string, a currency in another case, and an amount with more or fewer
+// trailing zeros after its decimal point.
 //
 // Null matches any value, except in a failure. Such a failure could belong to a different call, and recording it could
 // lead an approver to approve an action again that has already happened.
@@ -45,9 +49,19 @@ func Agrees(approved, reported driver.Intent, outcome OutcomeType) bool {
 	return (&intentMatcher{allowNull: outcome != OutcomeFailed}).matchIntents(approved, reported)
 }
 
-// An intentMatcher compares intents recursively. If allowNull is set, a reported null matches any value. sawNull
-// records that a null was reported for a value that isn't null.
-type intentMatcher struct{ allowNull, sawNull bool }
+// IsAmount reports whether a detail with this dotted name is an amount of money.
+func IsAmount(name string) bool { return strings.Contains(strings.ToLower(name), "amount") }
+
+// IsCurrency reports whether a detail with this dotted name is a currency.
+func IsCurrency(name string) bool { return strings.Contains(strings.ToLower(name), "currency") }
+
+// An intentMatcher compares intents recursively.
+type intentMatcher struct {
+	allowNull bool // a reported null matches any value
+	onlyMoney bool // only amounts and currencies are compared, and only if they are reported
+	sameUnit  bool // see Record.SameUnit
+	sawNull   bool // a null was reported for a value that isn't null
+}
 
 func (c *intentMatcher) matchIntents(approved, reported driver.Intent) bool {
 	if approved == reported {
@@ -57,31 +71,78 @@ func (c *intentMatcher) matchIntents(approved, reported driver.Intent) bool {
 	return approved.Kind == reported.Kind &&
 		json.Unmarshal([]byte(approved.Details), &a) == nil &&
 		json.Unmarshal([]byte(reported.Details), &r) == nil &&
-		c.matchValues(a, r)
+		c.matchValues("", a, r)
 }
 
-func (c *intentMatcher) matchValues(approved, reported any) bool {
+// matchValues compares the values of the detail with this dotted name.
+func (c *intentMatcher) matchValues(name string, approved, reported any) bool {
+	if c.onlyMoney && !containsMoney(name, approved) {
+		return true
+	}
 	switch r := reported.(type) {
 	case nil:
 		c.sawNull = c.sawNull || approved != nil
 		return c.allowNull || approved == nil
 	case map[string]any:
 		a, ok := approved.(map[string]any)
-		return ok && maps.EqualFunc(a, r, c.matchValues)
+		return ok && c.matchObjects(name, a, r)
 	case []any:
 		a, ok := approved.([]any)
-		return ok && slices.EqualFunc(a, r, c.matchValues)
+		return ok && slices.EqualFunc(a, r, func(a, r any) bool { return c.matchValues(name, a, r) })
 	case float64: // an approved "250.00" must not match a reported 250, which could mean cents
 		return approved == r || approved == formatDecimal(r)
 	case string:
 		switch a := approved.(type) {
 		case float64: // compare as strings, because parsing r could round it
-			return formatDecimal(a) == trimTrailingZeros(r)
+			return formatDecimal(a) == trimTrailingZeros(r) || c.sameUnit && SameMoney(name, formatDecimal(a), r)
 		case bool:
 			return strconv.FormatBool(a) == r
+		case string: // "250.00" matches "250.0", but not necessarily "250"
+			sameUnit := c.sameUnit || strings.Contains(a, ".") == strings.Contains(r, ".")
+			return a == r || sameUnit && SameMoney(name, a, r)
 		}
 	}
 	return approved == reported
+}
+
+func (c *intentMatcher) matchObjects(name string, approved, reported map[string]any) bool {
+	for key, a := range approved {
+		r, found := reported[key]
+		if !found && !c.onlyMoney || found && !c.matchValues(name+"."+key, a, r) {
+			return false
+		}
+	}
+	return c.onlyMoney || len(approved) == len(reported)
+}
+
+func containsMoney(name string, value any) bool {
+	switch v := value.(type) {
+	case map[string]any:
+		for key, field := range v {
+			if containsMoney(name+"."+key, field) {
+				return true
+			}
+		}
+		return false
+	case []any:
+		return slices.ContainsFunc(v, func(item any) bool { return containsMoney(name, item) })
+	}
+	return IsAmount(name) || IsCurrency(name)
+}
+
+var (
+	amountPattern = regexp.MustCompile(`^(-?)0*(\d+(\.\d+)?)$`)
+	asciiPattern  = regexp.MustCompile(`^[ -~]*$`)
+)
+
+// SameMoney reports whether a and b are the same amount or currency, such as "10.5" and "10.50", or "USD" and "usd".
+// name is the detail's dotted name. For any other detail, it returns false: the versions "1.1" and "1.10" differ.
+func SameMoney(name, a, b string) bool {
+	if IsAmount(name) && amountPattern.MatchString(a) && amountPattern.MatchString(b) {
+		normalize := func(s string) string { return trimTrailingZeros(amountPattern.ReplaceAllString(s, "$1$2")) }
+		return normalize(a) == normalize(b)
+	}
+	return IsCurrency(name) && asciiPattern.MatchString(a+b) && strings.EqualFold(a, b)
 }
 
 func formatDecimal(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }

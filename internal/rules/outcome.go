@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,8 +11,8 @@ import (
 	"github.com/pawl-go/pawl/internal/audience"
 )
 
-// This file is the state machine of an operation. No other code decides a change of status [M1]. An outcome comes from
-// an owner (Report), from a webhook or a lookup (Observe), or from an operator (Resolve).
+// This file and change.go are the state machine of an operation. No other code decides a change of status [M1]. An
+// outcome comes from an owner (Report), from a webhook or a lookup (Observe), or from an operator (Resolve).
 //
 // A status only increases, in this order: Admitted, Unknown, NeedsReconciliation, Conflict, Failed, Succeeded. Revoked
 // never changes. A success can therefore replace a failure, but never the reverse.
@@ -51,6 +49,7 @@ type Outcome struct {
 	ProviderID string        // the provider's own ID for an action that is pending or has failed
 	RetryAfter time.Duration // minimum delay before the next call or lookup
 	PausesKind bool          // whether RetryAfter applies to all operations of the kind
+	BacksOff   bool          // whether that pause doubles if it recurs, because the provider didn't specify it
 	Record     Record        // the source of a success or failure
 	Problem    error         // error to log; unlike Reason, it contains no text from the provider
 }
@@ -290,6 +289,10 @@ func Observe(op driver.Operation, observed Observation, sameIntent bool, now tim
 	c.addEntry(entry,
 		Outcome{Type: observed.Outcome.Type, Reason: describeMismatch(op, observed, sameIntent, diff)}.Bounded(),
 		effect)
+	if effect == effectApplied {
+		summary := Outcome{Type: OutcomeSucceeded, Reason: describeConflict(op, observed, diff)}
+		c.addEntry(driver.Entry{Type: EntryConflict, Source: observed.Source}, summary.Bounded(), effect)
+	}
 	return c.build()
 }
 
@@ -369,134 +372,4 @@ func Reversed(op driver.Operation, log []driver.Entry) bool {
 		slices.ContainsFunc(log, func(e driver.Entry) bool {
 			return e.Type == "observation" && e.Effect == effectContradicted
 		})
-}
-
-// A changeBuilder accumulates an operation's next state and its new log entries.
-type changeBuilder struct {
-	next    driver.Operation
-	now     time.Time
-	write   bool
-	entries []driver.Entry
-}
-
-func (c *changeBuilder) build() driver.Change {
-	return driver.Change{Write: c.write, Next: c.next, Entries: c.entries}
-}
-
-// applyObserved applies and logs an outcome that matches the operation, from an observation or a late report.
-func (c *changeBuilder) applyObserved(out Outcome, e driver.Entry) {
-	switch out.Type {
-	case OutcomeSucceeded, OutcomeFailed:
-		c.addEntry(e, out, c.applyFinalOutcome(out))
-	case OutcomeUnknown:
-		effect := effectLogged
-		if c.next.Status == driver.Admitted {
-			c.next.Status, c.next.Reason, effect = driver.Unknown, out.Reason, effectApplied
-		}
-		c.addEntry(e, out, effect)
-	default:
-		c.addEntry(e, out, effectLogged) // "absent" and "not sent" prove nothing here [E2]
-	}
-}
-
-// applyFinalOutcome merges a success or failure into the operation's state, and returns the effect to log. An outcome
-// that contradicts the recorded one marks the operation as a suspected duplicate.
-func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
-	op := &c.next
-	switch {
-	case op.Status == driver.Revoked:
-		return effectLogged
-	case out.Type == OutcomeSucceeded && op.Status == driver.Succeeded:
-		if op.Erased != nil || len(out.Result) == 0 || bytes.Equal(op.Result, out.Result) {
-			return effectDuplicate
-		}
-		if len(op.Result) == 0 { // a webhook without a result can arrive before the call's response
-			op.Result, c.write = out.Result, true
-			return "added the result"
-		}
-		if c.addMark(driver.Diverged) { // keep the first result [M4]
-			return effectDiverged
-		}
-		return effectLogged
-	case out.Type == OutcomeSucceeded:
-		if op.Status == driver.Failed {
-			c.addMark(driver.Contradicted)
-		}
-	case op.Status == driver.Failed:
-		return effectDuplicate
-	case !out.Record.CoversAllCalls(*op): // another call can have succeeded, so a failure proves nothing [M3]
-		return effectLogged
-	case op.Status == driver.Succeeded:
-		if c.addMark(driver.Contradicted) {
-			return effectContradicted
-		}
-		return effectLogged
-	}
-	out.Reason = c.reasonWithProviderID(out)
-	c.setFinalStatus(out)
-	return effectApplied
-}
-
-func (c *changeBuilder) setReason(out Outcome) { c.next.Reason = c.reasonWithProviderID(out) }
-
-// reasonWithProviderID returns out's reason, followed by the first ID that the provider reported for the operation. The
-// ID is stored only in the reason, so a new reason must carry it over [G7].
-func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
-	return WithProviderID(out.Reason, cmp.Or(ProviderID(c.next.Reason), out.ProviderID))
-}
-
-// setFinalStatus records a success or failure. It increments the fencing token, so that the current owner becomes a
-// former owner and can no longer change the status, except by reporting a success [M2].
-func (c *changeBuilder) setFinalStatus(out Outcome) {
-	op := &c.next
-	if isOverdueTool(*op) {
-		op.LeaseUntil = c.now // see ToolEndedAt
-	}
-	op.Status, op.Result, op.Reason = driver.Failed, nil, out.Reason
-	if out.Type == OutcomeSucceeded {
-		op.Status, op.Result, op.Reason = driver.Succeeded, out.Result, ""
-	}
-	if op.Erased != nil { // a late report must not restore erased data
-		op.Reason = ""
-		if op.Result != nil {
-			op.Result = []byte{}
-		}
-	}
-	op.SettledAt, op.SettledBy = c.now, ""
-	op.Fence++
-	c.endLease()
-	c.write = true
-}
-
-// releaseOwnership ends the lease, and schedules recovery after delay.
-func (c *changeBuilder) releaseOwnership(delay time.Duration) {
-	c.endLease()
-	c.next.RecoverAt = c.now.Add(delay).Truncate(time.Microsecond)
-}
-
-// endLease ends the lease and clears the time of the next recovery.
-func (c *changeBuilder) endLease() {
-	if c.next.LeaseUntil.After(c.now) {
-		c.next.LeaseUntil = c.now
-	}
-	c.next.RecoverAt = time.Time{}
-}
-
-// addMark marks the operation as a suspected duplicate, and reports whether m is new. No mark is ever cleared [M7].
-func (c *changeBuilder) addMark(m driver.Marks) bool {
-	fresh := c.next.Marks&m == 0
-	c.next.Marks |= m
-	return fresh
-}
-
-// addEntry appends to the operation's log, which records only unusual events [M9]. Beyond MaxEntries, an entry that
-// changed nothing is only counted, so that duplicate reports can't grow the log without limit [M6].
-func (c *changeBuilder) addEntry(e driver.Entry, out Outcome, effect string) {
-	c.write = true
-	c.next.Entries++
-	if (effect == effectLogged || effect == "duplicate") && c.next.Entries > MaxEntries {
-		return
-	}
-	e.Number, e.At, e.Outcome, e.Reason, e.Effect = c.next.Entries, c.now, out.Type.String(), out.Reason, effect
-	c.entries = append(c.entries, e)
 }

@@ -41,6 +41,25 @@ func splitReason(reason string) (text, id string) {
 	return text, id
 }
 
+// failedID returns the ID that withFailedID added to a reason, or "".
+func failedID(reason string) string {
+	text, _ := splitReason(reason)
+	if _, id, _ := strings.Cut(text, failedIDSeparator); IsProviderID(id) {
+		return id
+	}
+	return ""
+}
+
+// withFailedID adds the ID of a failed record to reason, unless id is empty. It leaves room for the provider's ID.
+func withFailedID(reason, id string) string {
+	if id == "" {
+		return reason
+	}
+	text, providerID := splitReason(reason)
+	text, _, _ = strings.Cut(text, failedIDSeparator)
+	return WithProviderID(truncateUTF8(text, MaxReason/2)+failedIDSeparator+id, providerID)
+}
+
 // Pending returns the reason of an operation whose provider has no final outcome yet. note can be empty.
 func Pending(note string) string { return appendCause(pendingPrefix, note) }
 

@@ -15,6 +15,9 @@ type Record struct {
 	// LatestCreation is the latest time, on the store's clock, at which the provider can have created the record.
 	LatestCreation time.Time
 
+	// SameUnit means that an amount that is a string has the approved unit, so that "250" isn't in cents for "250.00".
+	SameUnit bool
+
 	// Intent returns the intent that the record shows, in the notation of the approved one. It must not do any I/O.
 	Intent func(approved driver.Intent) driver.Intent
 }
@@ -28,7 +31,7 @@ func (r Record) Predates(op driver.Operation) bool {
 // isNamedBy reports whether op has stored this record's result, or its ID as that of a pending action.
 func (r Record) isNamedBy(op driver.Operation) bool {
 	if op.Status == driver.Succeeded {
-		return r.Result != "" && r.Result == string(op.Result)
+		return identifies(r.Result, op.Result)
 	}
 	return r.ID != "" && r.ID == ProviderID(op.Reason)
 }
@@ -46,10 +49,12 @@ func (r Record) CoversAllCalls(op driver.Operation) bool {
 	return namesNone && r.ID != "" && !r.LatestCreation.IsZero() && !r.Predates(op)
 }
 
-// IsOtherSuccess reports whether a call succeeded, but its response shows different details from op's [G8].
+// IsOtherSuccess reports whether a call succeeded, but its response shows another amount or currency than op's
+// [G8]. The response certainly belongs to the call, so other details can differ, as when the provider trims a title.
 func (o Outcome) IsOtherSuccess(op driver.Operation) bool {
+	c := intentMatcher{allowNull: true, onlyMoney: true, sameUnit: true}
 	return o.Type == OutcomeSucceeded && o.Record.Intent != nil && op.Erased == nil &&
-		!Agrees(op.Intent, o.Record.Intent(op.Intent), o.Type)
+		!c.matchIntents(op.Intent, o.Record.Intent(op.Intent))
 }
 
 // reportOtherSuccess treats a call's success with different details like the same success in a webhook. The call is

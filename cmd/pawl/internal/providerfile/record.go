@@ -3,10 +3,7 @@ package providerfile
 import (
 	"cmp"
 	"encoding/json"
-	"math/big"
-	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -126,28 +123,11 @@ func selectApprovedFields(approved, found json.RawMessage) json.RawMessage {
 	return encode(fields)
 }
 
-var plainDecimal = regexp.MustCompile(`^-?\d{1,30}(\.\d{1,30})?$`)
-
-// normalizeMoney returns approved if found is the same amount or currency in another notation, such as "10.50" for
-// "10.5", or "usd" for "USD". Otherwise, it returns found. Other details aren't normalized: for example, the versions
-// "1.1" and "1.10" differ.
+// normalizeMoney returns approved if found is the same money in another notation, and otherwise found. A provider file
+// converts no amount, so in a response from its API, even the number 250 is the approved "250.00".
 func (r recordReader) normalizeMoney(name string, approved, found json.RawMessage) json.RawMessage {
-	ours, theirs := place.Text(approved), place.Text(found)
-	switch {
-	case approved == nil || found == nil || r.keepNumbers && found[0] != '"':
-	case isCurrency(name):
-		if approved[0] == '"' && found[0] == '"' && len(ours) == len(theirs) && strings.EqualFold(ours, theirs) {
-			return approved
-		}
-	case isAmount(name) && plainDecimal.MatchString(ours) && plainDecimal.MatchString(theirs):
-		a, _ := new(big.Rat).SetString(ours)
-		b, _ := new(big.Rat).SetString(theirs)
-		if a.Cmp(b) == 0 {
-			return approved
-		}
+	if text := place.Text(found); !r.keepNumbers && text != "" && rules.SameMoney(name, place.Text(approved), text) {
+		return approved
 	}
 	return found
 }
-
-func isAmount(name string) bool   { return strings.Contains(strings.ToLower(name), "amount") }
-func isCurrency(name string) bool { return strings.Contains(strings.ToLower(name), "currency") }

@@ -67,17 +67,21 @@ func TestEverySourceReadsARecordAlike(t *testing.T) { // [G8]
 	}
 }
 
-func TestResponseIsComparedOnlyWhereItHasFields(t *testing.T) { // [G8]
+func TestResponseIsComparedOnlyWhereItHasMoney(t *testing.T) { // [G8]
 	path := write(t, t.TempDir()+"/provider.yaml", `
 host: https://billing.example.com
-example: {to: {bank: B, account: A}}
+example: {to: {bank: B, currency: USD, parts: [{amount: 5, note: a}]}}
 request: {path: /pay, idempotency_key: none, json: {to: "{{details.to}}"}, succeeded: [201]}
 record: {details: {to: to}}`)
 	for body, want := range map[string]pawl.Status{
 		`{}`:                              pawl.StatusSucceeded,
 		`{"to": null}`:                    pawl.StatusSucceeded,
 		`{"to": {"bank": "B", "id": 17}}`: pawl.StatusSucceeded,
-		`{"to": {"bank": "C"}}`:           pawl.StatusConflict,
+		`{"to": {"bank": "b", "currency": "usd"}}`:        pawl.StatusSucceeded,
+		`{"to": {"parts": [{"amount": "5.0", "id": 1}]}}`: pawl.StatusSucceeded,
+		`{"to": {"parts": [{"amount": 6}]}}`:              pawl.StatusConflict,
+		`{"to": {"parts": []}}`:                           pawl.StatusConflict,
+		`{"to": {"currency": "EUR"}}`:                     pawl.StatusConflict,
 	} {
 		if got := newRig(t, path, respond(201, body)).execute("k", "").Status; got != want {
 			t.Errorf("%s is %s, want %s", body, got, want)
@@ -86,7 +90,9 @@ record: {details: {to: to}}`)
 }
 
 func TestWebhookNeverReadsANumberAsADecimalString(t *testing.T) {
-	for amount, want := range map[any]pawl.Status{250: pawl.StatusConflict, "250.0": pawl.StatusSucceeded} {
+	for amount, want := range map[any]pawl.Status{
+		250: pawl.StatusConflict, "250.0": pawl.StatusSucceeded, "250": pawl.StatusSucceeded,
+	} {
 		for _, settings := range []config.Webhook{{}, explicitWebhook()} {
 			s := newStripeMock(t, "amount: 2500", `amount: "250.00"`)
 			s.failFirstCall(hangUp)

@@ -149,7 +149,7 @@ func (m *problems) checkOptional(p *Provider) {
 	}
 	const why = "an action without its amount or its currency can differ from the approved one"
 	for _, f := range p.details.all() {
-		m.check(!p.isOptional(f.name) || !isAmount(f.name) && !isCurrency(f.name),
+		m.check(!p.isOptional(f.name) || !rules.IsAmount(f.name) && !rules.IsCurrency(f.name),
 			"%s can't be optional: %s", detailsPrefix+f.name, why)
 	}
 	// This can't fail, because the details are a subset of the valid example.
@@ -159,7 +159,8 @@ func (m *problems) checkOptional(p *Provider) {
 		_, err := f.buildRequest(t.ProviderRequest)
 		m.check(err == nil, "%s: %v", t.key, err)
 		for _, field := range f.omitted {
-			m.check(!isAmount(field) && !isCurrency(field), "%s has an optional detail in %s: %s", t.key, field, why)
+			m.check(!rules.IsAmount(field) && !rules.IsCurrency(field),
+				"%s has an optional detail in %s: %s", t.key, field, why)
 		}
 	}
 }

@@ -128,10 +128,6 @@ func (r webhookReader) read(body []byte) (pawl.Observation, error) {
 	if err != nil || o.OperationID == "" {
 		return o, err
 	}
-	reported, err := rules.Encode(o.Intent)
-	if err != nil {
-		return pawl.Observation{}, err
-	}
 	p, out := r.provider, core.Unseal(o.Outcome)
 	reader := recordReader{paths: p.file.Record.Details, allowMissing: true, keepNumbers: true}
 	if r.hasRecord {
@@ -144,13 +140,9 @@ func (r webhookReader) read(body []byte) (pawl.Observation, error) {
 	if r.configured.OperationID == "" {
 		o.OperationID = p.operationIDOf(reader.record)
 	}
-	out.Record.Intent = p.intentFunc(reader)
-	if !r.inheritsDetails() {
-		out.Record.Intent = func(approved driver.Intent) driver.Intent {
-			details := reader.normalizeDetails(p.details, []byte(approved.Details), []byte(reported.Details))
-			intent, _ := rules.NewIntent(approved.Kind, details) // an invalid intent matches nothing
-			return intent
-		}
+	out.Record.SameUnit = true // a provider file converts no amount
+	if r.inheritsDetails() {
+		out.Record.Intent = p.intentFunc(reader)
 	}
 	core.SealInto(&o.Outcome, out)
 	return o, nil
@@ -164,22 +156,6 @@ func (r webhookReader) identify(record json.RawMessage, result string) rules.Rec
 		identity.ID = identity.Result
 	}
 	return identity
-}
-
-// normalizeDetails applies normalizeMoney to details that were extracted by a webhook's own field paths.
-func (r recordReader) normalizeDetails(s schema, approved, reported json.RawMessage) json.RawMessage {
-	ours, theirs := objectOf(approved), objectOf(reported)
-	if theirs == nil {
-		return reported
-	}
-	for key, found := range theirs {
-		if f := s[key]; f.children != nil {
-			theirs[key] = r.normalizeDetails(f.children, ours[key], found)
-		} else {
-			theirs[key] = r.normalizeMoney(f.name, ours[key], found)
-		}
-	}
-	return encode(theirs)
 }
 
 // mismatches describes each way in which the webhook's own details differ from those that actions have.

@@ -1,0 +1,78 @@
+package rules
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+)
+
+// This file decides whether two results describe the same record at the provider [M4]. An application often returns
+// {"id": "re_1"} or the whole record, while a webhook reports only re_1.
+
+// sameResult reports whether two results are equal, one identifies the other, or both are objects with the same id that
+// have no other identifier in which they differ.
+func sameResult(a, b []byte) bool {
+	if identifies(string(a), b) || identifies(string(b), a) {
+		return true
+	}
+	first, second := identifiersOf(a), identifiersOf(b)
+	for path, id := range first {
+		if other, found := second[path]; found && other != id {
+			return false
+		}
+	}
+	return first[".id"] != "" && second[".id"] != ""
+}
+
+// identifies reports whether id is the given result, or one of its identifiers.
+func identifies(id string, result []byte) bool {
+	return id != "" && id == string(result) || hasIdentifier(result, id)
+}
+
+func hasIdentifier(result []byte, id string) bool {
+	for _, found := range identifiersOf(result) {
+		if found == id {
+			return true
+		}
+	}
+	return false
+}
+
+// identifierName matches the names of fields such as id, refund_id, refundId, html_url, and pspReference.
+var identifierName = regexp.MustCompile(`(?i)(id|url|reference)$`)
+
+// identifiersOf returns the values in a JSON result that can identify a record, by path: those with an identifierName,
+// and a value that stands alone. It skips lists, which can contain earlier records.
+func identifiersOf(result []byte) map[string]string {
+	decoder := json.NewDecoder(bytes.NewReader(result))
+	decoder.UseNumber()
+	var value any
+	if !json.Valid(result) || decoder.Decode(&value) != nil {
+		return nil
+	}
+	found := map[string]string{}
+	collectIdentifiers(found, "", value, true)
+	return found
+}
+
+// maxIdentifierPath bounds the work for a deeply nested result.
+const maxIdentifierPath = 200
+
+func collectIdentifiers(found map[string]string, path string, value any, isAlone bool) {
+	var text string
+	switch v := value.(type) {
+	case map[string]any:
+		for name, field := range v {
+			if len(path)+len(name) < maxIdentifierPath {
+				collectIdentifiers(found, path+"."+name, field, isAlone && len(v) == 1)
+			}
+		}
+	case json.Number:
+		text = v.String()
+	case string:
+		text = v
+	}
+	if text != "" && (isAlone || identifierName.MatchString(path)) {
+		found[path] = text
+	}
+}
