@@ -14,6 +14,7 @@ secret_files: {token: github.token}
 headers:
   Authorization: "Bearer {{secrets.token}}"
   Accept: application/vnd.github+json
+  X-GitHub-Api-Version: "2022-11-28"   # so that a new default version can't change the fields below
 call_timeout: 15s   # [problems]: GitHub ends a request after 10 seconds
 
 example: {title: The export fails, body: It stops after 100 rows.}
@@ -22,9 +23,9 @@ code_at: [errors.0.code]   # [problems]: of a 422, such as missing_field
 error_at: documentation_url   # [api]: in GitHub's errors; unlike message, gateways don't send it
 
 # [tokens]: an invalid token gets 401, and one without the permission gets 403 or 404. The issue opens after you replace the token.
-# [problems]: a rate limit is 403 or 429. If the response names no time, wait for at least a minute.
+# [problems]: a rate limit is 403 or 429. If the response names no time, wait for at least a minute, and back off exponentially.
 # [api]: a 422 is either an invalid request, which has one of the refused_codes, or the secondary rate limit.
-# The code "custom" can mean either, so such a request, for example with a title that is too long, fails only after a day.
+# A title or body that is too long has the code "custom".
 try_later:
   statuses: [401, 403, 404, 422, 429]
   for: 1d
@@ -38,14 +39,14 @@ request:
     body: "{{details.body}}\n\nOperation {{operation_id}}"
   succeeded: [201]
   refused: [400, 410]   # [problems]: 400 is an invalid request. [api]: 410 means that issues are turned off.
-  refused_codes: [missing, missing_field, invalid, already_exists, unprocessable]   # [problems]
+  refused_codes: [missing, missing_field, invalid, already_exists, unprocessable, custom]   # [problems]
 
 lookup:   # [api]: without state, the list has only open issues; a page has at most 100
   path: /repos/OWNER/REPOSITORY/issues
   query: {creator: LOGIN, state: all, sort: created, direction: desc, per_page: 100}
 
+# GitHub trims a title, so this file compares no details. The operation's ID identifies the issue.
 record:
   result: html_url
   created_at: created_at
   operation_id: body
-  details: {title: title}

@@ -12,6 +12,7 @@ host: https://api.stripe.com
 secret_files: {key: stripe.key}
 headers:
   Authorization: "Bearer {{secrets.key}}"
+  Stripe-Version: 2026-08-26.dahlia   # so that upgrading the account can't change the fields below
 call_timeout: 20s
 
 # [errors]: for 24 hours, repeated requests with one key create no more than one object, and get the first response, even a 500.
@@ -31,6 +32,7 @@ error_at: error.type                # an error without a type comes from a gatew
 try_later:
   statuses: [401, 403, 429]
   for: 1d
+  pause: 2s   # after a 429 or 403 without Retry-After, all refunds wait, twice as long each time
 
 request:   # [api]: POST /v1/refunds
   path: /v1/refunds

@@ -11,7 +11,8 @@ import (
 
 // Limits of a kindPause.
 const (
-	maxPause = time.Hour
+	maxPause     = time.Hour
+	maxDoublings = 6
 	// rampPeriod is how long the rate stays limited after a pause. It exceeds maxUnsentDelay, so that it covers the
 	// operations that the limit itself has postponed.
 	rampPeriod  = time.Minute
@@ -26,16 +27,26 @@ type kindPause struct {
 	until      time.Time // end of the pause; zero once the rate is unlimited again
 	second     time.Time // start of the second that rate and used refer to
 	rate, used int
+	doublings  int // of the next pause whose length the provider doesn't specify
 }
 
-// observe starts or extends the pause if an outcome requests that.
+// observe starts or extends the pause if an outcome requests that. A final outcome resets the backoff.
 func (p *kindPause) observe(outcome rules.Outcome, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isPaused := now.Before(p.until) // if so, the outcome is that of a call that was already in flight
+	if outcome.Final() && !isPaused {
+		p.doublings = 0
+	}
 	if !outcome.PausesKind {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if until := now.Add(min(outcome.RetryAfter, maxPause)); until.After(p.until) {
+	length := min(outcome.RetryAfter, maxPause)
+	if outcome.BacksOff && !isPaused {
+		length = min(length<<p.doublings, maxPause)
+		p.doublings = min(p.doublings+1, maxDoublings)
+	}
+	if until := now.Add(length); until.After(p.until) {
 		p.until = until
 		p.second = time.Time{}
 		p.rate = 1

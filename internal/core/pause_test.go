@@ -38,3 +38,20 @@ func TestLookupAfterTheCallWindowWaitsForTheWholePause(t *testing.T) {
 		t.Errorf("recovery waits for %v", got)
 	}
 }
+
+func TestUnspecifiedPauseDoublesUntilACallEnds(t *testing.T) { // [G6]
+	var p kindPause
+	now := time.Unix(1<<30, 0)
+	for _, want := range []time.Duration{1, 2, 4, 8, 16, 32, 64, 64, 1, 2} {
+		if want == 1 {
+			p.observe(rules.Outcome{Type: rules.OutcomeSucceeded}, now)
+		}
+		for range 3 { // concurrent calls
+			p.observe(rules.Outcome{PausesKind: true, BacksOff: true, RetryAfter: time.Second}, now)
+		}
+		if got := p.reserve(now, false); got != want*time.Second {
+			t.Errorf("the pause is %v, want %v", got, want*time.Second)
+		}
+		now = p.until
+	}
+}

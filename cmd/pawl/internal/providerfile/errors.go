@@ -16,6 +16,7 @@ type providerError struct {
 	code           string // the provider's error code; stored in the reason, but not logged
 	retryAfter     time.Duration
 	pausesKind     bool // retryAfter applies to every operation of the kind
+	backsOff       bool // retryAfter is the file's pause
 	badCredentials bool // requests will keep failing until an operator replaces a secret
 }
 
@@ -42,6 +43,7 @@ func errorOutcome(outcomeType rules.OutcomeType, err error) rules.Outcome {
 	cause := asProviderError(err)
 	out := rules.Outcome{Type: outcomeType, Reason: withCode(cause.text, cause.code), RetryAfter: cause.retryAfter}
 	out.PausesKind = cause.pausesKind
+	out.BacksOff = cause.backsOff
 	switch {
 	case cause.badCredentials:
 		out.Reason += rules.CredentialsAdvice

@@ -104,8 +104,10 @@ func (p *Provider) responseError(r response, verb string) providerError {
 	}
 	if p.isTryLater(r) && !r.tokenExpired {
 		cause.retryAfter = cmp.Or(r.retryAfter, p.file.TryLater.Pause)
-		// Without a delay in the response, only 429 shows that the problem isn't specific to this action.
-		cause.pausesKind = r.retryAfter > 0 || cause.retryAfter > 0 && r.status == http.StatusTooManyRequests
+		// Without a delay in the response, only a rate limit's status shows that other actions are affected too.
+		isRateLimit := r.status == http.StatusTooManyRequests || r.status == http.StatusForbidden
+		cause.backsOff = r.retryAfter == 0 && cause.retryAfter > 0 && isRateLimit
+		cause.pausesKind = r.retryAfter > 0 || cause.backsOff
 	}
 	return cause
 }

@@ -30,6 +30,8 @@ func TestOnlyGitHubsOwnErrorsCount(t *testing.T) { // [G6]
 		"a gateway's 404":  {respond(404, `{"message": "Not Found"}`), respond(200, "[]"), pawl.StatusNeedsReconciliation},
 		"GitHub's 404":     {gitHubError(404, ""), respond(201, `{"html_url": "R"}`), pawl.StatusSucceeded},
 		"422, rate limit":  {gitHubError(422, "abuse"), respond(201, `{"html_url": "R"}`), pawl.StatusSucceeded},
+		"422, long title":  {gitHubError(422, "custom"), hangUp, pawl.StatusFailed},
+		"a trimmed title":  {respond(201, `{"html_url": "R", "title": "The export"}`), hangUp, pawl.StatusSucceeded},
 		"422, bad request": {gitHubError(422, "invalid"), hangUp, pawl.StatusFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -88,6 +90,35 @@ func TestRetryAfterAppliesToUnknownOutcomesAndLookups(t *testing.T) {
 			t.Fatalf("the provider has %d requests, want %d", provider.requests.Load(), want)
 		}
 		r.after(3 * time.Minute)
+	}
+}
+
+func TestRateLimitWithoutADelayPausesTheKindAndBacksOff(t *testing.T) { // [G6]
+	for name, c := range map[string]struct {
+		limited http.HandlerFunc
+		pause   time.Duration
+		header  string
+	}{
+		"github-issue":  {gitHubError(403, ""), time.Minute, "X-GitHub-Api-Version"},
+		"stripe-refund": {stripeError(429), 2 * time.Second, "Stripe-Version"},
+	} {
+		provider := play(c.limited)
+		r := newRig(t, copied(t, ready+name+".yaml"), func(w http.ResponseWriter, request *http.Request) {
+			if request.Header.Get(c.header) == "" {
+				t.Errorf("%s doesn't send %s", name, c.header)
+			}
+			provider.ServeHTTP(w, request)
+		})
+		for n := range 20 {
+			r.execute(fmt.Sprint(n), "")
+		}
+		for range 30 {
+			r.after(c.pause)
+		}
+		// The calls can start after 0, 1, 3, 7, and 15 pauses, but jitter delays them.
+		if n := provider.requests.Load(); n < 3 || n > 5 {
+			t.Errorf("%s made %d calls", name, n)
+		}
 	}
 }
 
