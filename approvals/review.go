@@ -102,6 +102,9 @@ type Review struct {
 	// EndedAt is when Pawl stopped running a tool call that hasn't succeeded. Unlike SettledAt, it is also set if the
 	// outcome is unknown. For a tool that is still running after its timeout, it is the time of that timeout.
 	EndedAt time.Time `json:"ended_at,omitzero"`
+
+	// DuplicateSuspected is set if the reports about the action disagree: it may have been reversed, or happened twice.
+	DuplicateSuspected bool `json:"duplicate_suspected,omitzero"`
 }
 
 // SinceAsked returns the events from the request's latest submission onward. Earlier decisions no longer count.

@@ -45,6 +45,8 @@ type Review struct {
 
 	Agent, Directory  string
 	ExitedAt, EndedAt time.Time
+
+	DuplicateSuspected bool
 }
 
 // The values in Review.Can, which lists the actions available to the user.
@@ -218,6 +220,7 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 		review.Reason = review.Events[len(review.Events)-1].Reason
 	case op != nil && rules.SameAction(d.identity, known, req):
 		review.Result, review.Reason = strings.ToValidUTF8(string(op.Result), "\ufffd"), op.Reason
+		review.DuplicateSuspected = op.Marks != 0
 		if op.Status != driver.Revoked {
 			review.SettledAt = op.SettledAt
 			review.EndedAt = rules.ToolEndedAt(*op)

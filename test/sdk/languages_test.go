@@ -61,7 +61,12 @@ func (r *rig) variables(t *testing.T) []string {
 func comparisons(t *testing.T) string {
 	const values = `[null, true, false, "true", "True", 0, 1, "0", "1", "", 250, 250.5, "250", "250.00", "250.50", "250.5", "25", "2.5e2",
 		"250.0\n", 100, "100.0", "10", -1.5e-7, "-0.00000015", "-1.5e-7", 9007199254740991, "9007199254740991", "0.0",
-		[], [1], ["1"], [true], [null], [1, 1], {}, {"a": 1}, {"a": "1.0"}, {"a": null}, {"b": 1}, {"a": 1, "b": 1}]`
+		[], [1], ["1"], [true], [null], [1, 1], {}, {"a": 1}, {"a": "1.0"}, {"a": null}, {"b": 1}, {"a": 1, "b": 1},
+		"USD", "usd", {"currency": "SEK"}, {"currency": "sek"}, {"currency": "se\u212a"}, {"currency": "EUR"},
+		{"amount": "250.00"}, {"amount": "0250.0"}, {"amount": "250"}, {"amount": 250}, {"amount": "25.0"},
+		{"amount": "-250.0"}, {"amount": "2500"}, {"amount": "0.0"}, {"amount": "-0.00"}, {"amount": "00.00"},
+		{"netAmount": [{"value": "1.50", "currencyCode": "USD"}]},
+		{"netAmount": [{"value": "1.5", "currencyCode": "usd"}]}]`
 	var list []json.RawMessage
 	check(t, json.Unmarshal([]byte(values), &list))
 	var intents []driver.Intent

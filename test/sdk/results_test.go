@@ -1,8 +1,12 @@
 package sdk
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/remote"
 )
 
 // results returns the situations about fields that only the packages have.
@@ -48,10 +52,60 @@ func results() []situation {
 			}
 		}},
 	}
+	rows = append(rows, refundStatuses()...)
 	for i := range rows {
 		rows[i].except = []string{golang}
 	}
 	return rows
+}
+
+// refundStatuses returns the situations about refunds that are pending, have failed, or were returned.
+func refundStatuses() []situation {
+	pending := command{Do: "pend", Reason: "re_pending"}
+	bare := func(status string) command {
+		return command{Do: "return", Value: details{"order": "17", "amount": amount, "status": status}}
+	}
+	return []situation{
+		{name: "a pending refund is never called again", kind: kind{idempotent: true}, play: func(w *world) { // [G7]
+			w.provider.will("find", just(command{Do: "return"}), just(pending))
+			w.succeeds(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, w.provider.refundThen(pending)))
+		}},
+		{name: "a pending refund without find awaits its webhook", play: func(w *world) {
+			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(pending))
+			w.until("a second takeover", func() bool {
+				history, err := w.adminClient().History(w.ctx, w.operation().ID)
+				w.check(err)
+				return strings.Count(fmt.Sprint(history.Events), "takeover") >= 2
+			})
+			a.wantText("unknown", "pending at the provider")
+		}},
+		{name: "a bare refund that is pending or failed isn't done", play: func(w *world) {
+			w.provider.will("find", just(bare("PENDING")), just(bare("canceled")))
+			w.succeeds(w.startWithUnknownOutcome(setup{find: true}, w.provider.refundThen(bare("failed"))))
+		}},
+		{name: "a returned refund is visible", play: func(w *world) {
+			a := w.approved(setup{worker: true})
+			op := w.ends("succeeded", 1)
+			shop, err := remote.New(w.server.url(), appToken, nil, nil)
+			w.check(err)
+			err = shop.Observe(w.ctx, op.ID, api.Observation{
+				Intent:  api.Intent{Kind: op.Kind, Details: []byte(op.Details)},
+				Outcome: api.Outcome{Status: api.Failed},
+				From:    api.By(pawl.Caller{Principal: "webhook"}),
+			})
+			w.check(err)
+			a.wantText("done", "returned refund")
+		}},
+	}
+}
+
+// wantText fails unless both ask and status return this status, with a text that contains part.
+func (a *app) wantText(status, part string) {
+	for _, method := range []string{"ask", "status"} {
+		if m := a.world.want(a.do(command{Do: method}), status); !strings.Contains(m.Text, part) {
+			a.world.failf("%s returned the text %q", method, m.Text)
+		}
+	}
 }
 
 // wantReason calls each method, and fails unless its result has this reason, this decider, and an operation ID.

@@ -18,7 +18,7 @@ To review the implementation, read _client.py, _request.py, and _owner.py, in th
 
 from ._client import Action, Pawl, Worker
 from ._errors import Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable
-from ._handler import Call, Found, NotSent, Refused
+from ._handler import Call, Found, NotSent, Pending, Refused
 from ._result import Result
 
 __all__ = [
@@ -31,6 +31,7 @@ __all__ = [
     "NotSent",
     "Pawl",
     "PawlError",
+    "Pending",
     "Refused",
     "Result",
     "Reused",

@@ -9,7 +9,7 @@ import threading
 import weakref
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
-from typing import Any, Generic, cast, get_origin, overload
+from typing import TYPE_CHECKING, Any, Generic, cast, get_origin, overload
 
 from . import _recovery
 from ._caller import AsyncCaller, Caller, Completion, SyncCaller
@@ -22,6 +22,9 @@ from ._request import Request
 from ._result import Result
 from ._session import OnError, Session
 from ._types import Details, Value
+
+if TYPE_CHECKING:
+    from ._typed import TypedAction
 
 DEFAULT_TIMEOUT = 10
 
@@ -84,7 +87,7 @@ class Pawl:
         idempotent: bool = False,
         details: type[Details] | None = None,
         result: type[Value],
-    ) -> Callable[[Callable[..., Value | Awaitable[Value]]], "Action[Details, Value | None]"]: ...
+    ) -> Callable[[Callable[..., Value | Awaitable[Value]]], "TypedAction[Details, Value]"]: ...
 
     def action(
         self,
@@ -98,12 +101,15 @@ class Pawl:
     ) -> Callable[[Function], "Action[Any, Any]"]:
         """Returns a decorator that registers the function for one kind of action: perform(call, **details).
 
-        The function, synchronous or async, calls the provider once and returns the result. It raises Refused or NotSent
-        if nothing happened. After any other exception, the outcome is unknown.
+        The function, synchronous or async, calls the provider once, and returns the result only if the action
+        succeeded. It raises Refused or NotSent if nothing happened, and Pending if the provider hasn't finished. After
+        any other exception, the outcome is unknown.
 
-        find(call, **details) looks up call.key at the provider when an outcome is unknown. It returns the provider's
-        record as a dict with every field of the details, a Found, or None if the provider has no such call. Without
-        find, an operator must resolve an unknown outcome, unless the action is idempotent.
+        find(call, **details) looks up call.key at the provider when an outcome is unknown. After a success, it returns
+        the provider's record as a dict with every field of the details, or a Found. After a failure, it returns
+        Found(record, status="refused"). It raises Pending if the provider hasn't finished, and returns None if the
+        provider has no such call. Without find, an operator must resolve an unknown outcome, unless the action is
+        idempotent.
 
         timeout is the time limit for one call, in seconds. Set idempotent if the provider deduplicates by call.key, so
         that a worker may retry a call. Declare both in the server's configuration too, under kinds. The client

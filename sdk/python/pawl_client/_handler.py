@@ -42,6 +42,18 @@ class NotSent(Exception):
     """
 
 
+class Pending(Exception):
+    """Raise this from an action or from find if the provider has accepted the call, but has no final outcome yet.
+
+    The status stays "unknown" until find or a webhook reports the outcome. With provider_id, the provider's own ID for
+    the record, Pawl never calls the action again, and operators can see that ID.
+    """
+
+    def __init__(self, provider_id: str = "") -> None:
+        super().__init__(provider_id)
+        self.provider_id = provider_id
+
+
 @dataclass(frozen=True)
 class Found:
     """The return value of find when the provider's record isn't shaped like the details, or isn't a success."""
@@ -69,6 +81,7 @@ class Handler:
         self.timeout = timeout
         self.idempotent = idempotent
         self.settings_checked = False
+        self.warned_statuses: set[str] = set()
         # Started when recovery last looked up the operations that require manual reconciliation.
         self.since_last_lookup: Stopwatch | None = None
         functions = [perform] if find is None else [perform, find]

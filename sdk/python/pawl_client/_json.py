@@ -80,22 +80,22 @@ def _warn_of_omitted_attributes(type_name: str) -> None:
     )
 
 
-def agrees(approved: Any, reported: Any, allow_null: bool) -> bool:
+def agrees(approved: Any, reported: Any, allow_null: bool, name: str = "") -> bool:
     """Reports whether the value that a provider reported matches the approved value.
 
     It mirrors the server's rules.Agrees. A provider may report a number or a boolean as a string. With allow_null, null
-    matches any value, because it means that the provider doesn't report that field.
+    matches any value, because it means that the provider doesn't report that field. name is the value's dotted name.
     """
     if reported is None:
         return allow_null or approved is None
     if isinstance(reported, dict):
         if not isinstance(approved, dict) or approved.keys() != reported.keys():
             return False
-        return all(agrees(approved[name], reported[name], allow_null) for name in approved)
+        return all(agrees(approved[key], reported[key], allow_null, f"{name}.{key}") for key in approved)
     if isinstance(reported, list):
         if not isinstance(approved, list) or len(approved) != len(reported):
             return False
-        return all(agrees(a, b, allow_null) for a, b in zip(approved, reported, strict=True))
+        return all(agrees(a, b, allow_null, name) for a, b in zip(approved, reported, strict=True))
     if isinstance(approved, bool):
         return reported is approved or reported == json.dumps(approved)
     if isinstance(reported, bool):
@@ -105,7 +105,17 @@ def agrees(approved: Any, reported: Any, allow_null: bool) -> bool:
         return approved == _format_decimal(reported)
     if isinstance(approved, int | float) and isinstance(reported, str):
         return _format_decimal(approved) == _without_trailing_zeros(reported)
+    if isinstance(approved, str) and isinstance(reported, str):
+        return approved == reported or _same_money(name.lower(), approved, reported)
     return bool(approved == reported)
+
+
+def _same_money(name: str, a: str, b: str) -> bool:
+    """Matches "USD" with "usd", and "250.00" with "250.0", but not with "250", which could be in cents."""
+    first, second = (re.fullmatch(r"(-?)([0-9]+(\.[0-9]+)?)", text) for text in (a, b))
+    if "amount" in name and first and second:
+        return ("." in a) == ("." in b) and first[1] == second[1] and Decimal(first[2]) == Decimal(second[2])
+    return "currency" in name and re.fullmatch(r"[ -~]*", a + b) is not None and a.lower() == b.lower()
 
 
 def _format_decimal(number: float) -> str:

@@ -11,7 +11,7 @@ from ._clock import Backoff
 from ._errors import Invalid, Problem
 from ._handler import Handler
 from ._json import JSON, agrees
-from ._result import NEVER_STARTED
+from ._result import NEVER_STARTED, PENDING, PROVIDER_ID
 from ._session import log
 from ._shapes import is_operation, is_task
 from ._task import Task, look_up, observe, outcome, perform
@@ -53,6 +53,9 @@ class Owner:
         self._handler = handler
         self._task = task
         self._maybe_called = task.may_have_been_called  # an earlier owner may have called the provider
+        reason = task.operation.get("reason", "")
+        self._accepted = self._maybe_called and PROVIDER_ID in reason  # another call would be pointless
+        self._was_pending = self._accepted and reason.startswith(PENDING)
         self._may_hold_permit = may_hold_permit  # a permit that this owner hasn't used may be outstanding
         self._recorded = False  # the server has confirmed a report
         self._on_delay = on_delay
@@ -78,6 +81,10 @@ class Owner:
     def _run(self) -> JSON:
         if self._maybe_called and self._handler.find:
             return self._resolve_by_lookup()
+        if self._accepted and self._task.overdue:
+            return self._escalate("the provider has the action, but no webhook has told its outcome in time")
+        if self._accepted:
+            return self._report(outcome("unknown", PENDING))
         if self._maybe_called and not self._handler.idempotent:
             return self._escalate("a call may have reached the provider, and the action has no find")
         return self._permit_and_call()
@@ -86,13 +93,13 @@ class Owner:
         """Looks up an earlier owner's call, and then reports its outcome, calls again, or escalates."""
         task, handler = self._task, self._handler
         lookup = look_up(self._caller, handler, task)
-        if lookup.status == "error":
-            cause = lookup.outcome["reason"]
-            if task.overdue:
+        if lookup.status == "error" or lookup.status == "absent" and self._accepted:
+            cause = lookup.outcome.get("reason", "it doesn't find the action that the provider has accepted")
+            if task.overdue and not self._was_pending:  # an action can be pending for days, so tolerate one failure
                 return self._escalate(f"lookups still fail, and the time for provider calls is over: {cause}")
             return self._report(outcome("unknown", f"the provider didn't answer a lookup: {cause}"))
         if lookup.status == "unknown":
-            return self._report(outcome("unknown", "the provider has no final outcome yet"))
+            return self._report(lookup.outcome)
         if lookup.status == "absent":
             if handler.idempotent:
                 return self._permit_and_call()

@@ -24,6 +24,13 @@ Reason = Literal[
 
 NO_VALUE: Any = None
 NEVER_STARTED = "never started: the time for provider calls is over"
+# An operation's reason starts with PENDING while the provider works on it, and can end with the provider's ID.
+PENDING = "the provider has no final outcome yet"
+PROVIDER_ID = "; the provider's ID is "
+DISAGREEMENT = (
+    "Warning: the provider's reports disagree. The action may have been reversed, as with a returned refund, "
+    "or may have happened twice. Check it at the provider. Recorded outcome: "
+)
 
 
 @dataclass(frozen=True)
@@ -49,6 +56,8 @@ class Result(Generic[Value]):
     """Why the action isn't done, for code to branch on. For example, an approver "denied" it, or it "failed"."""
     decided_by: str | None = field(default=None, compare=False)
     """The user who gave the final approval, or who denied or withdrew the request."""
+    duplicate_suspected: bool = field(default=False, compare=False)
+    """Whether the provider's reports disagree. The action may have been reversed since, or may have happened twice."""
 
 
 def is_settled(result: Result) -> bool:
@@ -61,6 +70,13 @@ def was_released(operation: JSON) -> bool:
 
 
 def from_operation(operation: JSON) -> Result:
+    result = _from_status(operation)
+    if operation.get("duplicate_suspected"):
+        return replace(result, duplicate_suspected=True, text=DISAGREEMENT + result.text)
+    return result
+
+
+def _from_status(operation: JSON) -> Result:
     id, status = operation["id"], operation["status"]
     if status == "succeeded":
         text = operation.get("result") or base64.b64decode(operation.get("result_base64", "")).decode(errors="replace")
@@ -72,6 +88,8 @@ def from_operation(operation: JSON) -> Result:
         return waiting("not_sent", operation["reason"], id)
     if status == "admitted":
         return _unknown("running", "The action is running.", id)
+    if status == "unknown" and operation.get("reason", "").startswith(PENDING):
+        return _unknown("recovering", "The action is pending at the provider.", id)
     if status == "unknown":
         return _unknown("recovering", "The outcome isn't known yet.", id)
     return _unknown("needs_reconciliation", "The outcome isn't known, and an operator must determine it.", id)

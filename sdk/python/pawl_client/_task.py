@@ -3,14 +3,17 @@
 import copy
 import inspect
 import json
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from ._caller import Caller, Invocation
 from ._clock import Stopwatch
 from ._errors import Invalid
-from ._handler import Call, Found, Handler, NotSent, Refused
-from ._json import JSON, copy_details, encode_result, sanitize_reason, to_serializable
+from ._handler import Call, Found, Handler, NotSent, Pending, Refused
+from ._json import JSON, copy_details, decode_result, encode_result, sanitize_reason, to_serializable
+from ._record import check_status
+from ._result import PENDING, PROVIDER_ID
 from ._session import log
 from ._shapes import is_operation_status
 
@@ -64,6 +67,24 @@ def _success_outcome(task: Task, value: object) -> JSON:
         return {"status": "succeeded"}
 
 
+def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
+    """Returns the outcome of an action that returned value."""
+    success = _success_outcome(task, value)
+    try:
+        record = value if isinstance(value, dict) else decode_result(success.get("result", ""))
+        check_status(handler, task.details, record)
+    except Invalid as error:
+        log.warning("pawl: operation %s: %s", task.id, error)
+        return outcome("unknown", str(error))
+    return success
+
+
+def _pending_outcome(provider_id: object = "") -> JSON:
+    text = str(provider_id or "")
+    is_storable = re.fullmatch(r"[\w.:=@+-]{1,200}", text, re.ASCII)
+    return outcome("unknown", PENDING + PROVIDER_ID + text if is_storable else PENDING)
+
+
 def _error_reason(error: BaseException, fallback: str) -> str:
     try:
         return str(error) or fallback
@@ -92,7 +113,9 @@ def perform(caller: Caller, handler: Handler, task: Task, on_start: Callable[[],
     ):
         error = TypeError("the function returned before it had run; it may lack an await")
     if error is None:
-        return _success_outcome(task, completion.value)
+        return _returned_outcome(handler, task, completion.value)
+    if isinstance(error, Pending):
+        return _pending_outcome(error.provider_id)
     if isinstance(error, Refused):
         return outcome("failed", _error_reason(error, "the provider refused the call"))
     if isinstance(error, NotSent):
@@ -127,18 +150,20 @@ def look_up(caller: Caller, handler: Handler, task: Task) -> Lookup:
     completion = caller.run(invocation, handler.find_is_async)
     if completion is None:
         return Lookup(outcome("error", "no time was left for find"))
+    if isinstance(completion.error, Pending):
+        return Lookup(_pending_outcome(completion.error.provider_id))
     # Even Refused counts as a lookup error, because the provider may have declined only the lookup.
     if completion.error is not None:
         caller.session.log_handler_error("find raised", completion.error, task.new_call(handler))
         return Lookup(outcome("error", f"find raised {type(completion.error).__name__}"))
     try:
-        return _parse_find_result(task, completion.value)
+        return _parse_find_result(handler, task, completion.value)
     except Invalid as error:
         log.warning("pawl: operation %s: %s", task.id, error)
         return Lookup(outcome("error", str(error)))
 
 
-def _parse_find_result(task: Task, found: object) -> Lookup:
+def _parse_find_result(handler: Handler, task: Task, found: object) -> Lookup:
     if found is None:
         return Lookup({"status": "absent"})
     if not isinstance(found, Mapping) and hasattr(found, "to_dict"):
@@ -147,11 +172,12 @@ def _parse_find_result(task: Task, found: object) -> Lookup:
         except Exception:
             raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
     if isinstance(found, Mapping) and found:
+        check_status(handler, task.details, found)
         found = Found(found, found)
     if not isinstance(found, Found) or found.status not in ("done", "refused", "unknown"):
         raise Invalid("find must return the provider's record as a dict, a Found, or None")
     if found.status == "unknown":
-        return Lookup({"status": "unknown"})
+        return Lookup(_pending_outcome())
     try:
         reported = json.loads(json.dumps({name: found.details[name] for name in task.details}, default=to_serializable))
     except Exception:

@@ -22,14 +22,15 @@ export interface Call {
 /** The functions and settings of one kind of action, with details of type D and a result of type V. */
 export interface Handler<D, V> {
   /**
-   * Calls the provider once, and returns the result. It throws Refused or NotSent if nothing happened. After any other
-   * error, the outcome is unknown.
+   * Calls the provider once, and returns the result only if the action succeeded. It throws Refused or NotSent if
+   * nothing happened, and Pending if the provider hasn't finished. After any other error, the outcome is unknown.
    */
   perform(call: Call, details: D): V | Promise<V>;
   /**
-   * Looks up call.key at the provider when an outcome is unknown. It returns the provider's record with every field of
-   * the details, a Found, or undefined if the provider has no such call. Without find, an operator must resolve an
-   * unknown outcome, unless the action is idempotent.
+   * Looks up call.key at the provider when an outcome is unknown. After a success, it returns the provider's record
+   * with every field of the details, or a Found. After a failure, it returns a Found with the status "refused". It
+   * throws Pending if the provider hasn't finished, and returns undefined if the provider has no such call. Without
+   * find, an operator must resolve an unknown outcome, unless the action is idempotent.
    */
   find?(call: Call, details: D): Finding<D, V> | Promise<Finding<D, V>>;
   /** The time limit for one call, 10 seconds by default. Set it in the server's configuration too, under kinds. */
@@ -59,6 +60,20 @@ export class Refused extends Error {
  */
 export class NotSent extends Error {
   override name = "NotSent";
+}
+
+/**
+ * Throw this from perform or find if the provider has accepted the call, but has no final outcome yet.
+ *
+ * The status stays "unknown" until find or a webhook reports the outcome. With providerId, the provider's own ID for
+ * the record, Pawl never calls perform again, and operators can see that ID.
+ */
+export class Pending extends Error {
+  override name = "Pending";
+
+  constructor(readonly providerId = "") {
+    super(providerId);
+  }
 }
 
 /** The return value of find when the provider's record isn't shaped like the details, or isn't a success. */
@@ -91,6 +106,7 @@ const maxTimeoutMs = 7 * 24 * 3600_000;
 export class Kind {
   readonly timeoutMs: number;
   settingsChecked = false;
+  readonly warnedStatuses = new Set<string>();
   /** Started when recovery last looked up the operations that require manual reconciliation. */
   sinceLastLookup?: Stopwatch;
 

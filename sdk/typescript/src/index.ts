@@ -16,6 +16,6 @@ export type { Action, AskOptions, Options, RequestOptions, WithdrawOptions } fro
 export { Pawl } from "./client.js";
 export { Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable } from "./errors.js";
 export type { Call, Handler } from "./handler.js";
-export { Found, NotSent, Refused } from "./handler.js";
+export { Found, NotSent, Pending, Refused } from "./handler.js";
 export type { Recorded } from "./recorded.js";
 export type { Reason, Result } from "./result.js";

@@ -83,18 +83,18 @@ export function typeName(value: unknown): string {
  * Reports whether the value that a provider reported matches the approved value.
  *
  * It mirrors the server's rules.Agrees. A provider may report a number or a boolean as a string. With allowNull, null
- * matches any value, because it means that the provider doesn't report that field.
+ * matches any value, because it means that the provider doesn't report that field. name is the value's dotted name.
  */
-export function agrees(approved: unknown, reported: unknown, allowNull: boolean): boolean {
+export function agrees(approved: unknown, reported: unknown, allowNull: boolean, name = ""): boolean {
   if (reported === null) return allowNull || approved === null;
   if (Array.isArray(reported)) {
     if (!Array.isArray(approved) || approved.length !== reported.length) return false;
-    return approved.every((item, i) => agrees(item, reported[i], allowNull));
+    return approved.every((item, i) => agrees(item, reported[i], allowNull, name));
   }
   if (isRecord(reported)) {
     if (!isRecord(approved) || Object.keys(approved).length !== Object.keys(reported).length) return false;
     return Object.keys(approved).every(
-      (k) => Object.hasOwn(reported, k) && agrees(approved[k], reported[k], allowNull),
+      (k) => Object.hasOwn(reported, k) && agrees(approved[k], reported[k], allowNull, `${name}.${k}`),
     );
   }
   // The string "250.00" must not match the number 250, which could be an amount in cents.
@@ -103,7 +103,19 @@ export function agrees(approved: unknown, reported: unknown, allowNull: boolean)
     return formatDecimal(approved) === (/^-?\d+\.\d+$/.test(reported) ? reported.replace(/\.?0*$/, "") : reported);
   }
   if (typeof approved === "boolean" && typeof reported === "string") return String(approved) === reported;
+  if (typeof approved === "string" && typeof reported === "string") {
+    return approved === reported || sameMoney(name.toLowerCase(), approved, reported);
+  }
   return approved === reported;
+}
+
+/** Matches "USD" with "usd", and "250.00" with "250.0", but not with "250", which could be in cents. */
+function sameMoney(name: string, a: string, b: string): boolean {
+  if (name.includes("amount") && [a, b].every((text) => /^-?\d+(\.\d+)?$/.test(text))) {
+    const normalize = (text: string) => text.replace(/^(-?)0*/, "$1").replace(/(\.(\d*[1-9])?)0*$/, "$1");
+    return normalize(a) === normalize(b);
+  }
+  return name.includes("currency") && /^[ -~]*$/.test(a + b) && a.toLowerCase() === b.toLowerCase();
 }
 
 /** Formats a number without an exponent. Numbers in details are never large enough to have a positive exponent. */

@@ -6,7 +6,7 @@ import { Backoff } from "./clock.js";
 import { asProblem, Problem } from "./errors.js";
 import type { Kind } from "./handler.js";
 import { agrees } from "./json.js";
-import { neverStarted, type Operation, type Outcome } from "./result.js";
+import { neverStarted, type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperation, isTask } from "./shapes.js";
 import { lookUp, observe, outcome, perform, Task, type TaskBody } from "./task.js";
@@ -33,6 +33,8 @@ export class Owner {
   readonly #session: Session;
   readonly #kind: Kind;
   readonly #maybeCalled: boolean; // an earlier owner may have called the provider
+  readonly #accepted: boolean; // the provider has returned its ID, so another call would be pointless
+  readonly #wasPending: boolean;
   readonly #onDelay: (operation: Operation) => void;
   readonly #backoff = new Backoff();
   #task: Task;
@@ -50,6 +52,9 @@ export class Owner {
     this.#kind = kind;
     this.#task = task;
     this.#maybeCalled = task.terms.may_have_been_called ?? false;
+    const reason = task.operation.reason ?? "";
+    this.#accepted = this.#maybeCalled && reason.includes(providerIdSeparator);
+    this.#wasPending = this.#accepted && reason.startsWith(pendingPrefix);
     this.#mayHoldPermit = mayHoldPermit;
     this.#onDelay = onDelay;
   }
@@ -74,6 +79,10 @@ export class Owner {
   #run(): Promise<Operation> {
     const { find, idempotent } = this.#kind.handler;
     if (this.#maybeCalled && find) return this.#resolveByLookup();
+    if (this.#accepted && this.#task.terms.overdue) {
+      return this.#escalate("the provider has the action, but no webhook has told its outcome in time");
+    }
+    if (this.#accepted) return this.#report(outcome("unknown", pendingPrefix));
     if (this.#maybeCalled && !idempotent) {
       return this.#escalate("a call may have reached the provider, and the action has no find");
     }
@@ -85,11 +94,15 @@ export class Owner {
     const { overdue, attempt, intent } = this.#task.terms;
     const lookup = await lookUp(this.#session, this.#kind, this.#task);
     const { status, reason = "" } = lookup.outcome;
-    if (status === "error") {
-      if (overdue) return this.#escalate(`lookups still fail, and the time for provider calls is over: ${reason}`);
-      return this.#report(outcome("unknown", `the provider didn't answer a lookup: ${reason}`));
+    if (status === "error" || (status === "absent" && this.#accepted)) {
+      const cause = reason || "it doesn't find the action that the provider has accepted";
+      // An action can be pending for days, so tolerate one failure.
+      if (overdue && !this.#wasPending) {
+        return this.#escalate(`lookups still fail, and the time for provider calls is over: ${cause}`);
+      }
+      return this.#report(outcome("unknown", `the provider didn't answer a lookup: ${cause}`));
     }
-    if (status === "unknown") return this.#report(outcome("unknown", "the provider has no final outcome yet"));
+    if (status === "unknown") return this.#report(lookup.outcome);
     if (status === "absent") {
       if (this.#kind.handler.idempotent) return this.#permitAndCall();
       // The earlier call may still be in flight. Allow it one lease to arrive before escalating.

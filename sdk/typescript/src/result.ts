@@ -22,6 +22,8 @@ export type Result<V = unknown> = {
   reason?: Reason;
   /** The user who gave the final approval, or who denied or withdrew the request. */
   decidedBy?: string;
+  /** Whether the provider's reports disagree. The action may have been reversed since, or may have happened twice. */
+  duplicateSuspected?: boolean;
 } & ({ status: "done"; value: V } | { status: "waiting" | "refused" | "unknown"; value?: undefined });
 
 export type Reason =
@@ -39,9 +41,15 @@ export type Reason =
   | "needs_reconciliation";
 
 export const neverStarted = "never started: the time for provider calls is over";
+// An operation's reason starts with pendingPrefix while the provider works on it, and can end with the provider's ID.
+export const pendingPrefix = "the provider has no final outcome yet";
+export const providerIdSeparator = "; the provider's ID is ";
+const disagreement =
+  "Warning: the provider's reports disagree. The action may have been reversed, as with a returned refund, " +
+  "or may have happened twice. Check it at the provider. Recorded outcome: ";
 
 export type Outcome = { status: string; result?: string; reason?: string };
-export type Operation = Outcome & { id: string; kind: string; result_base64?: string };
+export type Operation = Outcome & { id: string; kind: string; result_base64?: string; duplicate_suspected?: boolean };
 /** The API's representation of an approval request. */
 export type Review = Operation & {
   operation_id: string;
@@ -60,6 +68,12 @@ export function wasReleased(operation: Operation): boolean {
 }
 
 export function fromOperation(operation: Operation): Result {
+  const result = fromStatus(operation);
+  if (!operation.duplicate_suspected) return result;
+  return { ...result, duplicateSuspected: true, text: disagreement + result.text };
+}
+
+function fromStatus(operation: Operation): Result {
   const { id: operationId, status, reason } = operation;
   if (status === "succeeded") {
     const text = operation.result || Buffer.from(operation.result_base64 ?? "", "base64").toString();
@@ -70,6 +84,9 @@ export function fromOperation(operation: Operation): Result {
   }
   if (wasReleased(operation)) return waiting("not_sent", reason ?? "", operationId);
   if (status === "admitted") return unknown("running", "The action is running.", operationId);
+  if (status === "unknown" && reason?.startsWith(pendingPrefix)) {
+    return unknown("recovering", "The action is pending at the provider.", operationId);
+  }
   if (status === "unknown") return unknown("recovering", "The outcome isn't known yet.", operationId);
   return unknown("needs_reconciliation", "The outcome isn't known, and an operator must determine it.", operationId);
 }

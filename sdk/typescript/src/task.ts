@@ -2,9 +2,10 @@
 
 import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
-import { type Call, Found, type Kind, NotSent, Refused } from "./handler.js";
+import { type Call, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
 import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
-import type { Operation, Outcome } from "./result.js";
+import { checkStatus } from "./record.js";
+import { type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperationStatus } from "./shapes.js";
 
@@ -100,11 +101,31 @@ function successOutcome(session: Session, task: Task, value: unknown): Outcome {
   }
 }
 
+/** Returns the outcome of a perform that returned value. */
+function returnedOutcome(session: Session, kind: Kind, task: Task, value: unknown): Outcome {
+  try {
+    checkStatus(session, kind, task.terms.intent.details, value);
+  } catch (error) {
+    // Any other error comes from a getter, and only means that the result isn't JSON.
+    if (error instanceof Invalid) {
+      session.warn(`operation ${task.id}: ${error.message}`);
+      return outcome("unknown", error.message);
+    }
+  }
+  return successOutcome(session, task, value);
+}
+
+function pendingOutcome(providerId = ""): Outcome {
+  const isStorable = /^[\w.:=@+-]{1,200}$/.test(providerId ?? "");
+  return outcome("unknown", isStorable ? pendingPrefix + providerIdSeparator + providerId : pendingPrefix);
+}
+
 /** Calls the provider immediately, and returns the outcome. The task must have a valid call permit. */
 export async function perform(session: Session, kind: Kind, task: Task): Promise<Outcome> {
   const completion = await invoke(kind, task, (call) => kind.handler.perform(call, task.terms.intent.details));
-  if (!completion.failed) return successOutcome(session, task, completion.value);
+  if (!completion.failed) return returnedOutcome(session, kind, task, completion.value);
   const { error, call } = completion;
+  if (error instanceof Pending) return pendingOutcome(error.providerId);
   if (error instanceof Refused) return outcome("failed", String(error.message) || "the provider refused the call");
   if (error instanceof NotSent) {
     return outcome("not_sent", String(error.message) || "the call didn't reach the provider");
@@ -126,12 +147,13 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
   const details = structuredClone(task.terms.intent.details);
   const completion = await invoke(kind, task, (call) => kind.handler.find?.(call, details));
   if (completion.failed) {
+    if (completion.error instanceof Pending) return { outcome: pendingOutcome(completion.error.providerId) };
     // Even Refused counts as a lookup error, because the provider may have declined only the lookup.
     session.logHandlerError("find threw", completion.error, completion.call);
     return { outcome: outcome("error", `find threw ${typeName(completion.error)}`) };
   }
   try {
-    return parseFindResult(session, task, completion.value);
+    return parseFindResult(session, kind, task, completion.value);
   } catch (error) {
     const why = error instanceof Invalid ? error.message : "what find returned isn't JSON";
     session.warn(`operation ${task.id}: ${why}`);
@@ -139,14 +161,15 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
   }
 }
 
-function parseFindResult(session: Session, task: Task, value: unknown): Lookup {
+function parseFindResult(session: Session, kind: Kind, task: Task, value: unknown): Lookup {
   if (value === undefined || value === null) return { outcome: { status: "absent" } };
   const isPlain = !(value instanceof Found) && isRecord(value) && Object.keys(value).length > 0;
+  if (isPlain) checkStatus(session, kind, task.terms.intent.details, value);
   const found = isPlain ? new Found(value, value) : value;
   if (!(found instanceof Found) || !["done", "refused", "unknown"].includes(found.status)) {
     throw new Invalid("find must return the provider's record as an object, a Found, or undefined");
   }
-  if (found.status === "unknown") return { outcome: { status: "unknown" } };
+  if (found.status === "unknown") return { outcome: pendingOutcome() };
   const fields = Object.keys(task.terms.intent.details).map((name) => [name, (found.details as Details)[name]]);
   const details = copyDetails(JSON.parse(stringify(Object.fromEntries(fields))));
   if (Object.keys(details).length < fields.length) {

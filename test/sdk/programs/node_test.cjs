@@ -214,3 +214,15 @@ test("the comparison is the server's", () => {
     }
   }
 });
+
+test("only a refund's status is an error", () => {
+  const { checkStatus } = require("./node_modules/pawl-client/dist/record.js");
+  for (const [name, record, want] of require("./records.json")) {
+    const warnings = [];
+    const session = { warn: (text) => warnings.push(text) };
+    const check = () => checkStatus(session, { name, warnedStatuses: new Set() }, {}, record);
+    if (want === "error") assert.throws(check, /throw (new Pending|Refused)/, name);
+    else check();
+    assert.equal(warnings.length, want === "warning" ? 1 : 0, name);
+  }
+});

@@ -21,6 +21,8 @@ async function askProvider(kind, name, { key, user, tenant, requestId }, details
       throw new Refused(reply.reason);
     case "not send":
       throw new NotSent(reply.reason);
+    case "pend":
+      throw new (await import("pawl-client")).Pending(reply.reason); // older versions lack it
     case "fail":
       throw new Error(reply.reason);
     case "return no JSON":

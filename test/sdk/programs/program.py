@@ -11,6 +11,7 @@ import threading
 from concurrent.futures import Future
 from typing import Any
 
+import pawl_client
 from pawl_client import Action, Call, Found, NotSent, Pawl, Refused
 
 Message = dict[str, Any]
@@ -48,6 +49,8 @@ def follow(reply: Message) -> Any:
             raise Refused(reply["reason"])
         case "not send":
             raise NotSent(reply["reason"])
+        case "pend":
+            raise pawl_client.Pending(reply["reason"])  # older versions lack it
         case "fail":
             raise RuntimeError(reply["reason"])
         case "return no JSON":

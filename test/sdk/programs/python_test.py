@@ -29,7 +29,9 @@ from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from pawl_client import Action, Call, Invalid, Misconfigured, Pawl, Result, Unavailable
 from pawl_client._clock import Stopwatch
 from pawl_client._connection import Connection
+from pawl_client._handler import Handler
 from pawl_client._json import agrees
+from pawl_client._record import check_status
 
 KIND = "python.once"
 TIMEOUT = 100
@@ -359,6 +361,19 @@ called.wait()
             self.assertGreaterEqual(watch.elapsed(), 3600)
         with mock.patch("time.time", return_value=0):
             self.assertGreaterEqual(watch.elapsed(), 0)
+
+    def test_only_a_refunds_status_is_an_error(self) -> None:
+        with open("records.json") as file:
+            rows = json.load(file)
+        for kind, record, want in rows:
+            handler = Handler(kind, lambda call: None, None, 1, False)
+            expectations = {
+                "done": self.assertNoLogs("pawl"),
+                "warning": self.assertLogs("pawl"),
+                "error": self.assertRaisesRegex(Invalid, "raise (Pending|Refused)"),
+            }
+            with self.subTest(kind=kind, record=record), expectations[want]:
+                check_status(handler, {}, record)
 
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])

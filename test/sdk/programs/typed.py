@@ -24,6 +24,14 @@ refund.once("a", {"ordre": "17"})  # type: ignore[typeddict-item]
 if value := refund.once("a", {"order": "17"}).value:
     print(value["id"])
     print(value["di"])  # type: ignore[typeddict-item]
+checked = refund.ask("a", {"order": "17"}, user="alice")
+print(checked.value["id"])  # type: ignore[index]
+if checked.status == "done":
+    print(checked.value["id"])
+
+# These annotations were valid in version 0.4.
+annotated: Action[Details, Refund | None] = refund
+general: Result[Refund | None] = checked
 
 # The rest was valid in version 0.3, and must stay valid.
 untyped = pawl.action("b")(lambda call, order: order)

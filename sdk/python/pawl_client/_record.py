@@ -1,0 +1,50 @@
+"""Detects a provider's record that a function returned as a success, although its status says otherwise."""
+
+import re
+from collections.abc import Mapping
+
+from ._errors import Invalid
+from ._handler import Handler
+from ._json import JSON
+from ._session import log
+
+CANCELED = ("canceled", "cancelled")
+FAILED = (*CANCELED, "failed", "failure", "declined", "rejected", "denied", "error")
+PENDING = ("pending", "processing", "in_progress", "queued", "requires_action")
+
+
+def check_status(handler: Handler, details: JSON, record: object) -> None:
+    """Raises Invalid if record is a refund that has failed or is pending.
+
+    For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
+    """
+    if not isinstance(record, Mapping):
+        return
+    words = set(re.split(r"[._-]", handler.kind))
+    is_refund = bool(words & {"refund", "refunds"}) or "refund" in (_text(record, "object"), _text(record, "type"))
+    nested = record.get("refund")
+    status = _status_of(nested if is_refund and isinstance(nested, Mapping) else record)
+    is_goal = status == _status_of(details) or status in CANCELED and bool(words & {"cancel", "void"})
+    if status not in FAILED + PENDING or is_goal:
+        return
+    fix = (
+        "raise Pending(its ID)"
+        if status in PENDING
+        else 'raise Refused in the action, and return Found(record, status="refused") from find'
+    )
+    if is_refund:
+        raise Invalid(f"the refund has the status {status}, so it isn't a success; {fix}")
+    if status not in handler.warned_statuses:
+        handler.warned_statuses.add(status)
+        log.warning(
+            "pawl: a record of %s counts as done with the status %s; if it isn't, %s", handler.kind, status, fix
+        )
+
+
+def _status_of(record: Mapping[str, object]) -> str:
+    return _text(record, "status") or _text(record, "state")
+
+
+def _text(record: Mapping[str, object], name: str) -> str:
+    value = record.get(name)
+    return value.lower() if isinstance(value, str) else ""

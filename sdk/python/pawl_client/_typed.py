@@ -1,0 +1,68 @@
+"""Types with which checking a result's status narrows its value. Only type checkers import this module."""
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Literal
+
+from ._client import Action
+from ._result import Result
+from ._types import Details, Value
+
+if TYPE_CHECKING:
+
+    @dataclass(frozen=True)
+    class Done(Result[Value | None]):
+        status: Literal["done"]
+        value: Value
+
+    @dataclass(frozen=True)
+    class NotDone(Result[Value | None]):
+        status: Literal["waiting", "refused", "unknown"]
+
+    class TypedAction(Action[Details, Value | None]):
+        """An action that was registered with a result type."""
+
+        def ask(
+            self,
+            id: str,
+            details: Details,
+            *,
+            user: str | None,
+            tenant: str | None = None,
+            why: str = "",
+            wait: float = 0,
+        ) -> Done[Value] | NotDone[Value]: ...
+
+        async def ask_async(
+            self,
+            id: str,
+            details: Details,
+            *,
+            user: str | None,
+            tenant: str | None = None,
+            why: str = "",
+            wait: float = 0,
+        ) -> Done[Value] | NotDone[Value]: ...
+
+        def once(
+            self, id: str, details: Details, *, user: str | None = None, tenant: str | None = None, wait: float = 0
+        ) -> Done[Value] | NotDone[Value]: ...
+
+        async def once_async(
+            self, id: str, details: Details, *, user: str | None = None, tenant: str | None = None, wait: float = 0
+        ) -> Done[Value] | NotDone[Value]: ...
+
+        def status(
+            self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
+        ) -> Done[Value] | NotDone[Value] | None: ...
+
+        async def status_async(
+            self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
+        ) -> Done[Value] | NotDone[Value] | None: ...
+
+        def withdraw(
+            self, id: str, *, user: str | None, tenant: str | None = None, why: str = ""
+        ) -> Done[Value] | NotDone[Value]: ...
+
+        async def withdraw_async(
+            self, id: str, *, user: str | None, tenant: str | None = None, why: str = ""
+        ) -> Done[Value] | NotDone[Value]: ...

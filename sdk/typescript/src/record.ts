@@ -1,0 +1,40 @@
+// Detects a provider's record that a function returned as a success, although its status says otherwise.
+
+import { Invalid } from "./errors.js";
+import type { Kind } from "./handler.js";
+import { type Details, isRecord } from "./json.js";
+import type { Session } from "./session.js";
+
+const canceled = ["canceled", "cancelled"];
+const failed = [...canceled, "failed", "failure", "declined", "rejected", "denied", "error"];
+const pending = ["pending", "processing", "in_progress", "queued", "requires_action"];
+
+/**
+ * Throws Invalid if record is a refund that has failed or is pending.
+ *
+ * For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
+ */
+export function checkStatus(session: Session, kind: Kind, details: Details, record: unknown): void {
+  if (!isRecord(record)) return;
+  const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
+  const isRefund = kindHas("refund", "refunds") || [text(record.object), text(record.type)].includes("refund");
+  const status = statusOf(isRefund && isRecord(record.refund) ? record.refund : record);
+  const isGoal = status === statusOf(details) || (canceled.includes(status) && kindHas("cancel", "void"));
+  if (![...failed, ...pending].includes(status) || isGoal) return;
+  const fix = pending.includes(status)
+    ? "throw new Pending(its ID)"
+    : 'throw Refused in perform, and return new Found(record, undefined, { status: "refused" }) from find';
+  if (isRefund) throw new Invalid(`the refund has the status ${status}, so it isn't a success; ${fix}`);
+  if (!kind.warnedStatuses.has(status)) {
+    kind.warnedStatuses.add(status);
+    session.warn(`a record of ${kind.name} counts as done with the status ${status}; if it isn't, ${fix}`);
+  }
+}
+
+function statusOf(record: Details): string {
+  return text(record.status) || text(record.state);
+}
+
+function text(value: unknown): string {
+  return typeof value === "string" ? value.toLowerCase() : "";
+}
