@@ -161,7 +161,7 @@ long: setup ## the long form of the checks that make test-all runs only as a sam
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
 	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk
-	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep ./test/history
+	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep ./test/history ./cmd/pawl/internal/providerfile
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations
 	go test -C test/routers -count=1 -vet=all -tags nomsgpack .

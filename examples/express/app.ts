@@ -54,7 +54,9 @@ app.post("/orders/:order/refund/corrections/:revision", async (request, response
 async function requestRefund(response: Response, { user, order, amount }: Input, revision: number): Promise<void> {
   const result = await refund.ask(refundId(order, revision), { order, amount, currency: "USD" }, { user });
   const { status, reason, decidedBy, link, value } = result;
-  response.status(httpStatus(result)).json({ status, reason, decided_by: decidedBy, link, refund: value });
+  const record = typeof value === "string" ? { id: value } : value; // a webhook has only the ID
+  const warning = result.duplicateSuspected ? result.text : undefined; // for example, the bank returned the refund
+  response.status(httpStatus(result)).json({ status, reason, decided_by: decidedBy, link, refund: record, warning });
 }
 
 function httpStatus({ status, reason }: Result): number {

@@ -12,7 +12,8 @@ const details = { order: "17", amount: "40.00", currency: "USD" };
 
 async function mockBilling(t: TestContext, status: number): Promise<void> {
   const server = createServer((request, response) => {
-    response.writeHead(status).end(JSON.stringify({ id: `re_${request.headers["idempotency-key"]}` }));
+    const record = { id: `re_${request.headers["idempotency-key"]}`, status: "succeeded" };
+    response.writeHead(status).end(JSON.stringify(record));
   });
   t.after(() => server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");

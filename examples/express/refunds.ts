@@ -3,18 +3,22 @@
 import http from "node:http";
 import https from "node:https";
 import { text } from "node:stream/consumers";
-import { type Call, Found, NotSent, Refused } from "pawl-client";
+import { type Call, Found, NotSent, Pending, Refused } from "pawl-client";
 
 export type Details = { order: string; amount: string; currency: string };
 export type Refund = { id: string };
+type BillingRecord = Refund & Details & { status: string };
 
 export async function createRefund(call: Call, details: Details): Promise<Refund> {
   const response = await postOnce(call, "/refunds", details);
   const body = await text(response);
-  // 402 is this provider's only guarantee that nothing happened. Any other error leaves the outcome unknown.
+  // 402 is this provider's only error that guarantees that nothing happened. Any other leaves the outcome unknown.
   if (response.statusCode === 402) throw new Refused("the billing provider declined the refund");
   if (response.statusCode !== 201) throw new Error(`the billing provider returned ${response.statusCode}`);
-  return { id: (JSON.parse(body) as Refund).id };
+  const { id, status } = JSON.parse(body) as BillingRecord;
+  if (status === "failed") throw new Refused("the refund failed");
+  if (status !== "succeeded") throw new Pending(id);
+  return { id };
 }
 
 export async function findRefund(call: Call): Promise<Found<Refund> | undefined> {
@@ -22,8 +26,10 @@ export async function findRefund(call: Call): Promise<Found<Refund> | undefined>
   const body = await response.text();
   if (response.status === 404) return undefined;
   if (!response.ok) throw new Error(`the billing provider returned ${response.status}`);
-  const { id, order, amount, currency } = JSON.parse(body) as Refund & Details;
-  return new Found({ order, amount, currency }, { id });
+  const { id, status, ...details } = JSON.parse(body) as BillingRecord;
+  if (status === "failed") return new Found(details, { id }, { status: "refused", reason: "the refund failed" });
+  if (status !== "succeeded") throw new Pending(id);
+  return new Found(details, { id });
 }
 
 // After a redirect or a retry, a connection error wouldn't prove that the provider received nothing. node:http does

@@ -68,7 +68,8 @@ async def request_refund(order: str, revision: int, amount: str, user: str) -> J
         "reason": result.reason,
         "decided_by": result.decided_by,
         "link": result.link,
-        "refund": result.value,
+        "refund": {"id": result.value} if isinstance(result.value, str) else result.value,  # a webhook has only the ID
+        "warning": result.text if result.duplicate_suspected else None,  # for example, the bank returned the refund
     }
     return JSONResponse({name: value for name, value in body.items() if value is not None}, http_status(result))
 

@@ -5,7 +5,7 @@ import logging
 from typing import TypedDict
 
 import httpx
-from pawl_client import Call, Found, NotSent, Refused
+from pawl_client import Call, Found, NotSent, Pending, Refused
 
 log = logging.getLogger("shop")
 
@@ -36,9 +36,14 @@ async def create_refund(call: Call, order: str, amount: str, currency: str) -> R
     except (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout) as error:
         log.exception("error in %s", call.request_id)  # on_error doesn't receive NotSent
         raise NotSent("couldn't connect to the billing provider") from error
-    if response.status_code == 402:  # this provider's only guarantee that nothing happened
+    if response.status_code == 402:  # this provider's only error that guarantees that nothing happened
         raise Refused("the billing provider declined the refund")
-    return Refund(id=response.raise_for_status().json()["id"])  # any other error leaves the outcome unknown
+    record = response.raise_for_status().json()  # any other error leaves the outcome unknown
+    if record["status"] == "failed":
+        raise Refused("the refund failed")
+    if record["status"] != "succeeded":
+        raise Pending(record["id"])
+    return Refund(id=record["id"])
 
 
 async def find_refund(call: Call, **_: str) -> Found | None:
@@ -46,4 +51,8 @@ async def find_refund(call: Call, **_: str) -> Found | None:
     if response.status_code == 404:
         return None
     record = response.raise_for_status().json()
-    return Found({name: record[name] for name in ("order", "amount", "currency")}, Refund(id=record["id"]))
+    if record["status"] == "failed":
+        return Found(record, status="refused", reason="the refund failed")
+    if record["status"] != "succeeded":
+        raise Pending(record["id"])
+    return Found(record, Refund(id=record["id"]))

@@ -11,7 +11,8 @@ call = Call(key="key-1", timeout=10, user="alice", tenant=None, attempt=1)
 
 class CreateRefundTest(IsolatedAsyncioTestCase):
     async def test_sends_the_idempotency_key(self) -> None:
-        response = httpx.Response(201, json={"id": "re_1"}, request=httpx.Request("POST", "/refunds"))
+        record = {"id": "re_1", "status": "succeeded"}
+        response = httpx.Response(201, json=record, request=httpx.Request("POST", "/refunds"))
         with patch.object(billing, "post", return_value=response) as post:
             self.assertEqual(await create_refund(call, "17", "40.00", "USD"), {"id": "re_1"})
         self.assertEqual(post.call_args.kwargs["headers"], {"Idempotency-Key": "key-1"})

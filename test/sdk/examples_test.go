@@ -39,6 +39,7 @@ func (r *rig) examples(t *testing.T) []example {
 	check(t, os.CopyFS(fastapi, os.DirFS("../../examples/fastapi")))
 	check(t, os.CopyFS(express, os.DirFS("../../examples/express")))
 	check(t, os.Symlink(filepath.Join(r.project, pythonPackage), filepath.Join(fastapi, pythonPackage)))
+	copyFile(t, filepath.Join(fastapi, "check_action_test.py"), "programs/check_action_test.py")
 	for _, built := range []string{"node_modules", "dist"} { // left by someone who followed the guide
 		check(t, os.RemoveAll(filepath.Join(express, built)))
 	}
@@ -50,8 +51,9 @@ func (r *rig) examples(t *testing.T) []example {
 		checks: [][]string{
 			{r.ruff, "check", "--no-cache", source},
 			{r.ruff, "format", "--no-cache", "--diff", source},
-			{r.python, "-m", "mypy", "--strict", "--cache-dir", mypyCache, "app.py", "test_refunds.py"},
+			{r.python, "-m", "mypy", "--strict", "--cache-dir", mypyCache, "--exclude", "_test.py", "."},
 			{r.python, "-m", "unittest", "test_refunds"},
+			{r.python, "check_action_test.py"},
 		},
 		once: []string{r.python, "-c", `from pawl_client import Pawl
 print(Pawl().action("receipt.send")(lambda call, order: 1).once("receipt-17", {"order": "17"}).status)`},
@@ -241,12 +243,27 @@ func TestGuideQuotesTheWebServices(t *testing.T) {
 	for _, name := range []string{"fastapi/app.py", "fastapi/test_refunds.py", "express/refunds.test.ts"} {
 		source += read(t, "../../examples/"+name)
 	}
+	source += read(t, "programs/check_action_test.py")
 	guide := read(t, "../../docs/guides/web-service.md")
-	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(guide, -1) {
+	for _, block := range regexp.MustCompile("(?s)```(?:python|ts)\n(.*?)```").FindAllStringSubmatch(guide, -1) {
 		for line := range strings.Lines(block[1]) {
 			if !strings.Contains(source, line) {
 				t.Errorf("this line isn't in the examples: %s", line)
 			}
 		}
+	}
+}
+
+func TestGuideConfiguresStripeForTheWebServices(t *testing.T) {
+	yaml := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(read(t, "../../docs/guides/web-service.md"))
+	const head = "store: sqlite:pawl.db\ncredentials: {shop: {token_file: token, principal: shop, rights: [execute]}}\n"
+	s, dir := installed(t), t.TempDir()
+	files := map[string]string{"pawl.yaml": head + yaml[1], "token": appToken, "stripe-webhook.key": peopleToken}
+	for name, text := range files {
+		check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	binary := releasedtest.Build(t, releasedtest.Root(t))
+	for _, command := range []string{"migrate", "check"} {
+		s.run(t, dir, nil, binary, command, "--config", "pawl.yaml")
 	}
 }

@@ -150,7 +150,7 @@ func (b *billing) listen(t *testing.T, address string) {
 }
 
 func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	call := map[string]string{"id": refundID, "key": r.Header.Get("Idempotency-Key")}
+	call := map[string]string{"id": refundID, "status": "succeeded", "key": r.Header.Get("Idempotency-Key")}
 	body, _ := io.ReadAll(r.Body)
 	_ = json.Unmarshal(body, &call) // a lookup has no body
 	b.mu.Lock()

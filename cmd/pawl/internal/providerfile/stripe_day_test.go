@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // A stripeDay adds faults, status changes, and webhooks to a stripeMock, whose mutex also guards these fields.
@@ -107,35 +107,90 @@ func (d *stripeDay) setStatus(refund *stripeRefund, status string) {
 	}
 }
 
+// A refundClient is one way to make refunds with Pawl.
+type refundClient interface {
+	// refund starts a payment's refund if it is new, and returns its state.
+	refund(payment string) (status string, alert bool)
+	recoverAfter(time.Duration)
+}
+
+// A fileClient uses the shipped provider file.
+type fileClient struct{ *rig }
+
+func (c fileClient) refund(payment string) (status string, alert bool) {
+	op := c.execute(payment, refundDetails(payment))
+	return string(op.Status), op.DuplicateSuspected
+}
+
+func (c fileClient) recoverAfter(d time.Duration) { c.after(d) }
+
 func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
+	t.Run("provider file", func(t *testing.T) {
+		d := newStripeDay(t)
+		d.check(d.run(fileClient{d.rig}, 400))
+	})
+	refunds := 50
+	if needtest.Long() {
+		refunds = 400
+	}
+	for _, language := range []string{"Python", "TypeScript"} {
+		for _, action := range []string{"refunds", "stripe_refunds"} {
+			t.Run(language+" "+action, func(t *testing.T) {
+				t.Parallel()
+				d := newStripeDay(t)
+				counts := d.run(newPackageClient(d, language, action), refunds)
+				// A package reports no creation time, so a failure after a retry can be inconclusive.
+				delete(counts, "Stripe: failed; Pawl: needs_reconciliation; alert: false")
+				d.check(counts)
+			})
+		}
+	}
+}
+
+func newStripeDay(t *testing.T) *stripeDay {
 	d := &stripeDay{stripeMock: newStripeMock(t), random: map[string]*rand.Rand{}, scheduled: map[int][]func(){}}
 	d.gateway = d.disrupt
 	d.onCreate = d.develop
-	requests := map[string]pawl.Request{}
-	for minute := range 24 * 60 {
-		d.startMinute(minute)
-		if minute%3 == 0 && len(requests) < 400 {
-			payment := d.addPayment()
-			d.execute(payment, refundDetails(payment))
-			requests[payment] = d.request
-		}
-		d.after(time.Minute)
-	}
-	d.after(24 * time.Hour) // ends every call window
-	d.end()
+	return d
+}
 
+// run makes a refund every three minutes, and counts how they have ended at Stripe and in Pawl.
+func (d *stripeDay) run(client refundClient, refunds int) map[string]int {
+	var payments []string
+	for minute := range 3*refunds + 4*60 {
+		d.startMinute(minute)
+		if minute%3 == 0 && len(payments) < refunds {
+			payments = append(payments, d.addPayment())
+			client.refund(payments[len(payments)-1])
+		}
+		client.recoverAfter(time.Minute)
+	}
+	client.recoverAfter(24 * time.Hour) // ends every call window
+	for range 8 {
+		client.recoverAfter(5 * time.Minute)
+	}
+
+	counts := map[string]int{}
+	for _, payment := range payments {
+		status, alert := client.refund(payment)
+		counts[fmt.Sprintf("Stripe: %s; Pawl: %s; alert: %t", d.truthOf(payment), status, alert)]++
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	counts := map[string]int{}
-	for payment, request := range requests {
-		op, _ := d.gate.Status(t.Context(), request) // the error only repeats the status
-		truth := fmt.Sprint(len(d.refunds[payment]), " refunds")
-		if len(d.refunds[payment]) == 1 {
-			truth = d.refunds[payment][0].Status
-		}
-		counts[fmt.Sprintf("Stripe: %s; Pawl: %s; alert: %t", truth, op.Status, op.DuplicateSuspected)]++
+	d.Logf("%d of %d calls were faulty: %v", d.faults, d.calls, counts)
+	return counts
+}
+
+func (d *stripeDay) truthOf(payment string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if refunds := d.refunds[payment]; len(refunds) != 1 {
+		return fmt.Sprint(len(refunds), " refunds")
 	}
-	t.Logf("%d of %d calls were faulty: %v", d.faults, d.calls, counts)
+	return d.refunds[payment][0].Status
+}
+
+func (d *stripeDay) check(counts map[string]int) {
 	for _, expected := range []string{
 		"Stripe: succeeded; Pawl: succeeded; alert: false",
 		"Stripe: failed; Pawl: failed; alert: false",
@@ -143,11 +198,11 @@ func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
 		"Stripe: 0 refunds; Pawl: needs_reconciliation; alert: false", // only ever a 500
 	} {
 		if counts[expected] == 0 {
-			t.Errorf("the day has no case of %q", expected)
+			d.Errorf("the day has no case of %q", expected)
 		}
 		delete(counts, expected)
 	}
 	if len(counts) > 0 {
-		t.Errorf("wrong results: %v", counts)
+		d.Errorf("wrong results: %v", counts)
 	}
 }

@@ -37,6 +37,8 @@ type stripeMock struct {
 	gateway func(w http.ResponseWriter, r *http.Request, stripe http.HandlerFunc)
 	// onCreate, if not nil, can change a new refund.
 	onCreate func(*stripeRefund)
+	// readWebhook, if not nil, replaces the provider file's reader.
+	readWebhook webhook.Reader
 
 	mu        sync.Mutex                  // held while a request is handled
 	refunds   map[string][]*stripeRefund  // by payment
@@ -59,7 +61,8 @@ func (s *stripeMock) serve(w http.ResponseWriter, r *http.Request) {
 	case strings.HasPrefix(r.URL.Path, "/v1/payment_intents/"):
 		sendJSON(w, 200, object{"currency": "usd"})
 	case r.Method == http.MethodGet:
-		sendJSON(w, 200, object{"data": append([]*stripeRefund{}, s.refunds[r.FormValue("payment_intent")]...)})
+		refunds := append([]*stripeRefund{}, s.refunds[r.FormValue("payment_intent")]...)
+		sendJSON(w, 200, object{"object": "list", "url": r.URL.Path, "has_more": false, "data": refunds})
 	case s.gateway != nil:
 		s.calls++
 		s.gateway(w, r, s.create)
@@ -111,8 +114,12 @@ func (s *stripeMock) failFirstCall(response http.HandlerFunc) {
 func (s *stripeMock) sendWebhook(settings config.Webhook, refund any) {
 	settings.Kind = dryRunKind
 	settings.SignatureHeader = "Stripe-Signature"
+	read := s.readWebhook
+	if read == nil {
+		read = s.provider.newWebhookReader(settings).read
+	}
 	receiver := webhook.New(s.gate, func(http.Header, []byte) error { return nil },
-		s.provider.newWebhookReader(settings).read, &webhook.Options{Logger: slog.New(slog.DiscardHandler)})
+		read, &webhook.Options{Logger: slog.New(slog.DiscardHandler)})
 	body, response := encode(object{"data": object{"object": refund}}), httptest.NewRecorder()
 	receiver.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)))
 	if response.Code != http.StatusNoContent {

@@ -1,0 +1,56 @@
+// The refund action for Stripe, with its SDK. See docs/guides/web-service.md.
+
+import { type Call, Found, NotSent, Pending, Refused } from "pawl-client";
+import Stripe from "stripe";
+
+export type Details = { payment_intent: string; amount: number; currency: string };
+export type Refund = { id: string };
+
+function newClient(call: Call): Stripe {
+  const url = new URL(process.env.STRIPE_URL ?? "https://api.stripe.com");
+  return new Stripe(process.env.STRIPE_API_KEY ?? "", {
+    protocol: url.protocol === "http:" ? "http" : "https",
+    host: url.hostname,
+    port: url.port || undefined,
+    timeout: Math.ceil(call.timeoutMs / 2), // the action makes two requests
+    maxNetworkRetries: 0,
+  });
+}
+
+export async function createRefund(call: Call, { payment_intent, amount, currency }: Details): Promise<Refund> {
+  const stripe = newClient(call);
+  const payment = await stripe.paymentIntents.retrieve(payment_intent).catch((error) => {
+    if (isDecline(error)) throw new Refused(`Stripe rejected the payment's ID: ${error.code}`);
+    throw new NotSent("couldn't read the payment");
+  });
+  // A refund always has its payment's currency.
+  if (payment.currency !== currency.toLowerCase()) throw new Refused("the payment has another currency");
+  const params = { payment_intent, amount, metadata: { operation: call.key } };
+  const refund = await stripe.refunds.create(params, { idempotencyKey: call.key }).catch((error) => {
+    // The SDK retries after a closed connection despite maxNetworkRetries, so even a 429 doesn't justify NotSent.
+    throw isDecline(error) ? new Refused(`Stripe declined the refund: ${error.code}`) : error;
+  });
+  if (hasFailed(refund)) throw new Refused("the refund failed");
+  if (refund.status !== "succeeded") throw new Pending(refund.id);
+  return { id: refund.id };
+}
+
+/** A gateway can send these statuses after Stripe has acted, but not with Stripe's error types. */
+function isDecline({ statusCode = 0, rawType = "" }): boolean {
+  return [400, 402, 404].includes(statusCode) && ["invalid_request_error", "card_error"].includes(rawType);
+}
+
+function hasFailed({ status }: Stripe.Refund): boolean {
+  return status === "failed" || status === "canceled";
+}
+
+export async function findRefund(call: Call, { payment_intent }: Details): Promise<Found<Refund> | undefined> {
+  for await (const refund of newClient(call).refunds.list({ payment_intent, limit: 100 })) {
+    if (refund.metadata?.operation !== call.key) continue;
+    const { id } = refund;
+    if (hasFailed(refund)) return new Found(refund, { id }, { status: "refused", reason: "the refund failed" });
+    if (refund.status !== "succeeded") throw new Pending(id);
+    return new Found(refund, { id });
+  }
+  return undefined;
+}

@@ -1,0 +1,65 @@
+"""The refund action for Stripe, with its SDK. See docs/guides/web-service.md."""
+
+import os
+
+import stripe
+from pawl_client import Call, Found, NotSent, Pending, Refused
+
+FAILED = ("failed", "canceled")
+
+
+def new_client(call: Call) -> stripe.StripeClient:
+    return stripe.StripeClient(
+        os.environ["STRIPE_API_KEY"],
+        base_addresses={"api": os.environ.get("STRIPE_URL", "https://api.stripe.com")},
+        http_client=stripe.RequestsClient(timeout=call.timeout / 2),  # the action makes two requests
+        max_network_retries=0,  # the error of a retry wouldn't prove that the first attempt did nothing
+    )
+
+
+def create_refund(call: Call, payment_intent: str, amount: int, currency: str) -> dict[str, str]:
+    client = new_client(call)
+    try:
+        payment = client.v1.payment_intents.retrieve(payment_intent)
+    except stripe.StripeError as error:
+        if is_decline(error):
+            raise Refused(f"Stripe rejected the payment's ID: {error.code}") from error
+        raise NotSent("couldn't read the payment") from error
+    if payment.currency != currency.lower():  # a refund always has its payment's currency
+        raise Refused("the payment has another currency")
+    try:
+        refund = client.v1.refunds.create(
+            {"payment_intent": payment_intent, "amount": amount, "metadata": {"operation": call.key}},
+            {"idempotency_key": call.key},
+        )
+    except stripe.RateLimitError as error:
+        raise NotSent("Stripe's rate limit was exceeded") from error
+    except stripe.StripeError as error:
+        if is_decline(error):
+            raise Refused(f"Stripe declined the refund: {error.code}") from error
+        raise
+    if refund.status in FAILED:
+        raise Refused("the refund failed")
+    if refund.status != "succeeded":
+        raise Pending(refund.id)
+    return {"id": refund.id}
+
+
+def is_decline(error: stripe.StripeError) -> bool:
+    """A gateway can send these statuses after Stripe has acted, but not with Stripe's error types."""
+    error_type = getattr(error.error, "type", None)
+    return error.http_status in (400, 402, 404) and error_type in ("invalid_request_error", "card_error")
+
+
+def find_refund(call: Call, payment_intent: str, **_: object) -> Found | None:
+    refunds = new_client(call).v1.refunds.list({"payment_intent": payment_intent, "limit": 100})
+    for refund in refunds.auto_paging_iter():
+        if getattr(refund.metadata, "operation", None) != call.key:
+            continue
+        details = {"payment_intent": refund.payment_intent, "amount": refund.amount, "currency": refund.currency}
+        if refund.status in FAILED:
+            return Found(details, status="refused", reason="the refund failed")
+        if refund.status != "succeeded":
+            raise Pending(refund.id)
+        return Found(details, {"id": refund.id})
+    return None

@@ -1,0 +1,15 @@
+// Runs an example's action for TestADayOfStripeRefunds. Each line of input is a command, which gets one line back.
+
+import { createInterface } from "node:readline";
+import { createRefund, findRefund } from "example";
+import { Pawl } from "pawl-client";
+
+const pawl = new Pawl();
+const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund, idempotent: true });
+
+createInterface({ input: process.stdin }).on("line", async (line) => {
+  const command = JSON.parse(line);
+  if (command === null) return console.log(await pawl.recover());
+  const result = await refund.once(command.id, command.details);
+  console.log(result.reason ?? "succeeded", result.duplicateSuspected ?? false);
+});
