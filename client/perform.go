@@ -20,7 +20,7 @@ import (
 // call permit: a durable record that a call may have been sent. It then reports the outcome to the server.
 
 // ExecuteFunc is like [Client.Execute], but calls perform instead of a registered handler. perform must use the intent
-// in its call argument, which is the approved one. See [pawl.ExecuteFunc].
+// in its call argument, which is the approved one. No Precheck runs. See [pawl.ExecuteFunc].
 func ExecuteFunc[I pawl.Intent](
 	ctx context.Context, c *Client, r pawl.Request,
 	perform func(ctx context.Context, call pawl.Call[I]) (pawl.Outcome, error),

@@ -108,7 +108,8 @@ func TestProvidersGuide(t *testing.T) {
 	has(d.run(tried("/idempotency_key/d")+"pawl provider test other.yaml 2>&1"), "set request.idempotency_key")
 
 	has(d.run("rm billing.key; ! pawl check"), "billing.key")
-	has(d.run("echo '    call_timeout: 5s' >> pawl.yaml; ! pawl check"), "move call_timeout")
+	d.write("pawl.yaml", strings.Replace(files["pawl.yaml"], "billing.yaml", "billing.yaml\n    call_timeout: 5s", 1))
+	has(d.run("! pawl check"), "move call_timeout")
 }
 
 // The requester only submits the request. The server calls the provider after the approval.
