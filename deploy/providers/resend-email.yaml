@@ -29,7 +29,7 @@ error_at: name    # an error without a name comes from a gateway, and proves not
 try_later:
   statuses: [401, 403, 429]
   for: 1d
-  pause: 2s   # after a 429 or 403 without Retry-After, all emails wait, twice as long each time
+  pause: 2s   # after a 429 without Retry-After, all emails wait, twice as long each time
 
 request:   # [api]: POST /emails
   path: /emails

@@ -32,7 +32,7 @@ error_at: error.type                # an error without a type comes from a gatew
 try_later:
   statuses: [401, 403, 429]
   for: 1d
-  pause: 2s   # after a 429 or 403 without Retry-After, all refunds wait, twice as long each time
+  pause: 2s   # after a 429 without Retry-After, all refunds wait, twice as long each time
 
 request:   # [api]: POST /v1/refunds
   path: /v1/refunds

@@ -30,12 +30,12 @@ type kindPause struct {
 	doublings  int // of the next pause whose length the provider doesn't specify
 }
 
-// observe starts or extends the pause if an outcome requests that. A final outcome resets the backoff.
+// observe starts or extends the pause if an outcome requests that. An accepted or declined call resets the backoff.
 func (p *kindPause) observe(outcome rules.Outcome, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isPaused := now.Before(p.until) // if so, the outcome is that of a call that was already in flight
-	if outcome.Final() && !isPaused {
+	if (outcome.Final() || outcome.ProviderID != "") && !isPaused {
 		p.doublings = 0
 	}
 	if !outcome.PausesKind {
@@ -69,7 +69,7 @@ func (p *kindPause) reserve(now time.Time, reserved bool) time.Duration {
 	switch {
 	case now.Before(p.until):
 		return min(p.until.Sub(now), maxPause)
-	case now.Sub(p.until) > rampPeriod:
+	case now.Sub(p.until) > rampPeriod && p.doublings == 0: // after a guessed pause, the limit can still apply
 		p.until = time.Time{}
 		return 0
 	case reserved:

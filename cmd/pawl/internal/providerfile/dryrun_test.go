@@ -32,8 +32,9 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 		ready + "stripe-refund.yaml":          start + "call lookup call succeeded 1" + lookups + later + pending,
 		ready + "stripe-refund-currency.yaml": start + "call lookup call succeeded 1" + lookups + later + pending + "; check failed 0",
 		ready + "resend-email.yaml":           start + "call call succeeded 1; call call succeeded 1" + later,
+		// This file compares no details.
 		ready + "github-issue.yaml": start + "call lookup needs_reconciliation 0" +
-			strings.TrimSuffix(lookups, "; call lookup conflict 1") + "; call failed 0" + later, // it compares no details
+			strings.TrimSuffix(lookups, "; call lookup conflict 1") + "; call failed 0" + later,
 		onlyWebhook:                       unheard + "; call failed 0; call needs_reconciliation 0; " + unheard + "; " + unheard,
 		inside200:                         start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
 		payPalFile:                        start + "call call succeeded 1; call call succeeded 1" + later + byID,

@@ -105,7 +105,8 @@ func (p *Provider) responseError(r response, verb string) providerError {
 	if p.isTryLater(r) && !r.tokenExpired {
 		cause.retryAfter = cmp.Or(r.retryAfter, p.file.TryLater.Pause)
 		// Without a delay in the response, only a rate limit's status shows that other actions are affected too.
-		isRateLimit := r.status == http.StatusTooManyRequests || r.status == http.StatusForbidden
+		// A 403 with an error code is a permission error, which can concern a single action.
+		isRateLimit := r.status == http.StatusTooManyRequests || r.status == http.StatusForbidden && cause.code == ""
 		cause.backsOff = r.retryAfter == 0 && cause.retryAfter > 0 && isRateLimit
 		cause.pausesKind = r.retryAfter > 0 || cause.backsOff
 	}

@@ -122,6 +122,16 @@ func TestRateLimitWithoutADelayPausesTheKindAndBacksOff(t *testing.T) { // [G6]
 	}
 }
 
+func TestForbiddenActionDoesNotPauseItsKind(t *testing.T) { // [G6]
+	provider := play(respond(403, `{"statusCode": 403, "name": "validation_error", "message": "not verified"}`))
+	r := newRig(t, copied(t, ready+"resend-email.yaml", "pause: 2s", "pause: 1h"), provider.ServeHTTP)
+	r.execute("first", "")
+	r.execute("second", "")
+	if n := provider.requests.Load(); n != 2 {
+		t.Errorf("the provider has %d calls", n)
+	}
+}
+
 func TestTryLaterEnds(t *testing.T) { // [G6]
 	provider := play(with(gitHubError(429, "slow_down"), "Retry-After", "3600"))
 	r := newRig(t, copied(t, gitHubFile, "for: 1d", "for: 90m"), provider.ServeHTTP)
