@@ -20,9 +20,9 @@ import (
 func pageSteps(t *testing.T, page string) (all [][2]string) {
 	t.Helper()
 	needtest.Programs(t, "sh", "openssl", "curl", "sha256sum")
-	for _, step := range regexp.MustCompile("(?s) *```(sh|yaml|sql)\n(.*?)```").
+	for _, step := range regexp.MustCompile("(?s)( *)```(sh|yaml|sql)\n(.*?)```").
 		FindAllStringSubmatch(read(t, "../../docs/operating/"+page), -1) {
-		all = append(all, [2]string{step[1], regexp.MustCompile("(?m)^ {3}").ReplaceAllString(step[2], "")})
+		all = append(all, [2]string{step[2], regexp.MustCompile("(?m)^"+step[1]).ReplaceAllString(step[3], "")})
 	}
 	return all
 }

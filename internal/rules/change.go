@@ -2,6 +2,7 @@ package rules
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -60,13 +61,14 @@ func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
 		}
 		return effectLogged
 	case out.Type == OutcomeSucceeded:
-		if op.Status == driver.Failed || identifies(failedID(op.Reason), out.Result) {
+		isThisRecord := func(id string) bool { return identifies(id, out.Result) }
+		if op.Status == driver.Failed || slices.ContainsFunc(failedIDs(op.Reason), isThisRecord) {
 			c.addMark(driver.Contradicted)
 		}
 	case op.Status == driver.Failed:
 		return effectDuplicate
 	case !out.Record.CoversAllCalls(*op): // another call can have succeeded, so a failure proves nothing [M3]
-		c.noteFailure(out.Record.ID)
+		c.noteFailure(cmp.Or(out.Record.ID, out.Record.Result, ProviderID(op.Reason)))
 		return effectLogged
 	case op.Status == driver.Succeeded:
 		if c.addMark(driver.Contradicted) {
@@ -82,18 +84,19 @@ func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
 // noteFailure remembers the ID of a record whose failure doesn't settle the operation. Webhooks arrive in any order,
 // and a provider replays its first response, so a stale success of the same record can still follow.
 func (c *changeBuilder) noteFailure(id string) {
-	if op := &c.next; !op.Status.Settled() && IsProviderID(id) && failedID(op.Reason) == "" {
+	op := &c.next
+	if ids := failedIDs(op.Reason); !op.Status.Settled() && IsProviderID(id) && !slices.Contains(ids, id) {
 		op.Status = max(op.Status, driver.Unknown) // Admitted with a reason would mean that nothing was sent
-		op.Reason = withFailedID(cmp.Or(op.Reason, "a call is in progress"), id)
+		op.Reason = withFailedIDs(cmp.Or(op.Reason, "a call is in progress"), append(ids, id))
 	}
 }
 
 func (c *changeBuilder) setReason(out Outcome) { c.next.Reason = c.reasonWithProviderID(out) }
 
 // reasonWithProviderID returns out's reason, followed by the first ID that the provider reported for the operation. The
-// ID is stored only in the reason, so a new reason must carry it over [G7]. The same applies to failedID.
+// ID is stored only in the reason, so a new reason must carry it over [G7]. The same applies to failedIDs.
 func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
-	reason := withFailedID(out.Reason, failedID(c.next.Reason))
+	reason := withFailedIDs(out.Reason, failedIDs(c.next.Reason))
 	return WithProviderID(reason, cmp.Or(ProviderID(c.next.Reason), out.ProviderID))
 }
 
@@ -146,7 +149,7 @@ func (c *changeBuilder) addMark(m driver.Marks) bool {
 func (c *changeBuilder) addEntry(e driver.Entry, out Outcome, effect string) {
 	c.write = true
 	c.next.Entries++
-	if (effect == effectLogged || effect == "duplicate") && c.next.Entries > MaxEntries {
+	if (effect == effectLogged || effect == effectDuplicate) && c.next.Entries > MaxEntries {
 		return
 	}
 	e.Number, e.At, e.Outcome, e.Reason, e.Effect = c.next.Entries, c.now, out.Type.String(), out.Reason, effect

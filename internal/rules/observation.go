@@ -115,6 +115,7 @@ func (c *intentMatcher) matchObjects(name string, approved, reported map[string]
 	return c.onlyMoney || len(approved) == len(reported)
 }
 
+// containsMoney also counts numbers and decimal fractions, because an amount can have any name, such as total.
 func containsMoney(name string, value any) bool {
 	switch v := value.(type) {
 	case map[string]any:
@@ -126,6 +127,12 @@ func containsMoney(name string, value any) bool {
 		return false
 	case []any:
 		return slices.ContainsFunc(v, func(item any) bool { return containsMoney(name, item) })
+	case float64:
+		return true
+	case string:
+		if decimalPattern.MatchString(v) {
+			return true
+		}
 	}
 	return IsAmount(name) || IsCurrency(name)
 }

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
@@ -41,23 +42,24 @@ func splitReason(reason string) (text, id string) {
 	return text, id
 }
 
-// failedID returns the ID that withFailedID added to a reason, or "".
-func failedID(reason string) string {
+// failedIDs returns the IDs that withFailedIDs added to a reason.
+func failedIDs(reason string) []string {
 	text, _ := splitReason(reason)
-	if _, id, _ := strings.Cut(text, failedIDSeparator); IsProviderID(id) {
-		return id
-	}
-	return ""
+	_, list, _ := strings.Cut(text, failedIDSeparator)
+	return slices.DeleteFunc(strings.Split(list, ", "), func(id string) bool { return !IsProviderID(id) })
 }
 
-// withFailedID adds the ID of a failed record to reason, unless id is empty. It leaves room for the provider's ID.
-func withFailedID(reason, id string) string {
-	if id == "" {
+// withFailedIDs adds the IDs of failed records to reason. To leave room for the provider's ID, it drops the oldest.
+func withFailedIDs(reason string, ids []string) string {
+	for len(strings.Join(ids, ", ")) > MaxReason/4 {
+		ids = ids[1:]
+	}
+	if len(ids) == 0 {
 		return reason
 	}
 	text, providerID := splitReason(reason)
 	text, _, _ = strings.Cut(text, failedIDSeparator)
-	return WithProviderID(truncateUTF8(text, MaxReason/2)+failedIDSeparator+id, providerID)
+	return WithProviderID(truncateUTF8(text, MaxReason/3)+failedIDSeparator+strings.Join(ids, ", "), providerID)
 }
 
 // Pending returns the reason of an operation whose provider has no final outcome yet. note can be empty.

@@ -41,6 +41,9 @@ func (r Record) isNamedBy(op driver.Operation) bool {
 // An operation has several outstanding calls only if its provider deduplicates them, so they share one record. It is
 // the one that op names. If op names none yet, only the creation time can show that a record isn't an earlier action's.
 func (r Record) CoversAllCalls(op driver.Operation) bool {
+	if pending := ProviderID(op.Reason); pending != "" && IsProviderID(r.ID) {
+		return r.ID == pending
+	}
 	if op.Standing <= 1 || r.isNamedBy(op) {
 		return true
 	}

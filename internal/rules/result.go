@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"regexp"
+	"strings"
 )
 
 // This file decides whether two results describe the same record at the provider [M4]. An application often returns
 // {"id": "re_1"} or the whole record, while a webhook reports only re_1.
 
-// sameResult reports whether two results are equal, one identifies the other, or both are objects with the same id that
-// have no other identifier in which they differ.
+// sameResult reports whether two results are equal, one identifies the other, or one has the other's id and they
+// differ in no identifier.
 func sameResult(a, b []byte) bool {
 	if identifies(string(a), b) || identifies(string(b), a) {
 		return true
@@ -21,7 +22,7 @@ func sameResult(a, b []byte) bool {
 			return false
 		}
 	}
-	return first[".id"] != "" && second[".id"] != ""
+	return hasIdentifier(b, first[".id"]) || hasIdentifier(a, second[".id"])
 }
 
 // identifies reports whether id is the given result, or one of its identifiers.
@@ -30,19 +31,28 @@ func identifies(id string, result []byte) bool {
 }
 
 func hasIdentifier(result []byte, id string) bool {
-	for _, found := range identifiersOf(result) {
-		if found == id {
+	all := identifiersOf(result)
+	for path, found := range all {
+		// Next to an id, a value that only looks like an ID refers to another record.
+		if found == id && (all[".id"] == "" || isIdentifierName(path)) {
 			return true
 		}
 	}
 	return false
 }
 
-// identifierName matches the names of fields such as id, refund_id, refundId, html_url, and pspReference.
-var identifierName = regexp.MustCompile(`(?i)(id|url|reference)$`)
+var (
+	identifierName = regexp.MustCompile(`(?i)(id|url|reference)$`)
+	prefixedID     = regexp.MustCompile(`^[a-z]+_\w*\d\w*$`) // such as re_1
+)
+
+// isIdentifierName matches the names of fields such as id, refund_id, refundId, html_url, and pspReference.
+func isIdentifierName(path string) bool {
+	return identifierName.MatchString(path) && !strings.HasSuffix(strings.ToLower(path), "paid")
+}
 
 // identifiersOf returns the values in a JSON result that can identify a record, by path: those with an identifierName,
-// and a value that stands alone. It skips lists, which can contain earlier records.
+// a prefixedID, and a value that stands alone. It skips lists, which can contain earlier records.
 func identifiersOf(result []byte) map[string]string {
 	decoder := json.NewDecoder(bytes.NewReader(result))
 	decoder.UseNumber()
@@ -72,7 +82,7 @@ func collectIdentifiers(found map[string]string, path string, value any, isAlone
 	case string:
 		text = v
 	}
-	if text != "" && (isAlone || identifierName.MatchString(path)) {
+	if text != "" && (isAlone || isIdentifierName(path) || prefixedID.MatchString(text)) {
 		found[path] = text
 	}
 }

@@ -54,6 +54,10 @@ func TestOnlyAnotherRecordIsASuspectedDuplicate(t *testing.T) { // [M4]
 		{`{"id":"re_2","note":"re_1","earlier":[{"id":"re_1"}]}`, "re_1", false},
 		{`{"id":"17","refund_id":"re_1"}`, `{"id":"17","refund_id":"re_2"}`, false},
 		{`{"order_id":"17","n":1}`, `{"order_id":"17","n":2}`, false},
+		{`{"id":"o17","refund":"re_1"}`, `{"id":"o17","refund":"re_2"}`, false},
+		{`{"id":7,"amount_paid":8}`, "8", false},
+		{`{"refund":"re_1","ok":true}`, "re_1", true},
+		{`{"refund_id":"re_1"}`, `{"id":"re_1","amount":25}`, true},
 		{"17 a", "17", false},
 	} {
 		success := Outcome{Type: OutcomeSucceeded, Result: []byte(c.returned)}
@@ -76,11 +80,46 @@ func TestReturnedRefundIsMarkedInEitherOrderAfterARetry(t *testing.T) { // [M3]
 		first, second := newRefundHistory(2), newRefundHistory(2)
 		first.report(success)
 		first.webhook(OutcomeFailed, failed, "2.50")
-		second.webhook(OutcomeFailed, failed, "2.50")
+		for _, id := range []string{"re_0", failed, "re_3"} {
+			second.webhook(OutcomeFailed, id, "2.50")
+		}
 		second.report(Outcome{Reason: strings.Repeat("x", MaxReason), ProviderID: "re_1"})
 		second.report(success)
 		if first.op.Marks != want || second.op.Marks != want {
 			t.Errorf("after the failure of %s, the marks are %v and %v", failed, first.op.Marks, second.op.Marks)
+		}
+	}
+}
+
+func TestOnlyItsOwnRecordFailsAPendingAction(t *testing.T) { // [M3]
+	for id, want := range map[string]driver.Status{"re_1": driver.Failed, "re_2": driver.Unknown} {
+		h := newRefundHistory(1)
+		h.op.Fence++ // a former owner's ID counts too
+		change, _ := ReportTask(h.op, h.owner, Outcome{Reason: WithProviderID(Pending(""), "re_1")}, 0, time.Unix(1, 0))
+		h.op = change.Next
+		h.webhook(OutcomeFailed, id, "2.50")
+		if h.op.Status != want {
+			t.Errorf("after the failure of %s, the operation is %v", id, h.op.Status)
+		}
+	}
+}
+
+func TestStaleSuccessIsMarkedAfterALookupFoundTheFailure(t *testing.T) { // [M3]
+	h := newRefundHistory(2)
+	h.report(Outcome{Reason: Pending(""), ProviderID: "re_1"})
+	h.report(Outcome{Type: OutcomeFailed})
+	h.webhook(OutcomeSucceeded, "re_1", "2.50")
+	if h.op.Marks != driver.Contradicted {
+		t.Errorf("the marks are %v", h.op.Marks)
+	}
+}
+
+func TestResponseWithAnotherAmountConflictsWhateverItsName(t *testing.T) { // [G8]
+	op := driver.Operation{Intent: driver.Intent{Details: `{"cents":5,"title":"a ","total":"2.50"}`}}
+	for details, want := range map[string]bool{`{"cents":6}`: true, `{"total":"1.00"}`: true, `{"title":"a"}`: false} {
+		record := Record{Intent: func(driver.Intent) driver.Intent { return driver.Intent{Details: details} }}
+		if got := (Outcome{Type: OutcomeSucceeded, Record: record}).IsOtherSuccess(op); got != want {
+			t.Errorf("%s: got %v", details, got)
 		}
 	}
 }

@@ -130,6 +130,9 @@ func (r webhookReader) read(body []byte) (pawl.Observation, error) {
 	}
 	p, out := r.provider, core.Unseal(o.Outcome)
 	reader := recordReader{paths: p.file.Record.Details, allowMissing: true, keepNumbers: true}
+	if spec := p.file.Record; spec.ID != "" && spec.ID != spec.Result {
+		out.Record.ID = "" // so far, it is the webhook's result, which would never match a pending action's ID
+	}
 	if r.hasRecord {
 		reader.record = place.Unmarked(body)
 		if r.prefix != "" {
