@@ -129,6 +129,7 @@ class Run:
     found: Mapping[str, Any] | None = None  # the details that find reported
     added: int = 0  # how many actions the provider performed
     requests: int = 0
+    statuses: set[str] = field(default_factory=set)  # in the provider's own responses
     changed_status: bool = False
     ignored_timeout: bool = False
 
@@ -196,10 +197,15 @@ class Checker:
             self.report("success", f"The provider declined, but the action {DONE}.")
 
     def check_statuses(self, failed: str, pending: str) -> None:
+        self.check_pending("status", self.perform(), pending)
         for status, wrong in ((failed, [DONE]), (pending, [DONE, REFUSED, NOT_SENT])):
             run = self.perform(Fault(status=status))
             if run.changed_status and run.outcome in wrong:
                 self.report("status", f"The record had the status {status!r}, but the action {run.outcome}.")
+
+    def check_pending(self, requirement: str, run: Run, pending: str) -> None:
+        if run.outcome == PENDING and run.statuses and pending not in run.statuses:
+            self.report(requirement, f"No record had the status {pending!r}, but the code {PENDING}.")
 
     def check_lookups(self, old_key: str, failed: str, pending: str) -> None:
         key = self.perform(Fault(after=CLOSED)).key
@@ -217,10 +223,13 @@ class Checker:
             run = self.look_up(key, Fault(instead=error))
             if run.outcome in (ABSENT, REFUSED, DONE):
                 self.report("find-error", f"find got {error}, and {run.outcome}.")
-        for status, wrong in ((failed, [DONE, ABSENT]), (pending, [DONE, ABSENT, REFUSED])):
+        self.check_pending("find-status", self.look_up(key), pending)
+        for status, wrong in ((failed, [DONE, ABSENT, ERROR]), (pending, [DONE, ABSENT, REFUSED])):
             run = self.look_up(key, Fault(status=status))
             if run.changed_status and run.outcome in wrong:
                 self.report("find-status", f"The record had the status {status!r}, but find {run.outcome}.")
+            if run.found is not None and run.found.keys() != self.details.keys():
+                self.report("find-details", f"For the status {status!r}, find reported only the details {run.found}.")
 
     def check_found(self, key: str, situation: str) -> None:
         run = self.look_up(key)
@@ -254,7 +263,7 @@ class Checker:
             run.outcome = ABSENT
         elif isinstance(value, Found):
             run.outcome = {"done": DONE, "refused": REFUSED, "unknown": PENDING}[value.status]
-            if run.outcome == DONE:
+            if run.outcome != PENDING:
                 run.found = {name: value.details[name] for name in self.details if name in value.details}
         else:
             run.error = TypeError("find must return a dict, a Found, or None")
@@ -317,7 +326,7 @@ class Proxy(ThreadingHTTPServer):
         self.server_close()
 
 
-STATUS_FIELD = re.compile(rb'("\w*(?:status|state)"\s*:\s*")[^"]*', re.IGNORECASE)
+STATUS_FIELD = re.compile(rb'("\w*(?:status|state)"\s*:\s*")([^"]*)', re.IGNORECASE)
 
 
 class ProxyHandler(BaseHTTPRequestHandler):
@@ -331,6 +340,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
         if fault.instead:
             return self.fail(fault.instead)
         response, body = self.forward(request_body)
+        proxy.run.statuses |= {match[2].decode(errors="replace") for match in STATUS_FIELD.finditer(body)}
         if fault.after and proxy.has_acted():
             proxy.fault = Fault(instead=fault.then)
             if fault.then == DOWN:

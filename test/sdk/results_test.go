@@ -61,9 +61,9 @@ func results() []situation {
 
 // refundStatuses returns the situations about refunds that are pending, have failed, or were returned.
 func refundStatuses() []situation {
-	pending := command{Do: "pend", Reason: "re_pending"}
+	pending := command{Do: "pend", Reason: "gid://shop/Refund/1"}
 	bare := func(status string) command {
-		return command{Do: "return", Value: details{"order": "17", "amount": amount, "status": status}}
+		return command{Do: "return", Value: details{"id": "re_1", "order": "17", "amount": amount, "status": status}}
 	}
 	return []situation{
 		{name: "a pending refund is never called again", kind: kind{idempotent: true}, play: func(w *world) { // [G7]
@@ -82,6 +82,15 @@ func refundStatuses() []situation {
 		{name: "a bare refund that is pending or failed isn't done", play: func(w *world) {
 			w.provider.will("find", just(bare("PENDING")), just(bare("canceled")))
 			w.succeeds(w.startWithUnknownOutcome(setup{find: true}, w.provider.refundThen(bare("failed"))))
+		}},
+		{name: "a bare pending refund is never called again", kind: kind{idempotent: true}, play: func(w *world) {
+			w.provider.will("find", just(command{Do: "return"}))
+			call := w.provider.refundThen(bare("pending"))
+			w.succeeds(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, call))
+		}},
+		{name: "an error that is returned instead of raised isn't a success", play: func(w *world) {
+			call := w.provider.refundThen(command{Do: "return a refusal"})
+			w.succeeds(w.startWithUnknownOutcome(setup{find: true}, call))
 		}},
 		{name: "a returned refund is visible", play: func(w *world) {
 			a := w.approved(setup{worker: true})

@@ -8,9 +8,18 @@ from ._handler import Handler
 from ._json import JSON
 from ._session import log
 
-CANCELED = ("canceled", "cancelled")
-FAILED = (*CANCELED, "failed", "failure", "declined", "rejected", "denied", "error")
+# Statuses that are the goal of a kind whose name has one of these verbs.
+GOALS = {
+    "canceled": ("cancel", "void"),
+    "cancelled": ("cancel", "void"),
+    "declined": ("decline", "deny", "reject"),
+    "denied": ("decline", "deny", "reject"),
+    "rejected": ("decline", "deny", "reject"),
+}
+FAILED = (*GOALS, "failed", "failure", "error")
 PENDING = ("pending", "processing", "in_progress", "queued", "requires_action")
+# Matches stripe.refund and refund.create, but not refund.notify or refund_request.create.
+REFUND_KIND = re.compile(r"(^|[._-])refunds?($|[._-](create|issue|send|pay|process|execute|order|charge|v?\d))")
 
 
 def check_status(handler: Handler, details: JSON, record: object) -> None:
@@ -21,10 +30,10 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
     if not isinstance(record, Mapping):
         return
     words = set(re.split(r"[._-]", handler.kind))
-    is_refund = bool(words & {"refund", "refunds"}) or "refund" in (_text(record, "object"), _text(record, "type"))
+    is_refund = REFUND_KIND.search(handler.kind) or "refund" in (_text(record, "object"), _text(record, "type"))
     nested = record.get("refund")
     status = _status_of(nested if is_refund and isinstance(nested, Mapping) else record)
-    is_goal = status == _status_of(details) or status in CANCELED and bool(words & {"cancel", "void"})
+    is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
         return
     fix = (

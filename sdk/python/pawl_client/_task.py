@@ -69,20 +69,23 @@ def _success_outcome(task: Task, value: object) -> JSON:
 
 def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
     """Returns the outcome of an action that returned value."""
+    if isinstance(value, (Pending, Refused, NotSent)) or isinstance(value, Found) and value.status != "done":
+        reason = f"the function returned {type(value).__name__}; it must raise Pending, Refused, or NotSent"
+        log.warning("pawl: operation %s: %s", task.id, reason)
+        return outcome("unknown", reason)
     success = _success_outcome(task, value)
+    record = value if isinstance(value, dict) else decode_result(success.get("result", ""))
     try:
-        record = value if isinstance(value, dict) else decode_result(success.get("result", ""))
         check_status(handler, task.details, record)
     except Invalid as error:
         log.warning("pawl: operation %s: %s", task.id, error)
-        return outcome("unknown", str(error))
+        return _pending_outcome(record.get("id"), str(error))
     return success
 
 
-def _pending_outcome(provider_id: object = "") -> JSON:
-    text = str(provider_id or "")
-    is_storable = re.fullmatch(r"[\w.:=@+-]{1,200}", text, re.ASCII)
-    return outcome("unknown", PENDING + PROVIDER_ID + text if is_storable else PENDING)
+def _pending_outcome(provider_id: object = "", reason: str = PENDING) -> JSON:
+    storable = re.sub(r"[^\w.:=@+-]+", "_", str(provider_id or ""), flags=re.ASCII)[:200]
+    return outcome("unknown", reason + PROVIDER_ID + storable if storable else reason)
 
 
 def _error_reason(error: BaseException, fallback: str) -> str:

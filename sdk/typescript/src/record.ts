@@ -6,8 +6,11 @@ import { type Details, isRecord } from "./json.js";
 import type { Session } from "./session.js";
 
 const canceled = ["canceled", "cancelled"];
-const failed = [...canceled, "failed", "failure", "declined", "rejected", "denied", "error"];
+const declined = ["declined", "denied", "rejected"];
+const failed = [...canceled, ...declined, "failed", "failure", "error"];
 const pending = ["pending", "processing", "in_progress", "queued", "requires_action"];
+// Matches stripe.refund and refund.create, but not refund.notify or refund_request.create.
+const refundKind = /(^|[._-])refunds?($|[._-](create|issue|send|pay|process|execute|order|charge|v?\d))/;
 
 /**
  * Throws Invalid if record is a refund that has failed or is pending.
@@ -17,9 +20,12 @@ const pending = ["pending", "processing", "in_progress", "queued", "requires_act
 export function checkStatus(session: Session, kind: Kind, details: Details, record: unknown): void {
   if (!isRecord(record)) return;
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
-  const isRefund = kindHas("refund", "refunds") || [text(record.object), text(record.type)].includes("refund");
+  const isRefund = refundKind.test(kind.name) || [text(record.object), text(record.type)].includes("refund");
   const status = statusOf(isRefund && isRecord(record.refund) ? record.refund : record);
-  const isGoal = status === statusOf(details) || (canceled.includes(status) && kindHas("cancel", "void"));
+  const isGoal =
+    status === statusOf(details) ||
+    (canceled.includes(status) && kindHas("cancel", "void")) ||
+    (declined.includes(status) && kindHas("decline", "deny", "reject"));
   if (![...failed, ...pending].includes(status) || isGoal) return;
   const fix = pending.includes(status)
     ? "throw new Pending(its ID)"

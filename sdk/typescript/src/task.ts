@@ -103,21 +103,29 @@ function successOutcome(session: Session, task: Task, value: unknown): Outcome {
 
 /** Returns the outcome of a perform that returned value. */
 function returnedOutcome(session: Session, kind: Kind, task: Task, value: unknown): Outcome {
+  const isError = [Pending, Refused, NotSent].some((type) => value instanceof type);
+  if (isError || (value instanceof Found && value.status !== "done")) {
+    const reason = `the function returned ${typeName(value)}; it must throw Pending, Refused, or NotSent`;
+    session.warn(`operation ${task.id}: ${reason}`);
+    return outcome("unknown", reason);
+  }
   try {
     checkStatus(session, kind, task.terms.intent.details, value);
   } catch (error) {
     // Any other error comes from a getter, and only means that the result isn't JSON.
     if (error instanceof Invalid) {
       session.warn(`operation ${task.id}: ${error.message}`);
-      return outcome("unknown", error.message);
+      return pendingOutcome((value as Details).id, error.message);
     }
   }
   return successOutcome(session, task, value);
 }
 
-function pendingOutcome(providerId = ""): Outcome {
-  const isStorable = /^[\w.:=@+-]{1,200}$/.test(providerId ?? "");
-  return outcome("unknown", isStorable ? pendingPrefix + providerIdSeparator + providerId : pendingPrefix);
+function pendingOutcome(providerId?: unknown, reason = pendingPrefix): Outcome {
+  const storable = String(providerId ?? "")
+    .replace(/[^\w.:=@+-]+/g, "_")
+    .slice(0, 200);
+  return outcome("unknown", storable ? reason + providerIdSeparator + storable : reason);
 }
 
 /** Calls the provider immediately, and returns the outcome. The task must have a valid call permit. */

@@ -112,6 +112,8 @@ class Variant:
             raise
         if record["status"] != "succeeded" and "ignores the status" not in self.traits:
             raise Refused() if record["status"] == "failed" else Pending(record["id"])
+        if "always pending" in self.traits:
+            raise Pending(record["id"])
         return record["id"]
 
     def find(self, call: Call, **details: str) -> object:
@@ -121,6 +123,10 @@ class Variant:
             if getattr(error, "code", 0) != 404 and not self.treats(error, "is absent"):
                 raise
             return Found(details, status="refused") if "absent fails" in self.traits else None
+        if record["status"] == "failed" and "find raises Refused" in self.traits:
+            raise Refused()
+        if record["status"] == "failed" and "finds a failure without details" in self.traits:
+            return Found({}, status="refused")
         if record["status"] != "succeeded" and "finds any status" not in self.traits:
             return Found(record, status="refused" if record["status"] == "failed" else "unknown")
         if "finds cents" in self.traits:
@@ -170,12 +176,12 @@ VARIANTS = {
     "key-lifetime": ["promises too long"],
     "retries": ["provider ignores keys, no promise, retries", "retries, no key, no promise"],
     "timeout": ["ignores its timeout"],
-    "status": ["ignores the status"],
+    "status": ["ignores the status", "always pending"],
     "find": ["key with attempt, no promise"],
     "find-error": ["4xx is absent", "error is absent"],
     "find-key": ["absent fails", "finds any key"],
-    "find-status": ["finds any status"],
-    "find-details": ["finds its own intent", "finds cents"],
+    "find-status": ["finds any status", "find raises Refused"],
+    "find-details": ["finds its own intent", "finds cents", "finds a failure without details"],
     "setup": ["refuses nothing", "no network", "counts nothing"],
 }
 

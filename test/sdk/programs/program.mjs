@@ -23,6 +23,8 @@ async function askProvider(kind, name, { key, user, tenant, requestId }, details
       throw new NotSent(reply.reason);
     case "pend":
       throw new (await import("pawl-client")).Pending(reply.reason); // older versions lack it
+    case "return a refusal":
+      return new Refused("declined");
     case "fail":
       throw new Error(reply.reason);
     case "return no JSON":

@@ -51,6 +51,8 @@ def follow(reply: Message) -> Any:
             raise NotSent(reply["reason"])
         case "pend":
             raise pawl_client.Pending(reply["reason"])  # older versions lack it
+        case "return a refusal":
+            return Refused("declined")
         case "fail":
             raise RuntimeError(reply["reason"])
         case "return no JSON":
