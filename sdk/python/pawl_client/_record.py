@@ -18,8 +18,8 @@ GOALS = {
 }
 FAILED = (*GOALS, "failed", "failure", "error")
 PENDING = ("pending", "processing", "in_progress", "queued", "requires_action")
-# Matches stripe.refund and refund.create, but not refund.notify or refund_request.create.
-REFUND_KIND = re.compile(r"(^|[._-])refunds?($|[._-](create|issue|send|pay|process|execute|order|charge|v?\d))")
+# Kinds that only concern a refund, such as refund.notify and refund_request.create.
+ABOUT_REFUND = re.compile(r"notif|email|message|receipt|report|review|refunds?[_-]request")
 
 
 def check_status(handler: Handler, details: JSON, record: object) -> None:
@@ -30,7 +30,8 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
     if not isinstance(record, Mapping):
         return
     words = set(re.split(r"[._-]", handler.kind))
-    is_refund = REFUND_KIND.search(handler.kind) or "refund" in (_text(record, "object"), _text(record, "type"))
+    is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
+    is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
     nested = record.get("refund")
     status = _status_of(nested if is_refund and isinstance(nested, Mapping) else record)
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))

@@ -9,8 +9,8 @@ const canceled = ["canceled", "cancelled"];
 const declined = ["declined", "denied", "rejected"];
 const failed = [...canceled, ...declined, "failed", "failure", "error"];
 const pending = ["pending", "processing", "in_progress", "queued", "requires_action"];
-// Matches stripe.refund and refund.create, but not refund.notify or refund_request.create.
-const refundKind = /(^|[._-])refunds?($|[._-](create|issue|send|pay|process|execute|order|charge|v?\d))/;
+// Kinds that only concern a refund, such as refund.notify and refund_request.create.
+const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]request/;
 
 /**
  * Throws Invalid if record is a refund that has failed or is pending.
@@ -20,7 +20,8 @@ const refundKind = /(^|[._-])refunds?($|[._-](create|issue|send|pay|process|exec
 export function checkStatus(session: Session, kind: Kind, details: Details, record: unknown): void {
   if (!isRecord(record)) return;
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
-  const isRefund = refundKind.test(kind.name) || [text(record.object), text(record.type)].includes("refund");
+  const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
+  const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
   const status = statusOf(isRefund && isRecord(record.refund) ? record.refund : record);
   const isGoal =
     status === statusOf(details) ||
