@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -111,32 +113,6 @@ func (p *identityProvider) discover(ctx context.Context) (*oauth2.Config, error)
 	}, nil
 }
 
-// endSessionURL returns the identity provider's sign-out URL. It returns "" if there is no secure one, or if discovery
-// fails.
-func (p *identityProvider) endSessionURL(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // don't hold up the sign-in page for users with an API token
-	defer cancel()
-	_, err := p.discover(ctx)
-	if err != nil {
-		return ""
-	}
-	var metadata struct {
-		Endpoint string `json:"end_session_endpoint"`
-	}
-	err = p.discovered.Load().Claims(&metadata)
-	if err != nil {
-		return ""
-	}
-	u, err := url.Parse(metadata.Endpoint)
-	if err != nil || !isSecureURL(u) {
-		return ""
-	}
-	query := u.Query()
-	query.Set("client_id", p.ClientID)
-	u.RawQuery = query.Encode()
-	return u.String()
-}
-
 // tokens is the result of a code exchange. The ID token has been verified.
 type tokens struct {
 	id     string
@@ -152,14 +128,16 @@ func (p *identityProvider) exchangeCode(ctx context.Context, verifier string, re
 		return tokens{}, err
 	}
 	if response.Has("error") {
-		return tokens{}, fmt.Errorf("the identity provider responded with %.40q", response.Get("error"))
+		return tokens{}, fmt.Errorf("the identity provider responded with %.40q%s",
+			response.Get("error"), quoteDescription(response.Get("error_description"), response.Get("code")))
 	}
 	got, err := config.Exchange(oidc.ClientContext(ctx, p.client), response.Get("code"),
 		oauth2.VerifierOption(verifier))
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its message can include the authorization code [S2]
-		err = fmt.Errorf("the identity provider rejected the authorization code with %d %.40q; "+
+		err = fmt.Errorf("the identity provider rejected the authorization code with %d %.40q%s; "+
 			"check the client's ID and secret",
-			e.Response.StatusCode, e.ErrorCode)
+			e.Response.StatusCode, e.ErrorCode,
+			quoteDescription(e.ErrorDescription, response.Get("code"), verifier, p.ClientSecret))
 	}
 	if err != nil {
 		return tokens{}, err
@@ -175,6 +153,23 @@ func (p *identityProvider) exchangeCode(ctx context.Context, verifier string, re
 	t := tokens{id: raw, expiry: token.Expiry, access: got.AccessToken}
 	err = token.Claims(&t.claims)
 	return t, err
+}
+
+// tokenLike matches what can be a token, or a truncated or encoded secret. It spares GUIDs, such as trace IDs.
+var tokenLike = regexp.MustCompile(`[\w%+=~-]{40,}`)
+
+// quoteDescription formats an error_description for the log, without the secrets that it can repeat [S2].
+func quoteDescription(description string, secrets ...string) string {
+	if description == "" {
+		return ""
+	}
+	const redacted = "[redacted]"
+	for _, secret := range secrets {
+		if secret != "" {
+			description = strings.NewReplacer(secret, redacted, url.QueryEscape(secret), redacted).Replace(description)
+		}
+	}
+	return fmt.Sprintf(" (%.300q)", tokenLike.ReplaceAllString(description, redacted))
 }
 
 // fetchUserInfo returns the claims from the userinfo endpoint. It avoids go-oidc's UserInfo, which doesn't limit the

@@ -162,6 +162,9 @@ func (v *visit) finishAttempt(attempt signInAttempt, verifier string) error {
 // hideProviderError logs cause, and returns a generic error for the user.
 func (v *visit) hideProviderError(cause error) error {
 	v.logRejectedSignIn(cause.Error())
+	if v.Value("error") == "access_denied" {
+		return rejected("the identity provider didn't sign you in; ask your administrator for access to Pawl")
+	}
 	return rejected("the identity provider didn't sign you in; see the server's log for the cause")
 }
 

@@ -135,14 +135,12 @@ func signInPage(next string) pageHandler {
 		var form struct {
 			Tokens, OpenID bool
 			Next           string
-			EndSession     string // the identity provider's sign-out URL, for the previous user
+			SignedOut      bool // the previous user can still be signed in at the identity provider
 		}
 		form.Tokens = v.console.options.Tokens
 		form.OpenID = v.console.provider != nil
 		form.Next = sanitizeRedirect(next)
-		if v.signedOutAt() != 0 {
-			form.EndSession = v.console.provider.endSessionURL(v.ctx)
-		}
+		form.SignedOut = form.OpenID && v.signedOutAt() != 0
 		return v.render("sign-in", "Sign in", form)
 	}
 }

@@ -276,13 +276,13 @@ func TestRenewalsEndWithTheLifetime(t *testing.T) {
 		bob := p.signIn().reader
 		for range 5 {
 			time.Sleep(2 * time.Hour)
-			p.pass(bob.get("health")).says(200, "Outcomes")
+			p.pass(bob.get("health")).says(200, "Median time")
 		}
 		time.Sleep(2*time.Hour - time.Second)
 		late := bob.get("health")
 		time.Sleep(time.Second)
 		p.pass(late).says(403, "has ended")
-		p.click(bob.get("health").says(401)).says(200, "Outcomes")
+		p.click(bob.get("health").says(401)).says(200, "Median time")
 
 		time.Sleep(time.Minute)
 		p.lifetime = time.Minute
@@ -308,7 +308,7 @@ func TestSignOut(t *testing.T) {
 		out := desk.send("POST", "sign-out", nil).says(200, "You signed out")
 		s.logs(`signed in to the console" principal=bob tenant=acme`,
 			`signed out of the console" principal=bob tenant=acme`)
-		if links := out.all(`href="(https:[^"]*)"`); fmt.Sprint(links) != "["+issuer+"/out?client_id=console]" {
+		if links := out.all(`href="(https:[^"]*)"`); links != nil { // Okta's sign-out needs the ID token
 			s.Errorf("the page links to %s", links)
 		}
 		p.pass(renewal).says(403, "has ended")
@@ -356,7 +356,7 @@ func TestSlowAttemptKeepsThePage(t *testing.T) {
 	withBothCookies(t, func(_ *site, p *provider) {
 		tab := p.browser().get("sign-in/openid?next=health")
 		time.Sleep(time.Hour)
-		p.click(p.pass(tab).says(403, "took too long")).says(200, "Outcomes")
+		p.click(p.pass(tab).says(403, "took too long")).says(200, "Median time")
 	})
 }
 

@@ -123,7 +123,7 @@ func (p *provider) token(w http.ResponseWriter, r *http.Request) {
 	delete(p.codes, r.FormValue("code"))
 	if asked.Get("code_challenge") != oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) {
 		w.WriteHeader(http.StatusBadRequest)
-		reply(w, claims{"error": "invalid_grant"})
+		reply(w, claims{"error": "invalid_grant", "error_description": "Unknown code: " + r.FormValue("code")})
 		return
 	}
 	more := claims{"nonce": asked.Get("nonce")}
