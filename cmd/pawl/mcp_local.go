@@ -105,7 +105,7 @@ func (c *approvalsCommand) serveConsole(ctx context.Context) error {
 		}
 		defer gate.Close()
 		user := pawl.Caller{Principal: cmp.Or(c.By, username()), Tenant: c.Tenant, Scopes: c.Role}
-		link, stop, err := server.Browse(ctx, gate, desk, user)
+		link, stop, err := server.Browse(ctx, gate, desk, user, nil)
 		if err != nil {
 			return err
 		}

@@ -128,7 +128,9 @@ func (s *approvalsDemo) decideRequests(ctx context.Context) error {
 
 func (s *approvalsDemo) continueInBrowser(ctx context.Context) error {
 	fmt.Printf("\nYou are Bob. Deny $2500.00, and approve $%s.\n", approvedCredit().Amount)
-	link, stop, err := server.Browse(ctx, s.gate, s.desk, bob())
+	link, stop, err := server.Browse(ctx, s.gate, s.desk, bob(), map[string]string{
+		toolcall.LocalRule().Kind: `Credit {money(arguments.amount, "USD")} to account {arguments.account}`,
+	})
 	if err != nil {
 		return err
 	}

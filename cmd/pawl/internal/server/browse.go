@@ -25,9 +25,9 @@ const browserCredential = "browser"
 
 // Browse serves the console on a random loopback port until stop is called. It returns a link that signs the user in as
 // person, with the approve, operate, and revoke permissions, and tries to open the link in a browser. The link contains
-// a random token that only this process accepts.
+// a random token that only this process accepts. sentences is as in console.Options.
 func Browse(
-	ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller,
+	ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, person pawl.Caller, sentences map[string]string,
 ) (link string, stop func(), _ error) {
 	token, rights := rand.Text(), []service.Right{service.Approve, service.Operate, service.Revoke}
 	tokens := service.Tokens{service.HashToken(token): {Name: browserCredential, Caller: person, Rights: rights}}
@@ -35,7 +35,7 @@ func Browse(
 	if err != nil {
 		return "", nil, err
 	}
-	pages, err := console.New(api, console.Options{URL: "/console/", Tokens: true})
+	pages, err := console.New(api, console.Options{URL: "/console/", Tokens: true, Sentences: sentences})
 	if err != nil {
 		return "", nil, err
 	}
