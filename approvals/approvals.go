@@ -129,13 +129,13 @@ func (d *Desk) Get(ctx context.Context, by pawl.Caller, id string) (Review, erro
 // Continue until the cursor is empty, because any page can be short or empty. A request that changes between two calls
 // can appear on both pages.
 func (d *Desk) List(ctx context.Context, by pawl.Caller, f Filter) (reviews []Review, next string, err error) {
-	page, err := core.Unseal(d).List(ctx, toPerson(by), desk.Filter(f))
+	page, err := core.Unseal(d).List(ctx, toPerson(by), desk.Query{Filter: desk.Filter(f)})
 	return toReviews(page.Reviews), page.Next, err
 }
 
 // Count counts the pending requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
 func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, error) {
-	counts, err := core.Unseal(d).Count(ctx, toPerson(by), desk.Filter(f))
+	counts, err := core.Unseal(d).Count(ctx, toPerson(by), desk.Query{Filter: desk.Filter(f)})
 	return Counts(counts), err
 }
 

@@ -105,6 +105,11 @@ type Review struct {
 
 	// DuplicateSuspected is set if the reports about the action disagree: it may have been reversed, or happened twice.
 	DuplicateSuspected bool `json:"duplicate_suspected,omitzero"`
+
+	// WrittenAmount and WrittenCurrency are set instead of Amount and Currency if the amount is a plain decimal that
+	// can't be compared with the current limits, such as "1200.5" with "500.00 USD". Exports use them.
+	WrittenAmount   string `json:"written_amount,omitempty"`
+	WrittenCurrency string `json:"written_currency,omitempty"`
 }
 
 // SinceAsked returns the events from the request's latest submission onward. Earlier decisions no longer count.

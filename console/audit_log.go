@@ -42,14 +42,16 @@ func serveAuditLog(v *visit) error {
 	return v.render("admin-log", "Audit log", p)
 }
 
-// exportAuditLog sends every entry that matches the filters as CSV, whichever page the user was on.
+// exportAuditLog sends every entry that matches the filters as CSV.
 func exportAuditLog(v *visit) error {
+	if err := v.allowOnly("kind", "tenant", "from", "to"); err != nil {
+		return err
+	}
 	f, err := v.parseLogFilter()
 	if err != nil {
 		return err
 	}
-	f.Cursor = ""
-	return v.sendCSV(api.ExportOfAdminLog(f), func(w io.Writer) (int, error) {
+	return v.sendCSV(api.ExportOfAdminLog(f), func(w io.Writer) (api.Written, error) {
 		return api.WriteAdminLogCSV(v.ctx, w, v.session.AdminLog, f)
 	})
 }

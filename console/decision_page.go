@@ -16,6 +16,7 @@ type requestPage struct {
 	Follows    earlierCall
 	Previous   *requestView // the request that the user just decided or skipped
 	Steps      []step
+	Remaining  int  // the requests that await the user's decision, including this one
 	LateDenial bool // the user has just tried to deny a request that was already approved
 }
 
@@ -31,7 +32,10 @@ func (v *visit) readRequest() (requestView, error) {
 	}
 	v.Section = "requests"
 	v.Now, err = v.session.Now(v.ctx)
-	return requestView{r}, err
+	if err != nil {
+		return requestView{}, err
+	}
+	return v.viewRequest(r)
 }
 
 // findRequest looks up an approval request by its own ID or its operation ID. It returns nil if id is empty, invalid,
@@ -47,7 +51,11 @@ func (v *visit) findRequest(id string) (*requestView, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &requestView{r}, nil
+	view, err := v.viewRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	return &view, nil
 }
 
 func serveRequest(v *visit) error {
@@ -72,10 +80,11 @@ func serveRequest(v *visit) error {
 	v.Deciding = r.Seen != "" // Seen is set only if the request awaits this user's decision
 	if v.Deciding {
 		v.Section = "inbox"
+		p.Remaining = v.countQueue()
 	}
 	// Never auto-refresh a page that has decision buttons: its content could change just before a click.
 	tone := r.State().Tone
-	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off"
+	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off" && r.Status != rules.RequestExpired
 	return v.render("request", "Request for approval", p)
 }
 

@@ -14,19 +14,19 @@ var files embed.FS
 
 func parsePages() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"text":         renderText,
-		"short":        renderShort,
-		"prose":        renderProse,
-		"brief":        renderBrief,
-		"diffs":        diffsOf,
-		"line":         renderLine,
-		"fields":       flattenWithTables,
-		"capitalize":   capitalize,
-		"duration":     formatDuration,
-		"state":        describeState,
-		"requestState": requestState,
-		"count":        formatCount,
-		"number":       formatNumber,
+		"text":       renderText,
+		"short":      renderShort,
+		"id":         renderID,
+		"prose":      renderProse,
+		"brief":      renderBrief,
+		"diffs":      diffsOf,
+		"line":       renderLine,
+		"fields":     flattenWithTables,
+		"capitalize": capitalize,
+		"duration":   formatDuration,
+		"state":      describeState,
+		"count":      formatCount,
+		"number":     formatNumber,
 	}).ParseFS(files, "pages/*.html"))
 }
 

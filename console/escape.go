@@ -28,6 +28,14 @@ func renderShort(length int, s string) template.HTML {
 	return isolateDirection("ltr", escapeAndMark(s, length, findRightToLeftRuns(s)))
 }
 
+// renderID is like renderShort, but omits the middle, because generated IDs often differ only at the end.
+func renderID(length int, id string) template.HTML {
+	if runes := []rune(id); len(runes) > length {
+		id = string(runes[:(length-1)/2]) + "…" + string(runes[len(runes)-length/2:])
+	}
+	return renderText(id)
+}
+
 // renderProse escapes free text that no software interprets, such as a reason. Each line gets its own direction.
 func renderProse(s string) template.HTML {
 	var lines []string

@@ -1,13 +1,14 @@
 package console
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
 
-	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
@@ -15,30 +16,52 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 )
 
-// A download is a writer that sets the CSV attachment headers on its first write. Until then, the handler can still
-// respond with an error page.
+// maxBufferedExport is the size up to which an export is complete before its download starts.
+const maxBufferedExport = 8 << 20
+
+// A download is a writer that buffers the start of a CSV attachment. Until it has started, the handler can still change
+// the file's name, or respond with an error page.
 type download struct {
 	w        http.ResponseWriter
 	name     string
 	coverage api.Coverage
+	buffer   bytes.Buffer
 	started  bool
 }
 
 func (d *download) Write(b []byte) (int, error) {
+	d.buffer.Write(b)
+	if !d.started && d.buffer.Len() <= maxBufferedExport {
+		return len(b), nil
+	}
+	return len(b), d.flush()
+}
+
+func (d *download) flush() error {
 	if !d.started {
 		d.started = true
 		d.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-		d.w.Header().Set("Content-Disposition", `attachment; filename="`+d.name+`"`)
+		d.w.Header().Set("Content-Disposition", `attachment; filename="`+d.name+`.csv"`)
 		d.coverage.SetHeader(d.w.Header())
 	}
-	return d.w.Write(b)
+	_, err := d.buffer.WriteTo(d.w)
+	return err
 }
 
 // sendCSV streams the export that e describes. If an error occurs after the response has started, sendCSV aborts the
 // connection, so that the browser doesn't save a truncated file as if it were complete.
-func (v *visit) sendCSV(e api.Export, write func(io.Writer) (int, error)) error {
-	d := &download{w: v.w, name: e.Of + ".csv", coverage: v.session.Coverage(v.ctx, e)}
-	err := v.session.Export(v.ctx, e, "console", func() (int, error) { return write(d) })
+func (v *visit) sendCSV(e api.Export, write func(io.Writer) (api.Written, error)) error {
+	d := &download{w: v.w, name: e.Of, coverage: v.session.Coverage(v.ctx, e)}
+	err := v.session.Export(v.ctx, e, "console", func() (api.Written, error) {
+		written, err := write(d)
+		if err != nil {
+			return written, err
+		}
+		if written.MissingAmounts > 0 { // the name is all that a browser shows of a download
+			d.name += fmt.Sprintf("-%d-without-amount", written.MissingAmounts)
+		}
+		return written, d.flush()
+	})
 	if err != nil && d.started {
 		v.logFailure(err)
 		panic(http.ErrAbortHandler)
@@ -53,6 +76,9 @@ func (v *visit) Coverage(of string) api.Coverage {
 
 // exportOperations sends all operations that match the filters, regardless of age.
 func exportOperations(v *visit) error {
+	if err := v.allowOnly("view", "q", "kind", "tenant", "for", "from", "to"); err != nil {
+		return err
+	}
 	q, err := v.parseQuery()
 	if err != nil {
 		return err
@@ -64,7 +90,7 @@ func exportOperations(v *visit) error {
 	e := api.ExportOfOperations(f)
 	e.For = q.Principal
 	e.Narrowed = q.Text != ""
-	return v.sendCSV(e, func(w io.Writer) (int, error) {
+	return v.sendCSV(e, func(w io.Writer) (api.Written, error) {
 		return api.WriteCSV(v.ctx, w, func(_ context.Context, f admin.Filter) (api.OperationList, error) {
 			return v.readExportPage(q, f)
 		}, f)
@@ -91,22 +117,28 @@ func (v *visit) readExportPage(q access.Query, f admin.Filter) (api.OperationLis
 	return page, err
 }
 
-// exportRequests sends the approval requests and decisions that match the filters. It ignores the search text and the
-// selected tab.
+// exportRequests sends the requests on all pages of the list, with one row for each of their events in the period.
 func exportRequests(v *visit) error {
-	q, err := v.parseQuery()
+	if err := v.allowOnly("view", "q", "kind", "tenant", "for", "by", "from", "to"); err != nil {
+		return err
+	}
+	q, err := v.parseHistoryQuery()
 	if err != nil {
 		return err
 	}
-	f := api.EventFilter{
-		Filter: approvals.Filter{Kinds: listOfNonEmpty(q.Kind)},
-		For:    q.Principal,
-		Since:  q.Since,
-		Until:  q.Until,
-	}
-	return v.sendCSV(api.ExportOfRequests(f, q.Tenant), func(w io.Writer) (int, error) {
-		return api.WriteReviewsCSV(w, f, func(f approvals.Filter) (api.ReviewList, error) {
-			return v.session.Reviews(v.ctx, f, api.By(pawl.Caller{Tenant: q.Tenant}).Caller)
+	q.Order = "" // WriteReviewsCSV expects the newest first
+	f := api.EventFilter{Since: q.Since, Until: q.Until}
+	e := api.ExportOfRequests(f, q.Tenant)
+	e.Kinds = q.Kinds
+	e.For = q.Requester
+	e.Statuses = listOfNonEmpty(v.Value("view"))
+	e.Narrowed = q.Search != "" || q.Approver != ""
+	return v.sendCSV(e, func(w io.Writer) (api.Written, error) {
+		return api.WriteReviewsCSV(w, f, func(page approvals.Filter) (api.ReviewList, error) {
+			q.Cursor = page.Cursor
+			q.Limit = page.Limit
+			list, _, err := v.session.SearchRequests(v.ctx, q)
+			return list, err
 		})
 	})
 }

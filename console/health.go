@@ -9,15 +9,28 @@ import (
 // overviewDays is the number of calendar days, including today, that the overview of approvals covers.
 const overviewDays = 30
 
-// A healthPage is the data for the page that shows the store's problems, and how approvals and operations are going.
+// A healthPage is the data for the page that shows open problems, and how approvals and operations are going.
 type healthPage struct {
 	access.Health
-	Unsettled access.Unsettled
-	Chart     chart
+	inboxPage // without pending requests
 
-	Approvals     access.Overview
-	ApprovalChart chart
-	Unstarted     []requestView
+	Approvals    access.Overview
+	Unstarted    []requestView
+	StartedCount int
+	Chart        chart // of the approvals, or else of the operations
+}
+
+// OpenProblems returns the number of items that the page lists first.
+func (p healthPage) OpenProblems() int {
+	n := p.Problems + p.Warnings + len(p.Unsettled.Rejections)
+	counts := []int{p.Unsettled.NeedPerson, p.Disputed, len(p.NeverRan.Rows)}
+	if p.Backlog != nil {
+		counts = append(counts, p.Backlog.Undelivered, p.Backlog.Expiring)
+	}
+	for _, count := range counts {
+		n += min(count, 1)
+	}
+	return n
 }
 
 func serveHealth(v *visit) (err error) {
@@ -26,41 +39,47 @@ func serveHealth(v *visit) (err error) {
 	if err != nil {
 		return err
 	}
-	v.Now, v.Section = p.Now, "health"
-	p.Unsettled, err = v.session.Unsettled(v.ctx)
-	if err != nil {
+	if err := p.readOperations(v); err != nil {
 		return err
 	}
-	p.Chart = newEvenChart(p.Since, p.Now, v.Zone)
-	p.Chart.fill("operations that started", p.Started, []tab{
+	v.Now, v.Section = p.Now, "health"
+	if p.NeverRan, err = v.readNeverRan(); err != nil {
+		return err
+	}
+	if err := p.readApprovals(v); err != nil {
+		return err
+	}
+	operations := newEvenChart(p.Since, p.Now, v.Zone)
+	operations.fill("Operations", p.Started, []tab{
 		{View: "succeeded", Name: "succeeded"},
 		{View: "failed", Name: "failed"},
 		{View: access.InProgress, Name: "in progress"},
 		{View: access.NeedsPerson, Name: "needs an operator"},
 	})
-	if err := p.readApprovals(v); err != nil {
-		return err
+	p.StartedCount = operations.Total
+	if p.Chart.Total == 0 {
+		p.Chart = operations
 	}
 	return v.render("health", "Health", p)
 }
 
 func (p *healthPage) readApprovals(v *visit) (err error) {
-	p.ApprovalChart = newDailyChart(overviewDays, p.Now, v.Zone)
-	p.Approvals, err = v.session.Overview(v.ctx, p.ApprovalChart.Columns[0].From, p.Now)
+	p.Chart = newDailyChart(overviewDays, p.Now, v.Zone)
+	p.Approvals, err = v.session.Overview(v.ctx, p.Chart.Columns[0].From, p.Now)
 	if err != nil {
 		return err
 	}
 	if p.Approvals.Cut {
-		p.ApprovalChart = newEvenChart(p.Approvals.Since, p.Now, v.Zone)
+		p.Chart = newEvenChart(p.Approvals.Since, p.Now, v.Zone)
 	}
 	var series []tab
-	outcomes := []string{access.AutoApproved, rules.RequestApproved, rules.RequestDenied, rules.RequestExpired}
-	for _, name := range outcomes {
-		series = append(series, tab{View: name, Name: name})
+	for _, name := range []string{access.AutoApproved, rules.RequestApproved, access.NeverRan, rules.RequestDenied} {
+		series = append(series, tab{View: name, Name: requestState(name).Word})
 	}
-	p.ApprovalChart.fill("requests that were submitted", p.Approvals.Submitted, series)
+	series = append(series, tab{View: rules.RequestExpired, Name: "expired undecided"})
+	p.Chart.fill("Requests", p.Approvals.Submitted, series)
 	for _, r := range p.Approvals.OldestUnstarted {
-		p.Unstarted = append(p.Unstarted, requestView{approvals.Review(r)})
+		p.Unstarted = append(p.Unstarted, requestView{Review: approvals.Review(r)})
 	}
 	return nil
 }

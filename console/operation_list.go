@@ -3,18 +3,13 @@ package console
 import (
 	"cmp"
 	"errors"
-	"net/url"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 )
-
-const maxSearchBytes = 255 // the same as the limit on names
 
 // A tab is a status filter above a list. View is its value in the query string, and Name is its label.
 type tab struct{ View, Name string }
@@ -42,75 +37,13 @@ type listPage struct {
 	Requests  []requestView // the approval request whose ID was searched for, if it has no operation
 }
 
-// parseQuery reads a list's filters from the URL. It interprets dates in the user's time zone.
-func (v *visit) parseQuery() (q access.Query, err error) {
-	if err := v.rejectRepeatedFilters(); err != nil {
-		return q, err
-	}
-	day := func(name string, add int) time.Time {
-		if v.Value(name) == "" {
-			return time.Time{}
-		}
-		t, parseErr := time.ParseInLocation(time.DateOnly, v.Value(name), v.Zone)
-		if parseErr != nil || t.Year() < 1970 {
-			err = invalid("a date must have the form 2026-03-31, and can't be before 1970")
-		}
-		return t.AddDate(0, 0, add)
-	}
-	q = access.Query{
-		View: v.Value("view"), Text: v.Value("q"),
-		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
-		Since: day("from", 0), Until: day("to", 1), Further: v.Value("further") != "",
-	}
-	switch {
-	case !slices.ContainsFunc(operationTabs(), func(t tab) bool { return t.View == q.View }):
-		err = driver.ErrNotFound
-	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal)) > maxSearchBytes:
-		err = invalid("a search or a filter can have at most %d bytes", maxSearchBytes)
-	case v.Value("after") != "" && !v.console.sealer.open("cursor", v.Value("after"), &q.Cursor):
-		err = invalid("this link to a later page has expired; start at the first page")
+// parseQuery reads the filters of a list of operations or grants from the URL.
+func (v *visit) parseQuery() (access.Query, error) {
+	q, err := v.parseFilters()
+	if status, _ := rules.ParseStatus(q.View); err == nil && status == 0 {
+		err = v.checkTab(operationTabs())
 	}
 	return q, err
-}
-
-// rejectRepeatedFilters returns an error if a query parameter has several values, because the list would ignore all but
-// the first.
-func (v *visit) rejectRepeatedFilters() error {
-	values := v.r.URL.Query()
-	for name := range values {
-		if api.CheckSingleValue(values, name) != nil {
-			return invalid("each filter can have only one value")
-		}
-	}
-	return nil
-}
-
-// sealCursor encrypts a pagination cursor, which can identify a row that the user isn't allowed to see.
-func (v *visit) sealCursor(cursor string) string {
-	if cursor == "" {
-		return ""
-	}
-	return v.console.sealer.seal("cursor", cursor, v.console.options.Lifetime)
-}
-
-// Link returns the URL of page with the current filters. The changes are name-value pairs that override query
-// parameters. An empty value removes the parameter.
-func (v *visit) Link(page string, changes ...string) string {
-	values := url.Values{}
-	for _, name := range []string{"view", "q", "kind", "tenant", "for", "from", "to"} {
-		changes = append([]string{name, v.Value(name)}, changes...)
-	}
-	for pair := range slices.Chunk(changes, 2) {
-		if values.Set(pair[0], pair[1]); pair[1] == "" {
-			values.Del(pair[0])
-		}
-	}
-	return (&url.URL{Path: v.console.prefix + page, RawQuery: values.Encode()}).String()
-}
-
-// redirectWithFilters redirects to the URL that Link returns.
-func (v *visit) redirectWithFilters(page string, changes ...string) error {
-	return v.redirect(strings.TrimPrefix(v.Link(page, changes...), v.console.prefix))
 }
 
 // readList runs the search in the URL. A nonempty view overrides the selected tab.
@@ -145,8 +78,11 @@ func serveOperations(v *visit) error {
 		if errors.Is(err, driver.ErrUnavailable) {
 			return err
 		}
-		if r.Status == rules.RequestWaiting || r.Status == rules.RequestExpired {
-			p.Requests = []requestView{{r}}
+		isListed := slices.ContainsFunc(p.Rows, func(row access.Row) bool { return row.ID.String() == r.OperationID })
+		if !isListed && (r.Status == rules.RequestWaiting || r.Status == rules.RequestExpired) {
+			if p.Requests, err = v.viewRequests(r); err != nil {
+				return err
+			}
 		}
 	}
 	if p.Unsettled, err = v.session.Unsettled(v.ctx); err != nil {

@@ -22,7 +22,7 @@ type queue struct {
 }
 
 func (v *visit) readQueue() (q queue, _ error) {
-	f, err := v.parseRequestFilter()
+	f, err := v.parseRequestQuery()
 	if err != nil {
 		return q, err
 	}
@@ -32,9 +32,20 @@ func (v *visit) readQueue() (q queue, _ error) {
 	}
 	f.Answerable = true
 	f.Limit = 100
-	list, err := v.session.Reviews(v.ctx, f, nil)
+	list, _, err := v.session.SearchRequests(v.ctx, f)
 	q.requests = list.Approvals
 	return q, err
+}
+
+// countQueue returns how many requests in the user's inbox match the filters in the URL. It returns zero after an
+// error, which must not block a decision.
+func (v *visit) countQueue() int {
+	q, err := v.parseRequestQuery()
+	if err != nil {
+		return 0
+	}
+	counts, _ := v.session.CountRequests(v.ctx, q)
+	return counts.Answerable
 }
 
 // sharesQueue reports whether the user has collided with a colleague since they left the inbox.
@@ -58,7 +69,7 @@ func (q queue) without(id string) (queue, int) {
 	return q, at
 }
 
-func (q queue) isUrgent(i int) bool { return requestView{q.requests[i]}.Urgent(q.now) }
+func (q queue) isUrgent(i int) bool { return requestView{Review: q.requests[i]}.Urgent(q.now) }
 
 // afterDecision returns the operation ID of the request that follows id, or "" if no other is pending. It doesn't move
 // past the urgent requests while any remain.

@@ -3,9 +3,10 @@ package console
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -15,7 +16,8 @@ func requestTabs() []tab {
 	return []tab{
 		{"", "All"},
 		{rules.RequestWaiting, "Waiting"},
-		{rules.RequestApproved, "Approved"},
+		{rules.RequestApproved, "Approved, not started"},
+		{access.NeverRan, "Approved, never ran"},
 		{"succeeded", "Succeeded"},
 		{"failed", "Failed"},
 		{rules.RequestDenied, "Denied"},
@@ -31,6 +33,7 @@ type requestList struct {
 	Rows     []requestView
 	Next     string // encrypted cursor of the next page
 	Filtered bool
+	CutAt    time.Time // if not zero, the scan stopped among the requests from this time
 
 	Matching approvals.Counts // pending requests that match the search and filters
 	All      approvals.Counts // all pending requests that the user can read
@@ -46,96 +49,136 @@ func (l requestList) Kinds() []string {
 	return slices.Compact(kinds)
 }
 
-// The suggestions for the requester filter map principals to display names. A datalist can't highlight misleading
-// characters, so names that contain any are omitted.
-func (l requestList) Askers() map[string]string {
-	askers := map[string]string{}
+// Askers returns the suggestions for the requester filter.
+func (l requestList) Askers() []string {
+	return l.suggest(func(r requestView) []string { return []string{r.For} })
+}
+
+// Approvers returns the suggestions for the approver filter.
+func (l requestList) Approvers() []string { return l.suggest(requestView.Deciders) }
+
+// suggest returns users' display names. A datalist can't highlight misleading characters, so it omits names with any.
+func (l requestList) suggest(principals func(requestView) []string) (names []string) {
 	for _, r := range l.Rows {
-		if who := r.Named(r.For); isPlainText(who.Name) && isPlainText(who.Principal) {
-			askers[who.Principal] = who.Name
+		for _, principal := range principals(r) {
+			if name := r.Named(principal).Name; isPlainText(name) {
+				names = append(names, name)
+			}
 		}
 	}
-	return askers
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// parseRequestFilter reads the search text and filters from the URL. A request's detail page carries the filters of the
-// list that linked to it.
-func (v *visit) parseRequestFilter() (approvals.Filter, error) {
-	if err := v.rejectRepeatedFilters(); err != nil {
-		return approvals.Filter{}, err
+// requestColumns says which optional columns a table of requests has. A column that would be empty is omitted.
+type requestColumns struct{ Amount, Reason, Approvals, History, Deciders, LongIDs bool }
+
+// ColumnsOf returns the columns for these rows on the current page.
+func (v *visit) ColumnsOf(rows []requestView) requestColumns {
+	c := requestColumns{History: v.Section != "inbox"}
+	for _, r := range rows {
+		c.Amount = c.Amount || v.Amount(r) != ""
+		c.Reason = c.Reason || !c.History && r.Why != ""
+		c.Approvals = c.Approvals || !c.History && r.People > 1
+		c.Deciders = c.Deciders || c.History && (r.People == 0 || r.Deciders() != nil)
+		c.LongIDs = c.LongIDs || len(r.ID) > 11
 	}
-	f := approvals.Filter{Order: approvals.ByExpiry, Search: v.Value("q"), For: v.Value("for"), Limit: requestsPerPage}
-	if kind := v.Value("kind"); kind != "" {
-		f.Kinds = []string{kind}
-	}
-	if max(len(f.Search), len(f.For), len(v.Value("kind"))) > maxSearchBytes {
-		return f, invalid("a search or a filter can have at most %d bytes", maxSearchBytes)
-	}
-	if after := v.Value("after"); after != "" && !v.console.sealer.open("cursor", after, &f.Cursor) {
-		return f, invalid("this link to a later page has expired; start at the first page")
-	}
-	return f, nil
+	return c
 }
 
-// readRequests returns one page of the requests that match f, with the counts of pending requests.
-func (v *visit) readRequests(page string, f approvals.Filter) (l requestList, err error) {
-	l = requestList{Page: page, Filtered: f.Search != "" || f.For != "" || f.Kinds != nil}
+// parseRequestQuery reads the search text and filters from the URL, without the tab. A request's detail page carries
+// the filters of the list that linked to it.
+func (v *visit) parseRequestQuery() (q access.RequestQuery, _ error) {
+	f, err := v.parseFilters()
+	q.Order = approvals.ByExpiry
+	q.Limit = requestsPerPage
+	q.Cursor = f.Cursor
+	q.Search = f.Text
+	q.Kinds = listOfNonEmpty(f.Kind)
+	q.Tenant = f.Tenant
+	q.Requester = f.Principal
+	q.Approver = v.Value("by")
+	q.Since = f.Since
+	q.Until = f.Until
+	return q, err
+}
+
+// parseHistoryQuery returns the query of the Requests page, which its export shares.
+func (v *visit) parseHistoryQuery() (access.RequestQuery, error) {
+	q, err := v.parseRequestQuery()
+	if err != nil {
+		return q, err
+	}
+	if slices.Contains(rules.RequestStatuses(), v.Value("view")) {
+		q.Status = v.Value("view")
+		return q, nil
+	}
+	q.NeverRan = v.Value("view") == access.NeverRan
+	return q, v.checkTab(requestTabs())
+}
+
+// HasFilters reports whether the URL has a filter other than the search text and the tab.
+func (v *visit) HasFilters() bool {
+	return v.Value("kind")+v.Value("tenant")+v.Value("for")+v.Value("by")+v.Value("from")+v.Value("to") != ""
+}
+
+// readRequests returns one page of the requests that match q, with the counts of pending requests.
+func (v *visit) readRequests(page string, q access.RequestQuery) (l requestList, err error) {
+	l = requestList{Page: page, Filtered: q.Search != "" || v.HasFilters()}
 	v.Now, err = v.session.Now(v.ctx)
 	if err != nil {
 		return l, err
 	}
-	list, err := v.session.Reviews(v.ctx, f, nil)
+	list, cutAt, err := v.session.SearchRequests(v.ctx, q)
 	if err != nil {
 		return l, err
 	}
-	for _, r := range list.Approvals {
-		l.Rows = append(l.Rows, requestView{r})
+	l.Rows, err = v.viewRequests(list.Approvals...)
+	if err != nil {
+		return l, err
 	}
 	l.Next = v.sealCursor(list.Next)
-	if list.Counts != nil && f.Status == "" {
+	l.CutAt = cutAt
+	if list.Counts != nil {
 		l.Matching = *list.Counts
 	} else {
-		l.Matching, err = v.session.CountReviews(v.ctx,
-			approvals.Filter{Search: f.Search, For: f.For, Kinds: f.Kinds}, nil)
+		q.Status = ""
+		q.NeverRan = false
+		l.Matching, err = v.session.CountRequests(v.ctx, q)
 	}
 	l.All = l.Matching
 	if err == nil && l.Filtered {
-		l.All, err = v.session.CountReviews(v.ctx, approvals.Filter{}, nil)
+		l.All, err = v.session.CountRequests(v.ctx, access.RequestQuery{})
 	}
-	v.Live = !l.Filtered && f.Cursor == ""
+	v.Live = !l.Filtered && q.Cursor == ""
 	return l, err
 }
 
 func serveRequestList(v *visit) error {
-	f, err := v.parseRequestFilter()
+	q, err := v.parseHistoryQuery()
 	if err != nil {
 		return err
 	}
-	f.Status = v.Value("view")
-	if !slices.ContainsFunc(requestTabs(), func(t tab) bool { return t.View == f.Status }) {
-		return driver.ErrNotFound
-	}
-	l, err := v.readRequests("requests", f)
+	l, err := v.readRequests("requests", q)
 	if err != nil {
 		return err
 	}
-	if err := v.addExactRequest(&l, f); err != nil {
-		return err
+	view := v.Value("view")
+	if q.Cursor == "" && view == "" && !v.HasFilters() {
+		if err := v.addExactRequest(&l, q.Search); err != nil {
+			return err
+		}
 	}
 	l.Tabs = requestTabs()
 	v.Section = "requests"
 	// Don't auto-refresh the other tabs, whose queries can scan many rows.
-	v.Live = v.Live && (f.Status == "" || f.Status == rules.RequestWaiting)
+	v.Live = v.Live && (view == "" || view == rules.RequestWaiting)
 	return v.render("requests", "Requests", l)
 }
 
-// addExactRequest puts the request whose ID equals the search text at the top of the first page, regardless of its age.
-// It does nothing if another filter is set.
-func (v *visit) addExactRequest(l *requestList, f approvals.Filter) error {
-	if f.Search == "" || f.Cursor != "" || f.Status != "" || f.For != "" || f.Kinds != nil {
-		return nil
-	}
-	exact, err := v.findRequest(f.Search)
+// addExactRequest puts the request with this ID at the top of the list, regardless of its age.
+func (v *visit) addExactRequest(l *requestList, id string) error {
+	exact, err := v.findRequest(id)
 	if exact == nil {
 		return err
 	}

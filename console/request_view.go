@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
 
@@ -14,7 +13,35 @@ import (
 )
 
 // A requestView is an approval request as the signed-in user sees it, with helper methods for the templates.
-type requestView struct{ approvals.Review }
+type requestView struct {
+	approvals.Review
+	state string // as on the pages of operations and grants
+}
+
+func (v *visit) viewRequest(r approvals.Review) (requestView, error) {
+	state, err := v.session.StateOf(v.ctx, r)
+	return requestView{Review: r, state: state}, err
+}
+
+func (v *visit) viewRequests(list ...approvals.Review) (views []requestView, _ error) {
+	for _, r := range list {
+		view, err := v.viewRequest(r)
+		if err != nil {
+			return nil, err
+		}
+		views = append(views, view)
+	}
+	return views, nil
+}
+
+// StateOfDuplicate returns the state of an action in a duplicate warning.
+func (v *visit) StateOfDuplicate(same admin.SameAction) (state, error) {
+	// The warning doesn't say whether reports disagree, so assume that they can.
+	r, err := v.viewRequest(approvals.Review{
+		OperationID: same.OperationID, Status: same.Status, DuplicateSuspected: true,
+	})
+	return r.State(), err
+}
 
 func (r requestView) Intent() driver.Intent {
 	return driver.Intent{Kind: r.Kind, Details: string(r.Details)}
@@ -22,24 +49,6 @@ func (r requestView) Intent() driver.Intent {
 
 func (r requestView) Asker() driver.Caller {
 	return driver.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider}
-}
-
-// A namedUser pairs a display name with a principal (user ID). Display names aren't unique, so pages also show the
-// principal wherever identity matters.
-type namedUser struct{ Name, Principal string }
-
-var guid = regexp.MustCompile(`^(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-
-// Handle returns the principal to show next to the display name. It shortens a GUID to its first eight digits.
-func (n namedUser) Handle() string {
-	if guid.MatchString(n.Principal) {
-		return n.Principal[:8]
-	}
-	return n.Principal
-}
-
-func (r requestView) Named(principal string) namedUser {
-	return namedUser{Name: cmp.Or(r.DisplayNames[principal], principal), Principal: principal}
 }
 
 func (r requestView) Waits() bool { return r.Status == rules.RequestWaiting }
@@ -56,6 +65,19 @@ func (r requestView) Canceled() bool { return r.Waits() && !r.CanceledAt.IsZero(
 // Answers returns the decisions made since the request was last submitted. An expired request can be resubmitted.
 func (r requestView) Answers() []admin.Event {
 	return slices.DeleteFunc(slices.Clone(r.SinceAsked()), func(e admin.Event) bool { return e.What != "answered" })
+}
+
+// Deciders returns the principal who denied the request, or else those who approved it.
+func (r requestView) Deciders() (principals []string) {
+	for _, e := range r.Answers() {
+		if e.Outcome == rules.EntryNo {
+			return []string{e.Source}
+		}
+		if e.Effect == "" && !slices.Contains(principals, e.Source) {
+			principals = append(principals, e.Source)
+		}
+	}
+	return principals
 }
 
 // HasPast reports whether the history has events other than the latest submission and its decisions.
@@ -89,7 +111,7 @@ func (r requestView) OthersDecision() *admin.Event {
 }
 
 func (r requestView) State() state {
-	s := requestState(r.Status)
+	s := requestState(cmp.Or(r.state, r.Status))
 	if r.Stopped() != nil {
 		s.Word = access.Stopped
 	}
@@ -106,9 +128,9 @@ func requestState(status string) state {
 		return state{Word: status, Tone: "off", Headline: "Nothing ran, and nothing will"}
 	case rules.RequestExpired:
 		return state{Word: status, Tone: "off", Headline: "The action didn't start"}
-	case "admitted", "unknown":
+	case "admitted", "unknown", access.InProgress:
 		return state{Word: describeState(access.InProgress).Word, Tone: "live", Headline: "The outcome isn't known yet"}
-	case "succeeded": // a request doesn't record conflicting reports, so its page can't claim "once"
+	case "succeeded":
 		return state{Word: status, Tone: "done", Headline: "The action happened"}
 	}
 	return describeState(status)

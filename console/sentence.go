@@ -60,6 +60,9 @@ func (v *visit) Amount(r requestView) template.HTML {
 			return a.HTML()
 		}
 	}
+	if r.WrittenAmount != "" && !r.Waits() {
+		return amount{Number: r.WrittenAmount, Currency: r.WrittenCurrency}.HTML()
+	}
 	if r.Amount == "" {
 		return ""
 	}

@@ -48,6 +48,14 @@ const fullTime = "2 Jan 2006, 15:04:05 MST"
 // When returns a <time> element with the date and time in the user's zone.
 func (v *visit) When(t time.Time) template.HTML { return v.timeTag(t, t.In(v.Zone).Format(fullTime)) }
 
+// Date is like When, but short enough for a table. It has the year instead of the time if that isn't the current one.
+func (v *visit) Date(t time.Time) template.HTML {
+	if t.In(v.Zone).Year() != v.Now.In(v.Zone).Year() {
+		return v.timeTag(t, t.In(v.Zone).Format("2 Jan 2006"))
+	}
+	return v.timeTag(t, t.In(v.Zone).Format("2 Jan, 15:04"))
+}
+
 // Clock returns a <time> element with only the time of day.
 func (v *visit) Clock(t time.Time) template.HTML {
 	return v.timeTag(t, t.In(v.Zone).Format(time.TimeOnly))

@@ -113,7 +113,8 @@ func TestExportsAreLogged(t *testing.T) {
 		logged += len(got)
 	}
 	s.want(200, auditor, "GET /v1/approvals.csv?since=2020-01-01&kind=deploy&tenant=a", "")
-	hasLogged("of=requests via=http since=2020-01-01T00:00:00Z kinds=[deploy] tenants=[a] rows=1 broke_off=false")
+	hasLogged("of=requests via=http since=2020-01-01T00:00:00Z kinds=[deploy] tenants=[a] " +
+		"missing_amounts=1 rows=1 broke_off=false")
 	s.want(400, auditor, "GET /v1/operations.csv?kind=A", "")
 	s.want(403, script, "POST /v1/exports", `{"of":"operations","rows":1}`)
 	for _, body := range []string{

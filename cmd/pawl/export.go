@@ -26,16 +26,16 @@ func (p periodFlags) period() (since, until time.Time, err error) {
 }
 
 // exportCSV calls write to print CSV, and then reports the export to the backend, which logs it. An export that Ctrl-C
-// or a broken pipe cuts short is reported too. write returns the number of rows.
+// or a broken pipe cuts short is reported too.
 func (a actorFlags) exportCSV(
-	ctx context.Context, b backend, entry api.Export, write func(io.Writer) (int, error),
+	ctx context.Context, b backend, entry api.Export, write func(io.Writer) (api.Written, error),
 ) error {
 	// Catch SIGPIPE. Otherwise, a reader such as head could kill this process before the export is logged.
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
-	rows, err := write(os.Stdout)
-	entry, began := entry.Ended(rows, err)
+	written, err := write(os.Stdout)
+	entry, began := entry.Ended(written, err)
 	if !began {
 		return err
 	}
@@ -44,10 +44,14 @@ func (a actorFlags) exportCSV(
 	defer cancel()
 	coverage, reportErr := b.ReportExport(reportCtx, entry)
 	if reportErr != nil {
-		display.Warn(fmt.Sprintf("the log may have no entry for this export of %d rows: %v", rows, reportErr))
+		display.Warn(fmt.Sprintf("the log may have no entry for this export of %d rows: %v", entry.Rows, reportErr))
 	}
 	if err == nil {
 		printCoverage(entry, coverage)
+	}
+	if err == nil && entry.MissingAmounts > 0 {
+		display.Warn(fmt.Sprintf("the amount is missing for %d of the exported actions; "+
+			"before you sum that column, read their details", entry.MissingAmounts))
 	}
 	if errors.Is(err, syscall.EPIPE) {
 		// Scripts expect termination by SIGPIPE. Restore the default handling, and trigger it with another write.

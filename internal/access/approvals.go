@@ -192,21 +192,11 @@ func (s *Session) Reviews(ctx context.Context, f approvals.Filter, named *api.Ca
 	if err != nil {
 		return api.ReviewList{}, err
 	}
-	page, err := d.List(ctx, by, desk.Filter(f))
+	page, err := d.List(ctx, by, desk.Query{Filter: desk.Filter(f)})
 	if err != nil {
 		return api.ReviewList{}, err
 	}
 	return s.viewReviews(page, named), nil
-}
-
-// CountReviews counts the pending requests on all pages of Reviews.
-func (s *Session) CountReviews(ctx context.Context, f approvals.Filter, named *api.Caller) (approvals.Counts, error) {
-	d, by, err := s.authorizeApprovals(s.readPermission(), named)
-	if err != nil {
-		return approvals.Counts{}, err
-	}
-	counts, err := d.Count(ctx, by, desk.Filter(f))
-	return approvals.Counts(counts), err
 }
 
 // Answer approves or denies a request. It requires Approve.

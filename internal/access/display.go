@@ -33,3 +33,6 @@ func (s *Session) LimitOf(r approvals.Review) (desk.Limit, bool) {
 	}
 	return s.gates.desk.LimitOf(r.Rule)
 }
+
+// People returns the people list. Like NameOf, it checks no permission.
+func (s *Session) People() *desk.People { return s.gates.people() }

@@ -36,11 +36,11 @@ func (s *Session) exportPermission(e api.Export) string {
 	return Audit
 }
 
-// Export calls write, which returns the number of exported rows, and then logs the export, unless it was rejected
+// Export calls write, which returns what it has exported, and then logs the export, unless it was rejected
 // before it began. via is "http" or "console". Export checks no permission, so write must read through the session.
-func (s *Session) Export(ctx context.Context, e api.Export, via string, write func() (int, error)) error {
-	rows, err := write()
-	if e, began := e.Ended(rows, err); began {
+func (s *Session) Export(ctx context.Context, e api.Export, via string, write func() (api.Written, error)) error {
+	written, err := write()
+	if e, began := e.Ended(written, err); began {
 		s.logExport(ctx, e, via)
 	}
 	return err
@@ -75,6 +75,9 @@ func (s *Session) logExport(ctx context.Context, e api.Export, via string) {
 	text("for", e.For)
 	if e.Narrowed {
 		attrs = append(attrs, slog.Bool("narrowed", true))
+	}
+	if e.MissingAmounts > 0 && !e.BrokeOff {
+		attrs = append(attrs, slog.Int("missing_amounts", e.MissingAmounts))
 	}
 	level := slog.LevelInfo
 	if e.BrokeOff {

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -16,7 +17,8 @@ import (
 // started, or a result of rules.GrantStatus.
 const (
 	Stalled      = "stalled"      // open, and no process has taken it over
-	Rejected     = "rejected"     // the provider's credentials don't work; only a Story has this state
+	Rejected     = "rejected"     // the provider's credentials don't work
+	NeverRan     = desk.NeverRan  // an approved request expired before its action started
 	Stopped      = "stopped"      // an operator revoked an approval request
 	Twice        = "twice"        // two successes with different results
 	Mismatched   = "mismatched"   // settled, and a success was reported for another intent or caller
@@ -50,11 +52,12 @@ func briefOf(known driver.Known) (b driver.Brief, ok bool) {
 }
 
 // buildRows converts scan results into rows. It reads the full record only where the summary isn't enough: for grants,
-// for revocations, for operations with conflicting reports, and for omitted details.
+// for revocations, for operations that are in progress or have conflicting reports, and for omitted details.
 func (s *Session) buildRows(ctx context.Context, briefs []driver.Brief, now time.Time) (rows []Row, err error) {
 	for _, b := range briefs {
 		row := Row{Brief: b, State: s.stateOf(b, now)}
-		if b.Status == 0 || b.Status == driver.Revoked || b.Marks != 0 || b.Intent.Details == "" {
+		if b.Status == 0 || b.Status == driver.Revoked || b.Marks != 0 || b.Intent.Details == "" ||
+			row.State == InProgress {
 			if row, _, err = s.readRow(ctx, b.ID); driver.ClassOf(err) == driver.ErrNotFound {
 				continue // purged or erased after the scan
 			} else if err != nil {
@@ -74,8 +77,12 @@ func (s *Session) readRow(ctx context.Context, id driver.OperationID) (Row, driv
 	}
 	row := Row{Brief: b, State: s.stateOf(b, known.Now), Grant: known.Grant}
 	switch {
+	case rules.NeverRan(known):
+		row.State = NeverRan
 	case known.Operation == nil:
 		row.State = rules.GrantStatus(s.gates.store.Identity(), known)
+	case row.State == InProgress && rules.WaitsForCredentials(*known.Operation):
+		row.State = Rejected
 	case b.Status != driver.Revoked || b.Marks != 0 || known.Request == nil:
 	case rules.WasStopped(known):
 		row.State = Stopped
@@ -143,9 +150,6 @@ func (s *Session) Story(ctx context.Context, operationID string) (Story, error) 
 	if known.Operation == nil {
 		story.Events, story.Revocation = grantHistory(known), s.revocationOf(*known.Grant)
 		return story, nil
-	}
-	if story.State == InProgress && rules.WaitsForCredentials(*known.Operation) {
-		story.State = Rejected
 	}
 	canResolve := func(outcome rules.OutcomeType) bool {
 		_, authErr := s.authorize(Operate, nil)

@@ -20,7 +20,7 @@ const (
 	maxCandidateIDs = 20      // applies separately to grants and to keys; see candidateIDs
 )
 
-// Values of Query.View. A view can also be a settled status, or "" for all operations.
+// Values of Query.View. A view can also be a status, or "" for all operations.
 const (
 	NeedsPerson = "person"   // unsettled operations that need an operator, including stalled ones
 	InProgress  = "progress" // open operations that aren't stalled
@@ -144,7 +144,8 @@ func scannedSince(end *driver.Position) time.Time {
 // matchesQuery reports whether a row matches a query, ignoring its text. A row with a zero status is a grant.
 func (s *Session) matchesQuery(q Query, b driver.Brief, now time.Time) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
-	if !is(q.Kind, b.Intent.Kind) || !is(q.Tenant, b.Caller.Tenant) || !is(q.Principal, b.Caller.Principal) ||
+	if !is(q.Kind, b.Intent.Kind) || !is(q.Tenant, b.Caller.Tenant) ||
+		q.Principal != "" && !s.People().Matches(q.Principal, b.Caller) ||
 		b.At.Before(q.Since) || !q.Until.IsZero() && !b.At.Before(q.Until) {
 		return false
 	}
@@ -154,7 +155,7 @@ func (s *Session) matchesQuery(q Query, b driver.Brief, now time.Time) bool {
 	case Disputed:
 		return b.Marks != 0
 	}
-	return is(q.View, s.viewOf(b, now))
+	return is(q.View, s.viewOf(b, now)) || q.View == b.Status.String()
 }
 
 // viewOf returns NeedsPerson, InProgress, or the settled status of an operation. All lists and counts use it.

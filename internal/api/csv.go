@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/csv"
@@ -25,11 +26,43 @@ type csvWriter struct {
 	out    *csv.Writer
 	header []string // nil after the first page
 	rows   int      // number of rows passed to out, including those of a failed write
+
+	hasAmounts    map[string]bool // whether a kind is expected to have them
+	withoutAmount map[string]int  // numbers of actions, by kind
+}
+
+// Written describes what an export has written.
+type Written struct {
+	Rows int
+	// MissingAmounts counts the actions that have no amount. It omits a kind of tool calls if none of them has one.
+	MissingAmounts int
+}
+
+// MissingAmountsField is the HTTP trailer that has Written.MissingAmounts.
+const MissingAmountsField = "Pawl-Missing-Amounts"
+
+func (t *csvWriter) countAmount(kind, amount string) {
+	t.hasAmounts[kind] = t.hasAmounts[kind] || amount != "" || kind != "" && !rules.IsToolKind(kind)
+	if formatAmountCell(amount) == "" {
+		t.withoutAmount[kind]++
+	}
+}
+
+func (t *csvWriter) written() Written {
+	w := Written{Rows: t.rows}
+	for kind, n := range t.withoutAmount {
+		if t.hasAmounts[kind] {
+			w.MissingAmounts += n
+		}
+	}
+	return w
 }
 
 func newCSVWriter(w io.Writer, columns ...string) *csvWriter {
 	columns[0] = "\ufeff" + columns[0] // without a byte order mark, Excel doesn't read UTF-8
-	return &csvWriter{out: csv.NewWriter(w), header: columns}
+	return &csvWriter{
+		out: csv.NewWriter(w), header: columns, hasAmounts: map[string]bool{}, withoutAmount: map[string]int{},
+	}
 }
 
 func (t *csvWriter) writePage(rows [][]string) error {
@@ -42,10 +75,10 @@ func (t *csvWriter) writePage(rows [][]string) error {
 }
 
 // WriteCSV writes the operations that f selects as CSV that is safe to open in a spreadsheet. It calls list for each
-// page. It returns the number of data rows, even along with an error.
+// page. It returns what it has written, even along with an error.
 func WriteCSV(
 	ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (OperationList, error), f admin.Filter,
-) (int, error) {
+) (Written, error) {
 	if f.Since.IsZero() {
 		f.Since = time.Unix(0, 0) // list returns the approvers only if the filter has a time range
 	}
@@ -57,10 +90,11 @@ func WriteCSV(
 	for {
 		page, err := list(ctx, f)
 		if err != nil {
-			return table.rows, err
+			return table.written(), err
 		}
 		var rows [][]string
 		for _, o := range page.Operations {
+			table.countAmount(o.Kind, o.Amount)
 			rows = append(rows, []string{
 				o.ID, o.Status, escapeCell(o.Kind), escapeCell(o.Grant), escapeCell(o.Key), escapeCell(o.Issuer),
 				escapeCell(o.ApprovedBy), Time(o.ApprovedAt),
@@ -73,7 +107,7 @@ func WriteCSV(
 			})
 		}
 		if err := table.writePage(rows); err != nil || page.Next == "" {
-			return table.rows, err
+			return table.written(), err
 		}
 		f.Cursor = page.Next
 	}
@@ -102,7 +136,7 @@ func (f EventFilter) EventsOf(r approvals.Review) []admin.Event {
 // Requests can move in the list during the export. One that stops being pending can appear again on a later page, so
 // requests that were already written are skipped. One that is requested again moves to the start, so a second pass
 // rereads the first pages, unless f has a cursor.
-func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (ReviewList, error)) (int, error) {
+func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (ReviewList, error)) (Written, error) {
 	table := newCSVWriter(w,
 		"operation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
 		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details",
@@ -124,6 +158,9 @@ func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (Re
 				}
 				if events := f.EventsOf(r); len(events) > 0 && !written[r.OperationID] {
 					written[r.OperationID] = true
+					r.Amount = cmp.Or(r.Amount, r.WrittenAmount)
+					r.Currency = cmp.Or(r.Currency, r.WrittenCurrency)
+					table.countAmount(r.Kind, r.Amount)
 					rows = append(rows, formatEventRows(r, events)...)
 				}
 			}
@@ -140,7 +177,7 @@ func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (Re
 			return r.Status != rules.RequestWaiting && r.AskedAt.Before(earliestStart)
 		})
 	}
-	return table.rows, err
+	return table.written(), err
 }
 
 func formatEventRows(r approvals.Review, events []admin.Event) (rows [][]string) {
@@ -162,12 +199,12 @@ func formatEventRows(r approvals.Review, events []admin.Event) (rows [][]string)
 // WriteAdminLogCSV is like WriteCSV, but exports the audit log.
 func WriteAdminLogCSV(
 	ctx context.Context, w io.Writer, list func(context.Context, admin.LogFilter) (AdminLog, error), f admin.LogFilter,
-) (int, error) {
+) (Written, error) {
 	table := newCSVWriter(w, "at", "what", "by", "operation_id", "kind", "change")
 	for {
 		page, err := list(ctx, f)
 		if err != nil {
-			return table.rows, err
+			return table.written(), err
 		}
 		var rows [][]string
 		for _, e := range page.Entries {
@@ -176,7 +213,7 @@ func WriteAdminLogCSV(
 			})
 		}
 		if err := table.writePage(rows); err != nil || page.Next == "" {
-			return table.rows, err
+			return table.written(), err
 		}
 		f.Cursor = page.Next
 	}

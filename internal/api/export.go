@@ -34,6 +34,8 @@ type Export struct {
 	Rows     int  `json:"rows"`
 	BrokeOff bool `json:"broke_off,omitempty"` // an error interrupted the export
 	From          // who exported, if that isn't the credential's own caller
+
+	MissingAmounts int `json:"-"` // as in Written; an older server would reject it
 }
 
 // Coverage says how far back an export is complete. Erased requests are missing regardless.
@@ -80,11 +82,12 @@ func ExportOfRequests(f EventFilter, tenant string) Export {
 
 // Ended returns a copy of e with the export's result. began is false if the request was rejected before any row was
 // written, in which case there is no export to log.
-func (e Export) Ended(rows int, err error) (_ Export, began bool) {
-	e.Rows = rows
+func (e Export) Ended(w Written, err error) (_ Export, began bool) {
+	e.Rows = w.Rows
+	e.MissingAmounts = w.MissingAmounts
 	e.BrokeOff = err != nil
 	class := driver.ClassOf(err)
-	return e, rows > 0 || class != driver.ErrInvalid && class != driver.ErrRefused
+	return e, w.Rows > 0 || class != driver.ErrInvalid && class != driver.ErrRefused
 }
 
 // Validate checks a client's report of an export before the server logs it. It returns ErrInvalid if a field is

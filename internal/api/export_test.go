@@ -41,8 +41,8 @@ func TestRequestsThatMoveAreExportedOnce(t *testing.T) {
 		return page, nil
 	})
 	rows, unreadable := csv.NewReader(strings.NewReader(text.String())).ReadAll()
-	if err != nil || unreadable != nil || n != len(rows)-1 {
-		t.Fatalf("got %d rows, %v, and %v:\n%s", n, err, unreadable, &text)
+	if err != nil || unreadable != nil || n.Rows != len(rows)-1 {
+		t.Fatalf("got %d rows, %v, and %v:\n%s", n.Rows, err, unreadable, &text)
 	}
 	var ids []string
 	for _, row := range rows[1:] {

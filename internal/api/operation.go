@@ -26,7 +26,7 @@ type OperatorOperation struct {
 	admin.Operation
 	ResultBase64 []byte `json:"result_base64,omitempty"`
 
-	// Amount and Currency are as in an approvals.Review. Only a list sets them, for its export.
+	// Amount and Currency come from the fields that the kind's rules name. Only a list sets them, for its export.
 	Amount   string `json:"amount,omitempty"`
 	Currency string `json:"currency,omitempty"`
 }

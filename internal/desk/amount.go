@@ -3,6 +3,7 @@ package desk
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,18 +11,38 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// This file extracts an action's amount for display to approvers. It doesn't select the rule; ruleFor does.
+// This file extracts an action's amount for approvers and reports. It doesn't select the rule; ruleFor does.
 
 // A parsedAmount is an action's amount and currency, as written in its details.
 type parsedAmount struct {
 	amount, currency, unclear string // unclear, if set, explains why no rule's limit can be compared with the amount
 }
 
-// AmountOf returns the amount and currency of an action, as in its Review. They are empty if no rule names their
-// fields, or if the amount is ambiguous.
+var reportableAmount = regexp.MustCompile(`^[0-9]{1,40}(\.[0-9]{1,40})?$`)
+
+// AmountOf returns the amount and currency of an action for reports: any plain decimal in the field that its kind's
+// rules name, however their limits are written. Both are empty if there is no such amount.
 func (d *Desk) AmountOf(intent driver.Intent) (amount, currency string) {
-	parsed := d.rules.parseAmount(intent)
-	return parsed.amount, parsed.currency
+	first := slices.IndexFunc(d.rules, func(r rule) bool { return r.Kind == intent.Kind })
+	if first < 0 {
+		return "", ""
+	}
+	amount, _ = jsonField(intent.Details, d.rules[first].Amount)
+	amount = strings.Trim(amount, `"`)
+	if !reportableAmount.MatchString(amount) {
+		return "", ""
+	}
+	currency, _ = d.rules[first].currencyIn(intent.Details)
+	return amount, currency
+}
+
+// currencyIn returns the currency in an action's details, which can be missing. It returns false if that is ambiguous.
+func (r rule) currencyIn(details string) (currency string, isClear bool) {
+	encoded, isClear := jsonField(details, r.Currency)
+	if encoded != "" && (json.Unmarshal([]byte(encoded), &currency) != nil || rules.CheckID("", currency) != nil) {
+		return "", false
+	}
+	return currency, isClear
 }
 
 // parseAmount returns an action's amount, or an explanation of why it is ambiguous. If none of the kind's rules has an
@@ -34,12 +55,8 @@ func (all ruleSet) parseAmount(intent driver.Intent) parsedAmount {
 	}
 	r := all[first]
 	amount, amountClear := jsonField(intent.Details, r.Amount)
-	currencyJSON, currencyClear := jsonField(intent.Details, r.Currency)
-	found := parsedAmount{amount: strings.TrimSuffix(strings.TrimPrefix(amount, `"`), `"`)}
-	if currencyJSON != "" &&
-		(json.Unmarshal([]byte(currencyJSON), &found.currency) != nil || rules.CheckID("", found.currency) != nil) {
-		currencyClear = false
-	}
+	currency, currencyClear := r.currencyIn(intent.Details)
+	found := parsedAmount{amount: strings.TrimSuffix(strings.TrimPrefix(amount, `"`), `"`), currency: currency}
 	isPlain := plainAmount.MatchString(found.amount) && currencyClear
 	limits := slices.DeleteFunc(slices.Clone(all), func(r rule) bool {
 		return r.Kind != intent.Kind || r.maxAmount == nil
@@ -61,7 +78,7 @@ func (all ruleSet) parseAmount(intent driver.Intent) parsedAmount {
 		return parsedAmount{unclear: unclear("the amount is missing from the field %q", r.Amount)}
 	case !currencyClear:
 		return parsedAmount{unclear: unclear("the currency in the field %q isn't clear", r.Currency)}
-	case sameCurrency < 0 && currencyJSON == "":
+	case sameCurrency < 0 && currency == "":
 		return parsedAmount{unclear: unclear("the currency is missing from the field %q", r.Currency)}
 	case sameCurrency < 0:
 		text := unclear("the limits are for another currency than the one in the field %q", r.Currency)

@@ -38,8 +38,9 @@ type Counts struct {
 // Page is one page of requests.
 type Page struct {
 	Reviews []Review
-	Next    string  // the next page's cursor, or "" on the last page
-	Counts  *Counts // nil unless building the page required reading all pending requests
+	Next    string    // the next page's cursor, or "" on the last page
+	Counts  *Counts   // nil unless building the page required reading all pending requests
+	CutAt   time.Time // if not zero, the scan reached its limit among the requests from this time
 }
 
 // The limits of one page.
@@ -69,15 +70,16 @@ const (
 	expiryPrefix     = "expiry." // pending requests, by expiry
 )
 
-// A listQuery is a validated Filter with its defaults applied, and the user who reads the list.
+// A listQuery is a validated Query with its defaults applied, and the user who reads the list.
 type listQuery struct {
-	Filter
-	user  Person
-	words []string // the search terms, in lowercase
+	Query
+	principals []string // the requesters to read from the store; nil for all
+	user       Person
+	words      []string // the search terms, in lowercase
 }
 
-func newListQuery(user Person, f Filter) (listQuery, error) {
-	query := listQuery{Filter: f, words: strings.Fields(strings.ToLower(f.Search))}
+func newListQuery(user Person, f Query) (listQuery, error) {
+	query := listQuery{Query: f, words: strings.Fields(strings.ToLower(f.Search))}
 	query.Limit = cmp.Or(f.Limit, defaultPageSize)
 	query.Waiting = f.Waiting || f.Answerable || f.Status == rules.RequestWaiting
 	switch {
@@ -96,8 +98,11 @@ func newListQuery(user Person, f Filter) (listQuery, error) {
 	if err := rules.CheckText("the search", f.Search); err != nil {
 		return query, err
 	}
-	if err := rules.CheckOptionalID("the requester's principal", f.For); err != nil {
+	if err := rules.CheckOptionalID("the requester's principal", cmp.Or(f.For, f.Requester)); err != nil {
 		return query, err
+	}
+	if f.For != "" {
+		query.principals = []string{f.For}
 	}
 	var err error
 	if query.user, err = validateReader(user); err != nil {
@@ -106,11 +111,12 @@ func newListQuery(user Person, f Filter) (listQuery, error) {
 	return query, rules.Limits{Kinds: f.Kinds}.Validate()
 }
 
-// matchesQuery reports whether the user can read a request, and it matches the query's status and search terms. Callers
-// apply the other filters. The search covers only fields that the user can read, so a match reveals nothing more [S1].
+// matchesQuery reports whether the user can read a request, and it matches the query, apart from what
+// the store evaluates. The search covers only fields that the user can read, so a match reveals nothing more [S1].
 func (d *Desk) matchesQuery(query listQuery, known driver.Known) bool {
 	req := known.Request
-	if !d.canRead(query.user, known) || query.Status != "" && query.Status != rules.RequestStatus(known) {
+	if !d.canRead(query.user, known) || query.Status != "" && query.Status != rules.RequestStatus(known) ||
+		!d.matchesHistory(query.Query, known) {
 		return false
 	}
 	if len(query.words) == 0 {
@@ -138,8 +144,8 @@ func (d *Desk) storeFilter(query listQuery) (f driver.RequestFilter) {
 	if !query.user.Audits {
 		limits.Tenants = d.People().Tenants(query.user.Caller)
 	}
-	if query.For != "" {
-		f.Principals = []string{query.For}
+	if query.principals != nil {
+		f.Principals = query.principals
 	} else if !query.user.Audits && !query.user.Answers {
 		f.Principals = []string{query.user.Principal}
 	}
@@ -157,6 +163,7 @@ type pageBuilder struct {
 	list        []driver.Known
 	detailsSize int
 	next        string // the cursor at which the list continues
+	cutAt       time.Time
 }
 
 // add appends a request and advances to cursor, the position after it. It returns false if the page is full.
@@ -172,8 +179,8 @@ func (p *pageBuilder) add(known driver.Known, cursor string) bool {
 
 // List returns one page of the requests that the user can read: pending requests first, and then the others. The
 // default order is newest first. A page can be short or empty and still have a next page.
-func (d *Desk) List(ctx context.Context, user Person, f Filter) (Page, error) {
-	query, err := newListQuery(user, f)
+func (d *Desk) List(ctx context.Context, user Person, f Query) (Page, error) {
+	query, err := d.prepare(ctx, user, f)
 	if err != nil {
 		return Page{}, err
 	}
@@ -192,6 +199,7 @@ func (d *Desk) List(ctx context.Context, user Person, f Filter) (Page, error) {
 		return Page{}, err
 	}
 	result.Next = page.next
+	result.CutAt = page.cutAt
 	result.Reviews, err = d.buildReviews(ctx, query.user, page.list...)
 	return result, err
 }
@@ -221,10 +229,15 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 			return err
 		}
 		for _, known := range read.Items {
+			if prefix == nonPendingPrefix && d.isPastRecent(query.Query, known.Request) {
+				page.next = ""
+				return nil
+			}
 			position := driver.Position{At: known.Request.AskedAt, ID: known.Request.ID}
 			fits := matchesFilter(wanted, known.Request)
 			if cursor := budget.Spend(position, fits); cursor != "" {
 				page.next = prefix + cursor
+				page.cutAt = position.At.Truncate(time.Second).Add(time.Second) // it can be another tenant's [S1]
 				return nil
 			}
 			stage, _ := known.Stage()
@@ -233,7 +246,11 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 				query.Answerable && !d.needsDecisionFrom(query.user, known) {
 				continue
 			}
-			if !page.add(known, prefix+position.Cursor()) {
+			superseded, err := d.isSuperseded(ctx, query.Query, known.Request)
+			if err != nil {
+				return err
+			}
+			if !superseded && !page.add(known, prefix+position.Cursor()) {
 				return nil
 			}
 		}
@@ -369,8 +386,8 @@ func sortByExpiry(queue []expiryItem) {
 }
 
 // Count counts the pending requests that the user can read and that match a filter.
-func (d *Desk) Count(ctx context.Context, user Person, f Filter) (Counts, error) {
-	query, err := newListQuery(user, f)
+func (d *Desk) Count(ctx context.Context, user Person, f Query) (Counts, error) {
+	query, err := d.prepare(ctx, user, f)
 	if err != nil {
 		return Counts{}, err
 	}

@@ -20,9 +20,12 @@ const (
 // AutoApproved is the outcome, in an [Overview], of a request that needed no approver.
 const AutoApproved = "auto-approved"
 
+// NeverRan is the outcome of a request for which rules.NeverRan holds.
+const NeverRan = "never-ran"
+
 // An Overview summarizes how the requests of a period ended.
 type Overview struct {
-	// Submitted has the times of submission by outcome: approved, denied, expired, or AutoApproved.
+	// Submitted has the times of submission by outcome: approved, denied, expired, NeverRan, or AutoApproved.
 	Submitted map[string][]time.Time
 	Since     time.Time
 	Cut       bool // Since is later than requested, because of the scan's limits or the retention period
@@ -37,7 +40,7 @@ type Overview struct {
 
 // Overview summarizes the requests that a user can read, and that were last submitted between since and now.
 func (d *Desk) Overview(ctx context.Context, user Person, since, now time.Time) (Overview, error) {
-	query, err := newListQuery(user, Filter{})
+	query, err := newListQuery(user, Query{})
 	if err != nil {
 		return Overview{}, err
 	}
@@ -84,6 +87,8 @@ func outcomeOf(known driver.Known) (outcome string, decidedAt time.Time) {
 	switch status := rules.RequestStatus(known); {
 	case status == rules.RequestDenied:
 		return status, rules.LastEntry(req).At
+	case rules.NeverRan(known):
+		return NeverRan, decidedAt
 	case status == rules.RequestExpired:
 		return status, decidedAt
 	case req.ApprovedAt.IsZero():

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -34,7 +35,7 @@ const maxAnswersFor = 100
 type People struct {
 	byName       map[string][]*Listed // by spelling.Fold of each name
 	byRole       map[string][]*Listed // in the order of the list
-	displayNames map[string]bool      // by spelling.Fold of each display name
+	displayNames map[string][]*Listed // by spelling.Fold of each display name
 	rolesByGroup map[string][]string
 
 	// aliases has the list entries that each name belongs to, by spelling.Fold of the name. Unlike byName, it grants
@@ -51,7 +52,7 @@ func NewPeople(list []Listed, groups map[string][]string) (*People, error) {
 	p := &People{
 		byName:       map[string][]*Listed{},
 		byRole:       map[string][]*Listed{},
-		displayNames: map[string]bool{},
+		displayNames: map[string][]*Listed{},
 		rolesByGroup: map[string][]string{},
 		aliases:      map[string][]listKey{},
 	}
@@ -93,7 +94,8 @@ func (p *People) add(person Listed) error {
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(person.Roles))) {
 		p.byRole[role] = append(p.byRole[role], &person)
 	}
-	p.displayNames[spelling.Fold(person.DisplayName)] = true
+	shown := spelling.Fold(cmp.Or(person.DisplayName, person.Name))
+	p.displayNames[shown] = append(p.displayNames[shown], &person)
 	return nil
 }
 
@@ -190,11 +192,29 @@ func (p *People) DisplayName(c driver.Caller, fromProvider string) string {
 	if person := p.Find(c); person != nil {
 		return cmp.Or(person.DisplayName, person.Name)
 	}
-	if key := spelling.Fold(fromProvider); p.displayNames[key] || p.byName[key] != nil ||
+	if key := spelling.Fold(fromProvider); p.displayNames[key] != nil || p.byName[key] != nil ||
 		rules.CheckID("", fromProvider) != nil {
 		return ""
 	}
 	return fromProvider
+}
+
+// IsUniqueName reports whether displayName belongs to the listed user with this principal, and to no one else.
+func (p *People) IsUniqueName(displayName, principal string) bool {
+	found := p.displayNames[spelling.Fold(displayName)]
+	return len(found) == 1 && slices.Contains(found[0].names(), principal)
+}
+
+// named returns the entries that have name as a principal or as their display name, or a lookalike of it.
+func (p *People) named(name string) []*Listed {
+	return slices.Concat(p.byName[spelling.Fold(name)], p.displayNames[spelling.Fold(name)])
+}
+
+// Matches reports whether a search for name finds the caller: by its principal, an alias, or its display name.
+func (p *People) Matches(name string, c driver.Caller) bool {
+	short := strings.TrimSuffix(name, " at "+c.Tenant) // as lists show a user of another tenant
+	return name == c.Principal || short == c.Principal ||
+		len(p.byName) > 0 && slices.Contains(p.named(short), p.Find(c))
 }
 
 // userNames holds all identifiers that a log entry or a credential has for one user.

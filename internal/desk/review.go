@@ -47,6 +47,8 @@ type Review struct {
 	ExitedAt, EndedAt time.Time
 
 	DuplicateSuspected bool
+
+	WrittenAmount, WrittenCurrency string
 }
 
 // The values in Review.Can, which lists the actions available to the user.
@@ -229,6 +231,9 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 	amount := d.rules.parseAmount(req.Intent)
 	review.Amount = amount.amount
 	review.Currency = amount.currency
+	if review.Amount == "" {
+		review.WrittenAmount, review.WrittenCurrency = d.AmountOf(req.Intent)
+	}
 	var candidates []*Listed
 	if review.Status == rules.RequestWaiting {
 		review.Unclear = amount.unclear

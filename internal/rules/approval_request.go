@@ -104,6 +104,14 @@ func RequestStatus(known driver.Known) string {
 	return RequestWaiting
 }
 
+// NeverRan reports whether known.Request was approved, and expired before its action started. That isn't known for a
+// request from before an invalidation of all grants, because a restore can have lost its operation.
+func NeverRan(known driver.Known) bool {
+	request := known.Request
+	return request != nil && !request.ApprovedAt.IsZero() && request.Epoch == known.Epoch.Number &&
+		RequestStatus(known) == RequestExpired
+}
+
 // WasStopped reports whether an operator ended known.Request by revoking its ID. Its status is then RequestWithdrawn,
 // as if the requester had ended it.
 func WasStopped(known driver.Known) bool {

@@ -33,6 +33,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.withBusyDay()
 		case "/queue":
 			s.withQueue()
+		case "/history":
+			s.withHistory()
 		case "/month":
 			s.withMonth()
 		case "/unruly":
@@ -67,7 +69,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "inbox", "team", "signin")
+	scripts(t, "", "pages", "actions", "inbox", "history", "team", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must(exec.LookPath("nginx")), "actions", "signin")

@@ -80,7 +80,7 @@ func TestOverviewCountsOnlyWhatViewerCanRead(t *testing.T) {
 	} {
 		p := s.signIn(viewer).get("health").says(200, "!cut off", fmt.Sprint("Approved, not started", want["approved"]))
 		got := map[string]int{}
-		for bar := range slices.Chunk(p.all(`, (\S*approved|denied|expired): (\d+)</title>`), 2) {
+		for bar := range slices.Chunk(p.all(`, (\S*approved|denied|expired)(?: undecided)?: (\d+)</title>`), 2) {
 			got[bar[0]] += must(strconv.Atoi(bar[1]))
 		}
 		if !maps.Equal(got, want) {

@@ -55,7 +55,7 @@ func TestInboxOfABusyDay(t *testing.T) {
 		"Mei Chen at acme "+requesterID(5), "!Check the amount").text()
 	above, _, _ := strings.Cut(text, "Approve this")
 	for _, want := range []string{
-		"SUP-4105", "2 people", "Dana Whitfield dana approved", "Matches the return slip", "such as Bob Lindqvist",
+		"SUP-4105", "1 of 2 approved", "Dana Whitfield approved", "Matches the return slip", "Needs you or Bob Lindqvist",
 	} {
 		if !strings.Contains(above, want) {
 			t.Errorf("%q isn't above the buttons: %s", want, text)
@@ -76,7 +76,8 @@ func TestDecisionOpensNextRequest(t *testing.T) {
 	carol.get("requests/{a-2}?previous="+s.ids["a-1"]).says(200, "!You approved", "!You denied")
 	second := carol.get("requests/{a-1}/skip?q=a-").says(200, "for a-2", "I have read", "!You approved")
 	third := second.submit("decision", "deny", "read", "yes").
-		says(200, "You denied a-2", "Next, alice asks for your approval Credit 1.00 USD to account “for a-3”")
+		says(200, "You denied a-2", "Next, alice asks for your approval of a-3 2 requests left",
+			"left Credit 1.00 USD to account “for a-3”")
 	third.submit("decision", "approve").says(400, "Confirm that you have read")
 	first := third.submit("decision", "approve", "read", "yes").says(200, "You approved a-3", "for a-1")
 	first.submit("decision", "approve", "read", "yes").says(200, "You approved this", "!Approve this")

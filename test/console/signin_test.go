@@ -25,7 +25,7 @@ func TestSessionEndsWithLifetimeOrToken(t *testing.T) {
 		bob, carol, link := s.signIn("bob"), s.signIn("carol"), s.console.SignInLink("bob")
 		s.console = must(console.New(s.api, console.Options{URL: prefix, Tokens: true})) // another instance
 		time.Sleep(12*time.Hour - time.Second)
-		s.reader().get(link+"&next=health").says(200, "Outcomes")
+		s.reader().get(link+"&next=health").says(200, "Median time")
 		newSite(t).reader().get(link).says(403)
 		carol.get("").says(200)
 		delete(s.tokens, service.HashToken("carol"))

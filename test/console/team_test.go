@@ -41,7 +41,7 @@ func TestSharedQueueKeepsToolCallsInOrder(t *testing.T) {
 	}
 	open := s.signIn("carol").get("requests/{call-0}")
 	s.answer("dana", "call-0", true, "")
-	open.submit("decision", "approve").says(200, "Requestcall-1 ")
+	open.submit("decision", "approve").says(200, "approval of call-1 ")
 }
 
 func TestLateDenialSaysWhoCanStillAct(t *testing.T) {

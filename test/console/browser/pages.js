@@ -18,7 +18,7 @@ const pages = {
   "operations/{unruly-grant}/revoke": "1U+202E00.05U+200B",
   "grants": "Unused grants",
   "admin-log": "1U+202E00.05U+200B",
-  "health": "Outcomes of the last 24 h",
+  "health": "problems need attention",
   "sign-in": "personal token",
   "nothing": "Not found",
 };
@@ -33,6 +33,11 @@ const busyPages = {
     "requests/{SUP-4107}": "Written by",
     "requests/{SUP-4107}/revoke": "Nothing runs under this ID",
   },
+};
+
+const historyPages = {
+  "": "approved actions never ran",
+  ...(long || process.env.PAWL_SCREENSHOTS) && { "requests": "Download this list", "requests/{SUP-1295}": "didn't start in time", "health": "Requests per day" },
 };
 
 // violations runs in the page. A second color scheme can only change what depends on colors.
@@ -56,7 +61,7 @@ async function inspect(page, title, javaScriptEnabled = true) {
   return wrong;
 }
 
-const runs = [["unruly", pages, true], ["unruly", pages, false], ["busy", busyPages, true]];
+const runs = [["unruly", pages, true], ["unruly", pages, false], ["busy", busyPages, true], ["history", historyPages, true]];
 for (const [stories, list, javaScriptEnabled] of runs) test(`${stories} pages, JavaScript ${javaScriptEnabled}`, async t => {
   const { page, go, origin } = await open(t, { javaScriptEnabled }, stories);
   for (const name of stories === "busy" ? ["SUP-4101", "SUP-4102"] : []) {
@@ -93,23 +98,24 @@ test("a month of requests, and decisions that come too late", async t => {
   for (const address of ["health", "requests", ...(long || process.env.PAWL_SCREENSHOTS ? ["operations", "operations/{denied}", "admin-log", "grants"] : [])]) {
     await go(address);
     await page.evaluate(() => document.getElementById("pause").click());
-    if (address === "requests") await page.getByText("Export requests and decisions").click();
+    if (address === "requests") await page.getByText("More filters").click();
     wrong.push(...await inspect(page, `month ${address}`));
   }
   assert.deepEqual(wrong, []);
 });
 
+// The picture needs the fonts Inter and Noto Sans CJK.
 if (process.env.PAWL_SCREENSHOTS) test("the picture in the manual", async t => {
   const { page, go } = await open(t, { deviceScaleFactor: 1.25 }, "busy");
   let html = `<body style="margin: 0; padding: 20px; display: flex; gap: 20px; background: #e3dfd6">`;
-  for (const [address, width, height, colorScheme] of [["", 1240, 960, "light"], ["requests/{SUP-4110}", 390, 1280, "dark"]]) {
+  for (const [address, width, height, colorScheme] of [["", 1240, 960, "light"], ["requests/{SUP-4110}", 390, 1100, "dark"]]) {
     await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme });
     await go(address);
     html += `<img style="border-radius: 14px" height="960" src="data:image/png;base64,${(await page.screenshot()).toString("base64")}">`;
   }
   await page.goto("about:blank");
-  await page.setViewportSize({ width: 1593, height: 1000 });
+  await page.setViewportSize({ width: 1641, height: 1000 });
   await page.setContent(html);
   await screenshot(page, "console", false);
 });

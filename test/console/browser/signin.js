@@ -115,7 +115,7 @@ test("OpenID Connect without a secret for the cookie", async t => {
   page.on("request", r => { if (r.url().includes("signed-in?")) callback = r.url(); });
   for (const [from, to, want] of [
     [/state=[\w-]+/, "state=other", "began in another browser"], [/nonce=[\w-]+/, "nonce=other", "didn't sign you in"],
-    [/code_challenge=[^&]+/, "code_challenge=" + "a".repeat(43), "didn't sign you in"], ["", "", "Outcomes of the last"],
+    [/code_challenge=[^&]+/, "code_challenge=" + "a".repeat(43), "didn't sign you in"], ["", "", "Approvals of the last"],
   ]) {
     p.tamper = url => url.replace(from, to);
     await page.goto(p.url + "health");
@@ -147,7 +147,7 @@ test("500 groups, several tabs, and signing out", async t => {
   p.claims.groups = manyGroups(500);
   await page.goto(p.url + "health");
   await signIn(page);
-  await says(page, "Outcomes of the last");
+  await says(page, "Approvals of the last");
 
   await page.context().clearCookies({ domain: "127.0.0.1" });
   await Promise.all([1, 2, 3, 4, 5].map(async n => {
@@ -180,7 +180,7 @@ test("groups that only userinfo has", async t => {
   await screenshot(page, "no-rights");
   await p.configure(p.yaml + "    userinfo: true\n");
   await page.getByRole("link", { name: "Sign in again" }).click();
-  await says(page, "Outcomes of the last");
+  await says(page, "Approvals of the last");
 });
 
 for (const javaScriptEnabled of [true, false]) {

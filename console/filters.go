@@ -1,0 +1,135 @@
+package console
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// This file reads and writes the query parameters that all lists and their exports share.
+
+const maxSearchBytes = 255 // the same as the limit on names
+
+// apiSpellings maps the console's parameters to their names in the HTTP API, which the console accepts too.
+func apiSpellings() map[string]string {
+	return map[string]string{"from": "since", "to": "until", "view": "status", "q": "search"}
+}
+
+// parseFilters reads a list's filters from the URL. Afterward, Value returns them under the console's names.
+func (v *visit) parseFilters() (q access.Query, _ error) {
+	values := v.r.URL.Query()
+	for name, alias := range apiSpellings() {
+		if values.Has(alias) {
+			values[name] = append(values[name], values[alias]...)
+			v.r.Form[name] = values[name]
+		}
+	}
+	for name := range values {
+		if api.CheckSingleValue(values, name) != nil { // the list would ignore all but the first
+			return q, invalid("each filter can have only one value")
+		}
+	}
+	since, sinceErr := v.parseTime("from", 0)
+	until, untilErr := v.parseTime("to", 1)
+	q = access.Query{
+		View: v.Value("view"), Text: v.Value("q"),
+		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
+		Since: since, Until: until, Further: v.Value("further") != "",
+	}
+	switch {
+	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal), len(v.Value("by"))) > maxSearchBytes:
+		return q, invalid("a search or a filter can have at most %d bytes", maxSearchBytes)
+	case v.Value("after") != "" && !v.console.sealer.open("cursor", v.Value("after"), &q.Cursor):
+		return q, invalid("this link to a later page has expired; start at the first page")
+	}
+	return q, cmp.Or(sinceErr, untilErr)
+}
+
+// parseTime reads a timestamp, or a date in the user's time zone, to which it adds days.
+func (v *visit) parseTime(name string, days int) (time.Time, error) {
+	if v.Value(name) == "" {
+		return time.Time{}, nil
+	}
+	t, err := time.ParseInLocation(time.DateOnly, v.Value(name), v.Zone)
+	if err != nil {
+		days = 0
+		t, err = time.Parse(time.RFC3339, v.Value(name))
+	}
+	if err != nil || t.Year() < 1970 {
+		return t, invalid("a date must have the form 2026-03-31, and can't be before 1970")
+	}
+	return t.AddDate(0, 0, days), nil
+}
+
+// checkTab returns an error unless the URL selects one of tabs.
+func (v *visit) checkTab(tabs []tab) error {
+	switch {
+	case slices.ContainsFunc(tabs, func(t tab) bool { return t.View == v.Value("view") }):
+		return nil
+	case v.Value("status") != "":
+		return invalid("this list has no such status; use a status of the HTTP API, such as succeeded")
+	}
+	return driver.ErrNotFound
+}
+
+// allowOnly returns an error if the URL has any other parameter. An export that ignored it would have too many rows.
+func (v *visit) allowOnly(names ...string) error {
+	for _, name := range names {
+		names = append(names, listOfNonEmpty(apiSpellings()[name])...)
+	}
+	_, err := api.ParseQuery(v.r.URL.RawQuery, names...)
+	return err
+}
+
+// A period is a link that sets both dates of a list.
+type period struct{ Name, From, To string }
+
+// Periods returns the shortcuts of the filter bar. A week starts on Monday.
+func (v *visit) Periods() []period {
+	now := v.Now.In(v.Zone)
+	day := func(offset int) string {
+		return time.Date(now.Year(), now.Month(), now.Day()+offset, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+	}
+	monday := -(int(now.Weekday()) + 6) % 7
+	return []period{
+		{Name: "Any time"},
+		{Name: "Today", From: day(0), To: day(0)},
+		{Name: "This week", From: day(monday), To: day(0)},
+		{Name: "Last week", From: day(monday - 7), To: day(monday - 1)},
+		{Name: "Last month", From: day(-now.Day())[:len("2006-01-")] + "01", To: day(-now.Day())},
+	}
+}
+
+// sealCursor encrypts a pagination cursor, which can identify a row that the user isn't allowed to see.
+func (v *visit) sealCursor(cursor string) string {
+	if cursor == "" {
+		return ""
+	}
+	return v.console.sealer.seal("cursor", cursor, v.console.options.Lifetime)
+}
+
+// Link returns the URL of page with the current filters. The changes are name-value pairs that override query
+// parameters. An empty value removes the parameter.
+func (v *visit) Link(page string, changes ...string) string {
+	values := url.Values{}
+	for _, name := range []string{"view", "q", "kind", "tenant", "for", "by", "from", "to"} {
+		changes = append([]string{name, v.Value(name)}, changes...)
+	}
+	for pair := range slices.Chunk(changes, 2) {
+		if values.Set(pair[0], pair[1]); pair[1] == "" {
+			values.Del(pair[0])
+		}
+	}
+	return (&url.URL{Path: v.console.prefix + page, RawQuery: values.Encode()}).String()
+}
+
+// redirectWithFilters redirects to the URL that Link returns.
+func (v *visit) redirectWithFilters(page string, changes ...string) error {
+	return v.redirect(strings.TrimPrefix(v.Link(page, changes...), v.console.prefix))
+}

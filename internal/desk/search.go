@@ -1,0 +1,114 @@
+package desk
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// A Query is a Filter with the further conditions that the console offers. Zero fields match everything.
+type Query struct {
+	Filter
+
+	// Requester and Approver are principals, aliases, or display names. Approver selects the requests that this user
+	// approved or, with the status denied, those that they denied.
+	Requester, Approver string
+	// [Since, Until) must contain an event of the request: the decision of Approver, if that is set [L2].
+	Since, Until time.Time
+	// NeverRan selects the requests for which rules.NeverRan holds.
+	NeverRan bool
+	// Recent ends the scan at requests that were submitted too early to expire after Since. It also omits those that
+	// were requested again under the ID that Pawl suggests.
+	Recent bool
+}
+
+// prepare validates a query, and resolves its requester to principals, so that the store can use its index.
+func (d *Desk) prepare(ctx context.Context, user Person, q Query) (listQuery, error) {
+	if q.NeverRan {
+		q.Status = rules.RequestExpired
+	}
+	query, err := newListQuery(user, q)
+	if err != nil || q.Requester == "" {
+		return query, err
+	}
+	principals := []string{q.Requester}
+	for _, listed := range d.People().named(q.Requester) {
+		principals = append(principals, listed.names()...)
+	}
+	if len(principals) == 1 {
+		found, err := d.store.Requests(ctx, driver.RequestFilter{Principals: principals, Limit: 1})
+		if err != nil || len(found.Items) == 0 { // it can be a name from an identity provider, which has no index
+			return query, err
+		}
+	}
+	slices.Sort(principals)
+	query.principals = slices.Compact(principals)
+	return query, nil
+}
+
+// matchesHistory applies the conditions that a Query adds to its Filter.
+func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
+	req := known.Request
+	if q.NeverRan && !rules.NeverRan(known) || q.Requester != "" && !d.isNamed(q.Requester, req, req.For) {
+		return false
+	}
+	if q.Approver != "" {
+		decision := rules.EntryYes
+		if q.Status == rules.RequestDenied {
+			decision = rules.EntryNo
+		}
+		return slices.ContainsFunc(req.Log, func(e driver.RequestEntry) bool {
+			return e.Type == decision && q.covers(e.At) && d.isApprover(q.Approver, req, Sender(req, e))
+		})
+	}
+	return q.Since.IsZero() && q.Until.IsZero() ||
+		rules.WasStopped(known) && q.covers(known.Operation.SettledAt) ||
+		slices.ContainsFunc(rules.RequestLog(known), func(e driver.RequestEntry) bool { return q.covers(e.At) })
+}
+
+func (q Query) covers(t time.Time) bool {
+	return !t.Before(q.Since) && (q.Until.IsZero() || t.Before(q.Until))
+}
+
+// isNamed is like People.Matches, but also accepts the display name that req has from the user's identity provider.
+func (d *Desk) isNamed(name string, req *driver.Request, user driver.Caller) bool {
+	if d.People().Matches(name, user) {
+		return true
+	}
+	shown := d.displayNames(req, nil)[user.Principal]
+	return shown != "" && spelling.Alike(strings.TrimSuffix(name, " at "+user.Tenant), shown)
+}
+
+// isApprover is like isNamed, but also accepts one word of a name, such as Bob, unless that names a listed user.
+func (d *Desk) isApprover(name string, req *driver.Request, user driver.Caller) bool {
+	if d.isNamed(name, req, user) {
+		return true
+	}
+	words := append(strings.Fields(d.displayNames(req, nil)[user.Principal]), user.Principal)
+	return len(d.People().named(name)) == 0 &&
+		slices.ContainsFunc(words, func(word string) bool { return spelling.Alike(name, word) })
+}
+
+// isSuperseded reports whether q omits req because a later request for its action is open or was decided.
+func (d *Desk) isSuperseded(ctx context.Context, q Query, req *driver.Request) (bool, error) {
+	if !q.Recent {
+		return false, nil
+	}
+	next, err := d.find(ctx, rules.GrantOperationID(d.identity, req.For.Tenant, rules.NextID(req.Use.Name)))
+	if err != nil || next.Request == nil || next.Request.Intent != req.Intent {
+		return false, err
+	}
+	return rules.RequestStatus(next) != rules.RequestExpired || rules.NeverRan(next), nil
+}
+
+// isPastRecent reports whether a scan can end at req, because no rule here lets it stay open until q.Since.
+func (d *Desk) isPastRecent(q Query, req *driver.Request) bool {
+	age := q.Since.Sub(req.AskedAt)
+	return q.Recent && age > 0 &&
+		!slices.ContainsFunc(d.rules, func(r rule) bool { return age <= r.AnswerWithin+r.StartWithin })
+}

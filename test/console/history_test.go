@@ -1,0 +1,245 @@
+package console_test
+
+import (
+	"encoding/csv"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// withHistory adds 300 requests over 25 days. Bob and Dana take turns, and every 25th approved action never runs.
+func (s *site) withHistory() *site {
+	s.listPeople(
+		approvals.Person{Name: "alice", DisplayName: "Alice Moreau", OtherNames: []string{"a@example.com"}},
+		approvals.Person{Name: "bob", DisplayName: "Bob Lindqvist"},
+		approvals.Person{Name: "dana", DisplayName: "Dana Whitfield"})
+	for n := range 300 {
+		name := fmt.Sprint("SUP-", 1000+n)
+		intent := money("credit.create", fmt.Sprint(20+n*37%900, ".00"), fmt.Sprint("A-", 5000+n))
+		s.ask("alice", name, intent, "The parcel never arrived.")
+		approver := []string{"bob", "dana"}[n%2]
+		switch n % 25 {
+		case 3: // no one decides
+		case 11, 22:
+			s.answer(approver, name, false, "Refunded before")
+		case 20:
+			s.answer(approver, name, true, "")
+		default:
+			s.answer(approver, name, true, "")
+			s.run("grant", name, intent, api.Succeeded)
+		}
+		s.clock.Advance(2 * time.Hour)
+	}
+	return s
+}
+
+func (s *site) listPeople(list ...approvals.Person) {
+	for i := range list {
+		list[i].Tenant = s.tenant
+		list[i].Roles = []string{"lead"}
+	}
+	if err := s.desk.SetPeople(approvals.People{List: list}); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// column returns the values in one column of a download, without consecutive repeats.
+func (p page) column(name string) (values []string) {
+	rows := must(csv.NewReader(strings.NewReader(p.says(200).Body.String())).ReadAll())
+	for _, row := range rows[1:] {
+		values = append(values, row[slices.Index(rows[0], name)])
+	}
+	return slices.Compact(values)
+}
+
+func TestExportHasExactlyTheListedRequests(t *testing.T) { // [L2]
+	s := newSite(t).withHistory()
+	ago := func(hours time.Duration) string {
+		return s.clock.Now().Add(-hours * time.Hour).UTC().Format(time.RFC3339)
+	}
+	audrey := s.signIn("audrey")
+	for query, want := range map[string]int{
+		"":                                     300,
+		"status=denied":                        24,
+		"view=denied&by=bob":                   12,
+		"by=bob+lindqvist":                     132,
+		"by=Lindqvist":                         132,
+		"for=Alice+Moreau+at+acme&tenant=acme": 300,
+		"by=alice":                             0,
+		"view=never-ran":                       12,
+		"status=expired":                       24,
+		"for=Alice+Moreau&q=SUP-110":           10,
+		"for=a@example.com&search=A-51":        100,
+		"for=Dana+Whitfield":                   0,
+		"tenant=globex":                        0,
+		"since=" + ago(21):                     10,
+		"by=dana&from=" + ago(21) + "&until=" + ago(13): 2,
+	} {
+		p := audrey.get("requests?" + query).says(200)
+		listed := p.tickets()
+		for p.all(`(rel="next")`) != nil {
+			p = p.next()
+			listed = append(listed, p.tickets()...)
+		}
+		for _, address := range []string{p.all(`href="([^"]*requests.csv[^"]*)"`)[0], "requests.csv?" + query} {
+			if exported := audrey.get(address).column("id"); len(listed) != want || !slices.Equal(listed, exported) {
+				t.Errorf("%s has %d requests, and its list %d; want %d", address, len(exported), len(listed), want)
+			}
+		}
+	}
+	operations := audrey.get("operations.csv?for=Alice+Moreau&status=succeeded&since=" + ago(21))
+	if got := operations.column("grant"); len(got) != 8 {
+		t.Errorf("got the operations %v", got)
+	}
+}
+
+func TestExportsRejectWhatTheyDoNotApply(t *testing.T) {
+	audrey := newSite(t).signIn("audrey")
+	for _, name := range []string{"requests", "operations", "admin-log"} {
+		for _, query := range []string{
+			"sinec=2026-01-01", "status=nothing", "since=soon", "from=2026-01-01&since=2026-02-01",
+		} {
+			audrey.get(name + ".csv?" + query).says(400)
+		}
+	}
+	audrey.get("operations.csv?by=bob").says(400)
+	audrey.get("admin-log.csv?for=bob").says(400)
+}
+
+func TestExportHasEveryPlainAmountAndCountsTheOthers(t *testing.T) {
+	s := newSite(t)
+	s.listPeople(approvals.Person{Name: "bob"}, approvals.Person{Name: "dana"})
+	for n, amount := range []any{"1200.5", "12,50", 70000.25} {
+		name, intent := fmt.Sprint(n), cardRefund(amount, "eur", "O-1")
+		s.ask("alice", name, intent, "")
+		s.answer("bob", name, true, "")
+		s.answer("dana", name, true, "")
+		s.run("grant", name, intent, api.Succeeded)
+	}
+	for _, name := range []string{"requests", "operations"} {
+		p := s.signIn("audrey").get(name + ".csv")
+		file := p.Header().Get("Content-Disposition")
+		if got := p.column("amount"); !slices.Equal(got, []string{"70000.25", "", "1200.5"}) ||
+			!strings.Contains(file, "-1-without-amount") {
+			t.Errorf("%s has the amounts %q", file, got)
+		}
+	}
+	request := must(http.NewRequestWithContext(t.Context(), http.MethodGet, s.serve()+"/v1/approvals.csv", nil))
+	request.Header.Set("Authorization", "Bearer audrey")
+	response := must(http.DefaultClient.Do(request))
+	defer response.Body.Close()
+	must(io.Copy(io.Discard, response.Body))
+	if got := response.Trailer.Get(api.MissingAmountsField); got != "1" {
+		t.Errorf("the trailer is %q", got)
+	}
+}
+
+func TestActionHasOneLabelOnEveryPage(t *testing.T) {
+	s := newSite(t)
+	for _, name := range []string{"unused", "stalled", "returned"} {
+		s.ask("alice", name, credit(), "")
+		s.answer("dana", name, true, "")
+	}
+	s.run("grant", "stalled", credit(), "")
+	s.run("grant", "returned", credit(), api.Succeeded)
+	s.observe("returned", credit(), api.Outcome{Status: api.Failed})
+	s.clock.Advance(6 * 24 * time.Hour)
+	bob := s.signIn("bob")
+	for name, want := range map[string]string{
+		"unused": "approved, never ran", "stalled": "stalled", "returned": "came back",
+	} {
+		for _, address := range []string{
+			"requests?q=" + name, "operations?q=" + name, "requests/{" + name + "}", "operations/{" + name + "}",
+		} {
+			if got := bob.get(address).all(`class="state ask">([^<]*)`); len(got) == 0 || got[0] != want {
+				t.Errorf("%s has the amber labels %q, want %q", address, got, want)
+			}
+		}
+	}
+	bob.get("health").says(200, "3 problems need attention")
+	s.signIn("dana").get("").says(200, "1 approved action never ran")
+	s.signIn("gil").get("").says(200, "!never ran")
+	s.clock.Advance(25 * time.Hour)
+	bob.get("").says(200, "!never ran")
+
+	// After a restore, the action can have run.
+	if err := admin.InvalidateGrants(t.Context(), s.store); err != nil {
+		t.Fatal(err)
+	}
+	bob.get("requests/{unused}").says(200, "invalidated", "!never ran")
+}
+
+func TestActionThatWasRequestedAgainLeavesTheInbox(t *testing.T) {
+	s := newSite(t)
+	s.ask("alice", "ticket", credit(), "")
+	s.answer("dana", "ticket", true, "")
+	s.clock.Advance(time.Hour)
+	dana := s.signIn("dana")
+	dana.get("").says(200, "1 approved action never ran")
+	s.ask("alice", "ticket/2", credit(), "")
+	dana.get("?tenant=acme").says(200, "ticket/2", "!action never ran")
+}
+
+func TestSearchOfRequestsSaysWhenItIsCutOff(t *testing.T) {
+	s := newSite(t)
+	s.ask("alice", "old", credit(), "")
+	s.answer("dana", "old", true, "")
+	for n := range 2100 {
+		s.autoApprove(fmt.Sprint(n))
+	}
+	bob := s.signIn("bob")
+	bob.get("").says(200, "Only the requests since")
+	p := bob.get("requests?by=dana").says(200, "only goes back", "!Nothing matches")
+	if got := slices.Concat(p.next().tickets(), bob.get("requests.csv?by=dana").column("id")); len(got) != 2 {
+		t.Errorf("the next page and the export have %q", got)
+	}
+}
+
+func TestPagesShowAnIDOnlyForASharedName(t *testing.T) {
+	s := newSite(t)
+	people := []approvals.Person{
+		{Name: "bob", DisplayName: "Bob"}, {Name: "carol", DisplayName: "Carol"}, {Name: "dana", DisplayName: "Dana"},
+	}
+	s.listPeople(people...)
+	s.ask("alice", "large", cardRefund(90000, "eur", "O-1"), "")
+	bob := s.signIn("bob")
+	bob.get("requests/{large}").says(200, "Needs 2 approvals from you, Carol, or Dana", "1 request left")
+	s.answer("carol", "large", true, "")
+	bob.get("requests/{large}").says(200, "Needs you or Dana", "Carol approved")
+	people[1].DisplayName = "Dana"
+	s.listPeople(people...)
+	bob.get("requests/{large}").says(200, "Needs you or Dana (dana)", "Dana carol approved")
+}
+
+func TestInboxOmitsEmptyColumnsAndKeepsTheEndOfAnID(t *testing.T) {
+	s := newSite(t)
+	s.ask("agent", "create_credit-0123456789abcdef", toolCall(`{}`), "")
+	s.signIn("dana").get("").says(200, "create_cre…56789abcdef", "!Amount", "!Reason", "!Approvals")
+}
+
+func TestSignInErrorsKeepTheirCause(t *testing.T) { // [S2]
+	s := newSite(t)
+	p := s.withProvider("")
+	returnWith := func(response url.Values) page {
+		start := p.browser().get("sign-in/openid")
+		response.Set("state", askedBy(start).Get("state"))
+		return start.reader.get("signed-in?" + response.Encode())
+	}
+	description := "User is not assigned\n" + strings.Repeat("and so on ", 100) + "END"
+	returnWith(url.Values{"error": {"access_denied"}, "error_description": {description}}).
+		says(403, "ask your administrator", "!not assigned")
+	returnWith(url.Values{"code": {"private-code"}}).says(403, "see the server's log")
+	s.logs("User is not assigned", "Unknown code: [redacted]")
+	if log := s.log.String(); strings.Contains(log, "private-code") || strings.Contains(log, "END") {
+		t.Errorf("the log has too much:\n%s", log)
+	}
+}
