@@ -103,6 +103,13 @@ func TestStoppingAToolPausesTheCallBehindIt(t *testing.T) { // [T5]
 	})
 }
 
+// pause makes the next call of a tool wait until resume.
+func (w *world) pause() (resume func()) {
+	resumed, resume := context.WithCancel(w.Context())
+	w.during.Store(new(func(context.Context) { <-resumed.Done() }))
+	return resume
+}
+
 func TestCallThatArrivedBeforeAFailureIsQueuedBehindIt(t *testing.T) { // [T5]
 	each(t, proxies[:1], func(w *world) {
 		w.autoApprove()

@@ -3,7 +3,6 @@
 package mcp_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"os"
@@ -24,13 +23,6 @@ func (w *world) behind(script string) {
 func inOwnGroup(c *exec.Cmd) { c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
 func (p *proxy) signalGroup(s syscall.Signal) { _ = syscall.Kill(-p.Process.Pid, s) }
-
-// pause makes the next call of a tool wait until resume.
-func (w *world) pause() (resume func()) {
-	resumed, resume := context.WithCancel(w.Context())
-	w.during.Store(new(func(context.Context) { <-resumed.Done() }))
-	return resume
-}
 
 func TestEveryShutdownLetsARunningToolFinish(t *testing.T) { // [E1]
 	ways := []string{
