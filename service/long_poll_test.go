@@ -7,10 +7,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 )
 
 // Long polls on any route take at most half of a credential's concurrent requests, and accept a wait of zero.
 func TestLongPollsLeaveRoomForActions(t *testing.T) {
+	// With a real clock, a busy machine can delay one of 600 goroutines beyond the store's timeout.
+	synctest.Test(t, testLongPollsLeaveRoomForActions)
+}
+
+func testLongPollsLeaveRoomForActions(t *testing.T) {
 	for _, poll := range []struct {
 		route, body string
 		status      int
