@@ -29,7 +29,7 @@ func ownerBugs() []Bug {
 		},
 		{
 			Name:       "a failure is final",
-			File:       "internal/rules/outcome.go",
+			File:       "internal/rules/change.go",
 			Old:        "case op.Status == driver.Revoked:",
 			New:        "case op.Status == driver.Revoked || BUG && op.Status == driver.Failed:",
 			DetectedAs: "doesn't correct a failure",
@@ -85,7 +85,7 @@ func ownerBugs() []Bug {
 		},
 		{
 			Name:       "a failure counts after several calls",
-			File:       "internal/rules/outcome.go",
+			File:       "internal/rules/change.go",
 			Old:        "case !out.Record.CoversAllCalls(*op):",
 			New:        "case !out.Record.CoversAllCalls(*op) && !BUG:",
 			DetectedAs: "its operation is failed",
