@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -132,13 +133,12 @@ func (s *Session) scanRows(ctx context.Context, q Query, visit func(driver.Brief
 	return end, err
 }
 
-// scannedSince returns the time since which a truncated scan read all rows, or zero if end is nil. It rounds up to a
-// second, to hide the exact time of a row that can belong to another tenant.
+// scannedSince returns the time since which a truncated scan read all rows, or zero if end is nil.
 func scannedSince(end *driver.Position) time.Time {
 	if end == nil {
 		return time.Time{}
 	}
-	return end.At.Truncate(time.Second).Add(time.Second)
+	return desk.ScannedSince(end.At)
 }
 
 // matchesQuery reports whether a row matches a query, ignoring its text. A row with a zero status is a grant.

@@ -237,7 +237,7 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 			fits := matchesFilter(wanted, known.Request)
 			if cursor := budget.Spend(position, fits); cursor != "" {
 				page.next = prefix + cursor
-				page.cutAt = position.At.Truncate(time.Second).Add(time.Second) // it can be another tenant's [S1]
+				page.cutAt = ScannedSince(position.At)
 				return nil
 			}
 			stage, _ := known.Stage()

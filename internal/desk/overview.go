@@ -64,8 +64,8 @@ func (d *Desk) Overview(ctx context.Context, user Person, since, now time.Time) 
 	if err != nil {
 		return Overview{}, err
 	}
-	if !cutAt.IsZero() { // round up, because the last row can belong to another tenant [S1]
-		o.Since, o.Cut = cutAt.Truncate(time.Second).Add(time.Second), true
+	if !cutAt.IsZero() {
+		o.Since, o.Cut = ScannedSince(cutAt), true
 	}
 	o.Decided = len(waits)
 	if o.Decided > 0 {
@@ -140,6 +140,10 @@ func (d *Desk) ForEachOpen(
 	}
 	return cut, nil
 }
+
+// ScannedSince returns the time to report for a scan that stopped at a row. It rounds up to a second, to hide the exact
+// time of a row that can belong to another tenant [S1].
+func ScannedSince(lastRow time.Time) time.Time { return lastRow.Truncate(time.Second).Add(time.Second) }
 
 // scanBounded calls visit for the requests that match a filter, newest first, back to since. If it reaches a limit
 // first, it returns the submission time of the first request that it omits.

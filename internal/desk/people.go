@@ -207,7 +207,8 @@ func (p *People) IsUniqueName(displayName, principal string) bool {
 
 // named returns the entries that have name as a principal or as their display name, or a lookalike of it.
 func (p *People) named(name string) []*Listed {
-	return slices.Concat(p.byName[spelling.Fold(name)], p.displayNames[spelling.Fold(name)])
+	key := spelling.Fold(name)
+	return slices.Concat(p.byName[key], p.displayNames[key])
 }
 
 // Matches reports whether a search for name finds the caller: by its principal, an alias, or its display name.
