@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -22,7 +21,7 @@ func apiSpellings() map[string]string {
 }
 
 // parseFilters reads a list's filters from the URL. Afterward, Value returns them under the console's names.
-func (v *visit) parseFilters() (q access.Query, _ error) {
+func (v *visit) parseFilters() (q access.Query, err error) {
 	values := v.r.URL.Query()
 	for name, alias := range apiSpellings() {
 		if values.Has(alias) {
@@ -35,12 +34,10 @@ func (v *visit) parseFilters() (q access.Query, _ error) {
 			return q, invalid("each filter can have only one value")
 		}
 	}
-	since, sinceErr := v.parseTime("from", 0)
-	until, untilErr := v.parseTime("to", 1)
 	q = access.Query{
 		View: v.Value("view"), Text: v.Value("q"),
 		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
-		Since: since, Until: until, Further: v.Value("further") != "",
+		Further: v.Value("further") != "",
 	}
 	switch {
 	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal), len(v.Value("by"))) > maxSearchBytes:
@@ -48,7 +45,12 @@ func (v *visit) parseFilters() (q access.Query, _ error) {
 	case v.Value("after") != "" && !v.console.sealer.open("cursor", v.Value("after"), &q.Cursor):
 		return q, invalid("this link to a later page has expired; start at the first page")
 	}
-	return q, cmp.Or(sinceErr, untilErr)
+	q.Since, err = v.parseTime("from", 0)
+	if err != nil {
+		return q, err
+	}
+	q.Until, err = v.parseTime("to", 1)
+	return q, err
 }
 
 // parseTime reads a timestamp, or a date in the user's time zone, to which it adds days.
@@ -122,7 +124,8 @@ func (v *visit) Link(page string, changes ...string) string {
 		changes = append([]string{name, v.Value(name)}, changes...)
 	}
 	for pair := range slices.Chunk(changes, 2) {
-		if values.Set(pair[0], pair[1]); pair[1] == "" {
+		values.Set(pair[0], pair[1])
+		if pair[1] == "" {
 			values.Del(pair[0])
 		}
 	}

@@ -49,8 +49,8 @@ func (l requestList) Kinds() []string {
 	return slices.Compact(kinds)
 }
 
-// Askers returns the suggestions for the requester filter.
-func (l requestList) Askers() []string {
+// Requesters returns the suggestions for the requester filter.
+func (l requestList) Requesters() []string {
 	return l.suggest(func(r requestView) []string { return []string{r.For} })
 }
 
@@ -90,6 +90,9 @@ func (v *visit) ColumnsOf(rows []requestView) requestColumns {
 // the filters of the list that linked to it.
 func (v *visit) parseRequestQuery() (q access.RequestQuery, _ error) {
 	f, err := v.parseFilters()
+	if err != nil {
+		return q, err
+	}
 	q.Order = approvals.ByExpiry
 	q.Limit = requestsPerPage
 	q.Cursor = f.Cursor
@@ -100,7 +103,7 @@ func (v *visit) parseRequestQuery() (q access.RequestQuery, _ error) {
 	q.Approver = v.Value("by")
 	q.Since = f.Since
 	q.Until = f.Until
-	return q, err
+	return q, nil
 }
 
 // parseHistoryQuery returns the query of the Requests page, which its export shares.
