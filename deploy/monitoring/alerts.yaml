@@ -151,7 +151,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't apply all of its configuration, and may not start again: read its log."
+          summary: "{{ $labels.instance }} hasn't applied all of its configuration. Its log shows an error, or keys that need a restart."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRulesDiffer

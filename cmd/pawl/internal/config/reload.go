@@ -2,12 +2,15 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
+	"time"
 
 	yaml "go.yaml.in/yaml/v4"
 
@@ -22,12 +25,13 @@ import (
 //   - If it is a YAML mapping, each credential, identity provider, console sign-in method, user, and role is decoded
 //     separately, and an invalid entry grants no access. A missing section counts as deleted, unless the file has an
 //     unknown top-level key, which might be that section misspelled.
-//   - If it can't be parsed as a mapping, Salvage removes only the credentials, identity providers, and users whose
-//     names no longer appear in the text.
+//   - If it can't be parsed as a mapping, Salvage removes only the entries whose names no longer appear in the text.
 //   - If it is unreadable or empty, all access stays as it is.
 //
-// In the last two cases, the error describes the access that remains. The returned Config is always usable. All other
-// settings, including those for TLS, keep their values from c.
+// In the last two cases, the error describes the access that remains. The returned Config is always usable.
+//
+// Salvage applies a new tls_client_ca and a shorter console lifetime, but never removes either, because that would add
+// access. All other settings keep their values from c.
 func (c Config) Salvage(path string) (Config, error) {
 	c.salvaged = true
 	data, err := secret.ReadText(path)
@@ -36,10 +40,15 @@ func (c Config) Salvage(path string) (Config, error) {
 	}
 	var document yaml.Node
 	if yaml.Load(data, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+		var line yaml.Node
+		if yaml.Load(bytes.Join(clientCALine.FindAll(data, -1), []byte("\n")), &line) == nil && len(line.Content) > 0 {
+			c.salvageClientCA(line.Content[0], path)
+		}
 		return c.withoutDeleted(data), errors.New(
-			"only the credentials, identity providers, and people whose names are gone " +
+			"only the credentials, identity providers, sign-in methods, roles, and people whose names are gone " +
 				"have lost their access; all other access of the last configuration still works")
 	}
+	c.salvageClientCA(document.Content[0], path)
 	sections := entriesOf(document.Content[0])
 	next := Config{
 		Credentials: decodeValidEntries(sections["credentials"],
@@ -70,6 +79,9 @@ func (c Config) Salvage(path string) (Config, error) {
 		c.Console.OpenID = next.Console.OpenID
 		c.Console.Proxy = next.Console.Proxy
 	}
+	if lifetime := next.Console.Lifetime; lifetime >= time.Minute {
+		c.Console.Lifetime = min(lifetime, cmp.Or(c.Console.Lifetime, defaultConsoleLifetime))
+	}
 	if _, known := c.IdentityProviders[c.Console.OpenID.Issuer]; !known {
 		c.Console.OpenID = OpenID{}
 	}
@@ -79,16 +91,50 @@ func (c Config) Salvage(path string) (Config, error) {
 	return c, nil
 }
 
+const (
+	defaultConsoleLifetime = 12 * time.Hour // as in console.Options
+
+	// invalidPath replaces a path that can't be decoded. Opening it fails, so it grants no access.
+	invalidPath = "(the value is invalid)"
+)
+
+var clientCALine = regexp.MustCompile(`(?m)^tls_client_ca *:.*`)
+
+// salvageClientCA applies tls_client_ca from the top-level mapping of the file at path.
+func (c *Config) salvageClientCA(mapping *yaml.Node, path string) {
+	node := entriesOf(mapping)["tls_client_ca"]
+	if node == nil || os.Getenv("PAWL_TLS_CLIENT_CA") != "" {
+		return
+	}
+	file, ok := decodeNode[string](node)
+	switch {
+	case !ok:
+		c.TLSClientCA = invalidPath
+	case file != "":
+		next := Config{TLSClientCA: file}
+		next.resolvePaths(filepath.Dir(path))
+		c.TLSClientCA = next.TLSClientCA
+	}
+}
+
 // Salvaged reports whether c comes from Salvage, and so may lack entries that its file was meant to have.
 func (c Config) Salvaged() bool { return c.salvaged }
 
-// withoutDeleted returns c without the credentials, identity providers, and users whose names don't appear as keys in
-// text. An entry that is commented out counts as deleted.
+// withoutDeleted returns c without the entries whose names don't appear as keys in text. An entry that is commented out
+// counts as deleted.
 func (c Config) withoutDeleted(text []byte) Config {
 	text = yamlComment.ReplaceAll(text, nil)
 	c.Credentials = keepMentioned(c.Credentials, text)
 	c.IdentityProviders = keepMentioned(c.IdentityProviders, text)
 	c.People = keepMentioned(c.People, text)
+	c.Roles = keepMentioned(c.Roles, text)
+	c.Console.Tokens = c.Console.Tokens && hasKeyIn(text, "tokens")
+	if !hasKeyIn(text, "openid") {
+		c.Console.OpenID = OpenID{}
+	}
+	if !hasKeyIn(text, "user_header") { // notify can also have a key named proxy
+		c.Console.Proxy = Proxy{}
+	}
 	return c
 }
 
@@ -135,10 +181,11 @@ func (c Config) salvagePeople(section *yaml.Node) map[string]Person {
 	return people
 }
 
-// salvageConsole returns the sign-in methods in the console section that can be decoded.
+// salvageConsole returns the sign-in settings in the console section that can be decoded.
 func salvageConsole(section *yaml.Node) (c Console) {
 	entries := entriesOf(section)
 	c.Tokens, _ = decodeNode[bool](entries["tokens"])
+	c.Lifetime, _ = decodeNode[time.Duration](entries["lifetime"])
 	if o, _ := decodeNode[OpenID](entries["openid"]); o.ClientID != "" {
 		c.OpenID = o
 	}

@@ -92,11 +92,14 @@ func expiryWarnings(key string, c *x509.Certificate) []string {
 	return nil
 }
 
-// certificateProblem returns a message if the server's leaf certificate is outside its validity period, and ""
-// otherwise. It ignores the rest of the chain, because clients might have another path to a trusted root.
+// certificateProblem returns a message if no client is trusted, or the server's leaf certificate is outside its
+// validity period. It ignores the rest of the chain, because clients might have another path to a trusted root.
 func (a *authState) certificateProblem() string {
 	if a.tls == nil {
 		return ""
+	}
+	if a.tls.ClientCAs.Equal(x509.NewCertPool()) {
+		return "tls_client_ca can't be used, so no client can connect; see the server's log"
 	}
 	own := a.tls.Certificates[0].Leaf
 	if now := time.Now(); now.Before(own.NotBefore) || now.After(own.NotAfter) {

@@ -41,8 +41,8 @@ func (p *process) monitoringHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.Handle("GET /healthz", p.api)
-	// This listener has no TLS, so its probes wouldn't notice an expired certificate. Check it for them. A probe of the
-	// API's address sees the certificate in its own handshake.
+	// This listener has no TLS, so its probes wouldn't notice that handshakes fail. A probe of the API's address
+	// notices in its own handshake.
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		if problem := p.auth.Load().certificateProblem(); problem != "" {
 			service.Answer(w, pawl.Operation{}, api.Unavailable(problem))
@@ -67,7 +67,7 @@ func (p *process) Collect(metrics chan<- prometheus.Metric) {
 		failed = 1
 	}
 	send("pawl_config_reload_failed",
-		"1 if the server couldn't apply all of its configuration, or read all of its files, the last time.",
+		"1 while a part of the configuration isn't applied, because it is invalid or needs a restart.",
 		nil, failed)
 	survey := p.latestSurvey.Load()
 	send("pawl_rules_info",

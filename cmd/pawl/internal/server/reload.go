@@ -2,9 +2,12 @@ package server
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
@@ -27,6 +30,7 @@ const (
 // certificates.
 func (p *process) reloadUntil(ctx context.Context) {
 	var loadErr, applyErr error // loadErr persists until the next signal
+	var restartKeys []string
 	for {
 		interval := rereadInterval
 		if applyErr != nil {
@@ -36,11 +40,15 @@ func (p *process) reloadUntil(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(interval):
-			lastErr := applyErr
+			lastErr, lastKeys := applyErr, restartKeys
 			applyErr = p.reload(ctx, p.latestConfig)
-			p.reloadFailed.Store(loadErr != nil || applyErr != nil)
+			restartKeys = p.keysThatNeedRestart()
+			p.reloadFailed.Store(loadErr != nil || applyErr != nil || restartKeys != nil)
+			if restartKeys != nil && !slices.Equal(restartKeys, lastKeys) {
+				logReload(nil, restartKeys)
+			}
 			if applyErr != nil && (lastErr == nil || lastErr.Error() != applyErr.Error()) {
-				logFailedReload(applyErr)
+				logReload(applyErr, nil)
 			}
 		case <-p.hangups:
 			p.warnings = nil // makes p.warn log each warning again
@@ -52,26 +60,66 @@ func (p *process) reloadUntil(ctx context.Context) {
 				loadErr = errors.Join(loadErr, salvageErr)
 			}
 			applyErr = p.reload(ctx, next)
-			p.reloadFailed.Store(loadErr != nil || applyErr != nil)
-			p.logReload(errors.Join(loadErr, applyErr))
+			restartKeys = p.keysThatNeedRestart()
+			p.reloadFailed.Store(loadErr != nil || applyErr != nil || restartKeys != nil)
+			logReload(errors.Join(loadErr, applyErr), restartKeys)
 		}
 	}
 }
 
-func (p *process) logReload(err error) {
+func logReload(err error, restartKeys []string) {
 	if err != nil {
-		logFailedReload(err)
-	} else {
-		slog.Info("pawl: the configuration is reloaded")
+		slog.Error("pawl: the configuration can't be reloaded completely; check who has access, and correct it",
+			"error", err)
 	}
-	if keys := p.startConfig.NeedRestart(p.latestConfig); keys != nil {
-		slog.Warn("pawl: restart the server to apply all of the configuration", "keys", keys)
+	if restartKeys != nil {
+		slog.Warn("pawl: restart the server to apply all of the configuration", "keys", restartKeys)
+	}
+	if err == nil && restartKeys == nil {
+		slog.Info("pawl: the configuration is reloaded")
 	}
 }
 
-func logFailedReload(err error) {
-	slog.Error("pawl: the configuration can't be reloaded completely; check who has access, and correct it",
-		"error", err)
+// keysThatNeedRestart returns the keys whose values or files have changed in a way that no reload applies.
+func (p *process) keysThatNeedRestart() []string {
+	keys := p.startConfig.NeedRestart(p.latestConfig)
+	for key, hash := range hashStartupFiles(p.startConfig) {
+		if hash != p.startFiles[key] {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+type fileHash [sha256.Size]byte
+
+// hashStartupFiles hashes the files that only startup reads, by configuration key. It skips pipes, which reading would
+// drain, and unreadable files, which some deployments remove after startup.
+func hashStartupFiles(c config.Config) map[string]fileHash {
+	paths := map[string]string{
+		"notify.secret_file": c.Notify.SecretFile,
+		"notify.url_file":    c.Notify.URLFile,
+	}
+	for name, kind := range c.Kinds {
+		paths["kinds."+name+".provider_file"] = kind.ProviderFile
+	}
+	for name, webhook := range c.Webhooks {
+		paths["webhooks."+name+".secret_file"] = webhook.SecretFile
+	}
+	if strings.HasPrefix(c.Store, "mongodb") { // a PostgreSQL store rereads it
+		paths["store_password_file"] = c.StorePasswordFile
+	}
+	hashes := map[string]fileHash{}
+	for key, path := range paths {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if data, err := os.ReadFile(path); err == nil {
+			hashes[key] = sha256.Sum256(data)
+		}
+	}
+	return hashes
 }
 
 // reload applies as much of c as it can, and invalidates the pending approvals of users who have lost access.
@@ -101,6 +149,9 @@ func (p *process) applyConfig(ctx context.Context, c config.Config) error {
 	p.warn(keyFileWarnings(ctx, c)...)
 	next, err := loadAuthState(c, p.auth.Load(), p.warn)
 	p.auth.Store(next)
+	if next.tls != nil {
+		p.connections.setAuthorities(next.tls.ClientCAs)
+	}
 	p.latestConfig = c
 	return errors.Join(err, p.level.UnmarshalText([]byte(c.LogLevel)))
 }

@@ -45,7 +45,9 @@ type process struct {
 	latestSurvey atomic.Pointer[Survey] // nil until assemble has computed it
 
 	replaced     []replacedApprovers // earlier configurations whose approvals may still need invalidating
+	startFiles   map[string]fileHash // the files that only startup reads, by configuration key
 	reloadFailed atomic.Bool
+	connections  clientConnections
 
 	checkOnly bool     // set by Check: don't run recovery, purge, or enable approval rules in the store
 	warnings  []string // logged since startup or the last SIGHUP
@@ -87,6 +89,7 @@ func (p *process) prepare(ctx context.Context) (store storeurl.Address, end func
 	if err := cmp.Or(p.applyConfig(ctx, p.startConfig), checkAddresses(ctx, p.startConfig)); err != nil {
 		return store, nil, err
 	}
+	p.startFiles = hashStartupFiles(p.startConfig)
 	if store, err = p.startConfig.StoreAddress(p.warn); err != nil {
 		return store, nil, err
 	}
@@ -116,8 +119,8 @@ func (p *process) serve(ctx context.Context, setting string, ready func(url stri
 	if p.auth.Load().tls != nil {
 		url = "https://" + l.Addr().String()
 		// Look up the TLS configuration for each handshake, so that a reloaded certificate takes effect.
-		l = tls.NewListener(l, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return p.auth.Load().tls, nil
+		l = tls.NewListener(l, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			return p.connections.configFor(hello.Conn, p.auth.Load().tls), nil
 		}})
 	}
 	endMonitoring, err := p.startMonitoring(ctx)
@@ -149,6 +152,7 @@ func (p *process) serveUntil(ctx context.Context, l net.Listener) error {
 	defer runtime.KeepAlive(make([]byte, 16<<20))
 	server := p.api.Server()
 	server.Handler = p.handler
+	server.ConnState = p.connections.forgetClosed
 	if p.startConfig.Console.HasProxy() { // the proxy sends all of a user's groups, in headers and in its cookies
 		server.MaxHeaderBytes = 128 << 10
 	}
