@@ -21,7 +21,14 @@ func (t *Telemetry) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
 		ctx := otel.GetTextMapPropagator().Extract(r.Context(), propagation.HeaderCarrier(r.Header))
-		ctx, span := t.tracer.Start(ctx, r.Method, trace.WithSpanKind(trace.SpanKindServer))
+		method, spanName := methodOf(r)
+		scheme := "http"
+		if r.TLS != nil {
+			scheme = "https"
+		}
+		// The conventions also ask for url.path, but a path can contain an ID.
+		ctx, span := t.tracer.Start(ctx, spanName, trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(
+			attribute.String("http.request.method", method), attribute.String("url.scheme", scheme)))
 		r = r.WithContext(ctx)
 		response := &statusRecorder{ResponseWriter: w, status: http.StatusInternalServerError} // 500 if next panics
 		defer func() {
@@ -30,14 +37,13 @@ func (t *Telemetry) Handler(next http.Handler) http.Handler {
 				route = "none"
 			}
 			t.http.WithLabelValues(route, strconv.Itoa(response.status/100)+"xx").Observe(time.Since(start).Seconds())
-			span.SetName(route)
 			if i := strings.IndexByte(r.Pattern, '/'); i >= 0 { // a pattern can start with a method and a host
+				span.SetName(spanName + " " + r.Pattern[i:])
 				span.SetAttributes(attribute.String("http.route", r.Pattern[i:]))
 			}
-			span.SetAttributes(
-				attribute.String("http.request.method", methodOf(r)),
-				attribute.Int("http.response.status_code", response.status))
+			span.SetAttributes(attribute.Int("http.response.status_code", response.status))
 			if response.status >= 500 {
+				span.SetAttributes(attribute.String("error.type", strconv.Itoa(response.status)))
 				span.SetStatus(codes.Error, "")
 			}
 			span.End()
@@ -47,13 +53,13 @@ func (t *Telemetry) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// methodOf returns the request's method, or "_OTHER" for a nonstandard one, as OpenTelemetry's conventions require.
-func methodOf(r *http.Request) string {
+// methodOf returns the request's method as OpenTelemetry's conventions spell it in an attribute and in a span's name.
+func methodOf(r *http.Request) (inAttribute, inName string) {
 	switch r.Method {
 	case "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE":
-		return r.Method
+		return r.Method, r.Method
 	}
-	return "_OTHER"
+	return "_OTHER", "HTTP"
 }
 
 // A statusRecorder captures a response's status code. It ignores informational (1xx) statuses.

@@ -163,9 +163,15 @@ func TestRouteOfSpan(t *testing.T) {
 	spans := record(t)
 	mux := http.NewServeMux()
 	mux.Handle("POST example.com/credits/{id}", http.NotFoundHandler())
-	for i, c := range []struct{ method, want string }{{"POST", "/credits/{id} POST 404"}, {"ODD", "_OTHER 405"}} {
-		New(nil).Handler(mux).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(c.method, "/credits/17", nil))
-		var got []string
+	mux.HandleFunc("/broken/", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
+	for i, c := range []struct{ method, url, want string }{
+		{"POST", "/credits/17", "POST /credits/{id}: POST http /credits/{id} 404"},
+		{"ODD", "/credits/17", "HTTP: _OTHER http 405"},
+		{"GET", "/nothing", "GET: GET http 404"},
+		{"PUT", "https://example.com/broken/17", "PUT /broken/: PUT https /broken/ 502 502"},
+	} {
+		New(nil).Handler(mux).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(c.method, c.url, nil))
+		got := []string{spans.Ended()[i].Name() + ":"}
 		for _, a := range spans.Ended()[i].Attributes() {
 			got = append(got, fmt.Sprint(a.Value.AsInterface()))
 		}
