@@ -139,7 +139,11 @@ func isStatementCanceled(err error) bool {
 // isConnectionLimit reports whether the server, or PgBouncer, rejected a connection because it has too many.
 func isConnectionLimit(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && (e.Code == "53300" || e.Code == "08P01" && strings.Contains(e.Message, "max_client_conn"))
+	if ok && e.Code == "08P01" { // PgBouncer uses this code for all of its own errors
+		return strings.Contains(e.Message, "max_client_conn") ||
+			strings.Contains(e.Message, "client connections exceeded") // the limit of a user or a database
+	}
+	return ok && e.Code == "53300"
 }
 
 // isOutage reports whether an error that didn't come from the server is a network failure, a timeout, a
