@@ -272,11 +272,12 @@ func newMiddleware(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *O
 		panic(misuseError("Header is %q; it must be the name of a header, such as X-Request-Key", o.Header))
 	}
 	storeTimings := gate.Store().Identity().Timings
-	t := storeTimings.For(timings.Kind{CallTimeout: o.Timeout})
-	t.CallWindow = max(t.CallWindow, storeTimings.CallWindow) // Timeout must not shorten the time allowed for retries
-	if err := t.Validate(); err != nil {
-		panic(misuseError("with a Timeout of %v, the timings are inconsistent: %v", o.Timeout, err))
+	kind := timings.Kind{CallTimeout: o.Timeout}
+	if err := rules.CheckKindTimings(storeTimings, kind, rules.KindSettings{CallTimeout: "Timeout"}); err != nil {
+		panic(misuseError("%v", err))
 	}
+	t := storeTimings.For(kind)
+	t.CallWindow = max(t.CallWindow, storeTimings.CallWindow) // Timeout must not shorten the time allowed for retries
 	hooks := cmp.Or(o.Hooks, &Hooks{})
 	m := &middleware{
 		gate:        core.Unseal(gate),

@@ -145,3 +145,8 @@ func classifyOpenError(err error) error {
 	}
 	return classifyError(err, driver.ErrUnavailable)
 }
+
+// A timingsError adds ErrMisconfigured, which the other stores return for bad timings, to an error's own class.
+type timingsError struct{ error }
+
+func (e timingsError) Unwrap() []error { return []error{e.error, driver.ErrMisconfigured} }

@@ -307,3 +307,11 @@ func TestRaisedLifetime(t *testing.T) { // [A4]
 		}
 	}
 }
+
+func TestBadTimingsMatchBothClasses(t *testing.T) {
+	options := &Options{Timings: timings.Timings{PurgeMargin: time.Second}}
+	_, err := Open(t.Context(), filepath.Join(t.TempDir(), "pawl.db"), options)
+	if driver.ClassOf(err) != driver.ErrInvalid || !errors.Is(err, driver.ErrMisconfigured) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/nearest"
 )
 
 // None sets a duration to zero, in fields whose zero value selects the default.
@@ -223,16 +225,30 @@ func (t Timings) Rules() []Rule {
 	return rules
 }
 
-// Validate returns an error that lists each violated constraint with its values, or nil. Call it on the result of
-// [Timings.Filled].
+// Validate returns an error that lists each violated constraint, with the nearest values that satisfy it, or nil. Call
+// it on the result of [Timings.Filled].
 func (t Timings) Validate() error {
 	var violations []error
 	for _, r := range t.Rules() {
 		if !r.Holds {
-			violations = append(violations, errors.New(r.String()))
+			violations = append(violations, t.explain(r))
 		}
 	}
 	return errors.Join(violations...)
+}
+
+func (t Timings) explain(violated Rule) error {
+	var settings []nearest.Setting
+	for _, f := range t.fields() {
+		settings = append(settings, nearest.Setting{Name: f.name, Value: f.value})
+	}
+	advice := nearest.Advice(settings, func() bool {
+		return !slices.ContainsFunc(t.Rules(), func(r Rule) bool { return r.Text == violated.Text && !r.Holds })
+	})
+	if advice == "" {
+		return errors.New(violated.String())
+	}
+	return fmt.Errorf("%s, so that %v", advice, violated)
 }
 
 type field struct {

@@ -52,8 +52,8 @@ func reachesStore(entryPoint string, f *types.Func) bool {
 	}
 	from, receiver := path.Base(f.Pkg().Path()), f.Signature().Recv()
 	if receiver == nil { // the user of a command can open the store anyway
-		return entryPoint != "main" && (from == "admin" ||
-			from == "access" && !slices.Contains([]string{"New", "Check", "Probe", "CountBacklog", "Realm"}, f.Name()))
+		harmless := []string{"New", "Check", "Probe", "CountBacklog", "Realm", "TimingsOf"}
+		return entryPoint != "main" && (from == "admin" || from == "access" && !slices.Contains(harmless, f.Name()))
 	}
 	return from == "driver" && types.IsInterface(receiver.Type()) ||
 		strings.HasSuffix(from, "store") || strings.HasSuffix(receiver.Type().String(), ".Gate")

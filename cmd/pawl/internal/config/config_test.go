@@ -81,7 +81,7 @@ func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 		{"notify: {events: [waitng]}", `did you mean "waiting"?`},
 		{"kinds: {A: {call_timeout: 1s}}", `the kind "A" can't be used`},
 		{"kinds: {a: {provider: {atomic_keys: true}}}", "provider is incomplete"},
-		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 1s, clock_difference: 1s}}}", "CallWindow"},
+		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 1s, clock_difference: 1s}}}", "keeps_keys_for must be at least 1m27s"},
 		{"kinds: {a: {provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}}", ""},
 	} {
 		_, err := Load(write(t, good+c.add), nil)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
@@ -143,7 +144,7 @@ func (k Kind) validateTimings() error {
 			"set atomic_keys, same_parameters, keeps_keys_for, and clock_difference, " +
 			"or remove the section if any of them doesn't apply")
 	}
-	return timings.Timings{}.Filled().For(k.Timings()).Validate()
+	return rules.CheckKindTimings(timings.Timings{}.Filled(), k.Timings(), rules.KindSettingsFor(audience.Command))
 }
 
 // parseStore parses a store URL or a MongoDB connection string. The latter isn't a valid URL: it can list several

@@ -1,0 +1,55 @@
+package rules
+
+import (
+	"errors"
+
+	"github.com/pawl-go/pawl/internal/audience"
+	"github.com/pawl-go/pawl/internal/nearest"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// KindSettings names the durations of a timings.Kind as the reader of an error spells them. A name is empty if the
+// reader can't set that duration.
+type KindSettings struct {
+	CallTimeout, KeepsKeysFor, ClockDifference string
+}
+
+// KindSettingsFor returns the names in a Go handler, or else in a configuration or provider file.
+func KindSettingsFor(reader audience.Audience) KindSettings {
+	if reader == audience.Go {
+		return KindSettings{
+			CallTimeout: "CallTimeout", KeepsKeysFor: "KeepsKeysFor", ClockDifference: "ClockDifference",
+		}
+	}
+	return KindSettings{
+		CallTimeout: "call_timeout", KeepsKeysFor: "keeps_keys_for", ClockDifference: "clock_difference",
+	}
+}
+
+// CheckKindTimings returns an error if a kind's timings don't fit the store's. The error gives the nearest values that
+// do. The violated constraints would be no help, because they are between durations that Pawl derives.
+func CheckKindTimings(store timings.Timings, kind timings.Kind, names KindSettings) error {
+	err := store.For(kind).Validate()
+	if err == nil {
+		return nil
+	}
+	withoutProvider := timings.Kind{CallTimeout: kind.CallTimeout}
+	if store.For(withoutProvider).Validate() != nil { // no change of the provider's durations can help
+		kind = withoutProvider
+	}
+	if kind.CallTimeout == 0 {
+		kind.CallTimeout = store.CallTimeout
+	}
+	advice := nearest.Advice([]nearest.Setting{
+		{Name: names.KeepsKeysFor, Value: &kind.Provider.KeepsKeysFor},
+		{Name: names.CallTimeout, Value: &kind.CallTimeout},
+		{Name: names.ClockDifference, Value: &kind.Provider.ClockDifference},
+	}, func() bool { return store.For(kind).Validate() == nil })
+	if advice == "" {
+		return err
+	}
+	if names.KeepsKeysFor != "" && kind.Provider.Complete() {
+		advice += "; if the provider doesn't guarantee that, don't declare its idempotency support"
+	}
+	return errors.New(advice)
+}
