@@ -235,3 +235,30 @@ func TestBackupPage_MongoDB(t *testing.T) {
 	d.run(restore)
 	d.finishRestore()
 }
+
+func TestBackupPage_AutoApprovalIsSuspendedAfterRestore(t *testing.T) {
+	needtest.Programs(t, "sqlite3")
+	d := newReader(t)
+	suspended := "store: sqlite:pawl.db\n" + blocksIn(t, "operating/backup-and-restore.md", "yaml")[0]
+	d.write("suspended.yaml", suspended)
+	d.write("usual.yaml", strings.Replace(suspended, "# - ", "- ", 1))
+	const ask = `pawl ask r-1 --for alice --kind refund.create --details '{"amount":"5.00","currency":"USD"}' --config `
+	const run = "pawl run --grant r-1 -- sh -c 'echo refund >> ledger'"
+	d.run("pawl migrate")
+	d.run(backupBlock(t, "sqlite3"))
+	restore := func() {
+		d.run(backupBlock(t, "pawl.db-wal"))
+		d.run(backupBlock(t, "invalidate-grants"))
+	}
+	d.run(ask + "usual.yaml\n" + run)
+
+	restore()
+	d.runFailing(ask+"suspended.yaml", "waits for approval")
+	d.runFailing(ask+"usual.yaml", "waits for approval")
+	d.runFailing(run, "r-1")
+	d.run("test $(wc -l < ledger) = 1")
+
+	restore() // without the remedy
+	d.run(ask + "usual.yaml\n" + run)
+	d.run("test $(wc -l < ledger) = 2")
+}
