@@ -139,6 +139,10 @@ type Filter struct {
 
 	// Order is the sort order of pending requests: [ByExpiry], or empty for newest first.
 	Order string
+
+	// Since and Until select the requests that have an event at or after Since, and before Until. A zero time means no
+	// bound. Since also ends the scan of the history.
+	Since, Until time.Time
 }
 
 // ByExpiry is the [Filter.Order] that sorts all pending requests by expiry, soonest first. MCP tool calls keep their

@@ -127,7 +127,7 @@ func exportRequests(v *visit) error {
 		return err
 	}
 	q.Order = "" // WriteReviewsCSV expects the newest first
-	f := api.EventFilter{Since: q.Since, Until: q.Until}
+	f := approvals.Filter{Since: q.Since, Until: q.Until}
 	e := api.ExportOfRequests(f, q.Tenant)
 	e.Kinds = q.Kinds
 	e.For = q.Requester

@@ -38,6 +38,7 @@ func (s *server) requests() map[string]string {
 		"GET /v1/operations.csv":                      "",
 		"POST /v1/approvals":                          deployment("d"),
 		"POST /v1/answers":                            `{"approve":true,"seen":"` + id + `",` + asAlice + `}`,
+		"POST /v1/tool-calls/search":                  `{"kinds":["mcp.call"],` + asAlice + `}`,
 		"POST /v1/voids":                              `{"person":"bob",` + asAlice + `}`,
 		"POST /v1/withdrawals":                        `{"id":"d",` + asAlice + `}`,
 		"GET /v1/approvals":                           "",

@@ -21,6 +21,7 @@ func TestRoutesRequireTokenAndPermission(t *testing.T) {
 		"POST /v1/approvals":                          400,
 		"POST /v1/answers":                            403,
 		"POST /v1/withdrawals":                        400,
+		"POST /v1/tool-calls/search":                  400,
 		"POST /v1/voids":                              403,
 		"POST /v1/exports":                            400,
 		"GET /v1/approvals":                           200,

@@ -53,6 +53,7 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 		"POST /v1/operations/{id}/resolution":   `{"reason":"asked them",` + success + `,` + asAlice + `}`,
 		"POST /v1/approvals":                    `{"id":"d","intent":{"kind":"deploy","details":{}},` + asAlice + `}`,
 		"POST /v1/answers":                      `{"seen":"` + id + `.x","approve":true,` + asAlice + `}`,
+		"POST /v1/tool-calls/search":            `{"kinds":["mcp.call"],` + asAlice + `}`,
 		"POST /v1/voids":                        `{"person":"bob",` + asAlice + `}`,
 		"POST /v1/withdrawals":                  `{"id":"d",` + asAlice + `}`,
 	}

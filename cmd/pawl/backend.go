@@ -135,6 +135,7 @@ type backend interface {
 	worker.Admitter
 	worker.Backend
 	RecoverTasks(context.Context, api.Recovery) ([]api.Task, error)
+	FindToolCalls(context.Context, api.ToolCallSearch) (api.ToolCalls, error)
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
 }
 
@@ -172,7 +173,31 @@ func (ref operationRef) findRequest(ctx context.Context, b backend) (approvals.R
 // A callerOperationRef is an operationRef that can also specify the caller that the operation runs for.
 type callerOperationRef struct {
 	operationRef
-	For string `placeholder:"PRINCIPAL" help:"On a server, the operation's caller, if it isn't the one that your bearer token identifies."`
+	For string `placeholder:"PRINCIPAL" help:"The operation's caller. Another caller's operation counts as not found."`
+}
+
+// findHistory is like operationRef.findHistory, but returns ErrNotFound for another caller's operation.
+func (ref callerOperationRef) findHistory(ctx context.Context, b backend) (api.History, error) {
+	h, err := ref.operationRef.findHistory(ctx, b)
+	if err != nil || h.Operation.Erased { // an erased operation has no caller, and is final
+		return h, err
+	}
+	if err := ref.checkCaller(h.Operation.Principal, h.Operation.Tenant); err != nil {
+		return api.History{}, err
+	}
+	return h, nil
+}
+
+// checkCaller returns ErrNotFound if --for or --tenant names another caller.
+func (ref callerOperationRef) checkCaller(principal, tenant string) error {
+	switch {
+	case ref.For != "" && ref.For != principal:
+		return driver.Errorf(driver.ErrNotFound, "%q is for %q, not %q; check --for", ref.ID, principal, ref.For)
+	case ref.Tenant != "" && ref.Tenant != tenant:
+		return driver.Errorf(driver.ErrNotFound,
+			"%q is in the tenant %q, not %q; check --tenant", ref.ID, tenant, ref.Tenant)
+	}
+	return nil
 }
 
 // findStatus returns the caller's view of the operation. Like findHistory, it tries the operation ID first.

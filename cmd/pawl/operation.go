@@ -121,6 +121,9 @@ func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound er
 		return err
 	}
 	if r.ID != "" {
+		if err := c.checkCaller(r.For, r.Tenant); err != nil {
+			return err
+		}
 		if err := c.printReview(r); err != nil {
 			return err
 		}
@@ -132,6 +135,9 @@ func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound er
 	}
 	if len(unused.Grants) == 0 {
 		return notFound
+	}
+	if err := c.checkCaller(unused.Grants[0].Principal, unused.Grants[0].Tenant); err != nil {
+		return err
 	}
 	if err := c.printFields(unused.Grants[0]); err != nil {
 		return err

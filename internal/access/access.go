@@ -83,7 +83,7 @@ func New(
 	g := Gates{store: gate.Store(), gate: core.Unseal(gate), tasks: core.Unseal(tasks), signer: signer, log: c.Logger}
 	g.tasks.Join(g.gate)
 	g.tasks.RefuseTasks(g.gate.KindsWithoutTasks())
-	return g, g.tasks.RegisterTasks(kinds)
+	return g, g.tasks.RegisterTasks(ctx, kinds)
 }
 
 // A Session makes calls for one credential. It treats records outside the credential's limits as nonexistent, except
@@ -164,6 +164,12 @@ func Check(ctx context.Context, s driver.Store) (facts driver.Facts, purgeOverdu
 
 // Realm returns the name of a store.
 func Realm(s driver.Store) string { return s.Identity().Realm }
+
+// StoredTimings returns the durations that all instances of a store share.
+func StoredTimings(s driver.Store) timings.Agreed { return s.Identity().Timings.Agreed() }
+
+// TimingsOf returns the timings of a gate's store.
+func TimingsOf(gate *pawl.Gate) timings.Timings { return gate.Store().Identity().Timings }
 
 // Ready returns the error of [Probe] for the gates' store.
 func (g Gates) Ready(ctx context.Context) error {

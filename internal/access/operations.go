@@ -24,7 +24,11 @@ func (s *Session) Execute(ctx context.Context, body api.Request) (api.Operation,
 // the operation exists, not that it succeeded.
 func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, error) {
 	if grant, ok := body.Under["grant"]; ok && s.direct {
-		return viewOperation(s.findOperationByGrant(ctx, cmp.Or(body.Caller, &api.Caller{}).Tenant, grant))
+		op, err := s.findOperationByGrant(ctx, cmp.Or(body.Caller, &api.Caller{}).Tenant, grant)
+		if err != nil {
+			return api.Operation{}, err
+		}
+		return viewIfFor(op, body.Caller)
 	}
 	r, err := s.parseRequest(body)
 	if err != nil {
@@ -38,10 +42,14 @@ func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, 
 }
 
 // Get returns one of the caller's own operations by ID. It requires Execute. A direct session can get any caller's
-// operation.
+// operation, unless it names a principal.
 func (s *Session) Get(ctx context.Context, operationID string, named *api.Caller) (api.Operation, error) {
 	if s.direct {
-		return viewOperation(s.findOperation(ctx, Audit, operationID))
+		op, err := s.findOperation(ctx, Audit, operationID)
+		if err != nil {
+			return api.Operation{}, err
+		}
+		return viewIfFor(op, named)
 	}
 	caller, err := s.authorize(Execute, named)
 	id, parseErr := parseID(operationID)
@@ -80,6 +88,15 @@ func (s *Session) parseRequest(body api.Request) (r core.Request, err error) {
 	}
 	r.Intent, err = rules.NewIntent(body.Intent.Kind, body.Intent.Details)
 	return r, err
+}
+
+// viewIfFor is viewOperation for a direct session. Like a server, it returns ErrNotFound if the call names another
+// principal.
+func viewIfFor(o driver.Operation, named *api.Caller) (api.Operation, error) {
+	if named != nil && named.Principal != "" && named.Principal != o.Caller.Principal && o.Erased == nil {
+		return api.Operation{}, rules.NotFound()
+	}
+	return viewOperation(o, nil)
 }
 
 // viewOperation converts an operation into the response that its caller may see, and passes err through.

@@ -48,6 +48,53 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 	return resumed, nil
 }
 
+// FindToolCalls returns the requests of any age that can still affect a tool call. It requires Execute, and returns
+// only requests that Review can return.
+func (s *Session) FindToolCalls(ctx context.Context, body api.ToolCallSearch) (api.ToolCalls, error) {
+	if err := s.Need(Execute); err != nil {
+		return api.ToolCalls{}, err
+	}
+	unfinished, err := s.findUnfinishedCalls(ctx, body)
+	if err != nil {
+		return api.ToolCalls{}, err
+	}
+	identical, err := s.findIdenticalCalls(ctx, body)
+	if err != nil {
+		return api.ToolCalls{}, err
+	}
+	found := api.ToolCalls{Requests: map[string]string{}}
+	for _, r := range append(unfinished, identical...) {
+		found.Requests[r.ID.String()] = r.Use.Name
+	}
+	return found, nil
+}
+
+func (s *Session) findUnfinishedCalls(ctx context.Context, body api.ToolCallSearch) ([]*driver.Request, error) {
+	if len(body.Kinds) == 0 {
+		return nil, nil
+	}
+	d, by, err := s.authorizeApprovals(s.readPermission(), body.Caller)
+	if err != nil {
+		return nil, err
+	}
+	return d.UnfinishedCalls(ctx, by, body.Kinds)
+}
+
+func (s *Session) findIdenticalCalls(ctx context.Context, body api.ToolCallSearch) ([]*driver.Request, error) {
+	if body.Intent == nil {
+		return nil, nil
+	}
+	d, by, err := s.authorizeApprovals(Execute, body.Caller)
+	if err != nil {
+		return nil, err
+	}
+	intent, err := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
+	if err != nil {
+		return nil, err
+	}
+	return d.IdenticalCalls(ctx, by, intent)
+}
+
 // resolveEarlierCall resolves as failed the tool call that the approved request r runs again, if the tool returned an
 // error for it.
 //

@@ -94,3 +94,15 @@ type Void struct {
 func ResolvedBy(earlier, later approvals.Review) bool {
 	return earlier.Status == driver.Failed.String() && strings.HasPrefix(earlier.Reason, rules.ApprovedAgain(later.ID))
 }
+
+// ToolCallSearch selects the requests that can still affect a tool call. Intent and Kinds each add requests.
+type ToolCallSearch struct {
+	Intent *Intent  `json:"intent,omitempty"` // the caller's own newest requests with this intent
+	Kinds  []string `json:"kinds,omitempty"`  // the approved and the running calls of these kinds
+	From
+}
+
+// ToolCalls is the result of a ToolCallSearch.
+type ToolCalls struct {
+	Requests map[string]string `json:"requests"` // each request's ID, by its operation ID
+}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +19,8 @@ import (
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -113,71 +117,99 @@ func WriteCSV(
 	}
 }
 
-// EventFilter selects approval requests and their events. The range [Since, Until) applies to each event's own time, so
-// exports of adjacent ranges contain every event exactly once.
-type EventFilter struct {
-	approvals.Filter
-	For          string // the requester's principal; empty selects all
-	Since, Until time.Time
-}
+// A RequestLister returns one page of approval requests.
+type RequestLister func(approvals.Filter) (ReviewList, error)
 
-// EventsOf returns the events of r that match For, Since, and Until.
-func (f EventFilter) EventsOf(r approvals.Review) []admin.Event {
-	if f.For != "" && f.For != r.For {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(r.Events), func(e admin.Event) bool { // [L2]
+// eventsInPeriod returns the events of r in f's period, so that exports of adjacent periods have each event once [L2].
+func eventsInPeriod(f approvals.Filter, r approvals.Review) []admin.Event {
+	return slices.DeleteFunc(slices.Clone(r.Events), func(e admin.Event) bool {
 		return e.At.Before(f.Since) || !f.Until.IsZero() && !e.At.Before(f.Until)
 	})
 }
+
+// RequestPages returns the pages of a list, from f's cursor until the last page or the first error. A page can be
+// empty. If the server is too old to apply f's period, RequestPages applies it, and so reads the whole history.
+func RequestPages(f approvals.Filter, list RequestLister) iter.Seq2[ReviewList, error] {
+	return func(yield func(ReviewList, error) bool) {
+		next := f
+		for {
+			page, err := list(next)
+			if errors.Is(err, driver.ErrInvalid) && HasPeriod(next) {
+				next.Since, next.Until = time.Time{}, time.Time{}
+				continue
+			}
+			page.Approvals = slices.DeleteFunc(page.Approvals, func(r approvals.Review) bool {
+				return HasPeriod(f) && len(eventsInPeriod(f, r)) == 0
+			})
+			if !yield(page, err) || err != nil || page.Next == "" {
+				return
+			}
+			next.Cursor = page.Next
+		}
+	}
+}
+
+// HasPeriod reports whether f selects requests by the times of their events.
+func HasPeriod(f approvals.Filter) bool { return !f.Since.IsZero() || !f.Until.IsZero() }
 
 // WriteReviewsCSV is like WriteCSV, but exports approval requests, with one row per event.
 //
 // Requests can move in the list during the export. One that stops being pending can appear again on a later page, so
 // requests that were already written are skipped. One that is requested again moves to the start, so a second pass
 // rereads the first pages, unless f has a cursor.
-func WriteReviewsCSV(w io.Writer, f EventFilter, list func(approvals.Filter) (ReviewList, error)) (Written, error) {
+func WriteReviewsCSV(w io.Writer, f approvals.Filter, list RequestLister) (Written, error) {
 	table := newCSVWriter(w,
 		"operation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
 		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details",
 		"by_identity_provider", "by_subject", "by_person", "by_display_name", "amount", "currency")
+	f.Limit = 100
 	written := map[string]bool{}
-	var earliestStart time.Time // lower bound on the export's start: the latest AskedAt on the first page
-	writePages := func(shouldStop func(approvals.Review) bool) error {
-		next := f.Filter
-		next.Limit = 100
-		for {
-			page, err := list(next)
+	var earliestStart time.Time // a lower bound on the export's start, from the first page
+	writePages := func(isSecondPass bool) error {
+		for page, err := range RequestPages(f, list) {
 			if err != nil {
 				return err
 			}
+			if table.header != nil {
+				earliestStart = latestSubmission(page)
+			}
 			var rows [][]string
 			for _, r := range page.Approvals {
-				if table.header != nil && r.AskedAt.After(earliestStart) {
-					earliestStart = r.AskedAt
-				}
-				if events := f.EventsOf(r); len(events) > 0 && !written[r.OperationID] {
+				if !written[r.OperationID] {
 					written[r.OperationID] = true
 					r.Amount = cmp.Or(r.Amount, r.WrittenAmount)
 					r.Currency = cmp.Or(r.Currency, r.WrittenCurrency)
 					table.countAmount(r.Kind, r.Amount)
-					rows = append(rows, formatEventRows(r, events)...)
+					rows = append(rows, formatEventRows(r, eventsInPeriod(f, r))...)
 				}
 			}
-			if err := table.writePage(rows); err != nil || page.Next == "" ||
-				slices.ContainsFunc(page.Approvals, shouldStop) {
+			if err := table.writePage(rows); err != nil {
 				return err
 			}
-			next.Cursor = page.Next
+			if reached, ok := desk.ListedSince(page.Next); isSecondPass && ok && reached.Before(earliestStart) {
+				break
+			}
 		}
+		return nil
 	}
-	err := writePages(func(approvals.Review) bool { return false })
+	err := writePages(false)
 	if err == nil && f.Cursor == "" {
-		err = writePages(func(r approvals.Review) bool {
-			return r.Status != rules.RequestWaiting && r.AskedAt.Before(earliestStart)
-		})
+		err = writePages(true)
 	}
 	return table.written(), err
+}
+
+// latestSubmission returns the time of the newest request that a page or its cursor shows, or zero.
+func latestSubmission(page ReviewList) (latest time.Time) {
+	if reached, ok := desk.ListedSince(page.Next); ok {
+		latest = reached
+	}
+	for _, r := range page.Approvals {
+		if r.AskedAt.After(latest) {
+			latest = r.AskedAt
+		}
+	}
+	return latest
 }
 
 func formatEventRows(r approvals.Review, events []admin.Event) (rows [][]string) {

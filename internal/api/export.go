@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -66,7 +67,7 @@ func ExportOfOperations(f admin.Filter) Export {
 }
 
 // ExportOfRequests describes an export by WriteReviewsCSV. An empty tenant selects all tenants.
-func ExportOfRequests(f EventFilter, tenant string) Export {
+func ExportOfRequests(f approvals.Filter, tenant string) Export {
 	e := Export{Of: OfRequests, Since: Time(f.Since), Until: Time(f.Until), Kinds: f.Kinds, For: f.For}
 	e.Narrowed = f.Cursor != "" || f.Search != "" || f.Answerable
 	if f.Waiting || f.Answerable {

@@ -3,13 +3,13 @@ package api
 import (
 	"encoding/csv"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 )
 
 // TestRequestsThatMoveAreExportedOnce: requests change between the pages of an export [L2].
@@ -32,11 +32,14 @@ func TestRequestsThatMoveAreExportedOnce(t *testing.T) {
 	}
 	var text strings.Builder
 	read := 0
-	n, err := WriteReviewsCSV(&text, EventFilter{}, func(approvals.Filter) (ReviewList, error) {
-		page := ReviewList{Approvals: pages[read], Next: strconv.Itoa(read)} // panics on an unnecessary extra call
+	n, err := WriteReviewsCSV(&text, approvals.Filter{}, func(approvals.Filter) (ReviewList, error) {
+		page := ReviewList{Approvals: pages[read]} // panics on an unnecessary extra call
 		read++
-		if read == 3 {
-			page.Next = ""
+		for _, r := range page.Approvals {
+			page.Next = driver.Position{At: r.AskedAt}.Cursor()
+			if r.Status != "waiting" {
+				page.Next = "others." + page.Next
+			}
 		}
 		return page, nil
 	})

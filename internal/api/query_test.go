@@ -17,7 +17,7 @@ import (
 func TestEveryQueryKeepsOrRejectsEachValue(t *testing.T) {
 	type lookup struct{ Grant, Tenant string }
 	type export struct {
-		Filter api.EventFilter
+		Filter approvals.Filter
 		Tenant string
 	}
 	kinds, tenants, statuses := []string{"a", "b"}, []string{"", "t&u"}, []string{"failed", "unknown"}
@@ -36,10 +36,10 @@ func TestEveryQueryKeepsOrRejectsEachValue(t *testing.T) {
 		api.GrantFilter{ID: "g", Statuses: statuses, Kinds: kinds, Tenants: tenants, Cursor: "c"})
 	checkQuery(t, api.ReviewQuery, approvals.Filter{
 		Status: "denied", Kinds: kinds, For: "al", Search: "a b", Answerable: true,
-		Order: "expiry", Cursor: "c", Limit: 7,
+		Since: since, Until: until, Order: "expiry", Cursor: "c", Limit: 7,
 	})
 	checkQuery(t, func(e *export) api.Query { return api.ReviewExportQuery(&e.Filter, &e.Tenant) }, export{
-		Filter: api.EventFilter{Filter: approvals.Filter{Kinds: kinds}, Since: since, Until: until},
+		Filter: approvals.Filter{Kinds: kinds, Since: since, Until: until},
 		Tenant: "t",
 	})
 	checkQuery(t, api.LogQuery,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
@@ -193,9 +194,9 @@ func (x *execution) replayTask(op driver.Operation, err error) (_ Task, fresh bo
 
 // RegisterTasks sets the timings of kinds that workers perform. Call it before any other method, on a gate that runs
 // no background work (Config.Passive).
-func (g *Gate) RegisterTasks(kinds map[string]timings.Kind) error {
+func (g *Gate) RegisterTasks(ctx context.Context, kinds map[string]timings.Kind) error {
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		if err := g.registerHandler(Handler{Kind: kind, Timings: kinds[kind]}); err != nil {
+		if err := g.registerHandler(Handler{Kind: kind, Timings: kinds[kind]}, audience.Of(ctx)); err != nil {
 			return err
 		}
 	}

@@ -112,20 +112,9 @@ func actionOfMatch(p driver.Pattern, m driver.Match) action {
 func (d *Desk) matchRequests(
 	ctx context.Context, pattern driver.Pattern, actions []action, now time.Time,
 ) ([]driver.Match, error) {
-	pattern.Of = driver.AllRequests
-	pattern.Limit = maxRequestsPerMatch
-	pattern.Since = d.searchCache.lowerBound(actions)
-	var all []driver.Match
-	for {
-		found, end, err := d.matchPattern(ctx, pattern)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, found...)
-		if end.IsZero() {
-			break
-		}
-		pattern.Before = end
+	all, err := d.matchAllRequests(ctx, pattern, d.searchCache.lowerBound(actions))
+	if err != nil {
+		return nil, err
 	}
 	earliest := map[action]time.Time{}
 	for _, a := range actions {
@@ -138,6 +127,25 @@ func (d *Desk) matchRequests(
 	}
 	d.searchCache.saveBounds(earliest)
 	return all, nil
+}
+
+// matchAllRequests returns the matching requests that were submitted at or after since.
+func (d *Desk) matchAllRequests(ctx context.Context, pattern driver.Pattern, since time.Time) ([]driver.Match, error) {
+	pattern.Of = driver.AllRequests
+	pattern.Limit = maxRequestsPerMatch
+	pattern.Since = since
+	var all []driver.Match
+	for {
+		found, end, err := d.matchPattern(ctx, pattern)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+		if end.IsZero() {
+			return all, nil
+		}
+		pattern.Before = end
+	}
 }
 
 // matchPattern calls the store's Match, or emulates it if the store isn't a driver.Matcher.

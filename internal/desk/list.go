@@ -23,6 +23,8 @@ type Filter struct {
 	For        string
 	Search     string
 	Order      string
+	Since      time.Time
+	Until      time.Time
 }
 
 // ByExpiry is the Filter.Order that lists pending requests by their deadline, earliest first.
@@ -63,11 +65,12 @@ const (
 	maxSearchWords = 10
 )
 
-// A list has two phases: pending requests, and then all others. A cursor's prefix identifies its phase and order. A
-// cursor without a prefix points into the pending requests, newest first.
+// A list has up to three phases: pending requests, the others, and old ones that were revoked in the period. A cursor's
+// prefix identifies its phase and order. A cursor without a prefix points into the pending requests, newest first.
 const (
-	nonPendingPrefix = "others." // the second phase
-	expiryPrefix     = "expiry." // pending requests, by expiry
+	nonPendingPrefix  = "others."  // the second phase
+	revokedLatePrefix = "revoked." // the third phase
+	expiryPrefix      = "expiry."  // pending requests, by expiry
 )
 
 // A listQuery is a validated Query with its defaults applied, and the user who reads the list.
@@ -76,6 +79,8 @@ type listQuery struct {
 	principals []string // the requesters to read from the store; nil for all
 	user       Person
 	words      []string // the search terms, in lowercase
+
+	earliestSubmission func() (time.Time, error) // calls Desk.earliestSubmission at most once
 }
 
 func newListQuery(user Person, f Query) (listQuery, error) {
@@ -188,20 +193,30 @@ func (d *Desk) List(ctx context.Context, user Person, f Query) (Page, error) {
 	if page.next == "" && query.Status != "" && !query.Waiting {
 		page.next = nonPendingPrefix
 	}
-	var result Page
-	if query.Order == ByExpiry && !strings.HasPrefix(page.next, nonPendingPrefix) {
-		result.Counts, err = d.fillByExpiry(ctx, query, page)
-	}
-	if err == nil && (query.Order == "" || strings.HasPrefix(page.next, nonPendingPrefix)) {
-		err = d.fillNewestFirst(ctx, query, page)
-	}
+	counts, err := d.fill(ctx, query, page)
 	if err != nil {
 		return Page{}, err
 	}
-	result.Next = page.next
-	result.CutAt = page.cutAt
-	result.Reviews, err = d.buildReviews(ctx, query.user, page.list...)
-	return result, err
+	reviews, err := d.buildReviews(ctx, query.user, page.list...)
+	return Page{Reviews: reviews, Next: page.next, Counts: counts, CutAt: page.cutAt}, err
+}
+
+// fill fills a page, starting in the phase of its cursor.
+func (d *Desk) fill(ctx context.Context, query listQuery, page *pageBuilder) (counts *Counts, err error) {
+	inPhase := func(prefix string) bool { return strings.HasPrefix(page.next, prefix) }
+	if query.Order == ByExpiry && !inPhase(nonPendingPrefix) && !inPhase(revokedLatePrefix) {
+		counts, err = d.fillByExpiry(ctx, query, page)
+		if err != nil || !inPhase(nonPendingPrefix) {
+			return counts, err
+		}
+	}
+	if !inPhase(revokedLatePrefix) {
+		err = d.fillNewestFirst(ctx, query, page)
+		if err != nil || !inPhase(revokedLatePrefix) {
+			return counts, err
+		}
+	}
+	return counts, d.fillWithLateRevocations(ctx, query, page)
 }
 
 // fillNewestFirst fills a page from its cursor, continuing from the pending requests into the others. It stops after
@@ -231,6 +246,14 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 		for _, known := range read.Items {
 			if prefix == nonPendingPrefix && d.isPastRecent(query.Query, known.Request) {
 				page.next = ""
+				return nil
+			}
+			ended, err := d.endedBeforePeriod(query, known.Request)
+			if err != nil {
+				return err
+			}
+			if ended && prefix == nonPendingPrefix {
+				page.next = lateRevocationsCursor(query)
 				return nil
 			}
 			position := driver.Position{At: known.Request.AskedAt, ID: known.Request.ID}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -16,10 +17,8 @@ type Query struct {
 	Filter
 
 	// Requester and Approver are principals, aliases, or display names. Approver selects the requests that this user
-	// approved or, with the status denied, those that they denied.
+	// approved or, with the status denied, those that they denied. The period then applies to that decision.
 	Requester, Approver string
-	// [Since, Until) must contain an event of the request: the decision of Approver, if that is set [L2].
-	Since, Until time.Time
 	// NeverRan selects the requests for which rules.NeverRan holds.
 	NeverRan bool
 	// Recent ends the scan at requests that were submitted too early to expire after Since. It also omits those that
@@ -33,6 +32,7 @@ func (d *Desk) prepare(ctx context.Context, user Person, q Query) (listQuery, er
 		q.Status = rules.RequestExpired
 	}
 	query, err := newListQuery(user, q)
+	query.earliestSubmission = sync.OnceValues(func() (time.Time, error) { return d.earliestSubmission(ctx, q.Since) })
 	if err != nil || q.Requester == "" {
 		return query, err
 	}

@@ -213,8 +213,8 @@ func TestHeldCallUsesLongPolls(t *testing.T) {
 		want          string
 		requests      int32
 	}{
-		{name: "no answer", want: "not done yet", requests: 4},
-		{name: "denied", denied: true, want: "was denied", requests: 4},
+		{name: "no answer", want: "not done yet", requests: 5},
+		{name: "denied", denied: true, want: "was denied", requests: 5},
 		{name: "denied on an older server", older: true, denied: true, want: "was denied", requests: 32},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -63,3 +63,15 @@ func FormerRetention(e driver.AdminEntry) (kind string, retention time.Duration,
 	}
 	return "", 0, false
 }
+
+// FormerGrantLifetime returns the MaxGrantLifetime that an audit log entry replaced, or zero if it didn't change it.
+func FormerGrantLifetime(e driver.AdminEntry) time.Duration {
+	for change := range strings.SplitSeq(e.Change, changeSeparator) {
+		var name, from, to string
+		if _, err := fmt.Sscanf(change, changeFormat, &name, &from, &to); err == nil && name == "MaxGrantLifetime" {
+			former, _ := time.ParseDuration(from) // zero after an error
+			return former
+		}
+	}
+	return 0
+}

@@ -68,6 +68,9 @@ func (h *Holder) resubmitNewest(ctx context.Context, a action) (int, approvals.R
 	if err := h.awaitScan(ctx); err != nil {
 		return 0, approvals.Review{}, err
 	}
+	if err := h.lookUpNumbers(ctx, a); err != nil {
+		return 0, approvals.Review{}, err
+	}
 	h.mu.Lock()
 	number := max(1, h.highestNumber[a.name])
 	h.mu.Unlock()

@@ -19,9 +19,15 @@ import (
 // This file finds the approval requests that earlier or concurrent processes created, and adopts them, so that an
 // approved call runs even if its requester has crashed [Q9].
 
-const scanInterval = time.Minute
+const (
+	scanInterval = time.Minute
 
-// runScanLoop scans all requests once, and then periodically scans the new ones, until Close.
+	// scanLookback is how many finished requests the first scan reads beyond those that an unfinished call can be
+	// queued behind. They provide the warnings about identical calls from other directories.
+	scanLookback = 500
+)
+
+// runScanLoop scans the recent and the unfinished requests, and then periodically the new ones, until Close.
 func (h *Holder) runScanLoop() {
 	tried := sync.OnceFunc(func() { close(h.scanned) })
 	// Retry quickly, because calls fail until the first scan succeeds.
@@ -65,36 +71,125 @@ func (h *Holder) awaitScan(ctx context.Context) error {
 	return h.initialScanErr
 }
 
-// scan passes pending requests, and those created since the last scan, to adoptRequest.
+// scan passes pending requests, and those created since the last scan, to adoptRequest. The first scan reads the whole
+// history only if the server is too old to search it.
 func (h *Holder) scan(ctx context.Context) error {
 	h.mu.Lock()
-	newest := h.scannedUpTo
+	scannedUpTo := h.scannedUpTo
 	h.mu.Unlock()
-	since := newest.Add(-scanInterval) // overlap, because requests don't commit in timestamp order
-	old := func(r approvals.Review) bool { return r.Status != rules.RequestWaiting && r.AskedAt.Before(since) }
-	f := approvals.Filter{Kinds: h.options.kinds()}
-	for {
-		page, err := h.backend.Reviews(ctx, f, nil)
+	if !scannedUpTo.IsZero() {
+		since := scannedUpTo.Add(-scanInterval) // overlap, because requests don't commit in timestamp order
+		return h.scanUntil(ctx, func(r approvals.Review) bool { return r.AskedAt.Before(since) })
+	}
+	err := h.adoptUnfinished(ctx)
+	if lacksSearch(err) {
+		return h.scanAll(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	older := 0
+	return h.scanUntil(ctx, func(r approvals.Review) bool {
+		if !h.couldBlockJob(r) {
+			older++
+		}
+		if older > scanLookback {
+			h.skippedHistory.Store(true)
+		}
+		return older > scanLookback
+	})
+}
+
+// lacksSearch reports whether FindToolCalls failed because the server, or a gateway's list of routes, is too old.
+func lacksSearch(err error) bool {
+	return rules.IsUnsupported(err) || driver.ReasonOf(err) == rules.ReasonNotPawl
+}
+
+func (h *Holder) scanAll(ctx context.Context) error {
+	if err := h.scanUntil(ctx, func(approvals.Review) bool { return false }); err != nil {
+		return err
+	}
+	h.skippedHistory.Store(false)
+	return nil
+}
+
+// scanUntil passes the pending requests to adoptRequest, and then the others, newest first, until one is too old.
+func (h *Holder) scanUntil(ctx context.Context, isTooOld func(approvals.Review) bool) error {
+	var newest time.Time
+	list := func(f approvals.Filter) (api.ReviewList, error) { return h.backend.Reviews(ctx, f, nil) }
+pages:
+	for page, err := range api.RequestPages(approvals.Filter{Kinds: h.options.kinds()}, list) {
 		if err != nil {
 			return err
 		}
 		for _, r := range page.Approvals {
-			if old(r) {
-				break
+			if r.Status != rules.RequestWaiting && isTooOld(r) {
+				break pages
 			}
 			if r.AskedAt.After(newest) {
 				newest = r.AskedAt
 			}
 			h.adoptRequest(r)
 		}
-		if page.Next == "" || slices.ContainsFunc(page.Approvals, old) {
-			break
-		}
-		f.Cursor = page.Next
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.scannedUpTo = newest
+	if newest.After(h.scannedUpTo) {
+		h.scannedUpTo = newest
+	}
+	return nil
+}
+
+// adoptUnfinished passes the approved and the running calls of any age to adoptRequest.
+func (h *Holder) adoptUnfinished(ctx context.Context) error {
+	found, err := h.backend.FindToolCalls(ctx, api.ToolCallSearch{Kinds: h.options.kinds()})
+	if err != nil {
+		return err
+	}
+	for _, operation := range slices.Sorted(maps.Keys(found.Requests)) {
+		r, err := h.backend.Review(ctx, operation, nil)
+		if isNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		h.adoptRequest(r)
+	}
+	return nil
+}
+
+// couldBlockJob reports whether a request as old as r could still be approved when the call of a job that hasn't
+// started was made [T5].
+func (h *Holder) couldBlockJob(r approvals.Review) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, j := range h.jobs {
+		if call := j.status().request; !hasStarted(call) && r.AnswerBy.After(call.AskedAt) {
+			return true
+		}
+	}
+	return false
+}
+
+// lookUpNumbers records the numbers of an action's requests that are older than those in the first scan. Its first
+// request can be purged while a later one still has an unknown or undelivered outcome [T2, T3].
+func (h *Holder) lookUpNumbers(ctx context.Context, a action) error {
+	if !h.skippedHistory.Load() {
+		return nil
+	}
+	found, err := h.backend.FindToolCalls(ctx, api.ToolCallSearch{Intent: &a.intent, From: a.from})
+	if lacksSearch(err) { // another instance of the server responded at startup
+		return h.scanAll(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	for _, id := range found.Requests {
+		if name, number := splitRequestID(id); name == a.name {
+			h.recordNumber(name, number)
+		}
+	}
 	return nil
 }
 

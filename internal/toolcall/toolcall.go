@@ -29,6 +29,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/worker"
@@ -46,6 +47,8 @@ type Backend interface {
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)
 	// Reviews lists approval requests.
 	Reviews(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error)
+	// FindToolCalls returns the requests of any age that can still affect a call.
+	FindToolCalls(context.Context, api.ToolCallSearch) (api.ToolCalls, error)
 	// ResumeTask takes over a tool call's operation if it has stalled. It also reports how long ago the operation was
 	// settled and its outcome was delivered.
 	ResumeTask(ctx context.Context, id string, from api.From) (api.Resumed, error)
@@ -73,6 +76,10 @@ func Local(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, o Options
 			AtomicKeys: true, SameParameters: true,
 			KeepsKeysFor: time.Hour, ClockDifference: time.Minute,
 		}
+	}
+	names := rules.KindSettings{CallTimeout: audience.Text{Go: "Timeout", Command: "--timeout"}.For(audience.Of(ctx))}
+	if err := rules.CheckKindTimings(access.TimingsOf(gate), kindTimings, names); err != nil {
+		return nil, driver.Errorf(driver.ErrMisconfigured, "%w", err)
 	}
 	for _, kind := range o.kinds() {
 		kinds[kind] = kindTimings
@@ -116,6 +123,7 @@ type Holder struct {
 
 	hasOwnClient    atomic.Bool // see ClientConnected
 	hasReceivedCall atomic.Bool
+	skippedHistory  atomic.Bool // the first scan didn't reach the oldest request
 
 	mu              sync.Mutex
 	initialScanErr  error                       // the latest scan's error, until a scan has succeeded

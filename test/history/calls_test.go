@@ -2,16 +2,21 @@ package history
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/telemetry"
 )
 
-// The history belongs to the requester alice, the default tenant, and the kind credit.create. All of it has succeeded.
-// Most filters therefore select nothing, which is their most expensive case.
+// The history belongs to the requester alice, the default tenant, and the kinds credit.create and mcp.read. All of it
+// has succeeded. Most filters therefore select nothing, which is their most expensive case.
 //
 // A name in braces stands for a row that is created before the call is measured; see world.fixture.
 
@@ -58,6 +63,9 @@ func apiCalls() []string {
 		`bob GET /v1/approvals?status=denied`,
 		`bob GET /v1/approvals?search=nothing`,
 		`bob GET /v1/approvals.csv?kind=other`,
+		`bob GET /v1/approvals.csv?since={yesterday}`,
+		`bob GET /v1/approvals?status=withdrawn&since={yesterday}`,
+		`alice POST /v1/tool-calls/search {"kinds": ["mcp.read"]}`,
 		`globex GET /v1/approvals`,
 		`bob GET /v1/operations`,
 		`bob GET /v1/operations?kind=credit.create`,
@@ -86,6 +94,7 @@ func consolePages() []string {
 		`bob GET /requests?q=nothing`,
 		`globex GET /requests`,
 		`bob GET /requests.csv?kind=other`,
+		`bob GET /requests.csv?from={yesterday_date}`,
 		`bob GET /requests/{pending_id}`,
 		`bob POST /requests/{pending_id} decision=approve`,
 		`bob GET /requests/{pending_id}/skip`,
@@ -120,6 +129,8 @@ func commands() []string {
 		`ask {new} --for alice --kind small.refund --details {}`,
 		`approvals --by bob`,
 		`approvals --by bob --for carol`,
+		`approvals --by bob --csv --since {yesterday}`,
+		`approvals --by bob --status expired --since {yesterday}`,
 		`approvals {pending} --by bob`,
 		`approve {pending} --by bob --seen {pending_seen}`,
 		`deny {pending} --by bob --seen {pending_seen}`,
@@ -176,6 +187,7 @@ func jobs() []job {
 			_, err := w.store.(driver.Notifier).TakeNotices(ctx, events, 16, 0)
 			return err
 		}},
+		{"the startup and first call of pawl mcp", callTool},
 		{"a purge batch", func(ctx context.Context, w *world) error {
 			_, err := w.store.Purge(ctx, 20)
 			return err
@@ -183,12 +195,33 @@ func jobs() []job {
 	}
 }
 
+func callTool(ctx context.Context, w *world) error {
+	options := toolcall.Options{Name: w.fill("{new}"), Kind: "mcp.read", Logger: quiet()}
+	backend, err := toolcall.Local(ctx, w.gate, w.desk, options)
+	if err != nil {
+		return err
+	}
+	holder, err := toolcall.New(ctx, backend, options)
+	if err != nil {
+		return err
+	}
+	server := func(context.Context, string, toolcall.Object) (jsontext.Value, error) {
+		return []byte(`{"tools": [{"name": "read"}], "content": []}`), nil
+	}
+	holder.Start(server)
+	result, err := holder.Call(ctx, toolcall.Call{Server: server, Params: toolcall.Object{"name": []byte(`"read"`)}})
+	if !strings.Contains(string(result), "succeeded") {
+		w.t.Errorf("the call returned %s", result)
+	}
+	return errors.Join(err, holder.Close())
+}
+
 // unmeasured returns the routes and commands that the tables leave out, and why.
 func unmeasured() map[string]string {
 	const noRows = "it reads no operations, grants, or requests"
 	reasons := map[string]string{
 		"serve":   "its routes and jobs are measured",
-		"mcp":     "at startup, it reads all earlier tool calls, through an index",
+		"mcp":     "its startup and its first call are measured as a job",
 		"grants":  "it repeats GET /v1/grants/unused until it has a full page, and no index has the unused grants",
 		"purge":   "it repeats the purge batch until nothing is overdue",
 		"migrate": "it indexes the whole history",

@@ -54,6 +54,7 @@ type age struct {
 	original, id uuid.UUID
 	name         string // replaces originalName
 	by           time.Duration
+	isToolCall   bool
 }
 
 // originalName is in the ID and the details of the action that is copied.
@@ -65,6 +66,9 @@ func (a age) apply(value any) any {
 	switch v := value.(type) {
 	case string:
 		v = strings.ReplaceAll(v, originalName, a.name)
+		if a.isToolCall {
+			v = strings.ReplaceAll(v, "credit.create", "mcp.read")
+		}
 		if !strings.HasPrefix(v, `{"ID"`) { // only a request's record contains its ID and its times
 			return v
 		}

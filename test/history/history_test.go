@@ -65,7 +65,9 @@ func (w *world) addHistory(from, to int) {
 			by := 72*time.Hour + time.Duration(n)*time.Minute
 			// With random IDs, SQLite's count would depend on how much of the primary key fits into its page cache.
 			id := uuid.MustParse(fmt.Sprintf("%08x-0000-4000-8000-000000000000", n))
-			copies = append(copies, age{original: original, id: id, name: "old-" + strconv.Itoa(n), by: by})
+			copies = append(copies, age{
+				original: original, id: id, name: "old-" + strconv.Itoa(n), by: by, isToolCall: n%2 == 0,
+			})
 		}
 		w.add(copies)
 	}

@@ -30,6 +30,7 @@ type world struct {
 	database
 	t            *testing.T
 	gate         *pawl.Gate
+	desk         *approvals.Desk
 	api, console http.Handler
 	program, dir string
 
@@ -96,6 +97,7 @@ func newWorld(t *testing.T, db database, program string) *world {
 	})
 	must(t, err)
 	w := &world{database: db, t: t, gate: gate, api: server, console: pages, program: program, dir: t.TempDir()}
+	w.desk = desk
 	config := fmt.Sprintf(configuration, db.url, strings.Repeat("a", 64))
 	must(t, os.WriteFile(filepath.Join(w.dir, "pawl.yaml"), []byte(config), 0o600))
 	return w

@@ -1,0 +1,129 @@
+package desk
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file bounds a list of the requests that have an event in a period [L2].
+//
+// A request is pending for at most MaxGrantLifetime, and then approved for at most as long, so the list can stop at the
+// requests that had ended when the period began. Only one event can follow: the withdrawal or revocation of an expired
+// request. That creates a revoked operation, so the list's last phase finds it among the period's operations.
+
+// maxAuditLogPages limits the audit log that earliestSubmission reads.
+const maxAuditLogPages = 5
+
+// earliestSubmission returns a time such that every request that was last submitted before it had ended by since. It
+// returns the zero time if there is no such bound, for example because the store has no audit log.
+func (d *Desk) earliestSubmission(ctx context.Context, since time.Time) (time.Time, error) {
+	log, hasLog := d.store.(driver.AdminLogger)
+	_, canScan := d.store.(driver.Scanner)
+	if !hasLog || !canScan {
+		return time.Time{}, nil
+	}
+	lifetime := d.identity.Timings.MaxGrantLifetime
+	filter := driver.AdminFilter{Limit: 1000}
+	for range maxAuditLogPages {
+		page, err := log.AdminLog(ctx, filter)
+		if driver.ClassOf(err) == driver.ErrMisconfigured { // its table is missing
+			return time.Time{}, nil
+		}
+		if err != nil {
+			return time.Time{}, err
+		}
+		for _, entry := range page.Items { // an operator may have shortened the lifetime since a submission
+			lifetime = max(lifetime, rules.FormerGrantLifetime(entry))
+		}
+		if page.Next == "" {
+			return since.Add(-2*lifetime - lateWriteMargin), nil
+		}
+		filter.Cursor = page.Next
+	}
+	return time.Time{}, nil
+}
+
+// endedBeforePeriod reports whether req, and every request that was submitted earlier, had ended by query.Since.
+func (d *Desk) endedBeforePeriod(query listQuery, req *driver.Request) (bool, error) {
+	if query.Since.Sub(req.AskedAt) <= 2*d.identity.Timings.MaxGrantLifetime { // saves reading the audit log
+		return false, nil
+	}
+	earliest, err := query.earliestSubmission()
+	return req.AskedAt.Before(earliest), err
+}
+
+// lateRevocationsCursor returns the cursor of the last phase, or "" if no revoked request can match the query.
+func lateRevocationsCursor(query listQuery) string {
+	switch {
+	case query.Status != "" && query.Status != rules.RequestWithdrawn || query.Approver != "":
+		return ""
+	case query.Until.IsZero():
+		return revokedLatePrefix
+	}
+	return revokedLatePrefix + driver.Position{At: query.Until.Add(lateWriteMargin)}.Cursor()
+}
+
+// fillWithLateRevocations adds the requests that had ended before the period, and were revoked in it. It reads about
+// maxScannedOperations, so it can leave the page short.
+func (d *Desk) fillWithLateRevocations(ctx context.Context, query listQuery, page *pageBuilder) error {
+	scanner, canScan := d.store.(driver.Scanner)
+	if !canScan || query.Since.IsZero() {
+		return errInvalid("%.100q isn't a cursor for this list; use the same filters as for the last page", page.next)
+	}
+	wanted := d.storeFilter(query)
+	limits := rules.Limits{Tenants: wanted.Tenants, Kinds: wanted.Kinds, Issuers: []string{d.identity.Realm}}
+	budget := rules.ScanBudget{Rows: maxScannedOperations}
+	scan := driver.Scan{Of: driver.AllOperations, Cursor: strings.TrimPrefix(page.next, revokedLatePrefix)}
+	var revoked []driver.Position
+	next := ""
+	err := core.Scan(ctx, scanner, scan, func(op driver.Brief) bool {
+		if op.At.Before(query.Since) {
+			return false
+		}
+		if cursor := budget.Spend(op.Position, false); cursor != "" {
+			next = revokedLatePrefix + cursor
+			return false
+		}
+		if op.Status == driver.Revoked && limits.Allow(op.Caller.Tenant, op.Intent.Kind, op.Issuer) {
+			revoked = append(revoked, op.Position)
+		}
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	for _, position := range revoked {
+		known, err := d.find(ctx, position.ID)
+		if err != nil {
+			return err
+		}
+		if known.Request == nil || !matchesFilter(wanted, known.Request) || !d.matchesQuery(query, known) {
+			continue
+		}
+		isLate, err := d.endedBeforePeriod(query, known.Request)
+		if err != nil {
+			return err
+		}
+		if isLate && !page.add(known, revokedLatePrefix+position.Cursor()) {
+			return nil
+		}
+	}
+	page.next = next
+	return nil
+}
+
+// ListedSince returns a time such that a list, newest first, has passed all later submissions when it reaches cursor.
+// ok is false among the pending requests, where there is no such time.
+func ListedSince(cursor string) (_ time.Time, ok bool) {
+	if strings.HasPrefix(cursor, revokedLatePrefix) {
+		return time.Time{}, true
+	}
+	rest, hasPrefix := strings.CutPrefix(cursor, nonPendingPrefix)
+	position, err := driver.ParseCursor(rest)
+	return position.At, hasPrefix && rest != "" && err == nil
+}

@@ -1,0 +1,97 @@
+package desk
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file finds the tool calls of any age that can still affect a new call, so that a proxy doesn't have to read the
+// whole history.
+
+// maxIdenticalCalls limits the result of IdenticalCalls. The newest request needn't be the last rerun, because a
+// renewal changes a request's time.
+const maxIdenticalCalls = 10
+
+// IdenticalCalls returns the user's own newest requests with an intent [T2, T3].
+func (d *Desk) IdenticalCalls(ctx context.Context, user Person, intent driver.Intent) ([]*driver.Request, error) {
+	user, err := user.validate("")
+	if err != nil {
+		return nil, err
+	}
+	matches, err := d.matchAllRequests(ctx, driver.Pattern{
+		Tenants: []string{user.Tenant}, Kinds: []string{intent.Kind}, Details: []string{intent.Details}, UseIndex: true,
+	}, time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(matches, func(a, b driver.Match) int { return rules.NewestFirst(a.Position, b.Position) })
+	var found []*driver.Request
+	for _, m := range matches {
+		known, err := d.find(ctx, m.ID)
+		if err != nil {
+			return nil, err
+		}
+		if d.isWithinLimits(known.Request) && known.Request.For.SameIdentity(user.Caller) {
+			found = append(found, known.Request)
+		}
+		if len(found) == maxIdenticalCalls {
+			break
+		}
+	}
+	return found, nil
+}
+
+// UnfinishedCalls returns the requests of the given kinds that the user can read, and that are approved or whose tool
+// can still be running [T1, T6].
+func (d *Desk) UnfinishedCalls(ctx context.Context, user Person, kinds []string) ([]*driver.Request, error) {
+	query, err := newListQuery(user, Query{Filter: Filter{Kinds: kinds}})
+	if err != nil {
+		return nil, err
+	}
+	found := map[driver.OperationID]*driver.Request{}
+	add := func(known driver.Known) {
+		if d.canRead(query.user, known) {
+			found[known.Request.ID] = known.Request
+		}
+	}
+	// Read the approved requests first, so that one that starts meanwhile isn't missed.
+	approved := d.storeFilter(query)
+	approved.Stage = driver.StageApproved
+	err = d.forEachInStore(ctx, approved, func(known driver.Known) error {
+		add(known)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	started := driver.Filter{
+		Statuses: []driver.Status{driver.Admitted, driver.Unknown, driver.NeedsReconciliation},
+		Kinds:    approved.Kinds,
+		Tenants:  approved.Tenants,
+	}
+	for {
+		page, err := d.gate.Store().Operations(ctx, started)
+		if err != nil {
+			return nil, err
+		}
+		for _, op := range page.Items {
+			if !op.Status.Open() && op.Reason != rules.ToolOverdue {
+				continue
+			}
+			known, err := d.find(ctx, op.ID)
+			if err != nil {
+				return nil, err
+			}
+			add(known)
+		}
+		if page.Next == "" {
+			return slices.Collect(maps.Values(found)), nil
+		}
+		started.Cursor = page.Next
+	}
+}

@@ -1,0 +1,83 @@
+package toolcall
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// addFinishedCalls adds more withdrawn requests than the first scan reads.
+func (w *world) addFinishedCalls() {
+	other := w.bob("execute")
+	intent := api.Intent{Kind: "mcp.credit", Details: []byte(`{"arguments":{"amount":1}}`)}
+	for i := range scanLookback + 1 {
+		time.Sleep(time.Millisecond)
+		must(other.Ask(w.Context(), api.Ask{ID: fmt.Sprint("other-", i), Intent: intent}))
+		must(other.Withdraw(w.Context(), api.Withdrawal{ID: fmt.Sprint("other-", i)}))
+	}
+}
+
+// searchlessBackend is an older server for the searches that isOld selects.
+type searchlessBackend struct {
+	Backend
+	isOld func(api.ToolCallSearch) bool
+}
+
+func (b searchlessBackend) FindToolCalls(ctx context.Context, s api.ToolCallSearch) (api.ToolCalls, error) {
+	if b.isOld(s) {
+		return api.ToolCalls{}, &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonUnsupported}
+	}
+	return b.Backend.FindToolCalls(ctx, s)
+}
+
+func TestOldRerunIsFoundAfterFirstRequestIsPurged(t *testing.T) { // [T2, T3]
+	for server, isOld := range map[string]func(api.ToolCallSearch) bool{
+		"current": func(api.ToolCallSearch) bool { return false },
+		"older":   func(api.ToolCallSearch) bool { return true },
+		"mixed":   func(s api.ToolCallSearch) bool { return s.Intent != nil },
+	} {
+		for status, toolErr := range map[string]error{"needs_reconciliation": io.ErrUnexpectedEOF, "succeeded": nil} {
+			t.Run(server+"/"+status, func(t *testing.T) {
+				inWorld(t, func(w *world) {
+					const arguments, day = `{"n":1}`, 24 * time.Hour
+					w.run("succeeded", "write", arguments)
+					w.stop()
+					w.pass(60 * day)
+					w.respond(text("done"), toolErr)
+					rerun := w.call("waiting", "write", arguments)
+					w.approve(rerun.id)
+					w.pass(time.Minute) // it runs, and nobody receives the outcome
+					w.stop()
+					w.pass(60 * day)
+					if must(w.gate.Store().Purge(w.Context(), 100)).Operations == 0 {
+						w.Fatal("the first request wasn't purged")
+					}
+					w.addFinishedCalls()
+
+					w.wrap = func(b Backend) Backend { return searchlessBackend{Backend: b, isOld: isOld} }
+					w.equal("the request", w.call(status, "write", arguments).id, rerun.id)
+					w.equal("the calls", w.ran(), arguments+" "+arguments)
+					w.equal("skipped the history", w.holder.skippedHistory.Load(), server == "current")
+				})
+			})
+		}
+	}
+}
+
+func TestOldApprovedCallIsAdopted(t *testing.T) { // [T6]
+	inWorld(t, func(w *world) {
+		id := w.call("waiting", "write", `{"n":1}`).id
+		w.stop()
+		w.approve(id)
+		w.addFinishedCalls()
+		w.start()
+		w.pass(time.Minute)
+		w.equal("the calls", w.ran(), `{"n":1}`)
+	})
+}
