@@ -309,4 +309,8 @@ type Facts struct {
 	// OldestPending and OldestNotPending split OldestOpen by whether the provider has accepted the action and has yet
 	// to complete it. They are optional.
 	OldestPending, OldestNotPending time.Duration
+
+	// MissingIndexes names the indexes that the store works without, and that the owner of its tables can add. It is
+	// optional.
+	MissingIndexes []string
 }

@@ -160,8 +160,13 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 	if m != nil && s.checkVersion(v, m.version) != nil {
 		f.Problems = append(f.Problems, s.checkVersion(v, m.version).Error())
 	}
+	if m != nil {
+		for _, missing := range v.missingIndexes(m.version) {
+			f.MissingIndexes = append(f.MissingIndexes, missing.name)
+		}
+	}
 	if m != nil && m.version >= approvalsVersion { // without an approval rule, there are no requests to search
-		f.Warnings = append(f.Warnings, indexWarnings(v.missingIndexes(m.version))...)
+		f.Warnings = append(f.Warnings, indexWarnings(f.MissingIndexes)...)
 	}
 	problem, err := s.findSessionProblem(ctx, sess)
 	if problem != "" {

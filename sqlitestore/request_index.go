@@ -20,6 +20,9 @@ import (
 // indexBatchSize limits the requests that one transaction indexes or checks, because it blocks admissions.
 const indexBatchSize int64 = 256
 
+// batchesPerLogLine makes a long indexing run report its progress about once a second.
+const batchesPerLogLine = 16
+
 // indexProgress is the row of pawl_request_index_progress. Its times are in microseconds.
 type indexProgress struct {
 	exists       bool  // the file has the index's tables
@@ -193,13 +196,16 @@ func (t *txn) removeFromIndex(id driver.OperationID) error {
 // updateIndex indexes all remaining requests, and then sweeps one batch. It sleeps between transactions, so that
 // other processes can take the write lock.
 func (s *Store) updateIndex(ctx context.Context) error {
-	for {
+	for batches := int64(1); ; batches++ {
 		more, err := write(ctx, s, driver.ErrUnavailable, (*txn).advanceIndex)
 		if err != nil {
 			return err
 		}
 		if !more {
 			return s.run(ctx, driver.ErrUnavailable, (*txn).sweepIndex)
+		}
+		if batches%batchesPerLogLine == 0 {
+			s.writer.log.InfoContext(ctx, "still indexing; instances can keep running", "rows", batches*indexBatchSize)
 		}
 		wait.Sleep(ctx, purgeDelay) // if ctx ends, the next write fails
 	}

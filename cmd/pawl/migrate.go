@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"maps"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
@@ -35,7 +37,7 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	adopted, err := timings.Agreed(c.AdoptTimings).Timings()
+	adopted, err := c.adoptedTimings(ctx, store)
 	if err != nil {
 		return driver.Errorf(driver.ErrInvalid, "--adopt-timings: %w", err)
 	}
@@ -83,10 +85,32 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if len(f.MissingIndexes) > 0 {
+			display.Printf("The store works, but the indexes %s are missing. "+
+				"To add them, run pawl migrate as the owner of the tables.\n", strings.Join(f.MissingIndexes, ", "))
+			return nil
+		}
 		display.Printf("The store is ready: %s.\n", f.Guarantee)
 		return nil
 	})
 	return rules.After("the migration is complete", err)
+}
+
+// adoptedTimings returns the durations of --adopt-timings. If they don't fit the defaults, it adds the store's other
+// durations. Migrate could otherwise reject a valid value, or suggest an invalid one.
+func (c *migrateCommand) adoptedTimings(ctx context.Context, store storeurl.Address) (timings.Timings, error) {
+	adopted, err := timings.Agreed(c.AdoptTimings).Timings()
+	if err != nil || adopted.Filled().Validate() == nil {
+		return adopted, err
+	}
+	merged := timings.Agreed{}
+	// If this fails, there is no store yet, or Migrate reports the error.
+	_ = store.With(ctx, func(s driver.Store) error {
+		merged = access.StoredTimings(s)
+		return nil
+	})
+	maps.Copy(merged, c.AdoptTimings)
+	return merged.Timings()
 }
 
 // moveTo moves the store that --from names. An empty --from, as from an unset variable, is an error, because the

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -32,4 +34,22 @@ func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
 	wantExit(t, file, "migrate --from "+file, 2, "only to PostgreSQL")
 	wantExit(t, target, "migrate --from "+file, 78, "doesn't exist")
 	wantExit(t, target, "check", 78, "has no store")
+}
+
+func TestMigrate_ReportsIndexesThatOnlyTheOwnerCanAdd(t *testing.T) {
+	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	role := server.Role(t)
+	owner := server.Database(t)
+	wantExit(t, owner, "migrate", 0, "The store is ready")
+	conn, err := pgx.Connect(t.Context(), owner)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	grants := strings.ReplaceAll(blocksIn(t, "reference/postgres.md", "sql")[0], "TO app", "TO "+role)
+	if _, err := conn.Exec(t.Context(), grants+"DROP INDEX pawl.requests_kind"); err != nil {
+		t.Fatal(err)
+	}
+	wantExit(t, pgtest.With(owner, role), "migrate", 0, "the indexes requests_kind are missing. To add them")
+	wantExit(t, owner, "migrate", 0, "The store is ready")
 }
