@@ -1,68 +1,126 @@
 package bench
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// BenchmarkReleased compares this version's throughput with that of version 0.3. Each runs in its own process, on its
-// own database.
+// A slice measures the actions per second of some callers once.
+type slice func(callers int) float64
+
+// BenchmarkReleased compares this version's throughput with that of the last release. Each runs in its own process, on
+// its own database.
 func BenchmarkReleased(b *testing.B) {
-	const pairs = 11
 	server := start(b)
 	source, err := filepath.Abs("testdata/rates/main.go")
 	check(b, err)
-	programs := [2]string{
-		releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Third), source, "released"),
-		releasedtest.BuildProgram(b, releasedtest.Root(b), source, "current"),
+	released := releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fourth), source, "released")
+	current := releasedtest.BuildProgram(b, releasedtest.Root(b), source, "current")
+	// continuing keeps one process and one store for all slices. A slice of 64 callers has eight times the actions.
+	continuing := func(program, url, workload string, actions int) slice {
+		p := startRates(b, program, url, workload)
+		b.Cleanup(p.stop)
+		p.run(64, actions) // opens the connections
+		return func(callers int) float64 { return p.run(callers, actions*min(callers, 8)) }
 	}
-	lines := []string{"| throughput relative to version 0.3 | 1 caller | 64 callers |", "|---|---|---|"}
-	for _, row := range []struct{ name, workload string }{
-		{"Auto-approved request and run", "auto"},
-		{"Request, read, approve, and run", "approver"},
-		{"`Execute` with a key", "key"},
-	} {
-		var slices [2]func(callers int) float64
-		for i, program := range programs {
-			slices[i] = startRates(b, program, database(b, server), row.workload)
-			slices[i](64) // opens the connections, and lets version 0.3 load its hashes of the actions
-		}
-		line := "| " + row.name + " |"
-		for _, callers := range []int{1, 64} {
-			var results [2]bench.Result
-			for pair := range pairs {
-				for _, i := range []int{pair % 2, 1 - pair%2} {
-					results[i].Rates = append(results[i].Rates, slices[i](callers))
-				}
+	newFile := func() string { return "sqlite:" + filepath.Join(b.TempDir(), "pawl.db") }
+	withHistory := map[int]string{}
+	for _, actions := range []int{100, 1000, 10_000, 100_000} {
+		withHistory[actions] = newFile()
+		p := startRates(b, current, withHistory[actions], "auto")
+		p.run(64, actions)
+		p.stop()
+	}
+	// approving starts each slice with the same history. A large store isn't copied, because it barely grows.
+	approving := func(program string, earlier int) slice {
+		return func(callers int) float64 {
+			url := withHistory[earlier]
+			if earlier < 100_000 {
+				url = copyStore(b, url, newFile())
 			}
-			line += fmt.Sprintf(" %s<br>%.0f/s |", compared(results[:], 1), bench.Quantile(results[1].Rates, 0.5))
+			p := startRates(b, program, url, "approver")
+			defer p.stop()
+			p.run(4, 8) // prepares the statements
+			return p.run(callers, 128)
 		}
-		lines = append(lines, line)
 	}
-	publish(b, "released", lines)
+	publish(b, "released", []string{
+		"| relative throughput | 1 caller | 64 callers |",
+		"|---|---|---|",
+		alternate("SQLite, approval after 100 actions", approving(released, 100), approving(current, 100)),
+		alternate("SQLite, approval after 10,000 actions", approving(released, 10_000), approving(current, 10_000)),
+		alternate("SQLite, approval after 100,000 actions, relative to this version after 1,000",
+			approving(current, 1000), approving(current, 100_000)),
+		alternate("SQLite, `Execute` with a key",
+			continuing(released, newFile(), "key", 400), continuing(current, newFile(), "key", 400)),
+		alternate("PostgreSQL, `Execute` with a key",
+			continuing(released, database(b, server), "key", 400),
+			continuing(current, database(b, server), "key", 400)),
+		alternate("PostgreSQL, approval",
+			continuing(released, database(b, server), "approver", 64),
+			continuing(current, database(b, server), "approver", 64)),
+	})
 }
 
-// startRates starts testdata/rates, and returns a function that measures one slice.
-func startRates(b *testing.B, program, dsn, workload string) func(callers int) float64 {
-	c := exec.CommandContext(b.Context(), program, dsn, workload)
+// alternate returns a table row that compares subject with base.
+func alternate(name string, base, subject slice) string {
+	const pairs = 11
+	line := "| " + name + " |"
+	for _, callers := range []int{1, 64} {
+		var results [2]bench.Result
+		for pair := range pairs {
+			for _, i := range []int{pair % 2, 1 - pair%2} {
+				results[i].Rates = append(results[i].Rates, []slice{base, subject}[i](callers))
+			}
+		}
+		line += fmt.Sprintf(" %s<br>%.0f/s |", compared(results[:], 1), bench.Quantile(results[1].Rates, 0.5))
+	}
+	progress("%s", line)
+	return line
+}
+
+// copyStore copies a closed SQLite store, and returns to.
+func copyStore(b *testing.B, from, to string) string {
+	data, err := os.ReadFile(strings.TrimPrefix(from, "sqlite:"))
+	check(b, err)
+	file, err := os.OpenFile(strings.TrimPrefix(to, "sqlite:"), os.O_WRONLY|os.O_CREATE|os.O_SYNC, 0o600)
+	check(b, err)
+	_, err = file.Write(data)
+	check(b, errors.Join(err, file.Close()))
+	return to
+}
+
+// A ratesProcess is a running testdata/rates.
+type ratesProcess struct {
+	run  func(callers, actions int) (rate float64)
+	stop func()
+}
+
+func startRates(b *testing.B, program, url, workload string) ratesProcess {
+	c := exec.CommandContext(context.WithoutCancel(b.Context()), program, url, workload)
 	c.Stderr = os.Stderr
 	input, err := c.StdinPipe()
 	check(b, err)
 	output, err := c.StdoutPipe()
 	check(b, err)
 	check(b, c.Start())
-	b.Cleanup(func() { _ = c.Wait() }) // the end of the context kills it
-	return func(callers int) (rate float64) {
-		_, err := fmt.Fprintln(input, callers)
-		check(b, err)
-		_, err = fmt.Fscan(output, &rate)
-		check(b, err)
-		return rate
+	return ratesProcess{
+		run: func(callers, actions int) (rate float64) {
+			_, err := fmt.Fprintln(input, callers, actions)
+			check(b, err)
+			_, err = fmt.Fscan(output, &rate)
+			check(b, err)
+			return rate
+		},
+		stop: func() { check(b, errors.Join(input.Close(), c.Wait())) },
 	}
 }

@@ -99,9 +99,13 @@ func (v serverInfo) missingIndexes(version int) []index {
 	})
 }
 
-func indexWarnings(names []string) []string {
-	if len(names) == 0 {
+func indexWarnings(missing []index) []string {
+	if len(missing) == 0 {
 		return nil
+	}
+	var names []string
+	for _, i := range missing {
+		names = append(names, i.name)
 	}
 	return []string{
 		"some indexes are missing (" + strings.Join(names, ", ") + "), so reading approval requests is slower; " +

@@ -164,7 +164,7 @@ func (t *txn) writeRequest(before, k driver.Known) error {
 	if err != nil {
 		return err
 	}
-	return t.maybeAdvanceIndex(q.ID)
+	return t.maybeAdvanceIndexes(q.ID)
 }
 
 // CountWaiting implements [driver.Approver]. It returns the number of pending approval requests and the age of
@@ -183,7 +183,7 @@ func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, 
 
 // maintainRequests removes expired and started requests from the indexes of open requests. Neither an expiry nor
 // an admission updates the request's row, so the indexes would otherwise keep growing. It also updates
-// pawl_request_index.
+// the tables that serve as indexes.
 func (s *Store) maintainRequests(ctx context.Context) error {
 	const chunk int64 = 1000
 	more := false
@@ -200,5 +200,5 @@ func (s *Store) maintainRequests(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.updateIndex(ctx)
+	return s.updateIndexes(ctx)
 }

@@ -84,11 +84,23 @@ func requestIndexCapability() capability {
 	}
 }
 
+//go:embed capabilities/operation_index.sql
+var operationIndexSchema string
+
+func operationIndexCapability() capability {
+	return capability{
+		name:   "indexed searches for duplicate operations",
+		tables: []string{"pawl_operation_index", "pawl_operation_index_progress"},
+		schema: operationIndexSchema,
+		purge:  "purge_operation_index_rows",
+	}
+}
+
 // capabilities returns all capabilities, oldest first.
 func capabilities() []capability {
 	return []capability{
 		notificationsCapability(), approvalsCapability(), quotasCapability(),
-		adminLogCapability(), retentionsCapability(), requestIndexCapability(),
+		adminLogCapability(), retentionsCapability(), requestIndexCapability(), operationIndexCapability(),
 	}
 }
 

@@ -39,14 +39,11 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 	if !p.Before.IsZero() {
 		before = p.Before.UnixMicro()
 	}
-	scanFrom := since // rows from this time on are scanned; earlier ones are looked up in the request index
-	if p.UseIndex && p.Of == driver.AllRequests {
-		progress, err := t.indexProgress()
-		if err != nil {
-			return nil, end, err
-		}
-		scanFrom = max(since, progress.indexedUntil)
+	indexedUntil, err := t.indexedUntil(p)
+	if err != nil {
+		return nil, end, err
 	}
+	scanFrom := max(since, indexedUntil) // rows from this time on are scanned; earlier ones are looked up in an index
 	if err := t.forEach("skip_"+string(p.Of), func(r *row) {
 		end = r.time()
 	}, scanFrom, before, int64(p.Limit-1)); err != nil {
@@ -56,10 +53,23 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 		return nil, end, err
 	}
 	if end.IsZero() && scanFrom > since { // if the scan hit its limit, the caller continues from end instead
-		err = match("match_indexed_requests",
+		err = match("match_indexed_"+string(p.Of),
 			since, min(scanFrom, before), jsonList(t.actionHashes(p.Tenants, p.Kinds, p.Details)))
 	}
 	return found, end, err
+}
+
+// indexedUntil returns the time before which an index has all rows that can match p.
+func (t *txn) indexedUntil(p driver.Pattern) (int64, error) {
+	if !p.UseIndex {
+		return math.MinInt64, nil
+	}
+	if p.Of == driver.AllRequests {
+		progress, err := t.indexProgress()
+		return progress.indexedUntil, err
+	}
+	progress, err := t.operationIndexProgress()
+	return progress.indexedUntilFor(p.Kinds), err
 }
 
 func (r *row) match() driver.Match {

@@ -1,13 +1,10 @@
 package sqlitestore
 
 import (
-	"context"
 	"encoding/binary"
 	"math"
 
-	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // This file maintains pawl_request_index, a table that serves as an index of the approval requests.
@@ -20,16 +17,13 @@ import (
 // indexBatchSize limits the requests that one transaction indexes or checks, because it blocks admissions.
 const indexBatchSize int64 = 256
 
-// batchesPerLogLine makes a long indexing run report its progress about once a second.
-const batchesPerLogLine = 16
-
 // indexProgress is the row of pawl_request_index_progress. Its times are in microseconds.
 type indexProgress struct {
 	exists       bool  // the file has the index's tables
 	indexedUntil int64 // with indexedID, the position up to which all requests are indexed
 	indexedID    []byte
 	failedFrom   int64  // no request whose notification is due earlier has a failed notification
-	sweptID      []byte // the cursor of sweepIndex
+	sweptID      []byte // the cursor of sweepRequestIndex
 }
 
 func noProgress() indexProgress {
@@ -91,8 +85,12 @@ func (t *txn) actionHashes(tenants, kinds, details []string) []int64 {
 	return hashes
 }
 
-// advanceIndex indexes the next batch of requests, and reports whether more remain.
-func (t *txn) advanceIndex() (more bool, _ error) {
+func (t *txn) actionHash(tenant, kind, details string) int64 {
+	return t.actionHashes([]string{tenant}, []string{kind}, []string{details})[0]
+}
+
+// advanceRequestIndex indexes the next batch of requests, and reports whether more remain.
+func (t *txn) advanceRequestIndex() (more bool, _ error) {
 	p, err := t.indexProgress()
 	if err != nil || !p.exists {
 		return false, err
@@ -116,7 +114,7 @@ func (t *txn) indexRequests(p *indexProgress) (more bool, _ error) {
 		rows = append(rows, []any{
 			p.indexedUntil, p.indexedID,
 			t.indexHash(byPrincipal, principal), t.indexHash(byTenant, tenant), t.indexHash(byKind, kind),
-			t.actionHashes([]string{tenant}, []string{kind}, []string{details})[0],
+			t.actionHash(tenant, kind, details),
 		})
 	}, p.indexedUntil, p.indexedID, micros(t.now), indexBatchSize)
 	if err != nil {
@@ -144,94 +142,24 @@ func (t *txn) advanceFailedFrom(p *indexProgress) (more bool, _ error) {
 	return read == indexBatchSize && p.failedFrom > before, err
 }
 
-// maybeAdvanceIndex advances the index after about one in 64 writes, chosen by the request's ID. That keeps scans
-// short even if no instance runs the purge.
-func (t *txn) maybeAdvanceIndex(written driver.OperationID) error {
-	if written[0]%64 != 0 {
-		return nil
-	}
-	_, err := t.advanceIndex()
-	return err
-}
-
-// sweepIndex checks the next batch of IDs in the index, and deletes the rows of requests that an older version
-// has purged or erased.
-func (t *txn) sweepIndex() error {
+func (t *txn) sweepRequestIndex() error {
 	p, err := t.indexProgress()
 	if err != nil || !p.exists {
 		return err
 	}
-	var gone [][]byte
-	var read int64
-	err = t.forEach("next_index_ids", func(r *row) {
-		read++
-		p.sweptID = r.blob()
-		if r.int() == 0 {
-			gone = append(gone, p.sweptID)
-		}
-	}, p.sweptID, indexBatchSize)
+	p.sweptID, err = t.sweep("next_index_ids", "delete_index_rows", p.sweptID)
 	if err != nil {
 		return err
-	}
-	for _, id := range gone {
-		if _, err := t.write("delete_index_rows", id); err != nil {
-			return err
-		}
-	}
-	if read < indexBatchSize { // start over
-		p.sweptID = []byte{}
 	}
 	return t.saveIndexProgress(p)
 }
 
-// removeFromIndex deletes the rows of a request, if the file has the index.
-func (t *txn) removeFromIndex(id driver.OperationID) error {
-	if has, err := t.hasTables(t.ctx, requestIndexCapability()); err != nil || !has {
-		return err
+// hasRequestIndexGap reports whether the index lacks a request that it should cover.
+func (t *txn) hasRequestIndexGap() (found bool, _ error) {
+	p, err := t.indexProgress()
+	if err != nil || !p.started() {
+		return false, err
 	}
-	_, err := t.write("delete_index_rows", id[:])
-	return err
-}
-
-// updateIndex indexes all remaining requests, and then sweeps one batch. It sleeps between transactions, so that
-// other processes can take the write lock.
-func (s *Store) updateIndex(ctx context.Context) error {
-	for batches := int64(1); ; batches++ {
-		more, err := write(ctx, s, driver.ErrUnavailable, (*txn).advanceIndex)
-		if err != nil {
-			return err
-		}
-		if !more {
-			return s.run(ctx, driver.ErrUnavailable, (*txn).sweepIndex)
-		}
-		if batches%batchesPerLogLine == 0 {
-			s.writer.log.InfoContext(ctx, "still indexing; instances can keep running", "rows", batches*indexBatchSize)
-		}
-		wait.Sleep(ctx, purgeDelay) // if ctx ends, the next write fails
-	}
-}
-
-// rebuildIndex is updateIndex for a migration. It starts over if the index lacks a request that it should cover,
-// for example after an import with SQL.
-func (s *Store) rebuildIndex(ctx context.Context) error {
-	hasRequests, incomplete := false, false
-	err := s.read(ctx, func(t *txn) error {
-		hasRequests = t.hasRequests()
-		p, err := t.indexProgress()
-		if err != nil || !p.started() {
-			return err
-		}
-		return t.forEach("find_index_gap", func(*row) { incomplete = true }, p.indexedUntil)
-	})
-	if err != nil || !hasRequests {
-		return err
-	}
-	if incomplete {
-		if err := s.run(ctx, driver.ErrUnavailable, func(t *txn) error {
-			return t.saveIndexProgress(noProgress())
-		}); err != nil {
-			return err
-		}
-	}
-	return s.updateIndex(ctx)
+	err = t.forEach("find_index_gap", func(*row) { found = true }, p.indexedUntil)
+	return found, err
 }

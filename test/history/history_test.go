@@ -41,7 +41,14 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 			w.approveAndRun(originalName)
 			_, err := w.store.Purge(t.Context(), 1) // as a server does each minute; it notes that the request has ended
 			must(t, err)
+			empty := w.measureApprovals()
 			w.addHistory(0, smallHistory)
+			filled := w.measureApprovals()
+			t.Logf("%7d %7d  an approval, without and with a history", empty, filled)
+			// A scan of a fixed number of rows costs the same at both sizes, so only this comparison shows it.
+			if filled > empty*3/2+w.noise {
+				t.Errorf("an approval reads %d in a nearly empty store, and %d with a history", empty, filled)
+			}
 			small := w.measure()
 			w.addHistory(smallHistory, largeHistory)
 			for i, large := range w.measure() {
@@ -72,6 +79,16 @@ func (w *world) addHistory(from, to int) {
 		w.add(copies)
 	}
 	w.run("migrate") // as after an upgrade
+}
+
+// measureApprovals returns what requesting, reading, approving, and running one action reads on average.
+func (w *world) measureApprovals() int64 {
+	const actions = 5
+	before := w.read()
+	for range actions {
+		w.approveAndRun(w.fill("{new}"))
+	}
+	return (w.read() - before) / actions
 }
 
 type cost struct {

@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 // warnOfSameAction has the older server write two requests for one action. The current server must show a duplicate
@@ -28,5 +31,62 @@ func warnOfSameAction(t *testing.T, older, newer installation) {
 	shown := output(t, approve, "PAWL_SERVER="+newer.server.url, "PAWL_TOKEN="+bearer)
 	if !strings.Contains(shown, `"same-1" was denied by "bob"`) || !strings.Contains(shown, "is approved by you") {
 		t.Errorf("the released command shows:\n%s", shown)
+	}
+}
+
+// testDuplicatesOnSQLite has both versions write the same action, with and without a request, before and after this
+// version has indexed the file. Every one must appear in the warning [Q13].
+func (v versions) testDuplicatesOnSQLite(t *testing.T) {
+	folder := deploy(t, v.released, "sqlite:pawl.db", plainConfig)
+	write(t, folder, "rules.yaml", "store: sqlite:pawl.db"+approvalsConfig)
+	run := func(program, line string) string {
+		return output(t, command(t, folder, program, strings.Fields(line)...), "PAWL_STORE=sqlite:pawl.db")
+	}
+	const action = ` --for alice --kind payout --details {"amount":"250.00","currency":"USD"}`
+	var names []string
+	newName := func() string {
+		names = append(names, fmt.Sprint("same-", len(names)))
+		return names[len(names)-1]
+	}
+	ask := func(program string) {
+		c := command(t, folder, program, strings.Fields("ask "+newName()+action+" --config rules.yaml")...)
+		if err := c.Run(); c.ProcessState.ExitCode() != 9 { // pending
+			t.Fatalf("%s: %v: %s", c, err, c.Stderr)
+		}
+	}
+	wantAllOthers := func(when string) {
+		ask(v.current)
+		shown := run(v.current, "approvals --json --by bob --role lead --config rules.yaml "+names[len(names)-1])
+		r := decode[approvals.Review](t, shown)
+		if got := len(r.SameAction) + r.MoreSameAction; got != len(names)-1 {
+			t.Errorf("%s, the warning has %d of %d duplicates", when, got, len(names)-1)
+		}
+	}
+	writeAll := func(program string) {
+		run(program, "run --key "+newName()+action+" -- true")
+		ask(program)
+		id := names[len(names)-1]
+		const asBob = " --by bob --role lead --config rules.yaml"
+		seen := decode[review](t, run(program, "approvals --json "+id+asBob)).Seen
+		run(program, "approve "+id+" --seen "+seen+asBob)
+		run(program, "run --grant "+id+" -- true")
+	}
+	writers := []string{v.released, v.current}
+	if v.release == releasedtest.First { // it has no tables for requests, and the first rule locks it out
+		run(v.released, "run --key "+newName()+action+" -- true")
+		run(v.current, "migrate")
+		run(v.released, "run --key "+newName()+action+" -- true")
+		writers = writers[1:]
+	}
+	for _, when := range []string{"before the migration", "alongside the index"} {
+		for _, program := range writers {
+			writeAll(program)
+			wantAllOthers(when)
+			run(program, "release payout")
+		}
+		ask(v.current) // enables the rule again
+		run(v.current, "migrate")
+		wantAllOthers("after a migration")
+		run(writers[0], "release payout")
 	}
 }

@@ -67,6 +67,7 @@ func TestBinariesStayCompatible(t *testing.T) {
 		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
 		t.Run("side by side", v.mixed(v.testRollingUpgrade))
 		t.Run("move", v.testMove)
+		t.Run("duplicates", v.testDuplicatesOnSQLite)
 		if release == releasedtest.First {
 			return
 		}

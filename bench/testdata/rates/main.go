@@ -1,9 +1,9 @@
-// Command rates measures the throughput of one version of Pawl on PostgreSQL. It uses only the API of version 0.3.
+// Command rates measures the throughput of one version of Pawl. It uses only the API of version 0.4.
 //
-//	rates DSN key|auto|approver
+//	rates DSN|sqlite:PATH key|auto|approver
 //
-// The second argument selects the workload. Each input line is a number of concurrent callers. The command runs them
-// for half a second, and prints the operations per second.
+// The second argument selects the workload. Each input line has a number of concurrent callers, and a number of
+// actions. The command runs them, and prints the actions per second.
 package main
 
 import (
@@ -12,16 +12,17 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/pgstore"
+	"github.com/pawl-go/pawl/sqlitestore"
 )
-
-const sliceDuration = 500 * time.Millisecond
 
 type credit struct {
 	Account string `json:"account"`
@@ -46,7 +47,7 @@ func check(err error) {
 func main() {
 	ctx, workload := context.Background(), os.Args[2]
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})))
-	store, err := pgstore.Open(ctx, os.Args[1], nil)
+	store, err := open(ctx, os.Args[1])
 	check(err)
 	gate, err := pawl.New(ctx, store, nil, pawl.Handle(billing{}))
 	check(err)
@@ -55,24 +56,33 @@ func main() {
 		desk, err = approvals.New(ctx, gate, approvals.Rule{Kind: credit{}.Kind(), Free: workload == "auto"})
 		check(err)
 	}
-	var started atomic.Int64
 	for {
-		var callers int
-		if _, err := fmt.Scan(&callers); err != nil {
-			return
+		var callers, actions int64
+		if _, err := fmt.Scan(&callers, &actions); err != nil {
+			break
 		}
-		before, begun := started.Load(), time.Now()
+		begun := time.Now()
+		var started atomic.Int64
 		var all sync.WaitGroup
 		for range callers {
 			all.Go(func() {
-				for time.Since(begun) < sliceDuration {
-					check(runAction(ctx, gate, desk, started.Add(1)))
+				for n := started.Add(1); n <= actions; n = started.Add(1) {
+					check(runAction(ctx, gate, desk, begun.UnixMicro()+n))
 				}
 			})
 		}
 		all.Wait()
-		fmt.Println(float64(started.Load()-before) / time.Since(begun).Seconds())
+		fmt.Println(float64(actions) / time.Since(begun).Seconds())
 	}
+	_, err = store.Purge(ctx, 1) // as a gate does each minute
+	check(errors.Join(err, gate.Close(), store.Close()))
+}
+
+func open(ctx context.Context, url string) (driver.Store, error) {
+	if path, isFile := strings.CutPrefix(url, "sqlite:"); isFile {
+		return sqlitestore.Open(ctx, path, nil)
+	}
+	return pgstore.Open(ctx, url, nil)
 }
 
 // runAction runs action number n for one of a thousand requesters. If desk is nil, it uses an idempotency key instead

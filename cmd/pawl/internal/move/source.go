@@ -177,7 +177,11 @@ func (s *source) checkIdle(ctx context.Context) error {
 // applicationTables returns the file's tables that aren't Pawl's. It returns an error for a table that a later version
 // of Pawl may have added, because the move would lose its rows.
 func (s *source) applicationTables() (names []string, _ error) {
-	known := []string{"pawl_meta", "pawl_request_index", "pawl_request_index_progress"} // PostgreSQL has real indexes
+	known := []string{
+		"pawl_meta",
+		// PostgreSQL has real indexes instead of these.
+		"pawl_request_index", "pawl_request_index_progress", "pawl_operation_index", "pawl_operation_index_progress",
+	}
 	for _, t := range tables() {
 		known = append(known, "pawl_"+t.name)
 	}

@@ -1,0 +1,1 @@
+DELETE FROM pawl_operation_index WHERE id = ?1

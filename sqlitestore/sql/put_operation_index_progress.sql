@@ -1,0 +1,1 @@
+REPLACE INTO pawl_operation_index_progress VALUES (1, ?, ?, ?, ?)
