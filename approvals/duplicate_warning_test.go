@@ -281,6 +281,7 @@ func (s smallBatchStore) Match(ctx context.Context, p driver.Pattern) ([]driver.
 		*s.calls++
 	}
 	p.Limit = 2
+	p.UseIndex = false
 	return s.Store.Match(ctx, p)
 }
 

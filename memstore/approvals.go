@@ -88,7 +88,11 @@ func (s *Store) exceedsPendingLimit(step driver.Step, now time.Time) bool {
 func (s *Store) findRequests(
 	now time.Time, stage driver.Stage, match func(*driver.Request) bool,
 ) (found []driver.Known) {
-	for id, r := range s.withRequest {
+	candidates := s.withRequest
+	if stage != 0 {
+		candidates = s.unstarted
+	}
+	for id, r := range candidates {
 		if r.request == nil {
 			continue
 		}

@@ -72,8 +72,7 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 				report.Requests, r.request = report.Requests+1, nil
 			}
 			if r.request == nil { // a request can outlast its unused grant
-				delete(s.rows, id)
-				delete(s.withRequest, id)
+				s.deleteRow(id)
 				break
 			}
 		}

@@ -2,6 +2,7 @@ package memstore
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 // [driver.Matcher].
 //
 // It searches the p.Limit newest rows of p's period. If it reaches that limit, end is the time of the oldest row
-// searched. A search of unsettled operations ignores the period and the limit.
+// searched. A search of unsettled operations ignores the period and the limit, and p.UseIndex lifts the limit.
 func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Match, end time.Time, _ error) {
 	if err := p.Validate(); err != nil {
 		return nil, end, err
@@ -22,7 +23,14 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 	}
 	defer s.mu.Unlock()
 	var read []time.Time
-	for _, r := range s.rows {
+	candidates := s.rows
+	if p.UseIndex {
+		candidates = rows{}
+		for _, details := range p.Details {
+			maps.Copy(candidates, s.byDetails[checksumOf(details)])
+		}
+	}
+	for _, r := range candidates {
 		if !r.belongsTo(p.Of) {
 			continue
 		}
@@ -37,7 +45,7 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 			found = append(found, m)
 		}
 	}
-	if len(read) < p.Limit {
+	if p.UseIndex || len(read) < p.Limit {
 		return found, end, nil
 	}
 	// The map is unordered, so the limit can be applied only after the scan.

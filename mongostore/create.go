@@ -17,28 +17,37 @@ type index struct {
 	Partial bson.D `bson:"partialFilterExpression,omitempty"`
 }
 
-// actionIndex is the name of the index that finds requests by their intents.
-const actionIndex = "request_actions"
+// The names of the indexes that find rows by their intents.
+const (
+	requestActionIndex   = "request_actions"
+	operationActionIndex = "operation_actions"
+)
 
 // notificationFailed selects the requests whose notification failed. It uses $gt, because a partial index doesn't
 // support $ne.
 func notificationFailed() bson.D { return doc("request.problem", doc("$gt", "")) }
 
 // indexes returns the collection's indexes. Most are partial, so an operation that uses an idempotency key is
-// normally in only the first two.
+// normally in only the first three.
 func indexes() []index {
 	partial := func(name string, key ...any) index { return index{name, doc(key...), doc(key[0], doc("$gt", 0))} }
 	ofRequests := func(name string, key ...any) index { return index{name, doc(key...), doc(askedAt, doc("$gt", 0))} }
 	return []index{
 		{Name: "phases", Key: doc("phase", 1, "since", 1)},
 		partial("operations", createdAt, 1, "_id", 1),
+		{
+			Name:    operationActionIndex,
+			Key:     doc("operation.intent.details", "hashed", "operation.intent.kind", 1, "operation.caller.tenant", 1),
+			Partial: doc(createdAt, doc("$gt", 0)),
+		},
 		partial("grants", issuedAt, 1, "_id", 1),
 		partial("requests", askedAt, 1, "_id", 1),
 		partial("stages", "stage", 1, "stageuntil", 1, "request.for.principal", 1),
 		partial("marks", "operation.marks", 1),
 		partial("notices", "noticeat", 1),
 		partial("request_notices", "request.noticeat", 1),
-		ofRequests(actionIndex, "request.for.tenant", 1, "request.intent.kind", 1, "request.intent.details", "hashed"),
+		ofRequests(requestActionIndex,
+			"request.for.tenant", 1, "request.intent.kind", 1, "request.intent.details", "hashed"),
 		ofRequests("request_principals", "request.for.principal", 1, askedAt, 1, "_id", 1),
 		ofRequests("request_tenants", "request.for.tenant", 1, askedAt, 1, "_id", 1),
 		ofRequests("request_kinds", "request.intent.kind", 1, askedAt, 1, "_id", 1),

@@ -25,8 +25,10 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, ti
 	r, err := callList(ctx, s, func(ctx context.Context, _ view) (r result, err error) {
 		rows := unsettled()
 		switch {
-		case p.UseIndex && p.Of == driver.AllRequests && s.deployment.Load().indexes[actionIndex]:
+		case p.UseIndex && p.Of == driver.AllRequests && s.deployment.Load().indexes[requestActionIndex]:
 			rows = periodFilter(askedAt, p.Since, p.Before)
+		case p.UseIndex && p.Of == driver.AllOperations && s.deployment.Load().indexes[operationActionIndex]:
+			rows = periodFilter(createdAt, p.Since, p.Before)
 		case p.Of != driver.UnsettledOperations:
 			if rows, r.end, err = s.newestRowsFilter(ctx, p); err != nil {
 				return r, err
