@@ -310,7 +310,7 @@ type Facts struct {
 	// to complete it. They are optional.
 	OldestPending, OldestNotPending time.Duration
 
-	// MissingIndexes names the indexes that the store works without, and that the owner of its tables can add. It is
-	// optional.
-	MissingIndexes []string
+	// Missing describes the optional tables and indexes that the store lacks or can't use, each with a fix. A store
+	// sets it if its migration can succeed without adding them.
+	Missing []string
 }

@@ -138,6 +138,7 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 	for _, c := range s.capabilities {
 		if err := v.checkCapability(c.name); err != nil {
 			f.Warnings = append(f.Warnings, err.Error())
+			f.Missing = append(f.Missing, err.Error())
 		}
 	}
 	if v.pooled {
@@ -161,12 +162,11 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 		f.Problems = append(f.Problems, s.checkVersion(v, m.version).Error())
 	}
 	if m != nil {
-		for _, missing := range v.missingIndexes(m.version) {
-			f.MissingIndexes = append(f.MissingIndexes, missing.name)
+		missing := indexWarnings(v.missingIndexes(m.version))
+		f.Missing = append(f.Missing, missing...)
+		if m.version >= approvalsVersion { // without an approval rule, there are no requests to search
+			f.Warnings = append(f.Warnings, missing...)
 		}
-	}
-	if m != nil && m.version >= approvalsVersion { // without an approval rule, there are no requests to search
-		f.Warnings = append(f.Warnings, indexWarnings(f.MissingIndexes)...)
 	}
 	problem, err := s.findSessionProblem(ctx, sess)
 	if problem != "" {

@@ -243,8 +243,13 @@ func (t Timings) explain(violated Rule) error {
 		settings = append(settings, nearest.Setting{Name: f.name, Value: f.value})
 	}
 	advice := nearest.Advice(settings, func() bool {
-		return !slices.ContainsFunc(t.Rules(), func(r Rule) bool { return r.Text == violated.Text && !r.Holds })
+		return !slices.ContainsFunc(t.Rules(), func(r Rule) bool { return !r.Holds })
 	})
+	if advice == "" { // no single change is enough
+		advice = nearest.Advice(settings, func() bool {
+			return !slices.ContainsFunc(t.Rules(), func(r Rule) bool { return r.Text == violated.Text && !r.Holds })
+		})
+	}
 	if advice == "" {
 		return errors.New(violated.String())
 	}

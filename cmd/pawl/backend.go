@@ -149,7 +149,9 @@ type operationRef struct {
 func (ref operationRef) findHistory(ctx context.Context, b backend) (api.History, error) {
 	// Try the operation ID first. Users choose grant IDs, so a grant could otherwise shadow another operation.
 	if id, err := uuid.Parse(ref.ID); err == nil {
-		if h, err := b.History(ctx, id.String()); !errors.Is(err, driver.ErrNotFound) {
+		h, err := b.History(ctx, id.String())
+		inOtherTenant := err == nil && ref.Tenant != "" && ref.Tenant != h.Operation.Tenant && !h.Operation.Erased
+		if !inOtherTenant && !errors.Is(err, driver.ErrNotFound) {
 			return h, err
 		}
 	}
@@ -182,20 +184,16 @@ func (ref callerOperationRef) findHistory(ctx context.Context, b backend) (api.H
 	if err != nil || h.Operation.Erased { // an erased operation has no caller, and is final
 		return h, err
 	}
-	if err := ref.checkCaller(h.Operation.Principal, h.Operation.Tenant); err != nil {
+	if err := checkFor(ref.ID, ref.For, h.Operation.Principal); err != nil {
 		return api.History{}, err
 	}
 	return h, nil
 }
 
-// checkCaller returns ErrNotFound if --for or --tenant names another caller.
-func (ref callerOperationRef) checkCaller(principal, tenant string) error {
-	switch {
-	case ref.For != "" && ref.For != principal:
-		return driver.Errorf(driver.ErrNotFound, "%q is for %q, not %q; check --for", ref.ID, principal, ref.For)
-	case ref.Tenant != "" && ref.Tenant != tenant:
-		return driver.Errorf(driver.ErrNotFound,
-			"%q is in the tenant %q, not %q; check --tenant", ref.ID, tenant, ref.Tenant)
+// checkFor returns ErrNotFound if the value of --for is set, and isn't the principal of the record with this ID.
+func checkFor(id, flag, principal string) error {
+	if flag != "" && flag != principal {
+		return driver.Errorf(driver.ErrNotFound, "%q is for %q, not %q; check --for", id, principal, flag)
 	}
 	return nil
 }
@@ -203,10 +201,17 @@ func (ref callerOperationRef) checkCaller(principal, tenant string) error {
 // findStatus returns the caller's view of the operation. Like findHistory, it tries the operation ID first.
 func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Operation, error) {
 	from := api.By(pawl.Caller{Principal: ref.For, Tenant: ref.Tenant})
+	var notFoundByID error
 	if id, err := uuid.Parse(ref.ID); err == nil {
-		if o, err := b.Get(ctx, id.String(), from.Caller); !errors.Is(err, driver.ErrNotFound) {
+		o, err := b.Get(ctx, id.String(), from.Caller)
+		if !errors.Is(err, driver.ErrNotFound) {
 			return o, err
 		}
+		notFoundByID = err
 	}
-	return b.Status(ctx, api.Request{Under: api.Under{"grant": ref.ID}, From: from})
+	o, err := b.Status(ctx, api.Request{Under: api.Under{"grant": ref.ID}, From: from})
+	if errors.Is(err, driver.ErrNotFound) {
+		return o, cmp.Or(notFoundByID, err)
+	}
+	return o, err
 }

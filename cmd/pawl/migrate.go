@@ -85,9 +85,8 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if len(f.MissingIndexes) > 0 {
-			display.Printf("The store works, but the indexes %s are missing. "+
-				"To add them, run pawl migrate as the owner of the tables.\n", strings.Join(f.MissingIndexes, ", "))
+		if len(f.Missing) > 0 {
+			display.Printf("The store works, but is incomplete: %s.\n", strings.Join(f.Missing, ". Also, "))
 			return nil
 		}
 		display.Printf("The store is ready: %s.\n", f.Guarantee)

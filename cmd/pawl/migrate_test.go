@@ -36,7 +36,7 @@ func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
 	wantExit(t, target, "check", 78, "has no store")
 }
 
-func TestMigrate_ReportsIndexesThatOnlyTheOwnerCanAdd(t *testing.T) {
+func TestMigrate_ReportsWhatOnlyTheOwnerCanAdd(t *testing.T) {
 	server := pgtest.Start(t, pgtest.Newest(t), nil)
 	role := server.Role(t)
 	owner := server.Database(t)
@@ -47,9 +47,10 @@ func TestMigrate_ReportsIndexesThatOnlyTheOwnerCanAdd(t *testing.T) {
 	}
 	defer conn.Close(t.Context())
 	grants := strings.ReplaceAll(blocksIn(t, "reference/postgres.md", "sql")[0], "TO app", "TO "+role)
-	if _, err := conn.Exec(t.Context(), grants+"DROP INDEX pawl.requests_kind"); err != nil {
+	if _, err := conn.Exec(t.Context(), grants+"DROP INDEX pawl.requests_kind; DROP TABLE pawl.admin_log"); err != nil {
 		t.Fatal(err)
 	}
-	wantExit(t, pgtest.With(owner, role), "migrate", 0, "the indexes requests_kind are missing. To add them")
+	wantExit(t, pgtest.With(owner, role), "migrate", 0,
+		"but is incomplete: ", "admin_log is missing", "Also, some indexes are missing (requests_kind)")
 	wantExit(t, owner, "migrate", 0, "The store is ready")
 }

@@ -121,7 +121,7 @@ func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound er
 		return err
 	}
 	if r.ID != "" {
-		if err := c.checkCaller(r.For, r.Tenant); err != nil {
+		if err := checkFor(c.ID, c.For, r.For); err != nil {
 			return err
 		}
 		if err := c.printReview(r); err != nil {
@@ -136,7 +136,7 @@ func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound er
 	if len(unused.Grants) == 0 {
 		return notFound
 	}
-	if err := c.checkCaller(unused.Grants[0].Principal, unused.Grants[0].Tenant); err != nil {
+	if err := checkFor(c.ID, c.For, unused.Grants[0].Principal); err != nil {
 		return err
 	}
 	if err := c.printFields(unused.Grants[0]); err != nil {

@@ -90,6 +90,7 @@ func TestReloadAppliesClientAuthorities(t *testing.T) {
 		"introduced, with a typo":  {after: newCA + "listn: x", accepted: "new"},
 		"replaced in invalid YAML": {before: oldCA, after: newCA + "[", accepted: "new"},
 		"misspelled":               {before: oldCA, after: "tls_client_cas: old.crt", accepted: "old"},
+		"an unclosed quote":        {before: oldCA, after: `tls_client_ca: "new.crt`},
 		"set twice":                {before: oldCA, after: oldCA + newCA},
 		"a missing file":           {before: oldCA, after: "tls_client_ca: gone.crt\n"},
 	} {

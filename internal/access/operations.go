@@ -91,10 +91,15 @@ func (s *Session) parseRequest(body api.Request) (r core.Request, err error) {
 }
 
 // viewIfFor is viewOperation for a direct session. Like a server, it returns ErrNotFound if the call names another
-// principal.
+// principal or tenant.
 func viewIfFor(o driver.Operation, named *api.Caller) (api.Operation, error) {
-	if named != nil && named.Principal != "" && named.Principal != o.Caller.Principal && o.Erased == nil {
-		return api.Operation{}, rules.NotFound()
+	if named == nil || o.Erased != nil {
+		return viewOperation(o, nil)
+	}
+	if named.Principal != "" && named.Principal != o.Caller.Principal ||
+		named.Tenant != "" && named.Tenant != o.Caller.Tenant {
+		return api.Operation{}, driver.Errorf(driver.ErrNotFound,
+			"the operation %s belongs to another caller; check --for and --tenant", o.ID)
 	}
 	return viewOperation(o, nil)
 }

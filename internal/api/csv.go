@@ -186,7 +186,8 @@ func WriteReviewsCSV(w io.Writer, f approvals.Filter, list RequestLister) (Writt
 			if err := table.writePage(rows); err != nil {
 				return err
 			}
-			if reached, ok := desk.ListedSince(page.Next); isSecondPass && ok && reached.Before(earliestStart) {
+			reached, ok := desk.ListedSince(page.Next)
+			if isSecondPass && ok && (reached.IsZero() || reached.Before(earliestStart)) {
 				break
 			}
 		}

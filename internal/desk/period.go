@@ -118,7 +118,7 @@ func (d *Desk) fillWithLateRevocations(ctx context.Context, query listQuery, pag
 }
 
 // ListedSince returns a time such that a list, newest first, has passed all later submissions when it reaches cursor.
-// ok is false among the pending requests, where there is no such time.
+// The time is zero in the last phase. ok is false among the pending requests, where there is no such time.
 func ListedSince(cursor string) (_ time.Time, ok bool) {
 	if strings.HasPrefix(cursor, revokedLatePrefix) {
 		return time.Time{}, true

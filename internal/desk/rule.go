@@ -84,10 +84,12 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 		return r, fmt.Errorf("it requires %d approvers, but only the requester can confirm", r.People)
 	case r.People < 0 || r.People > maxApprovers:
 		return r, fmt.Errorf("it requires %d approvers; the number must be 1 to %d", r.People, maxApprovers)
-	case min(r.AnswerWithin, r.StartWithin) <= 0 || max(r.AnswerWithin, r.StartWithin) > maxLifetime:
-		return r, fmt.Errorf("its timeouts for deciding and for starting are %v and %v; they must be 1µs to %v",
-			cmp.Or(given.AnswerWithin, r.AnswerWithin), cmp.Or(given.StartWithin, r.StartWithin),
-			rules.DurationText(maxLifetime))
+	case r.AnswerWithin <= 0 || r.AnswerWithin > maxLifetime:
+		return r, fmt.Errorf("answer_within (AnswerWithin in Go) is %v; it must be 1µs to %v",
+			given.AnswerWithin, rules.DurationText(maxLifetime))
+	case r.StartWithin <= 0 || r.StartWithin > maxLifetime:
+		return r, fmt.Errorf("start_within (StartWithin in Go) is %v; it must be 1µs to %v",
+			given.StartWithin, rules.DurationText(maxLifetime))
 	case r.MaxWaiting < 0:
 		return r, errors.New("its limit on pending requests must be positive")
 	case spelling.Flaw(r.Role) != "":

@@ -40,15 +40,17 @@ func (c Config) Salvage(path string) (Config, error) {
 	}
 	var document yaml.Node
 	if yaml.Load(data, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
-		var line yaml.Node
-		if yaml.Load(bytes.Join(clientCALine.FindAll(data, -1), []byte("\n")), &line) == nil && len(line.Content) > 0 {
-			c.salvageClientCA(line.Content[0], path)
+		if lines := clientCALine.FindAll(data, -1); lines != nil {
+			c.salvageClientCA(bytes.Join(lines, []byte("\n")), path)
 		}
 		return c.withoutDeleted(data), errors.New(
-			"only the credentials, identity providers, sign-in methods, roles, and people whose names are gone " +
-				"have lost their access; all other access of the last configuration still works")
+			"the credentials, identity providers, sign-in methods, roles, and people whose names are gone " +
+				"have lost their access, and tls_client_ca applies; " +
+				"all other access of the last configuration still works")
 	}
-	c.salvageClientCA(document.Content[0], path)
+	if hasKey(entriesOf(document.Content[0]), "tls_client_ca") {
+		c.salvageClientCA(data, path)
+	}
 	sections := entriesOf(document.Content[0])
 	next := Config{
 		Credentials: decodeValidEntries(sections["credentials"],
@@ -94,22 +96,26 @@ func (c Config) Salvage(path string) (Config, error) {
 const (
 	defaultConsoleLifetime = 12 * time.Hour // as in console.Options
 
-	// invalidPath replaces a path that can't be decoded. Opening it fails, so it grants no access.
-	invalidPath = "(the value is invalid)"
+	// InvalidPath replaces a path that Salvage can't decode. No file has this name, so it grants no access.
+	InvalidPath = "\x00"
 )
 
 var clientCALine = regexp.MustCompile(`(?m)^tls_client_ca *:.*`)
 
-// salvageClientCA applies tls_client_ca from the top-level mapping of the file at path.
-func (c *Config) salvageClientCA(mapping *yaml.Node, path string) {
-	node := entriesOf(mapping)["tls_client_ca"]
-	if node == nil || os.Getenv("PAWL_TLS_CLIENT_CA") != "" {
+// salvageClientCA applies tls_client_ca from text, which is a part of the file at path.
+func (c *Config) salvageClientCA(text []byte, path string) {
+	if os.Getenv("PAWL_TLS_CLIENT_CA") != "" {
 		return
 	}
-	file, ok := decodeNode[string](node)
+	var document yaml.Node
+	if yaml.Load(text, &document) != nil || len(document.Content) == 0 {
+		c.TLSClientCA = InvalidPath
+		return
+	}
+	file, ok := decodeNode[string](entriesOf(document.Content[0])["tls_client_ca"])
 	switch {
 	case !ok:
-		c.TLSClientCA = invalidPath
+		c.TLSClientCA = InvalidPath
 	case file != "":
 		next := Config{TLSClientCA: file}
 		next.resolvePaths(filepath.Dir(path))

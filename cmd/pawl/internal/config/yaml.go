@@ -117,7 +117,7 @@ func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems 
 	case t == reflect.TypeFor[time.Duration]():
 		n.Value = daysToHours(n.Value) // time.ParseDuration has no unit for days
 		if d, err := time.ParseDuration(n.Value); err != nil || d < 0 {
-			return mustBe("a duration, such as 10s, with the unit s, m, h, or d")
+			return mustBe("a duration, such as 10s, with the unit s, m, h, or d, and not negative")
 		}
 	case n.Kind != yaml.ScalarNode || n.Load(reflect.New(t).Interface()) != nil:
 		what := map[reflect.Kind]string{

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -43,6 +44,10 @@ func loadTLSConfig(c config.Config, last *authState, warn func(...string)) (*tls
 	}
 	t.ClientCAs = x509.NewCertPool()
 	t.ClientAuth = tls.RequireAndVerifyClientCert
+	if c.TLSClientCA == config.InvalidPath {
+		return t, errors.Join(pairErr,
+			driver.Errorf(driver.ErrMisconfigured, "tls_client_ca is invalid, so no client can connect"))
+	}
 	authorities, err := secret.Certificates(c.TLSClientCA)
 	if err != nil {
 		return t, errors.Join(pairErr, driver.Errorf(driver.ErrMisconfigured, "tls_client_ca can't be used: %w", err))
@@ -50,6 +55,10 @@ func loadTLSConfig(c config.Config, last *authState, warn func(...string)) (*tls
 	for _, authority := range authorities {
 		t.ClientCAs.AddCert(authority)
 		warn(expiryWarnings("tls_client_ca", authority)...)
+	}
+	if text, err := secret.ReadText(c.TLSClientCA); err == nil &&
+		bytes.Count(text, []byte("-----BEGIN CERTIFICATE-----")) > len(authorities) {
+		warn("tls_client_ca has a damaged or truncated certificate, whose clients can't connect")
 	}
 	return t, pairErr
 }
