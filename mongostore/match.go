@@ -2,6 +2,7 @@ package mongostore
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -23,18 +24,24 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) ([]driver.Match, ti
 		end   time.Time
 	}
 	r, err := callList(ctx, s, func(ctx context.Context, _ view) (r result, err error) {
+		index, timeField := operationActionIndex, createdAt
+		if p.Of == driver.AllRequests {
+			index, timeField = requestActionIndex, askedAt
+		}
+		if p.UseIndex && p.Of != driver.UnsettledOperations && s.deployment.Load().indexes[index] {
+			r.found, err = s.findMatches(ctx, p, periodFilter(timeField, p.Since, p.Before), p.Limit)
+			if err != nil || len(r.found) < p.Limit {
+				return r, err
+			}
+			// There are too many for one call, and only a scan finds the newest ones.
+		}
 		rows := unsettled()
-		switch {
-		case p.UseIndex && p.Of == driver.AllRequests && s.deployment.Load().indexes[requestActionIndex]:
-			rows = periodFilter(askedAt, p.Since, p.Before)
-		case p.UseIndex && p.Of == driver.AllOperations && s.deployment.Load().indexes[operationActionIndex]:
-			rows = periodFilter(createdAt, p.Since, p.Before)
-		case p.Of != driver.UnsettledOperations:
+		if p.Of != driver.UnsettledOperations {
 			if rows, r.end, err = s.newestRowsFilter(ctx, p); err != nil {
 				return r, err
 			}
 		}
-		r.found, err = s.findMatches(ctx, p, rows)
+		r.found, err = s.findMatches(ctx, p, rows, math.MaxInt32)
 		return r, err
 	})
 	return r.found, r.end, err
@@ -71,8 +78,10 @@ func (s *Store) newestRowsFilter(ctx context.Context, p driver.Pattern) (_ bson.
 	return periodFilter(by, last[0].At, p.Before), last[0].At, err
 }
 
-// findMatches returns the rows that match both the filter rows and the pattern.
-func (s *Store) findMatches(ctx context.Context, p driver.Pattern, rows bson.D) (found []driver.Match, _ error) {
+// findMatches returns up to limit rows that match both the filter rows and the pattern.
+func (s *Store) findMatches(
+	ctx context.Context, p driver.Pattern, rows bson.D, limit int,
+) (found []driver.Match, _ error) {
 	if len(p.Tenants) == 0 || len(p.Kinds) == 0 || len(p.Details) == 0 {
 		return nil, nil
 	}
@@ -92,6 +101,7 @@ func (s *Store) findMatches(ctx context.Context, p driver.Pattern, rows bson.D) 
 		Details int
 	}](ctx, s, local,
 		doc("$match", filter),
+		doc("$limit", limit),
 		doc("$project", doc("row", "$$ROOT", "details", index)),
 		doc("$unset", large))
 	for _, item := range list {

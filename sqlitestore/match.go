@@ -52,11 +52,18 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 	if err := match("match_"+string(p.Of), max(scanFrom, end.UnixMicro()), before); err != nil {
 		return nil, end, err
 	}
-	if end.IsZero() && scanFrom > since { // if the scan hit its limit, the caller continues from end instead
-		err = match("match_indexed_"+string(p.Of),
-			since, min(scanFrom, before), jsonList(t.actionHashes(p.Tenants, p.Kinds, p.Details)))
+	if !end.IsZero() || scanFrom == since { // a scan that hit its limit covers nothing before end
+		return found, end, nil
 	}
-	return found, end, err
+	hashes := jsonList(t.actionHashes(p.Tenants, p.Kinds, p.Details))
+	if err := match("match_indexed_"+string(p.Of), since, min(scanFrom, before), hashes, int64(p.Limit)); err != nil {
+		return nil, end, err
+	}
+	if len(found) >= p.Limit { // too many for one call, and only a scan finds the newest ones
+		p.UseIndex = false
+		return t.match(p)
+	}
+	return found, end, nil
 }
 
 // indexedUntil returns the time before which an index has all rows that can match p.

@@ -21,6 +21,7 @@ func wantOperations(t *testing.T, s *Store, when string, want int, indexed bool)
 	found, _, err := s.Match(t.Context(), p)
 	must(t, err)
 	p.Limit = 1
+	p.Details = []string{"other"}
 	_, end, err := s.Match(t.Context(), p)
 	must(t, err)
 	if len(found) != want || end.IsZero() != indexed {
@@ -93,6 +94,14 @@ func TestMigrationIndexesInBatchesAndReportsProgress(t *testing.T) {
 	var log strings.Builder
 	must(t, Migrate(t.Context(), path, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}))
 	wantOperations(t, s, "after the migration", int(copies)+1, true)
+	n := request(s, "a")
+	found, end, err := s.Match(t.Context(), driver.Pattern{
+		Of: driver.AllOperations, Limit: 100, UseIndex: true,
+		Tenants: []string{n.Caller.Tenant}, Kinds: []string{n.Intent.Kind}, Details: []string{n.Intent.Details},
+	})
+	if len(found) > 106 || end.IsZero() || err != nil {
+		t.Errorf("a search with a limit of 100 returns %d duplicates, since %v: %v", len(found), end, err)
+	}
 	if !strings.Contains(log.String(), "still indexing") {
 		t.Errorf("the log has no progress:\n%s", &log)
 	}

@@ -6,3 +6,4 @@ WHERE i.hash IN (SELECT value FROM json_each(?6)) AND created_at >= ?4 AND creat
   AND details IN (SELECT value FROM json_each(?3))
   AND tenant IN (SELECT value FROM json_each(?1))
   AND kind IN (SELECT value FROM json_each(?2))
+LIMIT ?7

@@ -8,3 +8,4 @@ WHERE i.hash IN (SELECT value FROM json_each(?6)) AND i.asked_at >= ?4 AND i.ask
   AND r.tenant IN (SELECT value FROM json_each(?1))
   AND r.kind IN (SELECT value FROM json_each(?2))
   AND r.record ->> '$.Intent.Details' IN (SELECT value FROM json_each(?3))
+LIMIT ?7
