@@ -7,10 +7,19 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
+	"runtime"
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+var (
+	// extendedDrivePath matches the start of \\?\C:\, which would otherwise look like a network path.
+	extendedDrivePath = regexp.MustCompile(`^[\\/]{2}[?.][\\/]([A-Za-z]:)`)
+	// misplacedDrive matches the drive in a path that was written like a URL, as in ///C:/.
+	misplacedDrive = regexp.MustCompile(`[\\/][A-Za-z]:[\\/]`)
 )
 
 // resolvePath returns the absolute path of the store's file, with symbolic links resolved. SQLite derives the
@@ -21,6 +30,12 @@ func resolvePath(path string) (string, error) {
 	}
 	if path == "" || path == ":memory:" || strings.HasPrefix(path, "file:") || strings.ContainsRune(path, 0) {
 		return reject(errors.New("give the plain path of a file; for a store in memory, use memstore"))
+	}
+	if runtime.GOOS == "windows" {
+		path = extendedDrivePath.ReplaceAllString(path, "$1")
+		if misplacedDrive.MatchString(path) {
+			return reject(errors.New(`an absolute path must start with its drive, as in sqlite:C:\data\pawl.db`))
+		}
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -148,7 +163,7 @@ func (v volume) warnings() []string {
 
 // sameFileByStat is the portable implementation of sameFile.
 func sameFileByStat(path string, file os.FileInfo) bool {
-	now, err := os.Stat(path)
+	now, err := identifyFile(path)
 	return err == nil && os.SameFile(file, now)
 }
 
@@ -156,11 +171,11 @@ func sameFileByStat(path string, file os.FileInfo) bool {
 // write-ahead log (-wal) holds the commits that aren't in the database file yet. Its index (-shm) also holds the
 // processes' locks.
 func (f connector) statWALFiles() ([]os.FileInfo, error) {
-	log, err := os.Stat(f.path + "-wal")
+	log, err := identifyFile(f.path + "-wal")
 	if err != nil {
 		return nil, err
 	}
-	index, err := os.Stat(f.path + "-shm")
+	index, err := identifyFile(f.path + "-shm")
 	return []os.FileInfo{log, index}, err
 }
 
