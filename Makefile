@@ -160,7 +160,7 @@ long: setup ## the long form of the checks that make test-all runs only as a sam
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
-	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk
+	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk ./test/wine
 	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep ./test/history ./cmd/pawl/internal/providerfile
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations
@@ -184,7 +184,8 @@ bench: setup ## compare Pawl with other ways, and write docs/internals/measureme
 	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison|Distance|Pooler|AskAnswerRun|Waiters|Released)' -benchtime 1x .
 
 fuzz: ## each fuzz target for FUZZTIME (default 1m)
-	git grep -oE '^func Fuzz\w+' '*_test.go' | sed -E 's,^(.*/)?[^/]*:func ,./\1 ,' | while read -r dir name; do \
+	targets=$$(git grep -oE '^func Fuzz[A-Za-z0-9_]+' '*_test.go') && \
+		echo "$$targets" | sed -E 's,^(.*/)?[^/]*:func ,./\1 ,' | while read -r dir name; do \
 		go test -run '^$$' -fuzz "^$$name\$$" -fuzztime $${FUZZTIME:-1m} $$dir || exit 1; done
 
 format: ## format the code

@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/mcpproxy"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
@@ -122,6 +123,9 @@ func (c *mcpCommand) parseTarget() (t mcpproxy.Target, err error) {
 		if err != nil {
 			return t, driver.Errorf(driver.ErrInvalid,
 				"cannot start the MCP server: %v; check the command after --, or give its full path", err)
+		}
+		if command, err := program.Command(c.Command); err == nil && command.Err != nil {
+			return t, driver.Errorf(driver.ErrInvalid, "cannot start the MCP server: %v", command.Err)
 		}
 	}
 	for _, header := range c.Header {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"syscall"
 	"time"
@@ -73,14 +72,15 @@ func (c *runCommand) Run(ctx context.Context) error {
 		return driver.Errorf(driver.ErrInvalid,
 			"specify the command, such as: pawl run --grant ticket-42 -- ./migrate.sh")
 	}
-	command := exec.Command(c.Command[0], c.Command[1:]...)
-	if command.Err != nil {
-		return cannotRunError(command.Err)
+	command, err := program.Command(c.Command)
+	if err != nil {
+		return cannotRunError(err)
 	}
+	command.Err = cmp.Or(command.Err, program.Check(command.Path))
 	c.callTimeout = c.Timeout + killGracePeriod
 	c.startsAction = true
 	return c.withBackend(ctx, func(b backend) error {
-		if command.Err = program.Check(command.Path); command.Err != nil {
+		if command.Err != nil {
 			switch _, err := b.Status(ctx, request); { // if an earlier run exists, continue and report its outcome
 			case errors.Is(err, driver.ErrNotFound):
 				return cannotRunError(command.Err)

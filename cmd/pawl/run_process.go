@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,12 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -48,16 +51,23 @@ func (x *execution) runProcess() rules.Outcome {
 	// The child inherits the streams directly. With a pipe to this process, killing pawl would also kill the child at
 	// its next write.
 	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
-	c.Env = append(buildEnvironment(x.task), "PAWL_RESULT="+file.Name())
-	send := newSignalForwarder(c)
-	if err := c.Start(); err != nil {
+	env, omitted := buildEnvironment(os.Environ(), x.task, runtime.GOOS == "windows")
+	if omitted > 0 {
+		display.Warn("details whose names differ only in case get no variables on Windows; read PAWL_DETAILS instead")
+	}
+	c.Env = append(env, "PAWL_RESULT="+file.Name())
+	tree, err := program.Start(c)
+	if err != nil {
 		errno, _ := errors.AsType[syscall.Errno](err)
 		x.cannotStart = !errno.Temporary() && errno != syscall.ENOMEM && errno != syscall.ETXTBSY
 		return notSent(err)
 	}
-	err = x.waitForExit(send)
+	defer tree.Close()
+	err = x.waitForExit(tree)
 	result, _ := os.ReadFile(file.Name()) // a command that deletes the file has no result
-	result = []byte(strings.TrimSuffix(string(result), "\n"))
+	if line, found := bytes.CutSuffix(result, []byte("\n")); found {
+		result = bytes.TrimSuffix(line, []byte("\r"))
+	}
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
@@ -70,51 +80,86 @@ func (x *execution) runProcess() rules.Outcome {
 	}.Bounded()
 }
 
-// waitForExit forwards signals to the child until it exits. After the timeout, it sends SIGTERM, followed by SIGKILL
-// after killGracePeriod.
-func (x *execution) waitForExit(send func(os.Signal)) error {
+// waitForExit forwards signals to the child and its descendants until the child exits. After the timeout, it sends
+// SIGTERM, followed by SIGKILL after killGracePeriod.
+func (x *execution) waitForExit(tree *program.Tree) error {
 	ended := make(chan error, 1)
 	go func() { ended <- x.command.Wait() }()
-	timer := time.NewTimer(x.timeout)
-	defer timer.Stop()
-	stop := os.Signal(syscall.SIGTERM)
+	timeout := time.After(x.timeout)
+	var gracePeriod <-chan time.Time // nil unless SIGKILL is still to be sent
 	for {
 		select {
 		case err := <-ended:
+			if err != nil && gracePeriod != nil {
+				killSurvivors(tree, gracePeriod)
+			}
 			return err
 		case s := <-x.signals:
-			send(s)
-		case <-timer.C:
-			display.Errorf("pawl: the command took longer than --timeout %v, so Pawl sends it the signal %v\n",
-				x.timeout, stop)
-			send(stop)
-			stop = os.Kill
-			timer.Reset(killGracePeriod)
+			tree.Signal(s)
+		case <-timeout:
+			display.Errorf("pawl: the command took longer than --timeout %v, so Pawl stops it\n", x.timeout)
+			tree.Signal(syscall.SIGTERM)
+			gracePeriod = time.After(killGracePeriod)
+		case <-gracePeriod:
+			tree.Signal(os.Kill)
+			gracePeriod = nil
 		}
 	}
 }
 
-// buildEnvironment returns this process's environment, plus variables that describe the approved action. Each scalar
-// field of the details gets a variable if its name is valid for one. Inherited variables with that prefix are removed,
-// so that the child can't mistake them for approved values.
-func buildEnvironment(t taskView) []string {
+// killSurvivors kills the descendants that are still running at the end of the grace period. They could otherwise act
+// after an operator has resolved the operation as failed.
+func killSurvivors(tree *program.Tree, gracePeriod <-chan time.Time) {
+	for tree.IsRunning() {
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-gracePeriod:
+			tree.Signal(os.Kill)
+			return
+		}
+	}
+}
+
+// buildEnvironment returns the inherited variables, plus variables that describe the approved action. Each scalar field
+// of the details gets a variable if its name is valid for one. Inherited variables with that prefix are removed, so
+// that the child can't mistake them for approved values.
+//
+// If the system ignores the case of names, fields that would share a variable get none. omitted counts them.
+func buildEnvironment(inherited []string, t taskView, ignoresCase bool) (env []string, omitted int) {
 	const detailPrefix = "PAWL_DETAIL_"
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, detailPrefix) })
+	normalize := func(name string) string {
+		if ignoresCase {
+			return strings.ToUpper(name)
+		}
+		return name
+	}
+	env = slices.DeleteFunc(slices.Clone(inherited), func(v string) bool {
+		return strings.HasPrefix(normalize(v), detailPrefix)
+	})
 	env = append(env, "PAWL_OPERATION="+t.ID, "PAWL_KIND="+t.Kind, "PAWL_DETAILS="+string(t.Details))
 	var details map[string]json.RawMessage
 	_ = json.Unmarshal(t.Details, &details) // details are always a JSON object
+	fieldsPerName := map[string]int{}
+	for field := range details {
+		fieldsPerName[normalize(field)]++
+	}
 	validName := regexp.MustCompile(`^\w+$`)
 	for _, field := range slices.Sorted(maps.Keys(details)) {
 		value := details[field]
+		if !validName.MatchString(field) || value[0] == '{' || value[0] == '[' || string(value) == "null" {
+			continue
+		}
+		if fieldsPerName[normalize(field)] > 1 {
+			omitted++
+			continue
+		}
 		var text string
 		if json.Unmarshal(value, &text) != nil {
 			text = string(value)
 		}
-		if validName.MatchString(field) && value[0] != '{' && value[0] != '[' && string(value) != "null" {
-			env = append(env, detailPrefix+field+"="+text)
-		}
+		env = append(env, detailPrefix+field+"="+text)
 	}
-	return env
+	return env, omitted
 }
 
 // perform runs the child process and records the outcome. It returns nil only if the action succeeded.

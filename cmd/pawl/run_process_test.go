@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,4 +30,20 @@ type expiredTokenBackend struct{ backend }
 
 func (expiredTokenBackend) ReportTask(context.Context, string, api.TaskReport) (api.Operation, error) {
 	return api.Operation{}, driver.Errorf(driver.ErrRefused, "the token has expired")
+}
+
+func TestRun_OnlyApprovedDetailsGetVariables(t *testing.T) {
+	var task taskView
+	task.Details = []byte(`{"Version":1,"app":"shop","list":[],"version":2}`)
+	inherited := []string{"PAWL_DETAIL_list=x", "pawl_detail_target=x"}
+	for ignoresCase, want := range map[bool]string{
+		true:  "PAWL_DETAIL_app=shop",
+		false: "pawl_detail_target=x PAWL_DETAIL_Version=1 PAWL_DETAIL_app=shop PAWL_DETAIL_version=2",
+	} {
+		env, omitted := buildEnvironment(inherited, task, ignoresCase)
+		env = slices.DeleteFunc(env, func(v string) bool { return !strings.Contains(strings.ToUpper(v), "_DETAIL_") })
+		if strings.Join(env, " ") != want || (omitted == 2) != ignoresCase {
+			t.Errorf("ignoring case %t: got %q, and %d omitted", ignoresCase, env, omitted)
+		}
+	}
 }

@@ -206,10 +206,23 @@ func TestRun_DoesNotRerunAfterKill(t *testing.T) {
 }
 
 func TestRun_TimeoutStopsCommandAndDescendants(t *testing.T) {
-	c := runOnce(t, newStore(t), "echo >> started; sleep 1000; echo ended", "--timeout", "300ms")
+	t.Parallel()
+	c := runOnce(t, newStore(t), childThatIgnoresSignals, "--timeout", "1s")
 	startRun(t, c)
 	if code := exitCode(t, c); code != 9 {
 		t.Errorf("exit code %d: %s", code, c.Stderr)
+	}
+}
+
+const childThatIgnoresSignals = `(trap '' TERM HUP; echo >> started; sleep 1000); echo ended`
+
+func TestRun_ResultLosesOneLineEnding(t *testing.T) {
+	for written, want := range map[string]string{`a\n`: `"a"`, `a\r\n`: `"a"`, `a\r`: `"a\r"`} {
+		dir := newStore(t)
+		if err := runOnce(t, dir, "printf '"+written+`' > "$PAWL_RESULT"`).Run(); err != nil {
+			t.Fatal(err)
+		}
+		wantExit(t, "sqlite:"+dir+"/pawl.db", "operations --json", 0, want)
 	}
 }
 

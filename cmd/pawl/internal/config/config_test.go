@@ -134,7 +134,8 @@ func TestLoad_FlagsOverrideEnvironmentAndFile(t *testing.T) {
 
 // Paths in the file are relative to its directory, and paths in the environment to the working directory.
 func TestLoad_ResolvesRelativePaths(t *testing.T) {
-	path := write(t, good+"tls_certificate: tls/cert.pem\ntls_key: /key.pem\n")
+	key := filepath.Join(t.TempDir(), "key.pem")
+	path := write(t, good+"tls_certificate: tls/cert.pem\ntls_key: "+key+"\n")
 	c, err := Load(path, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +144,7 @@ func TestLoad_ResolvesRelativePaths(t *testing.T) {
 	for _, p := range []struct{ got, want string }{
 		{c.Store, "sqlite:" + filepath.Join(folder, "pawl.db")},
 		{c.TLSCertificate, filepath.Join(folder, "tls", "cert.pem")},
-		{c.TLSKey, "/key.pem"},
+		{c.TLSKey, key},
 		{c.Credentials["support"].TokenFile, filepath.Join(folder, "support.token")},
 	} {
 		if p.got != p.want {

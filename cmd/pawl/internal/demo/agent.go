@@ -42,7 +42,9 @@ func (a *scriptedAgent) start(ctx context.Context, s *timeline, store, ledger st
 		"--forward-cancel", "--name", "billing", "--idempotent", "create_credit",
 		"--wait", "300ms", "--timeout", "2s", "--", binary, "demo-tools", ledger)
 	// Remove Pawl's variables, so that the demo never uses the user's own store.
-	a.proxy.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") })
+	a.proxy.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(strings.ToUpper(v), "PAWL_")
+	})
 	a.proxy.Stderr = proxyLog{s}
 	out, stdoutErr := a.proxy.StdoutPipe()
 	a.in, err = a.proxy.StdinPipe()

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/program"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
@@ -52,8 +52,11 @@ func (l *link) startProcess(command []string) error {
 	return nil
 }
 
-func (p *process) start(command []string) (err error) {
-	cmd := exec.Command(command[0], command[1:]...)
+func (p *process) start(command []string) error {
+	cmd, err := program.Command(command)
+	if err != nil {
+		return err
+	}
 	cmd.Env = environment()
 	if p.input, err = cmd.StdinPipe(); err != nil {
 		return err

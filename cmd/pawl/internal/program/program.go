@@ -1,5 +1,5 @@
-// Package program checks whether an executable can start, without running it. pawl run calls [Check] first, so that a
-// broken script doesn't use up a single-use grant.
+// Package program starts the commands of pawl run and pawl mcp with exactly their arguments, and stops them along with
+// their descendants. pawl run calls [Check] first, so that a broken script doesn't use up a single-use grant.
 package program
 
 import (

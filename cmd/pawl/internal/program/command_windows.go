@@ -1,0 +1,54 @@
+package program
+
+import (
+	"errors"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/windows"
+)
+
+// Command returns the command that runs args, whose first item names the program. If that program exists but can't
+// receive exactly these arguments, the command's Err is set, and it never starts.
+func Command(args []string) (*exec.Cmd, error) {
+	cmd := exec.Command(args[0], args[1:]...)
+	if cmd.Err != nil {
+		return nil, cmd.Err
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{}
+	path, err := exec.LookPath(cmd.Path) // adds the extension to a path such as .\deploy
+	if err != nil {
+		cmd.Err = err
+		return cmd, nil
+	}
+	cmd.Path = path
+	switch windowsExtension(path) {
+	case ".bat", ".cmd":
+		cmd.Err = useCommandInterpreter(cmd)
+	case ".ps1":
+		cmd.Err = errors.New("a PowerShell script can't start by itself; put powershell -File before its name")
+	}
+	return cmd, nil
+}
+
+// useCommandInterpreter starts cmd.exe explicitly. Windows would start it too, but with arguments that os/exec has
+// quoted for an ordinary program.
+func useCommandInterpreter(cmd *exec.Cmd) error {
+	script, err := filepath.Abs(cmd.Path)
+	if err != nil {
+		return err
+	}
+	isWine := windows.NewLazySystemDLL("ntdll.dll").NewProc("wine_get_version").Find() == nil
+	if isWine && strings.Contains(script+strings.Join(cmd.Args[1:], ""), "%") { // its cmd.exe expands %* twice
+		return errors.New("under Wine, a batch file can't safely receive a percent sign")
+	}
+	system, err := windows.GetSystemDirectory()
+	if err != nil {
+		return err
+	}
+	cmd.Path = filepath.Join(system, "cmd.exe")
+	cmd.SysProcAttr.CmdLine, err = batchCommandLine(script, cmd.Args[1:])
+	return err
+}

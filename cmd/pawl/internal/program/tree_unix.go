@@ -1,0 +1,92 @@
+//go:build unix
+
+package program
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// A Tree is a running command and its descendants.
+//
+// Without a terminal, they get their own process group. With a terminal, they must stay in this process's group to read
+// input, so a Tree looks them up instead. That works only on Linux, and not for a process whose parent has exited.
+type Tree struct {
+	group   int           // zero with a terminal
+	members []*os.Process // with a terminal, the processes that were found so far
+}
+
+// Start starts cmd. Call Close when it has exited.
+func Start(cmd *exec.Cmd) (*Tree, error) {
+	terminal, err := os.Open("/dev/tty")
+	hasTerminal := err == nil
+	if hasTerminal {
+		_ = terminal.Close()
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: !hasTerminal}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	if hasTerminal {
+		return &Tree{members: []*os.Process{cmd.Process}}, nil
+	}
+	return &Tree{group: cmd.Process.Pid}, nil
+}
+
+// Signal sends s to all processes, unless they receive it directly from the terminal.
+func (t *Tree) Signal(s os.Signal) {
+	switch {
+	case t.group != 0:
+		_ = syscall.Kill(-t.group, s.(syscall.Signal))
+	case s != os.Interrupt && s != syscall.SIGHUP && s != syscall.SIGQUIT:
+		t.findDescendants()
+		for _, p := range t.members {
+			_ = p.Signal(s)
+		}
+	}
+}
+
+func (t *Tree) findDescendants() {
+	t.members = slices.DeleteFunc(t.members, func(p *os.Process) bool { return !isRunning(p) }) // IDs are reused
+	for i := 0; i < len(t.members); i++ {
+		for _, id := range childrenOf(t.members[i].Pid) {
+			if slices.ContainsFunc(t.members, func(p *os.Process) bool { return p.Pid == id }) {
+				continue
+			}
+			if child, err := os.FindProcess(id); err == nil {
+				t.members = append(t.members, child)
+			}
+		}
+	}
+}
+
+// childrenOf returns the children that /proc lists. It skips a process that exits meanwhile.
+func childrenOf(parent int) (ids []int) {
+	paths, _ := filepath.Glob("/proc/[0-9]*/status")
+	for _, path := range paths {
+		status, err := os.ReadFile(path)
+		if err != nil || !strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
+			continue
+		}
+		if id, err := strconv.Atoi(filepath.Base(filepath.Dir(path))); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func isRunning(p *os.Process) bool { return p.Signal(syscall.Signal(0)) == nil }
+
+// IsRunning reports whether a process has survived the signals so far.
+func (t *Tree) IsRunning() bool {
+	return t.group != 0 && syscall.Kill(-t.group, 0) == nil || slices.ContainsFunc(t.members, isRunning)
+}
+
+// Close releases the tree, and leaves its processes running.
+func (*Tree) Close() {}

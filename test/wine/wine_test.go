@@ -1,0 +1,213 @@
+package wine
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+// A machine is a Wine prefix, and a directory with pawl.exe, probe.exe, and a store.
+type machine struct {
+	*testing.T
+	dir string
+}
+
+func newMachine(t *testing.T) machine {
+	if _, err := exec.LookPath("wine"); err != nil || !needtest.Long() {
+		t.Skip("make long runs this test if Wine is installed")
+	}
+	m := machine{T: t, dir: t.TempDir()}
+	prefix := t.TempDir()
+	for name, value := range map[string]string{
+		"WINEPREFIX": prefix, "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe=", "WINEDEBUG": "-all",
+		"LANG": "C.UTF-8", "GOOS": "windows", "PAWL_STORE": "sqlite:pawl.db", "PAWL_NO_DESKTOP": "1",
+	} {
+		t.Setenv(name, value)
+	}
+	run := func(name string, args ...string) {
+		c := exec.CommandContext(context.WithoutCancel(t.Context()), name, args...)
+		if !strings.HasPrefix(name, "wine") { // Wine's services would keep a pipe open
+			c.Stderr = t.Output()
+		}
+		if err := c.Run(); err != nil {
+			t.Fatalf("%s: %v", c, err)
+		}
+	}
+	run("wineserver", "--persistent")
+	t.Cleanup(func() { run("wineserver", "--kill") })
+	run("wineboot", "--init")
+	run("wine", "winecfg", "-v", "win10")
+	library := filepath.Join(prefix, "drive_c", "windows", "system32", "bcryptprimitives.dll")
+	if _, err := os.Stat(library); err != nil {
+		needtest.Programs(t, "x86_64-w64-mingw32-gcc")
+		run("x86_64-w64-mingw32-gcc", "-shared", "-o", library, "testdata/prng.c", "-ladvapi32")
+	}
+	run("go", "build", "-o", m.dir, "../../cmd/pawl", "./testdata/probe")
+	m.write("launch (1).cmd", `@"%~dp0probe.exe" %*`) // like npx
+	m.pawl(0, "migrate")
+	return m
+}
+
+const launcher = `.\launch (1)`
+
+func (m machine) write(name, line string) {
+	if err := os.WriteFile(filepath.Join(m.dir, name), []byte(line+"\r\n"), 0o600); err != nil {
+		m.Fatal(err)
+	}
+}
+
+func (m machine) command(args ...string) *exec.Cmd {
+	c := exec.CommandContext(m.Context(), "wine", args...)
+	c.Dir = m.dir
+	return c
+}
+
+// pawl returns the command's output once every process that has inherited it has exited.
+func (m machine) pawl(wantCode int, args ...string) string {
+	m.Helper()
+	c := m.command(append([]string{"pawl.exe"}, args...)...)
+	out, err := c.CombinedOutput()
+	if c.ProcessState.ExitCode() != wantCode {
+		m.Errorf("pawl %q: %v, want the exit code %d:\n%s", args, err, wantCode, out)
+	}
+	return string(out)
+}
+
+func (m machine) run(wantCode int, key string, args ...string) string {
+	m.Helper()
+	return m.pawl(wantCode, append([]string{"run", "--key", key, "--for", "ci", "--kind", "k"}, args...)...)
+}
+
+// takeProbe returns what probe.exe has received since the last call.
+func (m machine) takeProbe() (received struct{ Args, Env []string }) {
+	path := filepath.Join(m.dir, "probe.json")
+	text, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return received
+	}
+	if err := errors.Join(err, json.Unmarshal(text, &received), os.Remove(path)); err != nil {
+		m.Fatal(err)
+	}
+	return received
+}
+
+func (m machine) wantArgs(want ...string) {
+	m.Helper()
+	if got := m.takeProbe().Args; !slices.Equal(got, want) {
+		m.Errorf("the program received %q, want %q", got, want)
+	}
+}
+
+func (m machine) wantText(text, part string) {
+	m.Helper()
+	if !strings.Contains(text, part) {
+		m.Errorf("%q is missing in:\n%s", part, text)
+	}
+}
+
+func TestWindowsBuild(t *testing.T) {
+	dir := newMachine(t).dir
+	for name, test := range map[string]func(machine){
+		"demo":      func(m machine) { m.pawl(0, "demo") },
+		"one key":   checkOneRunPerKey,
+		"arguments": checkArguments,
+		"timeout":   checkTimeout,
+		"variables": checkVariables,
+		"mcp":       checkProxy,
+		"paths":     checkPaths,
+	} {
+		t.Run(name, func(t *testing.T) { test(machine{T: t, dir: dir}) })
+	}
+}
+
+func checkOneRunPerKey(m machine) {
+	m.write("credit.cmd", "@probe.exe credit\r\n"+`@>"%PAWL_RESULT%" echo cr_1`)
+	m.run(0, "twice", `.\credit.cmd`)
+	m.wantArgs("credit")
+	m.run(0, "twice", `.\credit.cmd`)
+	m.wantArgs()
+	m.wantText(m.pawl(0, "operations", "--json"), `"cr_1"`)
+	m.write("decline.cmd", "@exit /b 119")
+	m.wantText(m.run(10, "declined", `.\decline.cmd`), "failed")
+}
+
+func checkArguments(m machine) {
+	for _, unsafe := range []string{`"&echo"`, "a\nb", `a"`, "%OS%"} {
+		m.wantText(m.run(2, "argument-0", launcher, unsafe), "didn't use the grant or key")
+	}
+	for i, arg := range []string{
+		"a&echo", "a|b", "<in>out", "^", "(a b)", "", `C:\my dir\`, "a=1,b;c", "!OS!", `{"a":["b"]}`, "é€",
+	} {
+		m.run(0, fmt.Sprint("argument-", i), launcher, arg, "last")
+		m.wantArgs(arg, "last")
+	}
+}
+
+func checkTimeout(m machine) {
+	m.run(9, "slow", "--timeout", "5s", launcher, "hang") // returns only if the probe is stopped too
+	m.wantArgs("hang")
+
+	m.write("daemon.cmd", "@start /b probe.exe hang")
+	start := m.command("pawl.exe", "run", "--key", "daemon", "--for", "ci", "--kind", "k", `.\daemon.cmd`)
+	if err := start.Run(); err != nil {
+		m.Fatal(err)
+	}
+	if out, err := m.command("taskkill", "/f", "/im", "probe.exe").CombinedOutput(); err != nil {
+		m.Errorf("a successful command's process didn't keep running: %v: %s", err, out)
+	}
+	_ = os.Remove(filepath.Join(m.dir, "probe.json")) // the probe may not have written it
+}
+
+func checkVariables(m machine) {
+	m.Setenv("pawl_detail_target", "production")
+	m.run(0, "variables", "--details", `{"Version":1,"version":2,"app":"shop"}`, launcher, "x")
+	details := slices.DeleteFunc(m.takeProbe().Env, func(v string) bool {
+		return !strings.HasPrefix(strings.ToUpper(v), "PAWL_DETAIL_")
+	})
+	if !slices.Equal(details, []string{"PAWL_DETAIL_app=shop"}) {
+		m.Errorf("the program received %q", details)
+	}
+}
+
+func checkProxy(m machine) {
+	m.wantText(m.pawl(2, "mcp", "--", launcher, `"&echo"`), "argument 1")
+	const url = "postgres://h/db?a=1&b=2"
+	c := m.command("pawl.exe", "mcp", "--", launcher, "serve", url)
+	c.Stderr = m.Output()
+	input, err := c.StdinPipe()
+	if err != nil {
+		m.Fatal(err)
+	}
+	output, err := c.StdoutPipe()
+	if err != nil {
+		m.Fatal(err)
+	}
+	if err := c.Start(); err != nil {
+		m.Fatal(err)
+	}
+	fmt.Fprintln(input, `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`)
+	response, err := bufio.NewReader(output).ReadString('\n')
+	if err := errors.Join(err, input.Close(), c.Wait()); err != nil {
+		m.Error(err)
+	}
+	m.wantText(response, "probed")
+	m.wantArgs("serve", url)
+}
+
+func checkPaths(m machine) {
+	m.pawl(0, "migrate", "--store", `sqlite:\\?\C:\pawl.db`)
+	m.pawl(0, "operations", "--store", `sqlite:C:\pawl.db`)
+	m.wantText(m.pawl(78, "operations", "--store", "sqlite:///C:/pawl.db"), "start with its drive")
+	m.write("deploy.ps1", "exit")
+	m.wantText(m.run(2, "script", `.\deploy.ps1`), "powershell -File")
+}
