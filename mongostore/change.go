@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -105,4 +106,45 @@ func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.De
 		}
 		return changed, cmp.Or[error](err, callerError{decideErr})
 	})
+}
+
+// Erase implements [driver.Store]. It removes the details, caller, result, and reasons of a settled operation,
+// and deletes its grant and approval request. The operation's ID remains used.
+func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
+	return s.do(ctx, func(ctx context.Context) error {
+		for {
+			if done, err := s.tryErase(ctx, id, hashes); done || err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// tryErase makes one attempt. It returns false if the row has changed since it was read.
+func (s *Store) tryErase(ctx context.Context, id driver.OperationID, hashes []byte) (done bool, _ error) {
+	r, err := s.readRow(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	v, err := s.viewFor(ctx, r)
+	o := r.Operation
+	switch {
+	case err != nil:
+		return false, err
+	case o == nil:
+		return false, notFound(id)
+	case !o.Status.Settled():
+		return false, driver.Errorf(driver.ErrRefused,
+			"operation %s is %s; erase it when it has a final outcome", id, o.Status)
+	case o.Erased != nil:
+		return true, nil
+	}
+	entry := rules.ErasureEntry(ctx, s.identity, *o)
+	o.Use, o.Intent.Details, o.Caller, o.Result, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{},
+		o.Result[:0], "", hashes
+	r.Grant, r.Request = nil, nil
+	for i := range r.Entries {
+		r.Entries[i].Reason = ""
+	}
+	return s.writeAudited(ctx, v, entry, func(ctx context.Context) (bool, error) { return s.swapRow(ctx, r, v) })
 }

@@ -121,27 +121,10 @@ func (v view) atStage(stage driver.Stage) bson.D {
 	return doc("stage", stage, "stageuntil", doc("$gt", v.now), "request.epoch", v.Epoch.Number) // [Q8]
 }
 
-// Scan implements [driver.Scanner]. It returns summaries of operations or grants, newest first.
-func (s *Store) Scan(ctx context.Context, q driver.Scan) ([]driver.Brief, error) {
-	if _, err := q.Start(); err != nil {
-		return nil, err
-	}
-	by, filter := createdAt, operationFilter(q.Kinds, q.Tenants, q.Issuers)
-	switch q.Of {
-	case driver.UnsettledOperations:
-		filter = append(filter, unsettled()...)
-	case driver.MarkedOperations:
-		filter = append(filter, marked()...)
-	case driver.AllGrants:
-		by, filter = issuedAt, append(grantFilter(q.Kinds, q.Tenants), matchAny("grant.use.issuer", q.Issuers)...)
-	}
-	l := listQuery{sortField: by, cursor: q.Cursor, limit: q.Limit, filter: func(view) bson.D { return filter }}
-	return list(ctx, s, l, func(r *row, _ view) driver.Brief {
-		if q.Of != driver.AllGrants {
-			return r.Operation.Brief()
-		}
-		b := r.Grant.Brief()
-		b.Used = r.Operation != nil
-		return b
+// Entries implements [driver.Store]. It returns an operation's log, oldest entry first.
+func (s *Store) Entries(ctx context.Context, id driver.OperationID) ([]driver.Entry, error) {
+	return callWithView(ctx, s, func(ctx context.Context, _ view) ([]driver.Entry, error) {
+		r, err := s.readRow(ctx, id)
+		return r.Entries, err
 	})
 }

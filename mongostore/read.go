@@ -118,14 +118,6 @@ func (s *Store) find(ctx context.Context, id driver.OperationID) (k driver.Known
 	return k, err
 }
 
-// Entries implements [driver.Store]. It returns an operation's log, oldest entry first.
-func (s *Store) Entries(ctx context.Context, id driver.OperationID) ([]driver.Entry, error) {
-	return callWithView(ctx, s, func(ctx context.Context, _ view) ([]driver.Entry, error) {
-		r, err := s.readRow(ctx, id)
-		return r.Entries, err
-	})
-}
-
 // countWithAge returns the number of rows that match filter, and the age of the earliest time in their field.
 func (s *Store) countWithAge(
 	ctx context.Context, concern string, v view, field string, filter bson.D,

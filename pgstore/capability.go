@@ -27,19 +27,19 @@ type capability struct {
 	ruleVersion int    // schema version from which every instance needs the tables; 0 if there is no rule
 }
 
-//go:embed capabilities/notices.sql
+//go:embed capabilities/notifications.sql
 var noticesSchema string
 
 //go:embed capabilities/approvals.sql
 var approvalsSchema string
 
-//go:embed capabilities/counts.sql
+//go:embed capabilities/quota.sql
 var countsSchema string
 
-//go:embed capabilities/admin_log.sql
+//go:embed capabilities/audit_log.sql
 var adminLogSchema string
 
-//go:embed capabilities/retentions.sql
+//go:embed capabilities/retention.sql
 var retentionsSchema string
 
 // The names of the capabilities, and the schema versions of their rules. "Notices" are notifications, and

@@ -26,7 +26,7 @@ type capability struct {
 	ruleVersion int    // the schema version that enables its rule; 0 if it has no rule
 }
 
-//go:embed capabilities/notices.sql
+//go:embed capabilities/notifications.sql
 var notificationsSchema string
 
 func notificationsCapability() capability {
@@ -47,7 +47,7 @@ func approvalsCapability() capability {
 	}
 }
 
-//go:embed capabilities/counts.sql
+//go:embed capabilities/quota.sql
 var quotasSchema string
 
 const quotasVersion = 3
@@ -58,14 +58,14 @@ func quotasCapability() capability {
 	}
 }
 
-//go:embed capabilities/admin_log.sql
+//go:embed capabilities/audit_log.sql
 var adminLogSchema string
 
 func adminLogCapability() capability {
 	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: adminLogSchema}
 }
 
-//go:embed capabilities/retentions.sql
+//go:embed capabilities/retention.sql
 var retentionsSchema string
 
 func retentionsCapability() capability {

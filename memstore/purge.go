@@ -8,39 +8,6 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Erase removes a settled operation's caller, details, result, and reasons, along with its grant or key and its
-// approval request. It stores hashes instead, so that retries are still recognized. It implements [driver.Store].
-//
-// It returns ErrNotFound if the operation doesn't exist, and ErrRefused if it has no final outcome.
-func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
-	now, err := s.lock(ctx, driver.ErrUnavailable)
-	if err != nil {
-		return err
-	}
-	defer s.mu.Unlock()
-	o := s.copyOperation(id)
-	switch {
-	case o == nil:
-		return driver.Errorf(driver.ErrNotFound, "operation %s doesn't exist", id)
-	case !o.Status.Settled():
-		return driver.Errorf(driver.ErrRefused,
-			"operation %s is %s; erase it when it has a final outcome", id, o.Status)
-	case o.Erased != nil:
-		return nil // keep the original hashes; hashes of the emptied fields would match no retry
-	}
-	s.appendAuditEntry(rules.ErasureEntry(ctx, s.identity, *o), now)
-	o.Use, o.Intent.Details, o.Caller, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{}, "", hashes
-	if o.Result != nil {
-		o.Result = []byte{}
-	}
-	r := s.rows[id]
-	r.operation, r.grant, r.request = cloneOperation(*o), nil, nil
-	for i := range r.entries {
-		r.entries[i].Reason = ""
-	}
-	return nil
-}
-
 // Purge deletes up to limit operations, unused grants, and approval requests whose retention period has passed, and any
 // expired audit log entries. With a limit of 0, it only reports whether a purge is due. It implements [driver.Store].
 func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error) {
@@ -110,41 +77,4 @@ func (s *Store) purgeAt(r *row) (time.Time, bool) {
 		return unusableAt, true
 	}
 	return retainedUntil, true
-}
-
-// Check returns the numbers and ages of unsettled operations, and a warning that the store isn't durable. It implements
-// [driver.Store].
-func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
-	now, err := s.lock(ctx, driver.ErrUnavailable)
-	if err != nil {
-		return driver.Facts{}, err
-	}
-	defer s.mu.Unlock()
-	facts := driver.Facts{
-		Guarantee: "only this process shares the store, and when it ends, every used grant can be used again",
-		Warnings:  []string{"the store is in memory; use another one if a grant must stay used after a restart"},
-	}
-	for _, r := range s.rows {
-		o := r.operation
-		if o == nil || o.Status.Settled() {
-			continue
-		}
-		facts.Unsettled++
-		facts.Oldest = max(facts.Oldest, now.Sub(o.CreatedAt))
-		if !o.Status.Open() {
-			facts.Waiting++
-			facts.OldestWaiting = max(facts.OldestWaiting, now.Sub(o.CreatedAt))
-			continue
-		}
-		facts.OldestOpen = max(facts.OldestOpen, now.Sub(o.CreatedAt))
-		if rules.AwaitsProvider(o.Reason) {
-			facts.OldestPending = max(facts.OldestPending, now.Sub(o.CreatedAt))
-		} else {
-			facts.OldestNotPending = max(facts.OldestNotPending, now.Sub(o.CreatedAt))
-		}
-		if rules.IsStalled(o.Status, o.RecoverAt, now, s.identity.Timings) {
-			facts.Stalled++
-		}
-	}
-	return facts, nil
 }

@@ -2,10 +2,10 @@ package memstore
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // Find returns a snapshot of the operation, the grant, and the approval request under id. Those that don't exist are
@@ -104,73 +104,35 @@ func (s *Store) Report(ctx context.Context, r driver.Report) (bool, error) {
 	return true, nil
 }
 
-// Entries returns an operation's log, oldest first. It implements [driver.Store].
-func (s *Store) Entries(ctx context.Context, id driver.OperationID) ([]driver.Entry, error) {
-	if _, err := s.lock(ctx, driver.ErrUnavailable); err != nil {
-		return nil, err
-	}
-	defer s.mu.Unlock()
-	if r := s.rows[id]; r != nil {
-		return slices.Clone(r.entries), nil
-	}
-	return nil, nil
-}
-
-// Operations returns one page of the operations that match f, newest first. It implements [driver.Store].
-func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[driver.Operation], error) {
-	var none driver.Page[driver.Operation]
-	after, err := driver.ParseCursor(f.Cursor)
-	if err != nil {
-		return none, err
-	}
+// Erase removes a settled operation's caller, details, result, and reasons, along with its grant or key and its
+// approval request. It stores hashes instead, so that retries are still recognized. It implements [driver.Store].
+//
+// It returns ErrNotFound if the operation doesn't exist, and ErrRefused if it has no final outcome.
+func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte) error {
 	now, err := s.lock(ctx, driver.ErrUnavailable)
 	if err != nil {
-		return none, err
+		return err
 	}
 	defer s.mu.Unlock()
-	among := s.rows
-	if f.StalledFor != 0 {
-		among = s.open
+	o := s.copyOperation(id)
+	switch {
+	case o == nil:
+		return driver.Errorf(driver.ErrNotFound, "operation %s doesn't exist", id)
+	case !o.Status.Settled():
+		return driver.Errorf(driver.ErrRefused,
+			"operation %s is %s; erase it when it has a final outcome", id, o.Status)
+	case o.Erased != nil:
+		return nil // keep the original hashes; hashes of the emptied fields would match no retry
 	}
-	found := findOperations(among, func(o *driver.Operation) bool {
-		return isSelected(f.Statuses, o.Status) && isSelected(f.Kinds, o.Intent.Kind) &&
-			isSelected(f.Tenants, o.Caller.Tenant) && isSelected(f.Issuers, o.Use.Issuer) &&
-			(f.StalledFor == 0 || now.Sub(o.RecoverAt) >= f.StalledFor) &&
-			(f.Cursor == "" || newestFirst(after, positionOf(*o)) < 0)
-	}, func(a, b *driver.Operation) int { return newestFirst(positionOf(*a), positionOf(*b)) })
-	var rows []driver.Operation
-	for _, o := range found {
-		rows = append(rows, *cloneOperation(*o))
+	s.appendAuditEntry(rules.ErasureEntry(ctx, s.identity, *o), now)
+	o.Use, o.Intent.Details, o.Caller, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{}, "", hashes
+	if o.Result != nil {
+		o.Result = []byte{}
 	}
-	return driver.PageOf(rows, f.Limit, positionOf), nil
-}
-
-func positionOf(o driver.Operation) driver.Position {
-	return driver.Position{At: o.CreatedAt, ID: o.ID}
-}
-
-// Grants returns one page of the grants that match f, newest first. It implements [driver.Store].
-func (s *Store) Grants(ctx context.Context, f driver.GrantFilter) (driver.Page[driver.Known], error) {
-	var none driver.Page[driver.Known]
-	after, err := driver.ParseCursor(f.Cursor)
-	if err != nil {
-		return none, err
+	r := s.rows[id]
+	r.operation, r.grant, r.request = cloneOperation(*o), nil, nil
+	for i := range r.entries {
+		r.entries[i].Reason = ""
 	}
-	now, err := s.lock(ctx, driver.ErrUnavailable)
-	if err != nil {
-		return none, err
-	}
-	defer s.mu.Unlock()
-	position := func(k driver.Known) driver.Position { return driver.Position{At: k.Grant.IssuedAt, ID: k.Grant.ID} }
-	var rows []driver.Known
-	for id, r := range s.rows {
-		if g := r.grant; g != nil && isSelected(f.Tenants, g.For.Tenant) && isSelected(f.Kinds, g.Intent.Kind) {
-			if k := s.snapshot(id, now); f.Cursor == "" || newestFirst(after, position(k)) < 0 {
-				k.Request = nil // no store lists requests with its grants
-				rows = append(rows, k)
-			}
-		}
-	}
-	slices.SortFunc(rows, func(a, b driver.Known) int { return newestFirst(position(a), position(b)) })
-	return driver.PageOf(rows, f.Limit, position), nil
+	return nil
 }
