@@ -96,7 +96,7 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (driver.Pa
 // RequestNotices returns up to limit approval requests whose notification is due, earliest first. If failed is
 // true, it returns those whose notification has failed instead. It implements [driver.Approver].
 func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
-	q := query{name: "request_notices", args: []any{failed, limit}}
+	q := query{name: "request_notifications", args: []any{failed, limit}}
 	if failed {
 		q.workload = workloadList
 	}

@@ -13,11 +13,11 @@ import (
 )
 
 // TestGroupStaysWithinStatementLimit: a group with each kind of write has no more statements than
-// find_notices.sql waits for. Otherwise, an operation could appear behind the search, and get no notice.
+// find_notifications.sql waits for. Otherwise, an operation could appear behind the search, and get no notice.
 func TestGroupStaysWithinStatementLimit(t *testing.T) {
 	g := startGrouping(t)
-	if !strings.Contains(g.s.sql["find_notices"], fmt.Sprintf("(%d * m.admission_bound", maxStatementsPerBatch)) {
-		t.Errorf("find_notices.sql doesn't count on %d statements; released instances do", maxStatementsPerBatch)
+	if !strings.Contains(g.s.sql["find_notifications"], fmt.Sprintf("(%d * m.admission_bound", maxStatementsPerBatch)) {
+		t.Errorf("find_notifications.sql doesn't count on %d statements; released instances do", maxStatementsPerBatch)
 	}
 	// A new store refuses signed grants at first.
 	g.exec(t, "UPDATE @@.meta SET epoch_since = now() - interval '1 hour'")

@@ -96,7 +96,7 @@ func (s *Store) runChangeBatch(ctx context.Context, sess session, batch []*rowRe
 		return err
 	}
 	sess = s.withNames(sess, s.changeWriteSQL()...)
-	if err := sess.sendBinary(ctx, sess.begin, []statement{newArrayStatement(s.sql["lock_group"], batch)}); err != nil {
+	if err := sess.sendBinary(ctx, sess.begin, []statement{newArrayStatement(s.sql["lock_batch"], batch)}); err != nil {
 		return err
 	}
 	// Every row sets now, so it is still zero if no operation was found.

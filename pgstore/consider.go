@@ -79,7 +79,7 @@ func (s *Store) considerWithLock(ctx context.Context, id driver.OperationID, dec
 func (s *Store) runConsiderTx(
 	ctx context.Context, sess session, id driver.OperationID, decide func(driver.Known) driver.Step,
 ) (none driver.Known, err error) {
-	writeSQL := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_asker"], s.sql["waiting_of_asker"]}
+	writeSQL := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_requester"], s.sql["pending_of_requester"]}
 	if err := sess.prepareWrites(ctx, writeSQL); err != nil {
 		return none, err
 	}
@@ -130,7 +130,7 @@ func (s *Store) countPendingStatements(next driver.Step, pending *int) []stateme
 	}
 	return []statement{
 		s.lockRequesters(by),
-		s.binaryStatement("waiting_of_asker", count,
+		s.binaryStatement("pending_of_requester", count,
 			(*[16]byte)(&q.ID), by.IdentityProvider, by.Tenant, by.Principal, q.Intent.Kind, int64(next.MaxWaiting)),
 	}
 }
@@ -143,7 +143,7 @@ func (s *Store) lockRequesters(callers ...driver.Caller) statement {
 		names = append(names, c.Tenant+" "+c.Principal)
 	}
 	slices.Sort(names) // a fixed order prevents deadlocks
-	return s.binaryStatement("lock_asker", nil, slices.Compact(names))
+	return s.binaryStatement("lock_requester", nil, slices.Compact(names))
 }
 
 // stepStatements returns the statements that write a step. After they have run, *missing is the number of rows

@@ -30,7 +30,7 @@ type considerCall struct {
 
 // runConsiderBatch runs a batch of Consider calls, whose IDs must be distinct and sorted.
 func (s *Store) runConsiderBatch(ctx context.Context, sess session, batch []*rowRequest) error {
-	secondTrip := []string{s.sql["lock_asker"], s.sql["swap_request"+formOne], s.sql["swap_request"+formMany]}
+	secondTrip := []string{s.sql["lock_requester"], s.sql["swap_request"+formOne], s.sql["swap_request"+formMany]}
 	if err := sess.prepareWrites(ctx, secondTrip); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (s *Store) TakeNotices(
 			return taken, err
 		}
 		// A search is expensive, so let it find enough events for several calls.
-		found, err := s.countWrittenRows(ctx, "find_notices", events, 10*limit)
+		found, err := s.countWrittenRows(ctx, "find_notifications", events, 10*limit)
 		if err != nil || found+postponed == 0 {
 			return nil, err
 		}
@@ -50,7 +50,7 @@ func (s *Store) claimDueNotices(
 				taken = append(taken, n)
 			}
 			stmts = append(stmts, statement{
-				sql:  s.sql["update_notice"],
+				sql:  s.sql["update_notification"],
 				args: []any{[16]byte(n.Operation.ID), n.Event, before, n.Attempts, n.Problem, pause},
 			})
 		}
@@ -68,7 +68,7 @@ func (s *Store) lockNotices(
 	events []string, due bool, limit int,
 ) (lock statement, found *[]driver.Notice, now *time.Time) {
 	found, now = &[]driver.Notice{}, &time.Time{}
-	return statement{sql: s.sql["lock_notices"], args: []any{events, due, limit}, scanRow: scanColumns(func(c columns) {
+	return statement{sql: s.sql["lock_notifications"], args: []any{events, due, limit}, scanRow: scanColumns(func(c columns) {
 		*now = c.time()
 		*found = append(*found, driver.Notice{
 			Event:     c.text(),
@@ -94,13 +94,13 @@ func (s *Store) countWrittenRows(ctx context.Context, name string, args ...any) 
 // the meantime, nothing is written. AnswerNotice implements [driver.Notifier].
 func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem string, pause time.Duration) error {
 	key := []any{[16]byte(n.Operation.ID), n.Event, n.Attempts}
-	write := statement{sql: s.sql["update_notice"], args: append(key, n.Attempts, problem, pause)}
+	write := statement{sql: s.sql["update_notification"], args: append(key, n.Attempts, problem, pause)}
 	if problem == "" {
 		write.args[5] = nil // a NULL due time marks it as accepted
 	}
 	// The search's cursor is past this operation, so the row isn't needed to prevent a duplicate.
 	if problem == "" && n.Event == driver.EventSettled {
-		write = statement{sql: s.sql["delete_notice"], args: key}
+		write = statement{sql: s.sql["delete_notification"], args: key}
 	}
 	_, err := withSession(ctx, s, driver.ErrUnavailable, func(ctx context.Context, sess session) (any, error) {
 		return nil, sess.run(ctx, write)
@@ -129,7 +129,7 @@ func (s *Store) RetryNotices(ctx context.Context) (int, error) {
 	if err := s.requireCapability(ctx, capNotices); err != nil {
 		return 0, err
 	}
-	return s.countWrittenRows(ctx, "retry_notices")
+	return s.countWrittenRows(ctx, "retry_notifications")
 }
 
 var _ driver.Pacer = (*Store)(nil)
@@ -154,7 +154,7 @@ func (s *Store) compareAndSwapPace(ctx context.Context, receiver string, decide 
 		state string
 	}
 	for {
-		find := query{name: "find_pace", args: []any{receiver}}
+		find := query{name: "find_rate_limit", args: []any{receiver}}
 		rows, err := queryRows(ctx, s, find, func(c columns) reading { return reading{now: c.time(), state: c.text()} })
 		if err != nil {
 			return err
@@ -166,7 +166,7 @@ func (s *Store) compareAndSwapPace(ctx context.Context, receiver string, decide 
 		if next == rows[0].state {
 			return nil
 		}
-		written, err := s.countWrittenRows(ctx, "put_pace", receiver, rows[0].state, next)
+		written, err := s.countWrittenRows(ctx, "put_rate_limit", receiver, rows[0].state, next)
 		if err != nil || written > 0 {
 			return err
 		}

@@ -58,11 +58,11 @@ func (s *Store) takeQuotaSlot(ctx context.Context, p driver.Place) (bool, error)
 	return withSession(ctx, s, driver.ErrUnavailable, func(ctx context.Context, sess session) (bool, error) {
 		counting, taken := false, false
 		take := statement{
-			sql:     s.sql["take_place"],
+			sql:     s.sql["take_quota_slot"],
 			args:    []any{p.Count[:], [16]byte(p.ID), p.Most, p.Period, rules.SamePlaceWithin, countsVersion},
 			scanRow: scanColumns(func(c columns) { counting, taken = true, c.number() > 0 }),
 		}
-		err := sess.run(ctx, statement{sql: s.sql["lock_count"], args: []any{p.Count[:]}}, take)
+		err := sess.run(ctx, statement{sql: s.sql["lock_quota"], args: []any{p.Count[:]}}, take)
 		if err != nil || counting {
 			return taken, err
 		}

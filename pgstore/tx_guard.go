@@ -39,9 +39,9 @@ const (
 
 // newUserTxSQL builds the SQL for user transactions. user is the settings for the user's function.
 //
-// A session is shared if a pooler, a login trigger, or AfterConnect can give it settings of its own. given
+// A session is shared if a pooler, a login trigger, or AfterConnect can give it settings of its own. preset
 // names those that the server lists, and others names the settings that any role can change.
-func (s *Store) newUserTxSQL(user []setting, shared bool, given, others []string) userTxSQL {
+func (s *Store) newUserTxSQL(user []setting, shared bool, preset, others []string) userTxSQL {
 	user = slices.DeleteFunc(slices.Clone(user), func(u setting) bool {
 		return slices.ContainsFunc(s.settings, func(p setting) bool { return p.name == u.name && p.value == u.value })
 	})
@@ -54,20 +54,20 @@ func (s *Store) newUserTxSQL(user []setting, shared bool, given, others []string
 	// the function's settings nor Pawl's.
 	if shared {
 		for _, p := range s.settings {
-			if !slices.Contains(given, p.name) && (p.use != useVerifyOnly || p.name == readOnlySetting) {
-				given = append(given, p.name)
+			if !slices.Contains(preset, p.name) && (p.use != useVerifyOnly || p.name == readOnlySetting) {
+				preset = append(preset, p.name)
 			}
 		}
-		given = append([]string{"session_authorization", "role"}, given...)
-		others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(given, name) })
-		names := "pg_catalog.unnest(" + quoteLiteral("{"+strings.Join(slices.Concat(given, others), ",")+"}") +
+		preset = append([]string{"session_authorization", "role"}, preset...)
+		others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(preset, name) })
+		names := "pg_catalog.unnest(" + quoteLiteral("{"+strings.Join(slices.Concat(preset, others), ",")+"}") +
 			"::pg_catalog.text[])"
 		l.save = "SELECT ARRAY(SELECT pg_catalog.current_setting(" + names + ", true))"
 		// Reset each changed setting to its default, and set the saved value only if that differs, so that the
 		// session keeps following the server's configuration where it can. The settings in others are only
 		// reset, because a reload of the configuration may be what changed them.
 		l.restore = "SELECT pg_catalog.count(CASE WHEN pg_catalog.set_config(name, NULL, false)" +
-			" OPERATOR(pg_catalog.<>) value AND n OPERATOR(pg_catalog.<=) " + strconv.Itoa(len(given)) +
+			" OPERATOR(pg_catalog.<>) value AND n OPERATOR(pg_catalog.<=) " + strconv.Itoa(len(preset)) +
 			" THEN pg_catalog.set_config(name, value, false) END)" +
 			" FROM ROWS FROM (" + names +
 			", pg_catalog.unnest($1::pg_catalog.text[])) WITH ORDINALITY AS saved (name, value, n)" +

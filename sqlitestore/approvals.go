@@ -136,7 +136,7 @@ func (t *txn) hasTooManyPending(step driver.Step) (bool, error) {
 			waiting++
 		}
 	}
-	err := t.forEach("list_asked", count, micros(t.now), t.epoch.Number, q.ID[:],
+	err := t.forEach("list_pending_of_requester", count, micros(t.now), t.epoch.Number, q.ID[:],
 		q.For.IdentityProvider, q.For.Tenant, q.For.Principal, q.Intent.Kind, int64(step.MaxWaiting))
 	return waiting >= step.MaxWaiting, err
 }

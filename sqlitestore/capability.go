@@ -31,7 +31,7 @@ var notificationsSchema string
 
 func notificationsCapability() capability {
 	return capability{
-		name: "notices", tables: []string{"pawl_notices"}, schema: notificationsSchema, purge: "purge_notices",
+		name: "notices", tables: []string{"pawl_notices"}, schema: notificationsSchema, purge: "purge_notifications",
 	}
 }
 

@@ -40,7 +40,7 @@ func (t *txn) leaseNotifications(events []string, limit int, lease time.Duration
 		}
 		n := &taken[i]
 		n.DueAt = t.now.Add(lease)
-		_, err = t.write("update_notice",
+		_, err = t.write("update_notification",
 			n.Operation.ID[:], n.Event, int64(n.Attempts), int64(n.Attempts+1), n.Problem, micros(n.DueAt))
 		n.Attempts++
 	}
@@ -56,17 +56,17 @@ func (t *txn) createNotifications(events []string, limit int) (found int64, err 
 		err = t.forEach("next_settled", func(r *row) { until = r.value() }, micros(t.now), int64(limit))
 	}
 	if err == nil {
-		found, err = t.write("find_notices", micros(t.now), jsonList(events), until)
+		found, err = t.write("find_notifications", micros(t.now), jsonList(events), until)
 	}
 	if err == nil && until != nil {
-		_, err = t.write("move_notices", until)
+		_, err = t.write("move_notifications", until)
 	}
 	return found, err
 }
 
 // listNotifications returns the undelivered notifications that are due by a time, earliest first.
 func (t *txn) listNotifications(events any, due int64, limit int) (found []driver.Notice, err error) {
-	err = t.forEach("list_notices", func(r *row) {
+	err = t.forEach("list_notifications", func(r *row) {
 		found = append(found, driver.Notice{
 			Event:     r.text(),
 			Attempts:  int(r.int()),
@@ -88,11 +88,11 @@ func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem strin
 		key := []any{n.Operation.ID[:], n.Event, int64(n.Attempts)}
 		switch {
 		case problem != "":
-			return t.write("update_notice", append(key, int64(n.Attempts), problem, micros(t.now.Add(pause)))...)
+			return t.write("update_notification", append(key, int64(n.Attempts), problem, micros(t.now.Add(pause)))...)
 		case n.Event == driver.EventSettled: // the cursor has passed it, so it won't be created again
-			return t.write("delete_notice", key...)
+			return t.write("delete_notification", key...)
 		}
-		return t.write("update_notice", append(key, int64(n.Attempts), "", nil)...)
+		return t.write("update_notification", append(key, int64(n.Attempts), "", nil)...)
 	})
 	return err
 }
@@ -116,7 +116,7 @@ func (s *Store) RetryNotices(ctx context.Context) (int, error) {
 		if err := t.requireCapability(notificationsCapability()); err != nil {
 			return 0, err
 		}
-		return t.write("retry_notices", micros(t.now))
+		return t.write("retry_notifications", micros(t.now))
 	})
 	return int(n), err
 }
@@ -131,14 +131,14 @@ func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(str
 			return err
 		}
 		state := ""
-		if err := t.forEach("find_pace", func(r *row) { state = r.text() }, receiver); err != nil {
+		if err := t.forEach("find_rate_limit", func(r *row) { state = r.text() }, receiver); err != nil {
 			return err
 		}
 		next := decide(state, t.now)
 		if next == state {
 			return nil
 		}
-		_, err := t.write("put_pace", receiver, next)
+		_, err := t.write("put_rate_limit", receiver, next)
 		return err
 	})
 }

@@ -56,15 +56,15 @@ func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
 // takeQuotaSlot deletes the quota's expired slots. It then renews the slot that this request took recently, if
 // it is a retry, or else takes a new slot if one is available.
 func (t *txn) takeQuotaSlot(p driver.Place) (bool, error) {
-	if _, err := t.write("free_places", p.Count[:], micros(t.now.Add(-p.Period))); err != nil {
+	if _, err := t.write("delete_quota_slots", p.Count[:], micros(t.now.Add(-p.Period))); err != nil {
 		return false, err
 	}
-	renewed, err := t.write("renew_place",
+	renewed, err := t.write("renew_quota_slot",
 		p.Count[:], p.ID[:], micros(t.now), micros(t.now.Add(-rules.SamePlaceWithin)))
 	if err != nil || renewed > 0 {
 		return renewed > 0, err
 	}
-	inserted, err := t.write("insert_place", p.Count[:], p.ID[:], micros(t.now), int64(p.Most))
+	inserted, err := t.write("insert_quota_slot", p.Count[:], p.ID[:], micros(t.now), int64(p.Most))
 	return inserted > 0, err
 }
 
@@ -74,6 +74,6 @@ func (t *txn) clampFutureQuotaSlots() error {
 	if t.schemaVersion < quotasVersion {
 		return nil
 	}
-	_, err := t.write("end_future_places", micros(t.now))
+	_, err := t.write("limit_future_quota_slots", micros(t.now))
 	return err
 }

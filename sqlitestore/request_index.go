@@ -133,7 +133,7 @@ func (t *txn) indexRequests(p *indexProgress) (more bool, _ error) {
 // because a notification that fails later gets a due time in the future.
 func (t *txn) advanceFailedFrom(p *indexProgress) (more bool, _ error) {
 	before, read, failed := p.failedFrom, int64(0), false
-	err := t.forEach("next_request_notices", func(r *row) {
+	err := t.forEach("next_request_notifications", func(r *row) {
 		if !failed {
 			read++
 			p.failedFrom, failed = r.int(), r.int() != 0

@@ -123,7 +123,7 @@ func (s *Store) RequestNotices(ctx context.Context, failed bool, limit int) (fou
 			}
 			from, until = progress.failedFrom, math.MaxInt64
 		}
-		positions, err := t.queryPositions("list_request_notices", until, failed, int64(limit), from)
+		positions, err := t.queryPositions("list_request_notifications", until, failed, int64(limit), from)
 		if err != nil {
 			return err
 		}

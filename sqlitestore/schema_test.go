@@ -33,7 +33,7 @@ func TestNoStatementScansAWholeTable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f.Name() == "end_future_places.sql" { // only pawl migrate --adopt-clock runs it
+		if f.Name() == "limit_future_quota_slots.sql" { // only pawl migrate --adopt-clock runs it
 			continue
 		}
 		err = s.read(t.Context(), func(x *txn) error {

@@ -4,7 +4,7 @@
 -- If another transaction is inserting the same ID, this statement waits for it. If that transaction commits,
 -- this statement inserts nothing. If it rolls back, this statement inserts its row.
 @admission NULL::timestamptz
-  FROM @requests
+  FROM @new_operations
  WHERE n.kind <> ALL (@guarded)                                          -- [Q5]
 ON CONFLICT (id) DO NOTHING                                              -- [A7] any other violation is an error
 RETURNING id, created_at, grant_expiry

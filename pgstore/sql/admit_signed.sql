@@ -1,6 +1,6 @@
 -- Like admit_key.sql, for grants that another issuer signed.
 @admission n.expires_at
-  FROM @requests
+  FROM @new_operations
  WHERE n.issued_at >= n.epoch_since                                      -- [A12]
    AND n.issued_at <= statement_timestamp() + n.issue_skew               -- [A4]
    AND n.expires_at - n.issued_at <= n.max_grant_lifetime                -- [A4]

@@ -2,7 +2,7 @@
 --
 -- $1 kinds, or null  $2 tenants, or null  $3 and $4 time and ID of the last row of the previous page, or null
 -- $5 maximum number of rows
-SELECT g.id, statement_timestamp(), m.epoch, m.epoch_since, @known
+SELECT g.id, statement_timestamp(), m.epoch, m.epoch_since, @records
   FROM pawl.grants AS g
   JOIN pawl.meta AS m ON m.one AND @session                              -- [A1, A11]
   LEFT JOIN LATERAL (SELECT * FROM pawl.operations AS o WHERE o.id = g.id LIMIT 1) AS o ON true

@@ -16,12 +16,12 @@ WITH due AS MATERIALIZED (
 ), judged AS MATERIALIZED (
     SELECT o.id, @due AS at
       FROM pawl.operations AS o
-     WHERE o.id = ANY ((SELECT t.ids FROM taken AS t)::uuid[]) AND @forgettable
+     WHERE o.id = ANY ((SELECT t.ids FROM taken AS t)::uuid[]) AND @has_key_retention
        AND (SELECT r.retention FROM pawl.retentions AS r WHERE r.kind = o.kind) IS NOT NULL
 ), chosen AS MATERIALIZED (
     SELECT ARRAY(SELECT o.id FROM pawl.operations AS o                   -- locking rereads each row, which may have changed
                   WHERE o.id = ANY (ARRAY(SELECT j.id FROM judged AS j WHERE j.at <= statement_timestamp()))
-                    AND @forgettable AND @due <= statement_timestamp()
+                    AND @has_key_retention AND @due <= statement_timestamp()
                     FOR UPDATE OF o SKIP LOCKED) AS ids
 ), later AS (
     INSERT INTO pawl.expiring (operation_id, due_at)

@@ -1,4 +1,4 @@
--- Like request_notices.sql for failed notifications, through the index requests_failed. It uses num_nulls,
+-- Like request_notifications.sql for failed notifications, through the index requests_failed. It uses num_nulls,
 -- because IS NOT NULL would also let the planner choose the index requests_notice.
 --
 -- $1 maximum number of rows

@@ -11,7 +11,7 @@ WITH kept AS MATERIALIZED (
              WHERE e.due_at > '-infinity' AND e.due_at <= statement_timestamp() ORDER BY e.due_at LIMIT 1 OFFSET $2::bigint) IS NULL
        FOR UPDATE SKIP LOCKED
 ), page AS MATERIALIZED (
-    SELECT o.id, o.created_at, o.kind = $1::text AND @forgettable AS ours
+    SELECT o.id, o.created_at, o.kind = $1::text AND @has_key_retention AS ours
       FROM pawl.operations AS o
      WHERE o.created_at > '-infinity' AND o.created_at > (SELECT k.swept_to FROM kept AS k)
        AND o.created_at <= statement_timestamp() - (SELECT k.retention FROM kept AS k)

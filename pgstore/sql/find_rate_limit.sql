@@ -1,4 +1,4 @@
--- Reads the current time, and a receiver's rate limit state. See put_pace.sql.
+-- Reads the current time, and a receiver's rate limit state. See put_rate_limit.sql.
 --
 -- $1 receiver
 SELECT statement_timestamp(),

@@ -4,6 +4,6 @@
 SELECT o.id, clock_timestamp(), @operation
   FROM (SELECT * FROM pawl.operations AS o
          WHERE o.id = ANY ($1::uuid[])
-           AND (SELECT @hasty FROM pawl.meta AS m WHERE m.one)           -- [A1, A3, A11]
+           AND (SELECT @batch_session FROM pawl.meta AS m WHERE m.one)           -- [A1, A3, A11]
          ORDER BY o.id
            FOR UPDATE) AS o
