@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -45,7 +46,7 @@ func (a *admission) operation() driver.Operation { return a.n.At(a.created, a.ex
 func (s *Store) newAdmission(operation driver.NewOperation) *admission {
 	a := &admission{n: operation}
 	n := &a.n
-	name := ""
+	var name namedsql.Name
 	switch {
 	case n.StoreID != s.identity.StoreID: // the session condition compares only s.identity with the database [A1]
 	case n.Use.IsKey() && n.Terms == driver.TermsNone:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	asking "github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -117,7 +118,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 			if setting != "default_pool_size = 1" {
 				return
 			}
-			for _, name := range []string{"lock_request", "put_request", "swap_request_many", "issue"} {
+			for _, name := range []namedsql.Name{"lock_request", "put_request", "swap_request_many", "issue"} {
 				if inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE statement = "+
 					quoteLiteral(s.sql[name])) == 0 {
 					t.Errorf("the session hasn't kept %s", name)

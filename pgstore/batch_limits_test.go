@@ -13,11 +13,11 @@ import (
 )
 
 // TestGroupStaysWithinStatementLimit: a group with each kind of write has no more statements than
-// find_notifications.sql waits for. Otherwise, an operation could appear behind the search, and get no notice.
+// "find_notifications" waits for. Otherwise, an operation could appear behind the search, and get no notice.
 func TestGroupStaysWithinStatementLimit(t *testing.T) {
 	g := startGrouping(t)
 	if !strings.Contains(g.s.sql["find_notifications"], fmt.Sprintf("(%d * m.admission_bound", maxStatementsPerBatch)) {
-		t.Errorf("find_notifications.sql doesn't count on %d statements; released instances do", maxStatementsPerBatch)
+		t.Errorf("find_notifications doesn't count on %d statements; released instances do", maxStatementsPerBatch)
 	}
 	// A new store refuses signed grants at first.
 	g.exec(t, "UPDATE @@.meta SET epoch_since = now() - interval '1 hour'")
@@ -48,11 +48,11 @@ func TestGroupStaysWithinStatementLimit(t *testing.T) {
 			t.Errorf("the group has %d statements, want at most %d", n, maxStatementsPerBatch)
 		}
 		for _, r := range group {
-			covered[r.name] = true
+			covered[string(r.name)] = true
 		}
 	}, calls...)
 	for name := range g.s.sql {
-		if name, ok := strings.CutSuffix(name, formMany); ok && !covered[name] {
+		if name, ok := strings.CutSuffix(string(name), formMany); ok && !covered[name] {
 			t.Errorf("a group can have the statement %s; add its request to this test", name)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -52,8 +53,8 @@ type batchQueue struct {
 // A rowRequest is a read or write of one row, which can be sent alone or in a batch. It also holds the result.
 // It is unrelated to an approval request.
 type rowRequest struct {
-	name       string       // key of the statement in Store.sql
-	lostClass  driver.Class // class of the error if no response arrives
+	name       namedsql.Name // key of the statement in Store.sql
+	lostClass  driver.Class  // class of the error if no response arrives
 	workload   workload
 	id         driver.OperationID
 	args       []any

@@ -77,7 +77,7 @@ func expandRowMacros(sql, form string) string {
 	return rowsMacro.ReplaceAllLiteralString(sql, table)
 }
 
-// maxStatementsPerBatch is the most statements that a batch may have. find_notifications.sql relies on this limit,
+// maxStatementsPerBatch is the most statements that a batch may have. "find_notifications" relies on this limit,
 // also in older versions of Pawl that share the store, so it can't be raised.
 const maxStatementsPerBatch = 4
 
@@ -100,7 +100,7 @@ func (s *Store) mergeRequests(batch []*rowRequest) statement {
 	first := batch[0]
 	name, parameters := first.name, len(first.args)
 	if name == "report" && !slices.ContainsFunc(batch, func(r *rowRequest) bool { return !r.final }) {
-		name, parameters = "settle", parameters-1 // settle.sql has no parameter for the recovery delay
+		name, parameters = "settle", parameters-1 // "settle" has no parameter for the recovery delay
 	}
 	if len(batch) == 1 {
 		return statement{

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -131,7 +132,7 @@ func (s *Store) requireCapability(ctx context.Context, name string) error {
 
 // purgeSQL returns the named purge statement, extended so that it also deletes the purged operations' rows in
 // the tables of the enabled capabilities.
-func (s *Store) purgeSQL(name string, v serverInfo) string {
+func (s *Store) purgeSQL(name namedsql.Name, v serverInfo) string {
 	more := ""
 	for _, c := range s.capabilities {
 		if c.purgeSQL != "" && v.disabled[c.name] == "" {

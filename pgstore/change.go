@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -17,7 +18,7 @@ type lockedOperation struct {
 }
 
 // lockStatement returns the named statement, which locks operations, and the slice that receives them.
-func (s *Store) lockStatement(name string, args ...any) (statement, *[]lockedOperation) {
+func (s *Store) lockStatement(name namedsql.Name, args ...any) (statement, *[]lockedOperation) {
 	found := &[]lockedOperation{}
 	return statement{sql: s.sql[name], args: args, scanRow: scanColumns(func(c columns) {
 		*found = append(*found, lockedOperation{now: c.time(), operation: c.operation()})

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -153,7 +154,7 @@ func (s *Store) stepStatements(
 	before driver.Known, next driver.Step, locked bool,
 ) (stmts []statement, missing *int, err error) {
 	missing = new(int)
-	insert := func(name string, args ...any) {
+	insert := func(name namedsql.Name, args ...any) {
 		*missing++
 		stmts = append(stmts, s.binaryStatement(name, func(columns) { *missing-- }, args...))
 	}

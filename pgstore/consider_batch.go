@@ -80,7 +80,7 @@ func (s *Store) newConsiderRead(r *rowRequest) *rowRequest {
 
 // batchWrites collects the writes of a batch of Consider calls.
 type batchWrites struct {
-	swaps         []*rowRequest           // conditional writes for swap_request.sql
+	swaps         []*rowRequest           // conditional writes for "swap_request"
 	limited       []driver.Caller         // requesters whose steps have a MaxWaiting
 	pendingCounts map[requesterKind]int64 // how many of the swaps leave a request pending
 }
@@ -88,7 +88,7 @@ type batchWrites struct {
 // A requesterKind identifies the approval requests that can count toward the same MaxWaiting.
 type requesterKind struct{ identityProvider, tenant, principal, kind string }
 
-// decide calls c's callback, and adds the step to the batch if swap_request.sql can write it. A step that
+// decide calls c's callback, and adds the step to the batch if "swap_request" can write it. A step that
 // revokes, replaces, or deletes a grant is left incomplete, for considerWithLock.
 func (w *batchWrites) decide(c *considerCall, storeID [16]byte) {
 	before := c.known

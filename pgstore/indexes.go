@@ -40,7 +40,7 @@ type index struct{ name, table, keys, condition string }
 // values, so a collision can't cause a false match.
 func optionalIndexes() []index {
 	const (
-		details = `split_part(split_part(record, ',"Details":', 2), '},"Why":', 1)` // as in part_quoted.sql
+		details = `split_part(split_part(record, ',"Details":', 2), '},"Why":', 1)` // as in @quoted
 		action  = `(hashtextextended(%s, 0) # hashtextextended(tenant || ' ' || kind, 0))`
 		listed  = `answer_by > '-infinity'`
 	)

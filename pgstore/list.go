@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // A query describes a read for queryRows.
 type query struct {
-	name     string // key of the statement in Store.sql
+	name     namedsql.Name // key of the statement in Store.sql
 	args     []any
 	workload workload
 	disable  string // a planner setting to turn off; optional

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 )
 
 var _ driver.Matcher = (*Store)(nil)
@@ -25,9 +26,9 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 		}
 		details, index = quoteAsJSON(p.Details), requestsByAction
 	}
-	match := func(name string, w workload, more ...any) ([]driver.Match, error) {
+	match := func(name namedsql.Name, w workload, more ...any) ([]driver.Match, error) {
 		args := append([]any{p.Tenants, p.Kinds, details}, more...)
-		q := query{name: name + string(p.Of), args: args, workload: w, disable: enableBitmapScan, oftenEmpty: true}
+		q := query{name: name + namedsql.Name(p.Of), args: args, workload: w, disable: enableBitmapScan, oftenEmpty: true}
 		return queryRows(ctx, s, q, func(c columns) driver.Match { return c.match() })
 	}
 	if p.Of == driver.UnsettledOperations {
@@ -43,7 +44,7 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 		// instead.
 	}
 	skip := query{
-		name:     "skip_" + string(p.Of),
+		name:     "skip_" + namedsql.Name(p.Of),
 		args:     []any{nullTime(p.Since), nullTime(p.Before), p.Limit - 1},
 		workload: workloadList,
 	}

@@ -72,7 +72,7 @@ func (s *Store) readRetentions(ctx context.Context, sess session) (map[string]ti
 const sweepFactor = 5
 
 // sweepKeys adds the operations that may be past their kind's retention period to the table expiring, where
-// purge_keys.sql finds them. It reports whether more operations remain to be read.
+// "purge_keys" finds them. It reports whether more operations remain to be read.
 func (s *Store) sweepKeys(ctx context.Context, sess session, limit int) (hasMore bool, _ error) {
 	if limit == 0 {
 		return false, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 )
 
 // Scan returns summaries of up to scan.Limit operations or grants, newest first. It implements
@@ -13,7 +14,7 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) ([]driver.Brief, err
 	if err != nil {
 		return nil, err
 	}
-	q := query{name: "scan_" + string(scan.Of), workload: workloadList, disable: enableBitmapScan, args: []any{
+	q := query{name: "scan_" + namedsql.Name(scan.Of), workload: workloadList, disable: enableBitmapScan, args: []any{
 		nullTime(start.At), [16]byte(start.ID), scan.Kinds, scan.Tenants, scan.Issuers, scan.Limit, driver.BriefDetails,
 	}}
 	return queryRows(ctx, s, q, func(c columns) driver.Brief {

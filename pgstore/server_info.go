@@ -25,7 +25,7 @@ type serverInfo struct {
 	fullPages       string
 	userValues      []string // values of userSettingNames before Pawl changed them
 	isolation       string   // default_transaction_isolation before Pawl changed it
-	canReadCatalogs bool     // whether the role may run session_setting_names.sql
+	canReadCatalogs bool     // whether the role may run "session_setting_names"
 	canCreate       bool     // whether the role may create the store's tables
 	tables          []string // the store's tables that exist
 	indexes         []string // the valid indexes of those tables

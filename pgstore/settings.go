@@ -165,7 +165,7 @@ func (s *Store) initSettings(ctx context.Context, sess session) error {
 	return nil
 }
 
-// userSettingNames returns the settings whose original values are saved for a user's function. server.sql
+// userSettingNames returns the settings whose original values are saved for a user's function. "server"
 // returns "" for a setting that the server doesn't have.
 func userSettingNames() []string {
 	names := []string{"statement_timeout", "transaction_timeout"}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -49,7 +50,7 @@ func (s *Store) Release(ctx context.Context, kind string) error {
 }
 
 // changeGuarded runs a statement that changes the guarded kinds, and invalidates their cache.
-func (t *txn) changeGuarded(name string, kinds any) (err error) {
+func (t *txn) changeGuarded(name namedsql.Name, kinds any) (err error) {
 	if t.hasRequests() {
 		t.cached.guarded = nil
 		_, err = t.write(name, kinds)

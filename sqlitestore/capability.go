@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -21,9 +22,9 @@ import (
 type capability struct {
 	name        string
 	tables      []string
-	schema      string // the SQL that creates the tables
-	purge       string // optional statement that deletes the rows that belong to purged operations
-	ruleVersion int    // the schema version that enables its rule; 0 if it has no rule
+	schema      string        // the SQL that creates the tables
+	purge       namedsql.Name // optional statement that deletes the rows that belong to purged operations
+	ruleVersion int           // the schema version that enables its rule; 0 if it has no rule
 }
 
 //go:embed capabilities/notifications.sql

@@ -1,6 +1,7 @@
 package sqlitestore
 
 import (
+	"cmp"
 	"context"
 	sqldriver "database/sql/driver"
 	"embed"
@@ -16,13 +17,12 @@ import (
 
 	"modernc.org/sqlite"
 
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// statements holds the store's SQL, with one statement in each file.
-//
 //go:embed sql/*.sql
-var statements embed.FS
+var sqlFiles embed.FS
 
 // A connector opens and checks connections to the store's file.
 type connector struct {
@@ -168,7 +168,8 @@ type conn struct {
 	engineConn
 	walFiles    []os.FileInfo // identifies the -wal and -shm files that the connection opened
 	txState     atomic.Int32  // the state of a caller's transaction; see installCommitGuard
-	prepared    map[string]sqldriver.Stmt
+	statements  map[namedsql.Name]string
+	prepared    map[namedsql.Name]sqldriver.Stmt
 	args        []sqldriver.NamedValue // a buffer that bindArgs reuses
 	saveTime    bool                   // the current transaction must save the store's time
 	cached      meta                   // the metadata that was read last
@@ -176,7 +177,11 @@ type conn struct {
 }
 
 func newConn(raw sqldriver.Conn) *conn {
-	return &conn{engineConn: raw.(engineConn), prepared: map[string]sqldriver.Stmt{}}
+	return &conn{
+		engineConn: raw.(engineConn),
+		statements: namedsql.Load(sqlFiles),
+		prepared:   map[namedsql.Name]sqldriver.Stmt{},
+	}
 }
 
 // Close closes the connection. It closes the prepared statements first, because SQLite would otherwise keep the
@@ -212,16 +217,13 @@ func (c *conn) verifyDurability(ctx context.Context) error {
 	return nil
 }
 
-// prepareStatement returns a prepared statement, and caches it. name is either the base name of a file in the
-// sql directory, or the SQL text itself.
-func (c *conn) prepareStatement(ctx context.Context, name string) (sqldriver.Stmt, error) {
+// prepareStatement returns a prepared statement, and caches it. name is either a name from the directory sql, or
+// plain SQL that starts with an uppercase keyword, such as COMMIT.
+func (c *conn) prepareStatement(ctx context.Context, name namedsql.Name) (sqldriver.Stmt, error) {
 	if s := c.prepared[name]; s != nil {
 		return s, nil
 	}
-	text := name
-	if file, err := statements.ReadFile("sql/" + name + ".sql"); err == nil {
-		text = string(file)
-	}
+	text := cmp.Or(c.statements[name], string(name))
 	s, err := c.PrepareContext(ctx, text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -259,7 +261,7 @@ func (c *conn) isCacheCurrent() bool {
 }
 
 // exec runs a statement and returns how many rows it changed.
-func (c *conn) exec(ctx context.Context, name string, args ...any) (int64, error) {
+func (c *conn) exec(ctx context.Context, name namedsql.Name, args ...any) (int64, error) {
 	s, err := c.prepareStatement(ctx, name)
 	if err != nil {
 		return 0, err
@@ -272,7 +274,7 @@ func (c *conn) exec(ctx context.Context, name string, args ...any) (int64, error
 }
 
 // query runs a statement and calls read for each row of its result.
-func (c *conn) query(ctx context.Context, name string, read func(*row), args ...any) (err error) {
+func (c *conn) query(ctx context.Context, name namedsql.Name, read func(*row), args ...any) (err error) {
 	s, err := c.prepareStatement(ctx, name)
 	if err != nil {
 		return err

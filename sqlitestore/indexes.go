@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -41,7 +42,7 @@ func (t *txn) maybeAdvanceIndexes(written driver.OperationID) error {
 
 // sweep checks the batch of an index's IDs that follows cursor, and deletes those that an older version has purged or
 // erased. It takes the names of two statements, and returns the next cursor.
-func (t *txn) sweep(listIDs, deleteID string, cursor []byte) ([]byte, error) {
+func (t *txn) sweep(listIDs, deleteID namedsql.Name, cursor []byte) ([]byte, error) {
 	var gone [][]byte
 	var read int64
 	err := t.forEach(listIDs, func(r *row) {
@@ -67,7 +68,7 @@ func (t *txn) sweep(listIDs, deleteID string, cursor []byte) ([]byte, error) {
 
 // removeFromIndexes deletes an ID from the indexes that the file has.
 func (t *txn) removeFromIndexes(id driver.OperationID) error {
-	for statement, index := range map[string]capability{
+	for statement, index := range map[namedsql.Name]capability{
 		"delete_index_rows":          requestIndexCapability(),
 		"delete_operation_index_row": operationIndexCapability(),
 	} {

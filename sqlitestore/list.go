@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -22,7 +23,7 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (page driver.Pa
 	if err != nil {
 		return page, err
 	}
-	name := "list_operations"
+	name := namedsql.Name("list_operations")
 	if rules.SelectsOnlyUnsettled(f) {
 		name = "list_unsettled"
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 )
 
 var _ driver.Matcher = (*Store)(nil)
@@ -24,7 +25,7 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 }
 
 func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err error) {
-	match := func(name string, more ...any) error {
+	match := func(name namedsql.Name, more ...any) error {
 		args := append([]any{jsonList(p.Tenants), jsonList(p.Kinds), jsonList(p.Details)}, more...)
 		return t.forEach(name, func(r *row) { found = append(found, r.match()) }, args...)
 	}
@@ -44,19 +45,19 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 		return nil, end, err
 	}
 	scanFrom := max(since, indexedUntil) // rows from this time on are scanned; earlier ones are looked up in an index
-	if err := t.forEach("skip_"+string(p.Of), func(r *row) {
+	if err := t.forEach("skip_"+namedsql.Name(p.Of), func(r *row) {
 		end = r.time()
 	}, scanFrom, before, int64(p.Limit-1)); err != nil {
 		return nil, end, err
 	}
-	if err := match("match_"+string(p.Of), max(scanFrom, end.UnixMicro()), before); err != nil {
+	if err := match("match_"+namedsql.Name(p.Of), max(scanFrom, end.UnixMicro()), before); err != nil {
 		return nil, end, err
 	}
 	if !end.IsZero() || scanFrom == since { // a scan that hit its limit covers nothing before end
 		return found, end, nil
 	}
 	hashes := jsonList(t.actionHashes(p.Tenants, p.Kinds, p.Details))
-	if err := match("match_indexed_"+string(p.Of), since, min(scanFrom, before), hashes, int64(p.Limit)); err != nil {
+	if err := match("match_indexed_"+namedsql.Name(p.Of), since, min(scanFrom, before), hashes, int64(p.Limit)); err != nil {
 		return nil, end, err
 	}
 	if len(found) >= p.Limit { // too many for one call, and only a scan finds the newest ones

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -36,7 +37,7 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driv
 // next page. If it can use the request index, it scans only the requests that aren't indexed yet.
 func (t *txn) listRequests(f driver.RequestFilter, at int64, id []byte) ([]driver.Position, error) {
 	limit := driver.PageSize(f.Limit) + 1
-	page := func(name string, at int64, id []byte, more ...any) ([]driver.Position, error) {
+	page := func(name namedsql.Name, at int64, id []byte, more ...any) ([]driver.Position, error) {
 		return t.queryPositions(name, append([]any{
 			at, id, jsonList(f.Kinds), jsonList(f.Tenants), jsonList(f.Principals), int64(limit),
 		}, more...)...)
@@ -85,7 +86,7 @@ func indexedField(f driver.RequestFilter) (field string, values []string) {
 }
 
 // queryPositions runs a query that returns the time and ID of requests.
-func (t *txn) queryPositions(name string, args ...any) (found []driver.Position, err error) {
+func (t *txn) queryPositions(name namedsql.Name, args ...any) (found []driver.Position, err error) {
 	if !t.hasRequests() {
 		return nil, nil
 	}

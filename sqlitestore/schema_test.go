@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/namedsql"
 )
 
 func TestIDIsTheOnlyUniqueConstraint(t *testing.T) { // [A2]
@@ -21,39 +23,30 @@ func TestIDIsTheOnlyUniqueConstraint(t *testing.T) { // [A2]
 // No statement reads a whole table, also without statistics: that would show only when the table has grown.
 func TestNoStatementScansAWholeTable(t *testing.T) {
 	s := openStore(t, newPath(t), nil, hooks{})
-	files, err := statements.ReadDir("sql")
-	if err != nil || len(files) < 20 {
-		t.Fatalf("there are %d statements, and the error is %v", len(files), err)
-	}
 	harmless := regexp.MustCompile(`^SCAN (pawl_meta|pawl_guarded_kinds|pawl_retentions|` +
 		`sqlite_schema|json_each|others|CONSTANT ROW|4-ROW VALUES|\(subquery)`)
 	commentOrParam := regexp.MustCompile(`--.*|\?\d*`)
-	for _, f := range files {
-		text, err := statements.ReadFile("sql/" + f.Name())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if f.Name() == "limit_future_quota_slots.sql" { // only pawl migrate --adopt-clock runs it
+	for name, text := range namedsql.Load(sqlFiles) {
+		if name == "limit_future_quota_slots" { // only pawl migrate --adopt-clock runs it
 			continue
 		}
-		err = s.read(t.Context(), func(x *txn) error {
-			return x.forEach("EXPLAIN QUERY PLAN "+commentOrParam.ReplaceAllStringFunc(string(text), func(
-				s string,
-			) string {
-				if s[0] == '?' {
-					return "NULL"
-				}
-				return ""
-			}), func(r *row) {
+		text = commentOrParam.ReplaceAllStringFunc(text, func(s string) string {
+			if s[0] == '?' {
+				return "NULL"
+			}
+			return ""
+		})
+		err := s.read(t.Context(), func(x *txn) error {
+			return x.forEach(namedsql.Name("EXPLAIN QUERY PLAN "+text), func(r *row) {
 				step := r.remaining[3].(string)
 				if strings.HasPrefix(step, "SCAN") && !harmless.MatchString(step) ||
 					strings.Contains(step, "AUTOMATIC") {
-					t.Errorf("%s: %s", f.Name(), step)
+					t.Errorf("%s: %s", name, step)
 				}
 			})
 		})
 		if err != nil {
-			t.Errorf("%s: %v", f.Name(), err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -1,3 +1,6 @@
+-- The store's identity, timings, epoch, and schema version.
+
+-- name: meta
 -- Reads the store's identity and the shared settings.
 SELECT m.version, m.store_id, m.realm, m.secret, m.token_key, m.revision, m.replicated,
        m.admission_bound, m.replication_wait_bound, m.clock_step_bound, m.admission_leeway, m.issue_skew, m.purge_margin,
@@ -5,3 +8,89 @@ SELECT m.version, m.store_id, m.realm, m.secret, m.token_key, m.revision, m.repl
        m.epoch, greatest(m.epoch_since, 'epoch'), statement_timestamp()    -- Go can't represent -infinity
   FROM pawl.meta AS m
  WHERE m.one
+
+-- name: create
+-- Creates the store, unless another instance did so.
+--
+-- $1 store ID  $2 realm  $3 secret  $4 token key  $5 replicated  $6 to $13 the shared settings
+INSERT INTO pawl.meta (
+       store_id, realm, secret, token_key, replicated,
+       admission_bound, replication_wait_bound, clock_step_bound, admission_leeway, issue_skew, purge_margin,
+       max_grant_lifetime, retain_operations, epoch_since, raised_at, lifetime_before)
+VALUES ($1::uuid, $2::text, $3::bytea, $4::bytea, $5::boolean,
+       $6::interval, $7::interval, $8::interval, $9::interval, $10::interval, $11::interval, $12::interval, $13::interval,
+       statement_timestamp() + $10::interval,                            -- [A12]
+       statement_timestamp(), $12::interval)
+ON CONFLICT (one) DO NOTHING
+
+-- name: has_rows
+-- Determines whether a store was in use, although the table meta is empty.
+SELECT EXISTS (SELECT FROM pawl.operations) OR EXISTS (SELECT FROM pawl.grants)
+
+-- name: lock_meta
+-- Waits for other changes of the shared settings.
+SELECT FROM pawl.meta AS m WHERE m.one FOR NO KEY UPDATE
+
+-- name: adopt
+-- Replaces the shared settings. A longer maximum lifetime applies only to grants that are issued from now on.
+-- An earlier grant may have been revoked, and its row purged because the old maximum implied that it had
+-- expired [P1].
+--
+-- $1 replicated  $2 to $9 the shared timings  $10 other issuers' grants from before this time are rejected
+UPDATE pawl.meta AS m
+   SET revision = m.revision + 1, replicated = $1::boolean, admission_bound = $2::interval, replication_wait_bound = $3::interval,
+       clock_step_bound = $4::interval, admission_leeway = $5::interval, issue_skew = $6::interval, purge_margin = $7::interval,
+       max_grant_lifetime = $8::interval, retain_operations = $9::interval,
+       epoch_since = $10::timestamptz,                                   -- [P5]
+       raised_at = CASE WHEN $8::interval > m.max_grant_lifetime THEN statement_timestamp() ELSE m.raised_at END,
+       lifetime_before = CASE WHEN $8::interval > m.max_grant_lifetime THEN least(m.lifetime_before, m.max_grant_lifetime)
+                              ELSE m.lifetime_before END
+ WHERE m.one
+
+-- name: raise_epoch
+-- Invalidates all grants that were issued so far [A12].
+UPDATE pawl.meta AS m
+   SET epoch = m.epoch + 1, epoch_since = clock_timestamp() + m.issue_skew
+ WHERE m.one AND @session                                                -- [A1, A11]
+RETURNING m.epoch, m.epoch_since
+
+-- name: mark_unsettled
+-- Marks unsettled operations as possibly called many times, and ends their current ownership [A12].
+--
+-- $1 number of outstanding call permits to add
+UPDATE pawl.operations
+   SET standing = standing + $1::integer, fence = fence + 1, lease_until = least(lease_until, clock_timestamp())
+ WHERE status < 50
+
+-- name: version
+-- Reads the store's schema version, which is that of its newest enabled rule.
+SELECT m.version FROM pawl.meta AS m WHERE m.one AND @session AND @replicated -- [A1, A11, A13]
+
+-- name: lock_operations
+-- Waits for the admissions in flight, which have read the old epoch or version. Later admissions wait for this
+-- transaction [A12].
+LOCK TABLE pawl.operations IN SHARE ROW EXCLUSIVE MODE
+
+-- name: raise_version
+-- Raises the schema version, which locks out the instances that don't support a rule. Version 0.1 reads version
+-- only at startup, but checks revision in each statement. Later versions check the difference of the two, which
+-- this statement keeps constant.
+--
+-- $1 the version that the rule needs
+UPDATE pawl.meta AS m
+   SET version = greatest(m.version, $1::integer), revision = m.revision + greatest(0, $1::integer - m.version)
+ WHERE m.one AND @session                                                -- [A1, A3, A11]
+RETURNING m.version
+
+-- name: building_index
+-- Determines whether another session is building or dropping an index of the store. Autovacuum takes the same
+-- table lock, but is ignored: it has no role, and yields the lock automatically.
+SELECT EXISTS (
+       SELECT FROM pg_locks AS l JOIN pg_stat_activity AS a ON a.pid = l.pid
+        WHERE l.mode = 'ShareUpdateExclusiveLock' AND l.granted AND a.usesysid IS NOT NULL AND a.datname = current_database()
+          AND l.relation IN (to_regclass('pawl.operations'), to_regclass('pawl.requests')))
+
+-- name: await_index_build
+-- Waits for a concurrent index build, without blocking admissions. If "lock_operations" waited for the build
+-- instead, admissions would queue behind it.
+LOCK TABLE pawl.operations IN SHARE UPDATE EXCLUSIVE MODE

@@ -26,7 +26,7 @@ func variables(f *file, report report) {
 		for _, spec := range group.Specs {
 			v := spec.(*ast.ValueSpec)
 			linked := f.dir() == "cmd/pawl" && v.Names[0].Name == "packedVersion" // the linker can't set a constant
-			if v.Names[0].Name != "_" && !linked && !embedded(group.Doc) && !embedded(v.Doc) && !constant(v) {
+			if v.Names[0].Name != "_" && !linked && !embedded(group.Doc) && !embedded(v.Doc) && !isConstant(v) {
 				report(f.at(v), "variable %s is global", v.Names[0].Name)
 			}
 		}
@@ -37,8 +37,8 @@ func embedded(doc *ast.CommentGroup) bool {
 	return doc != nil && strings.HasPrefix(doc.List[len(doc.List)-1].Text, "//go:embed ")
 }
 
-// constant returns whether v would be a constant if Go had constants of its type.
-func constant(v *ast.ValueSpec) bool {
+// isConstant returns whether v would be a constant if Go had constants of its type.
+func isConstant(v *ast.ValueSpec) bool {
 	for _, value := range v.Values {
 		call, ok := value.(*ast.CallExpr)
 		if !ok {

@@ -139,7 +139,7 @@ func namedTests(files []*file, report report) {
 		}
 		for _, m := range namedCode.FindAllStringSubmatch(row, -1) {
 			name, source := m[1], m[2]
-			declaration := regexp.MustCompile(`\n(type|func|func \(.*?\)) ` + regexp.QuoteMeta(name) + `\b`)
+			declaration := regexp.MustCompile(`\n(-- name:|type|func|func \(.*?\)) ` + regexp.QuoteMeta(name) + `\b`)
 			if name != path.Base(source) && !declaration.MatchString(texts[source]) {
 				report(requirementsPage, "%s has no %s", source, name)
 			}

@@ -1,0 +1,161 @@
+-- The kinds that require approval, and lists and counts of approval requests.
+
+-- name: part_guarded
+-- The kinds that require approval. An instance without the approval tables substitutes an empty array, which is
+-- safe because the first approval rule locks that instance out.
+ARRAY(SELECT k.kind FROM pawl.guarded_kinds AS k ORDER BY k.kind)
+
+-- name: guard
+-- Makes the kinds $1 require approval [Q5].
+INSERT INTO pawl.guarded_kinds SELECT unnest($1::text[]) ON CONFLICT DO NOTHING
+
+-- name: guarded
+SELECT unnest(@guarded) FROM pawl.meta AS m WHERE m.one AND @session
+
+-- name: release
+-- Lets the kind $1 run without approval again. Only an operator runs it [Q5].
+DELETE FROM pawl.guarded_kinds WHERE kind = $1::text AND (SELECT @session FROM pawl.meta AS m WHERE m.one) RETURNING kind
+
+-- name: part_request_table
+-- The table of approval requests. An instance without the approval tables substitutes an empty subquery.
+pawl.requests
+
+-- name: part_open
+-- True if the request r is still at its recorded stage: it hasn't expired, been invalidated, or got an
+-- operation.
+r.stage_until > statement_timestamp()
+AND r.epoch = (SELECT m.epoch FROM pawl.meta AS m WHERE m.one AND @session) -- [A1, A11]
+AND (SELECT o.id FROM pawl.operations AS o WHERE o.id = r.id) IS NULL
+
+-- name: part_filter
+-- Selects one page of the requests r, newest first.
+--
+-- $1 kinds, or null  $2 tenants, or null  $3 principals, or null
+-- $4 and $5 time and ID of the last row of the previous page, or null  $6 maximum number of rows
+    ($1::text[] IS NULL OR r.kind = ANY ($1::text[]))
+AND ($2::text[] IS NULL OR r.tenant = ANY ($2::text[]))
+AND ($3::text[] IS NULL OR r.principal = ANY ($3::text[]))
+AND (r.asked_at, r.id) < (coalesce($4::timestamptz, 'infinity'), $5::uuid)
+ORDER BY r.asked_at DESC, r.id DESC
+LIMIT $6::integer
+
+-- name: part_page
+-- Reads the requests in the CTE page, with their operations and grants.
+SELECT statement_timestamp(), m.epoch, m.epoch_since, @records, r.record
+  FROM page AS r
+  JOIN pawl.meta AS m ON m.one AND @session                              -- [A1, A11]
+  LEFT JOIN LATERAL (SELECT * FROM pawl.operations AS o WHERE o.id = r.id LIMIT 1) AS o ON true
+  LEFT JOIN LATERAL (SELECT * FROM pawl.grants AS g WHERE g.id = r.id LIMIT 1) AS g ON true
+
+-- name: requests
+-- Lists requests.
+WITH page AS MATERIALIZED (
+    SELECT * FROM pawl.requests AS r WHERE r.asked_at > '-infinity' AND @filter
+)
+@page ORDER BY r.asked_at DESC, r.id DESC
+
+-- name: requests_principal
+-- Like "requests", through the index requests_principal. It reads at most one page for each principal.
+WITH page AS MATERIALIZED (
+    SELECT r.*
+      FROM (SELECT DISTINCT unnest($3::text[]) AS principal) AS wanted,
+           LATERAL (SELECT * FROM pawl.requests AS r WHERE r.answer_by > '-infinity' AND r.principal = wanted.principal AND @filter) AS r
+     ORDER BY r.asked_at DESC, r.id DESC
+     LIMIT $6::integer
+)
+@page ORDER BY r.asked_at DESC, r.id DESC
+
+-- name: requests_tenant
+-- Like "requests_principal", for tenants.
+WITH page AS MATERIALIZED (
+    SELECT r.*
+      FROM (SELECT DISTINCT unnest($2::text[]) AS tenant) AS wanted,
+           LATERAL (SELECT * FROM pawl.requests AS r WHERE r.answer_by > '-infinity' AND r.tenant = wanted.tenant AND @filter) AS r
+     ORDER BY r.asked_at DESC, r.id DESC
+     LIMIT $6::integer
+)
+@page ORDER BY r.asked_at DESC, r.id DESC
+
+-- name: requests_kind
+-- Like "requests_principal", for kinds.
+WITH page AS MATERIALIZED (
+    SELECT r.*
+      FROM (SELECT DISTINCT unnest($1::text[]) AS kind) AS wanted,
+           LATERAL (SELECT * FROM pawl.requests AS r WHERE r.answer_by > '-infinity' AND r.kind = wanted.kind AND @filter) AS r
+     ORDER BY r.asked_at DESC, r.id DESC
+     LIMIT $6::integer
+)
+@page ORDER BY r.asked_at DESC, r.id DESC
+
+-- name: open_requests
+-- Lists the approval requests at stage $7 (1 pending, 2 approved). @filter has the other parameters.
+WITH page AS MATERIALIZED (
+    SELECT * FROM pawl.requests AS r WHERE r.stage > 0 AND r.kind <> '' AND r.stage = $7::smallint AND @open AND @filter
+)
+@page ORDER BY r.asked_at DESC, r.id DESC
+
+-- name: request_notifications
+-- Lists approval requests by the time of their next notification.
+--
+-- $1 true: those whose notification failed; false: those whose notification is due  $2 maximum number of rows
+WITH page AS MATERIALIZED (
+    SELECT * FROM pawl.requests AS r
+     WHERE r.notice_at <= CASE WHEN $1::boolean THEN 'infinity' ELSE statement_timestamp() END AND r.notice_failed >= $1::boolean
+     ORDER BY r.notice_at
+     LIMIT $2::integer
+)
+@page ORDER BY r.notice_at
+
+-- name: requests_failed
+-- Like "request_notifications" for failed notifications, through the index requests_failed. It uses num_nulls,
+-- because IS NOT NULL would also let the planner choose the index requests_notice.
+--
+-- $1 maximum number of rows
+WITH page AS MATERIALIZED (
+    SELECT * FROM pawl.requests AS r WHERE r.notice_failed AND num_nulls(r.notice_at) = 0 ORDER BY r.notice_at LIMIT $1::integer
+)
+@page ORDER BY r.notice_at
+
+-- name: count_waiting
+-- Counts the pending approval requests.
+SELECT count(*), statement_timestamp(), coalesce(min(r.asked_at), statement_timestamp())
+  FROM pawl.requests AS r
+ WHERE r.stage = 1 AND r.kind <> '' AND @open
+
+-- name: count_backlog
+-- Counts the approval requests that are about to expire, that have expired, and whose notification failed.
+--
+-- $1 the longest remaining time that counts as expiring  $2 the period in which expiries count
+-- $3 how many of the newest requests to search for expiries  $4 how long a notification can be due and still
+-- count
+WITH newest AS MATERIALIZED (
+    SELECT r.id, r.answer_by FROM pawl.requests AS r
+     WHERE r.asked_at > '-infinity'
+     ORDER BY r.asked_at DESC, r.id DESC
+     LIMIT $3::integer
+), unused AS MATERIALIZED (
+    SELECT coalesce((SELECT g.expires_at FROM pawl.grants AS g WHERE g.id = r.id), r.answer_by) AS deadline
+      FROM newest AS r
+     WHERE (SELECT o.id FROM pawl.operations AS o WHERE o.id = r.id) IS NULL
+)
+SELECT (SELECT count(*) FROM pawl.requests AS r
+         WHERE r.stage = 1 AND r.kind <> ''
+           AND r.answer_by - statement_timestamp() <= least((r.answer_by - r.asked_at) / 4, $1::interval)
+           AND @open
+       ),
+       (SELECT count(*) FROM unused AS u
+         WHERE u.deadline <= statement_timestamp() AND u.deadline > statement_timestamp() - $2::interval),
+       (SELECT count(*) FROM pawl.requests AS r
+         WHERE r.notice_at > statement_timestamp() - $4::interval AND r.notice_failed)
+
+-- name: close_requests
+-- Removes up to $1 expired or started requests from the indexes of open requests. This only keeps lists fast.
+UPDATE pawl.requests SET stage = 0
+ WHERE id = ANY (ARRAY(
+       SELECT r.id FROM pawl.requests AS r
+        WHERE r.stage > 0 AND r.kind <> ''
+          AND (r.stage_until <= statement_timestamp() OR r.stage = 2 AND (SELECT true FROM pawl.operations AS o WHERE o.id = r.id))
+          AND (SELECT @session FROM pawl.meta AS m WHERE m.one)          -- [A1, A11]
+        LIMIT $1::integer
+          FOR UPDATE OF r SKIP LOCKED))
+RETURNING id

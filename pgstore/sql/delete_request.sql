@@ -1,1 +1,0 @@
-DELETE FROM pawl.requests WHERE id = $1::uuid

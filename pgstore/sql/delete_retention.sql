@@ -1,1 +1,0 @@
-DELETE FROM pawl.retentions WHERE kind = $1::text

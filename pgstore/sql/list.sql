@@ -1,0 +1,53 @@
+-- Lists of operations, grants, and log entries.
+
+-- name: part_listed
+-- Selects one page of the operations o, newest first.
+--
+-- $1 statuses, or null  $2 kinds, or null  $3 tenants, or null  $4 issuers, or null  $5 stalled for, or zero
+-- $6 and $7 time and ID of the last row of the previous page, or null  $8 maximum number of rows
+(SELECT @session FROM pawl.meta AS m WHERE m.one)                        -- [A1, A11]
+AND ($1::smallint[] IS NULL OR o.status = ANY ($1::smallint[]))
+AND ($2::text[] IS NULL OR o.kind = ANY ($2::text[]))
+AND ($3::text[] IS NULL OR o.tenant = ANY ($3::text[]))
+AND ($4::text[] IS NULL OR o.issuer = ANY ($4::text[]))
+AND ($5::interval <= '0' OR o.status IN (10, 20) AND o.recover_at <= statement_timestamp() - $5::interval)
+AND (o.created_at, o.id) < (coalesce($6::timestamptz, 'infinity'), $7::uuid)
+ORDER BY o.created_at DESC, o.id DESC
+LIMIT $8::integer
+
+-- name: operations
+-- Lists operations, newest first. @listed has the parameters.
+SELECT @operation
+  FROM pawl.operations AS o
+ WHERE o.created_at > '-infinity' AND @listed
+
+-- name: unsettled_operations
+-- Like "operations", through the index of unsettled operations.
+SELECT @operation
+  FROM pawl.operations AS o
+ WHERE o.status < 50 AND @listed
+
+-- name: grants
+-- Lists grants with their operations, newest first.
+--
+-- $1 kinds, or null  $2 tenants, or null  $3 and $4 time and ID of the last row of the previous page, or null
+-- $5 maximum number of rows
+SELECT g.id, statement_timestamp(), m.epoch, m.epoch_since, @records
+  FROM pawl.grants AS g
+  JOIN pawl.meta AS m ON m.one AND @session                              -- [A1, A11]
+  LEFT JOIN LATERAL (SELECT * FROM pawl.operations AS o WHERE o.id = g.id LIMIT 1) AS o ON true
+ WHERE ($1::text[] IS NULL OR g.kind = ANY ($1::text[]))
+   AND ($2::text[] IS NULL OR g.tenant = ANY ($2::text[]))
+   AND g.issued_at > '-infinity' AND (g.issued_at, g.id) < (coalesce($3::timestamptz, 'infinity'), $4::uuid)
+ ORDER BY g.issued_at DESC, g.id DESC
+ LIMIT $5::integer
+
+-- name: entries
+-- Reads an operation's log.
+--
+-- $1 ID
+SELECT e.number, e.at, e.type, e.fence, e.source, e.outcome, e.effect, e.reason
+  FROM pawl.entries AS e
+ WHERE e.operation_id = (SELECT $1::uuid WHERE @replicated)
+   AND (SELECT @session FROM pawl.meta AS m WHERE m.one)                 -- [A1, A11]
+ ORDER BY e.number

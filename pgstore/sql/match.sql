@@ -1,0 +1,94 @@
+-- The search for duplicates [Q13].
+
+-- name: part_matching
+-- $1 tenants  $2 kinds  $3 details  $4 and $5 the start and the end of the period, or null
+(SELECT @session FROM pawl.meta AS m WHERE m.one)                        -- [A1, A11]
+AND r.tenant = ANY ($1::text[])
+AND r.kind = ANY ($2::text[])
+
+-- name: part_hashes
+-- The hash of each combination of the tenants $1, the kinds $2, and the details $3, as the indexes in
+-- indexes.go compute it.
+ARRAY(SELECT d.hash # hashtextextended(t.tenant || ' ' || k.kind, 0)
+        FROM (SELECT hashtextextended(unnest($3::text[]), 0) AS hash) AS d,
+             unnest($1::text[]) AS t (tenant), unnest($2::text[]) AS k (kind))
+
+-- name: part_quoted
+-- The details in the record of the request r, as a JSON string. No string in JSON can contain the two separators.
+split_part(split_part(r.record, ',"Details":', 2), '},"Why":', 1)
+
+-- name: part_found_request
+-- Selects the columns of a driver.Match for the requests r.
+SELECT r.asked_at, r.id, r.record::json #>> '{Use,Issuer}', r.tenant, r.kind, array_position($3::text[], @quoted) - 1,
+       o.status, o.settled_at, o.settled_by
+  FROM pawl.requests AS r
+  LEFT JOIN LATERAL (SELECT * FROM pawl.operations AS o WHERE o.id = r.id LIMIT 1) AS o ON true
+
+-- name: part_found_operation
+-- The columns of a driver.Match for the operation r.
+r.created_at, r.id, r.issuer, r.tenant, r.kind, array_position($3::text[], r.details) - 1, r.status, r.settled_at, r.settled_by
+
+-- name: match_requests
+-- Finds requests by their intents. @matching has the parameters; here, the details are JSON strings.
+@found_request
+ WHERE r.asked_at > '-infinity'
+   AND r.asked_at >= coalesce($4::timestamptz, '-infinity') AND r.asked_at < coalesce($5::timestamptz, 'infinity')
+   AND @matching AND @quoted = ANY ($3::text[])
+
+-- name: match_indexed_requests
+-- Like "match_requests", through the index requests_action. $6 is maximum number of rows.
+@found_request
+ WHERE r.record <> '' AND hashtextextended(@quoted, 0) # hashtextextended(r.tenant || ' ' || r.kind, 0) = ANY (@hashes)
+   AND r.asked_at >= coalesce($4::timestamptz, '-infinity') AND r.asked_at < coalesce($5::timestamptz, 'infinity')
+   AND @matching AND @quoted = ANY ($3::text[])
+ LIMIT $6::integer
+
+-- name: skip_requests
+-- Returns the timestamp at which a scan of requests stops. Among the requests from time $1 until before time
+-- $2, it skips the $3 newest, and returns the time of the next one, or null.
+SELECT (SELECT r.asked_at
+          FROM pawl.requests AS r
+         WHERE r.asked_at > '-infinity'
+           AND r.asked_at >= coalesce($1::timestamptz, '-infinity') AND r.asked_at < coalesce($2::timestamptz, 'infinity')
+         ORDER BY r.asked_at DESC
+         LIMIT 1 OFFSET $3::integer)
+  FROM pawl.meta AS m
+ WHERE m.one AND @session                                                -- [A1, A11]
+
+-- name: match_operations
+-- Finds operations by their intents. @matching has the parameters.
+SELECT @found_operation
+  FROM pawl.operations AS r
+ WHERE r.created_at > '-infinity'
+   AND r.created_at >= coalesce($4::timestamptz, '-infinity') AND r.created_at < coalesce($5::timestamptz, 'infinity')
+   AND @matching AND r.details = ANY ($3::text[])
+
+-- name: match_indexed_operations
+-- Like "match_operations", through the indexes operations_action and operations_unsettled. Both are read in
+-- one snapshot, so an operation that settles meanwhile is found once. $6 is maximum number of rows.
+SELECT @found_operation
+  FROM (SELECT * FROM pawl.operations AS r
+         WHERE r.status >= 50 AND r.kind <> ''
+           AND hashtextextended(r.details, 0) # hashtextextended(r.tenant || ' ' || r.kind, 0) = ANY (@hashes)
+         UNION ALL
+        SELECT * FROM pawl.operations AS r WHERE r.status < 50) AS r
+ WHERE r.created_at >= coalesce($4::timestamptz, '-infinity') AND r.created_at < coalesce($5::timestamptz, 'infinity')
+   AND @matching AND r.details = ANY ($3::text[])
+ LIMIT $6::integer
+
+-- name: match_unsettled
+-- Like "match_operations", for the unsettled operations of any time.
+SELECT @found_operation
+  FROM pawl.operations AS r
+ WHERE r.status < 50 AND @matching AND r.details = ANY ($3::text[])
+
+-- name: skip_operations
+-- Like "skip_requests", for operations.
+SELECT (SELECT r.created_at
+          FROM pawl.operations AS r
+         WHERE r.created_at > '-infinity'
+           AND r.created_at >= coalesce($1::timestamptz, '-infinity') AND r.created_at < coalesce($2::timestamptz, 'infinity')
+         ORDER BY r.created_at DESC
+         LIMIT 1 OFFSET $3::integer)
+  FROM pawl.meta AS m
+ WHERE m.one AND @session                                                -- [A1, A11]

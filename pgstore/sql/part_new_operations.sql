@@ -1,1 +1,0 @@
-@rows(id uuid, issuer text, namespace text, name text, kind text, details text, identity_provider text, tenant text, principal text, scopes text, generation text, lease interval, call_window interval, permission boolean, issued_at timestamptz, expires_at timestamptz, fence bigint)

@@ -1,6 +1,0 @@
--- Returns those of the IDs $1 whose request is pending. The caller overrides this for an ID that has an
--- operation.
-SELECT r.id
-  FROM pawl.requests AS r
- WHERE r.id = ANY ($1::uuid[]) AND r.stage = 1 AND r.stage_until > statement_timestamp()
-   AND r.epoch = (SELECT m.epoch FROM pawl.meta AS m WHERE m.one AND @session) -- [A1, A11]

@@ -1,1 +1,0 @@
-DELETE FROM pawl_grants WHERE id = ?1

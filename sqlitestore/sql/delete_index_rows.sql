@@ -1,1 +1,0 @@
-DELETE FROM pawl_request_index WHERE id = ?1

@@ -1,1 +1,0 @@
-DELETE FROM pawl_operation_index WHERE id = ?1

@@ -1,1 +1,0 @@
-DELETE FROM pawl_retentions WHERE kind = ?1

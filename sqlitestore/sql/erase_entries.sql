@@ -1,1 +1,0 @@
-UPDATE pawl_entries SET reason = '' WHERE operation_id = ?1

@@ -1,1 +1,0 @@
-SELECT * FROM pawl_grants WHERE id = ?1

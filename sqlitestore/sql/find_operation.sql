@@ -1,1 +1,0 @@
-SELECT * FROM pawl_operations WHERE id = ?1

@@ -1,1 +1,0 @@
-SELECT * FROM pawl_entries WHERE operation_id = ?1 ORDER BY number

@@ -1,1 +1,0 @@
-SELECT kind, retention, swept_to FROM pawl_retentions

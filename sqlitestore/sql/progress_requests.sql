@@ -1,5 +1,0 @@
--- Returns which of the requests with the hexadecimal IDs ?1 are pending at time ?2 in epoch ?3.
--- It doesn't check whether they have an operation.
-SELECT r.id
-FROM json_each(?1) CROSS JOIN pawl_requests AS r ON r.id = unhex(value)
-WHERE r.stage = 1 AND r.stage_until > ?2 AND r.epoch = ?3

@@ -1,2 +1,0 @@
--- Deletes the logs of the operations with the rowids ?1.
-DELETE FROM pawl_entries WHERE operation_id IN (SELECT id FROM pawl_operations WHERE rowid IN (SELECT value FROM json_each(?1)))

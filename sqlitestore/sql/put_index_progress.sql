@@ -1,1 +1,0 @@
-REPLACE INTO pawl_request_index_progress VALUES (1, ?, ?, ?, ?, ?)

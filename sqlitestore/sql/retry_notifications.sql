@@ -1,1 +1,0 @@
-UPDATE pawl_notices SET due_at = ?1 WHERE due_at > ?1

@@ -1,1 +1,0 @@
-UPDATE pawl_meta SET clock = ?1 -- [P1]

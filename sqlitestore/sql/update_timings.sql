@@ -1,1 +1,0 @@
-UPDATE pawl_meta SET timings = ?1
