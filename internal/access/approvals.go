@@ -25,79 +25,12 @@ func (g Gates) WithDesk(d *approvals.Desk) Gates {
 	return g
 }
 
-// authorizeApprovals checks a permission. It returns the approvals API, restricted to what the call may see, and the
-// user that the call acts as. Package desk then applies the per-request checks, such as roles and self-approval.
-func (s *Session) authorizeApprovals(permission string, named *api.Caller) (d *desk.Desk, by desk.Person, err error) {
-	cred := s.credential
-	by = desk.Person{
-		Answers:         s.Need(Approve) == nil,
-		Audits:          s.Need(Audit) == nil,
-		Credential:      cmp.Or(cred.Name, UnnamedCredential),
-		Holder:          cred.Caller.Principal,
-		SignsIn:         cred.SignsPeopleIn,
-		Unverified:      cred.Unverified,
-		AuditsOwnTenant: cred.OwnTenant,
-		ListedTenants:   cred.Limits.Tenants != nil && !cred.OwnTenant,
-	}
-	if named == nil { // these describe the token's own user, not a named caller
-		by.Subject = cred.Subject
-		by.Groups = cred.Groups
-		by.DisplayName = cred.DisplayName
-	}
-	if named == nil || !cred.SignsPeopleIn { // naming another caller must not hide the token's own user [Q3]
-		by.Email = cred.Email
-		by.Username = cred.Username
-	}
-	switch {
-	case s.direct && permission == Audit && cred.Caller.Principal == "" && (named == nil || named.Principal == ""):
-		// In many containers, the OS user has no name. Reading doesn't require one.
-		by.Credential = ""
-		by.Tenant, err = cmp.Or(named, &api.Caller{}).Tenant, s.Need(Execute)
-	case s.direct: // skip the credential checks, because this user can write any row anyway
-		by.Credential, by.Holder = "", ""
-		by.Caller, err = s.authorize(Execute, named)
-	case permission == Audit && named != nil && named.Principal == "": // an auditor names only the tenant
-		by.Tenant, err = named.Tenant, s.Need(Audit)
-	case permission == Audit && named == nil:
-		by.Caller, err = cred.Caller, s.Need(Audit)
-	default:
-		by.Caller, err = s.authorize(permission, named)
-	}
-	if err != nil {
-		return nil, by, err
-	}
-	if d, err = s.openDesk(); err != nil {
-		return nil, by, err
-	}
-	switch {
-	case permission == Operate, named != nil && named.Tenant == "":
-		return d.Within(cred.Limits), by, nil
-	case named == nil:
-		return d.Within(s.approvalLimits()), by, nil
-	}
-	// The call names a tenant. Restrict it to that tenant and to those that the people list adds for the named user,
-	// and restrict audit access to the named tenant.
-	by.AuditsOwnTenant = true
-	callerLimits := rules.Limits{Tenants: d.People().Tenants(by.Caller)}
-	return d.Within(callerLimits).Within(cred.Limits), by, callerLimits.Validate()
-}
-
 // openDesk returns the session's approvals API. A server that has none gets one without rules.
 func (s *Session) openDesk() (*desk.Desk, error) {
 	if s.direct || s.gates.desk != nil {
 		return s.gates.desk, s.deskErr
 	}
 	return desk.New(s.gates.gate, nil)
-}
-
-// approvalLimits returns the credential's limits for approval requests. If an approver is limited only to the tenant
-// that they signed in to, the people list can add tenants. It never extends a tenant list that an operator configured.
-func (s *Session) approvalLimits() rules.Limits {
-	c := s.credential
-	if c.OwnTenant && s.Need(Approve) == nil && slices.Equal(c.Limits.Tenants, []string{c.Caller.Tenant}) {
-		c.Limits.Tenants = s.gates.people().Tenants(c.Caller)
-	}
-	return c.Limits
 }
 
 func (g Gates) people() *desk.People {
