@@ -125,6 +125,7 @@ type backend interface {
 	ReportExport(context.Context, api.Export) (api.Coverage, error)
 
 	Ask(context.Context, api.Ask) (api.Waiting, error)
+	Annotate(context.Context, api.Ask, api.Annotation) (api.Waiting, error)
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)
 	Reviews(context.Context, approvals.Filter, *api.Caller) (api.ReviewList, error)
 	Answer(context.Context, api.Answer) (approvals.Review, error)

@@ -62,7 +62,7 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 		id = review.OperationID
 	}
 	display.Errorf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
-	body.Wait = api.Duration(cmp.Or(c.Wait, math.MaxInt64))
+	body.Wait = cmp.Or(c.Wait, math.MaxInt64)
 	_, err = b.Ask(ctx, body)
 	return rules.KeepUncertain(err) // [C2] the request exists, and can still be approved
 }

@@ -76,32 +76,59 @@ func (s *Session) readPermission() string {
 // request's ID. If it is ErrPending, the result describes the pending request.
 func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	d, by, err := s.authorizeApprovals(Execute, body.Caller)
-	intent, intentErr := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
-	wait, waitErr := api.ParseWait(body.Wait)
-	if err = cmp.Or(err, intentErr, waitErr); err == nil {
-		err = s.enableRules(ctx)
-	}
 	if err != nil {
 		return api.Waiting{}, err
 	}
-	id, err := d.Ask(ctx, by, desk.Request{
+	request, err := parseAsk(body)
+	if err != nil {
+		return api.Waiting{}, err
+	}
+	if err := s.enableRules(ctx); err != nil {
+		return api.Waiting{}, err
+	}
+	id, err := d.Ask(ctx, by, request)
+	return viewIfPending(body.ID, id, err)
+}
+
+// Annotate records a fact about the client of a tool call, whose request body identifies. It requires Execute, and
+// has the results of Ask, but never creates or renews a request.
+func (s *Session) Annotate(ctx context.Context, body api.Ask, annotation api.Annotation) (api.Waiting, error) {
+	d, by, err := s.authorizeApprovals(Execute, body.Caller)
+	if err != nil {
+		return api.Waiting{}, err
+	}
+	request, err := parseAsk(body)
+	if err != nil {
+		return api.Waiting{}, err
+	}
+	id, err := d.Annotate(ctx, by, request, desk.Annotation(annotation))
+	return viewIfPending(body.ID, id, err)
+}
+
+func parseAsk(body api.Ask) (desk.Request, error) {
+	intent, err := rules.NewIntent(body.Intent.Kind, body.Intent.Details)
+	if err != nil {
+		return desk.Request{}, err
+	}
+	return desk.Request{
 		ID:        body.ID,
 		Intent:    intent,
 		Why:       body.Why,
-		Wait:      wait,
+		Wait:      body.Wait,
 		Stop:      body.Stop,
 		Ordered:   rules.OrderedDetails(intent, body.Intent.Details),
 		After:     body.After,
-		Canceled:  body.Canceled,
-		Delivered: body.Delivered,
-		Exited:    body.Exited,
 		Agent:     body.Agent,
 		Directory: body.Directory,
-	})
-	if driver.ClassOf(err) != driver.ErrPending {
-		return api.Waiting{}, err
+	}, nil
+}
+
+// viewIfPending describes a request if its result is ErrPending, and passes that result through.
+func viewIfPending(name string, id driver.OperationID, result error) (api.Waiting, error) {
+	if driver.ClassOf(result) != driver.ErrPending {
+		return api.Waiting{}, result
 	}
-	return api.Waiting{ID: body.ID, OperationID: id.String(), Status: rules.RequestWaiting, Detail: err.Error()}, err
+	return api.Waiting{ID: name, OperationID: id.String(), Status: rules.RequestWaiting, Detail: result.Error()}, result
 }
 
 // Review returns an approval request by its own ID or its operation ID. With Execute, callers see their own requests.

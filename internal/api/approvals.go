@@ -2,43 +2,49 @@ package api
 
 import (
 	"strings"
+	"time"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Ask is the body that creates an approval request.
+// Ask is a request for approval.
 type Ask struct {
 	ID     string `json:"id"`
 	Intent Intent `json:"intent"`
 	Why    string `json:"why,omitempty"`
-	Wait   string `json:"wait,omitempty"` // long poll timeout, such as "45s"
 	From          // the requester, who can use the resulting grant
 
-	// After and Canceled apply only to an AI agent's tool calls. An older server that doesn't know these fields rejects
-	// the request, so it can't auto-approve it.
-	After    string `json:"after,omitempty"`   // ID of an earlier request; disables auto-approval for this request
-	Canceled bool   `json:"canceled,omitzero"` // reports that the client canceled its call; creates no request
-
-	// Delivered reports the status of the outcome that the client received. It creates no request.
-	Delivered string `json:"delivered,omitzero"`
-	// Exited reports that the client has disconnected. It creates no request.
-	Exited bool `json:"exited,omitzero"`
+	// After is the ID of an earlier request for the same tool call, and disables auto-approval. An older server that
+	// doesn't know this field rejects the request, so it can't auto-approve it.
+	After string `json:"after,omitempty"`
 
 	// Agent and Directory describe the source of a tool call to approvers.
 	Agent     string `json:"agent,omitempty"`
 	Directory string `json:"directory,omitempty"`
 
-	Stop <-chan struct{} `json:"-"` // lets the server end the long poll early
+	Wait time.Duration   `json:"-"` // how long to wait for the decision
+	Stop <-chan struct{} `json:"-"` // lets the server end that wait early
+}
+
+// An Annotation is a fact about the client of a tool call whose request already exists.
+type Annotation struct {
+	Canceled  bool   `json:"canceled,omitzero"`  // the client canceled its call
+	Exited    bool   `json:"exited,omitzero"`    // the client has disconnected
+	Delivered string `json:"delivered,omitzero"` // the client received the outcome that has this status
+}
+
+// AskBody is the body of POST /v1/approvals. With an annotation, it creates no request.
+type AskBody struct {
+	Ask
+	Annotation
+	WaitText string `json:"wait,omitempty"` // Ask.Wait, such as "45s"
 }
 
 // AskOf converts an approval request to its request body.
 func AskOf(r approvals.Request) (body Ask, err error) {
-	body = Ask{ID: r.ID, Why: r.Why, From: By(r.For)}
-	if r.Wait > 0 {
-		body.Wait = Duration(r.Wait)
-	}
+	body = Ask{ID: r.ID, Why: r.Why, From: By(r.For), Wait: max(r.Wait, 0)}
 	body.Intent, err = IntentOf(r.Intent)
 	return body, err
 }

@@ -25,9 +25,6 @@ type Request struct {
 	After     string // the ID of an earlier request for the same call; disables auto-approval
 	Agent     string // the name that the client reports
 	Directory string // the proxy's working directory
-	Canceled  bool   // if true, Ask only sets the stored request's CanceledAt
-	Exited    bool   // like Canceled, but also sets ExitedAt
-	Delivered string // an operation status; if set, Ask only sets DeliveredAt or ErrorDeliveredAt
 }
 
 // maxLogEntries bounds the log of a request that keeps expiring and being resubmitted. At this length, a resubmission
@@ -41,6 +38,22 @@ const maxLogEntries = 100
 // approval after input.Wait, ErrKeyReused if the ID belongs to another intent or caller, and ErrRefused if the request
 // was rejected, denied, or withdrawn. It is ErrExpired if the request expires during the wait.
 func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.OperationID, error) {
+	user, req, err := d.newRequest(user, input)
+	if err != nil {
+		return req.ID, err
+	}
+	known, err := d.submitRequest(ctx, req, user, quotaUnchecked)
+	if errors.Is(err, errNeedsQuotaSlot) {
+		known, err = d.takeSlotAndSubmit(ctx, req, user)
+	}
+	if err != nil {
+		return req.ID, err
+	}
+	return req.ID, d.awaitResult(ctx, req, input, known)
+}
+
+// newRequest returns the validated user, and the record of their input. The record has its ID even after an error.
+func (d *Desk) newRequest(user Person, input Request) (Person, *driver.Request, error) {
 	user, err := user.validate(input.Why)
 	use := driver.Use{Issuer: d.identity.Realm, Namespace: user.Tenant, Name: input.ID}
 	req := &driver.Request{
@@ -55,29 +68,9 @@ func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.Oper
 		Directory: input.Directory,
 	}
 	if err != nil {
-		return req.ID, err
+		return user, req, err
 	}
-	if err := cmp.Or(d.checkRequest(req), checkToolCall(input)); err != nil {
-		return req.ID, err
-	}
-	if input.Canceled || input.Exited {
-		return req.ID, d.annotate(ctx, req, func(known driver.Known) driver.Step {
-			return d.markCanceled(known, input.Exited)
-		})
-	}
-	if input.Delivered != "" {
-		return req.ID, d.annotate(ctx, req, func(known driver.Known) driver.Step {
-			return d.markDelivered(known, input.Delivered)
-		})
-	}
-	known, err := d.submitRequest(ctx, req, user, quotaUnchecked)
-	if errors.Is(err, errNeedsQuotaSlot) {
-		known, err = d.takeSlotAndSubmit(ctx, req, user)
-	}
-	if err != nil {
-		return req.ID, err
-	}
-	return req.ID, d.awaitResult(ctx, req, input, known)
+	return user, req, cmp.Or(d.checkRequest(req), checkToolCall(input))
 }
 
 // submitRequest writes the step from planSubmission, and returns the resulting state.

@@ -14,19 +14,12 @@ import (
 
 // checkToolCall validates the tool call fields, and rejects them in a request of any other kind.
 func checkToolCall(r Request) error {
-	used := r.After != "" || r.Canceled || r.Delivered != "" || r.Exited || r.Agent != "" || r.Directory != ""
-	if used && !rules.IsToolKind(r.Intent.Kind) {
-		return driver.Errorf(driver.ErrInvalid,
-			"agent, directory, exited, after, canceled, and delivered are only for tool calls, "+
-				"whose kinds begin with %q; leave them out", rules.ToolKinds)
+	if (r.After != "" || r.Agent != "" || r.Directory != "") && !rules.IsToolKind(r.Intent.Kind) {
+		return errOnlyForToolCalls()
 	}
 	if r.Agent != rules.ToolLabel(r.Agent) || r.Directory != rules.ToolLabel(r.Directory) {
 		return driver.Errorf(driver.ErrInvalid,
 			"agent and directory must each be at most %d bytes of UTF-8, without NUL", rules.MaxToolLabel)
-	}
-	if r.Delivered != "" &&
-		r.Delivered != driver.Succeeded.String() && r.Delivered != driver.NeedsReconciliation.String() {
-		return driver.Errorf(driver.ErrInvalid, "delivered must be succeeded or needs_reconciliation")
 	}
 	return rules.CheckOptionalID("the ID of the earlier request", r.After)
 }
@@ -44,21 +37,46 @@ func (all ruleSet) manualRuleFor(i driver.Intent) (rule, error) {
 	return r, nil
 }
 
-// annotate applies mark to an existing request, and returns the request's result. It never creates or renews a request.
-func (d *Desk) annotate(ctx context.Context, req *driver.Request, mark func(driver.Known) driver.Step) error {
+func errOnlyForToolCalls() error {
+	return errInvalid("agent, directory, exited, after, canceled, and delivered are only for tool calls, "+
+		"whose kinds begin with %q; leave them out", rules.ToolKinds)
+}
+
+// An Annotation is a fact about a tool call's client. It is convertible to api.Annotation, which documents the fields.
+type Annotation struct {
+	Canceled  bool
+	Exited    bool
+	Delivered string
+}
+
+// Annotate records a fact on the existing request that input describes. It has the results of Ask, but never creates or
+// renews a request, and doesn't wait.
+func (d *Desk) Annotate(ctx context.Context, user Person, input Request, a Annotation) (driver.OperationID, error) {
+	_, req, err := d.newRequest(user, input)
+	if err != nil {
+		return req.ID, err
+	}
+	if !rules.IsToolKind(req.Intent.Kind) {
+		return req.ID, errOnlyForToolCalls()
+	}
+	if !slices.Contains([]string{"", driver.Succeeded.String(), driver.NeedsReconciliation.String()}, a.Delivered) {
+		return req.ID, errInvalid("delivered must be succeeded or needs_reconciliation")
+	}
 	known, err := d.applyStep(ctx, req.ID, func(known driver.Known) (none driver.Step, _ error) {
-		if known.Request == nil {
+		switch {
+		case known.Request == nil:
 			return none, errNotFound()
-		}
-		if !rules.SameAction(d.identity, known, req) {
+		case !rules.SameAction(d.identity, known, req):
 			return none, nil
+		case a.Canceled || a.Exited:
+			return d.markCanceled(known, a.Exited), nil
 		}
-		return mark(known), nil
+		return d.markDelivered(known, a.Delivered), nil
 	})
 	if err != nil {
-		return err
+		return req.ID, err
 	}
-	return d.resultOf(req, known)
+	return req.ID, d.resultOf(req, known)
 }
 
 // markCanceled records that the client of a pending request has canceled its call, or has exited. It adds no log entry,

@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/service"
@@ -100,7 +101,7 @@ func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (o *office) ask(wait string) error {
 	_, err := o.client.Ask(o.t.Context(), api.Ask{
-		ID: "d", Intent: api.Intent{Kind: "mcp.call", Details: []byte("{}")}, Wait: wait,
+		ID: "d", Intent: api.Intent{Kind: "mcp.call", Details: []byte("{}")}, Wait: must.Value(api.ParseWait(wait)),
 	})
 	return err
 }

@@ -126,7 +126,7 @@ func (h *Holder) deliver(ctx context.Context, call parsedCall, input replyInput)
 	r, canceled := input.request, ctx.Err() != nil
 	if canceled && r.Status == rules.RequestWaiting {
 		// Show the approver that the client has stopped waiting.
-		_ = h.annotate(h.lifetime, call.action, api.Ask{ID: r.ID, Canceled: true})
+		_ = h.annotate(h.lifetime, call.action, r.ID, api.Annotation{Canceled: true})
 	}
 	if input.isUnfinished() {
 		h.deliveries.markPending(r.OperationID)
@@ -154,7 +154,7 @@ func (h *Holder) recordDelivery(a action, r approvals.Review) {
 	defer h.mu.Unlock()
 	if h.lifetime.Err() == nil {
 		h.goroutines.Go(func() {
-			_ = h.annotate(context.WithoutCancel(h.lifetime), a, api.Ask{ID: r.ID, Delivered: r.Status})
+			_ = h.annotate(context.WithoutCancel(h.lifetime), a, r.ID, api.Annotation{Delivered: r.Status})
 		})
 	}
 }
@@ -175,9 +175,9 @@ func (h *Holder) Disconnected(session any) {
 		if r.Status != rules.RequestWaiting || j.lastAttempt().session != session {
 			continue
 		}
-		err := h.annotate(ctx, j.action, api.Ask{ID: r.ID, Exited: true})
+		err := h.annotate(ctx, j.action, r.ID, api.Annotation{Exited: true})
 		if driver.ClassOf(err) == driver.ErrInvalid { // an older server can only record a cancellation
-			_ = h.annotate(ctx, j.action, api.Ask{ID: r.ID, Canceled: true})
+			_ = h.annotate(ctx, j.action, r.ID, api.Annotation{Canceled: true})
 		}
 	}
 }

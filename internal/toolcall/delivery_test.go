@@ -61,11 +61,11 @@ func TestUndeliveredOutcomeOutlastsAnotherSuccess(t *testing.T) { // [T3]
 // withoutDeliveries is a server of version 0.3, which rejects the field.
 type withoutDeliveries struct{ Backend }
 
-func (b withoutDeliveries) Ask(ctx context.Context, ask api.Ask) (api.Waiting, error) {
-	if ask.Delivered != "" {
+func (b withoutDeliveries) Annotate(ctx context.Context, ask api.Ask, a api.Annotation) (api.Waiting, error) {
+	if a.Delivered != "" {
 		return api.Waiting{}, driver.Errorf(driver.ErrInvalid, "unknown field")
 	}
-	return b.Backend.Ask(ctx, ask)
+	return b.Backend.Annotate(ctx, ask, a)
 }
 
 func TestRepeatWithinOnAServerThatStoresNoDelivery(t *testing.T) { // [T3]

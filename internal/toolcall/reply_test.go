@@ -45,6 +45,10 @@ func (b failingBackend) Review(_ context.Context, id string, _ *api.Caller) (app
 	return approvals.Review{ID: id, OperationID: operation, Status: rules.RequestWaiting}, nil
 }
 
+func (failingBackend) Annotate(context.Context, api.Ask, api.Annotation) (api.Waiting, error) {
+	return api.Waiting{}, nil
+}
+
 func (failingBackend) FindToolCalls(context.Context, api.ToolCallSearch) (api.ToolCalls, error) {
 	return api.ToolCalls{}, nil
 }

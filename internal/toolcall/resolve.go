@@ -190,11 +190,9 @@ func (h *Holder) submitRequest(ctx context.Context, a action, ask api.Ask) (appr
 
 // annotate records a fact about an existing request. Callers can ignore errors, such as an older server's rejection of
 // the field, because a missing annotation never makes a tool run.
-func (h *Holder) annotate(ctx context.Context, a action, annotation api.Ask) error {
+func (h *Holder) annotate(ctx context.Context, a action, id string, annotation api.Annotation) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	annotation.Intent = a.intent
-	annotation.From = a.from
-	_, err := h.backend.Ask(ctx, annotation)
+	_, err := h.backend.Annotate(ctx, api.Ask{ID: id, Intent: a.intent, From: a.from}, annotation)
 	return err
 }

@@ -43,6 +43,8 @@ type Backend interface {
 
 	// Ask creates an approval request, or resubmits an existing one.
 	Ask(context.Context, api.Ask) (api.Waiting, error)
+	// Annotate records a fact about the client of an existing request's call.
+	Annotate(context.Context, api.Ask, api.Annotation) (api.Waiting, error)
 	// Review returns one approval request.
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)
 	// Reviews lists approval requests.

@@ -28,7 +28,7 @@ func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 		t.Errorf("the request has the fields %q", got)
 	}
 
-	_, _ = s.as("alice").Ask(s.Context(), api.Ask{ID: "first", Intent: call, Canceled: true}) // it still waits
+	_, _ = s.as("alice").Annotate(s.Context(), api.Ask{ID: "first", Intent: call}, api.Annotation{Canceled: true})
 	bob.get("").says(200, "canceled; approving still runs it")
 	bob.get("requests/{first}").says(200, "canceled this call", "Approving still runs it")
 	s.answer("bob", "first", true, "")
@@ -72,7 +72,7 @@ func TestToolCallPageShowsADiffAndTheAgentsExit(t *testing.T) {
 		t.Errorf("the page has no escaped diff:\n%s", p.Body)
 	}
 
-	_, _ = s.as("alice").Ask(s.Context(), api.Ask{ID: "edit", Intent: call, Exited: true}) // it still waits
+	_, _ = s.as("alice").Annotate(s.Context(), api.Ask{ID: "edit", Intent: call}, api.Annotation{Exited: true})
 	bob.get("").says(200, "agent exited; approving still runs it")
 	bob.get("requests/{edit}").says(200, "The agent exited", "!canceled")
 	s.answer("bob", "edit", true, "")
