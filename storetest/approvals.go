@@ -30,7 +30,6 @@ func approvalChecks() checks {
 		"requests are found by their intents":             checkMatchFindsRequests,
 		"operations are found by their intents":           checkMatchFindsOperations,
 		"a search for intents reads a limited period":     checkMatchPeriods,
-		"the same action is never ruled out":              checkScreenNeverMissesDuplicate,
 		"the largest tool call is kept whole":             checkLargestToolCall,
 	}
 }

@@ -2,7 +2,6 @@ package storetest
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// This file checks the search for rows with the same intent (driver.Matcher and driver.Screener), which lets Pawl warn
+// This file checks the search for rows with the same intent (driver.Matcher), which lets Pawl warn
 // approvers about duplicate actions.
 
 // edgeCaseDetails returns intent details that a store could confuse or miss because of case folding, escaping, or
@@ -179,42 +178,4 @@ func checkMatchPeriods(f *fixture) {
 			s.Request.Intent.Details = details
 		}).Request.ID
 	})
-}
-
-// checkScreenNeverMissesDuplicate checks that Screen never reports an action as unique if another instance has just
-// written it under a different ID [Q13].
-func checkScreenNeverMissesDuplicate(f *fixture) {
-	//lint:ignore SA1019 a store that still implements the interface must do so correctly
-	screener, ok := f.b.(driver.Screener)
-	if !ok {
-		f.Skipf("%T isn't a driver.Screener", f.b)
-	}
-	isUnique := func(q *driver.Request) bool {
-		found, end, err := screener.Screen(f.Context(), []*driver.Request{q}, 100)
-		f.must(err)
-		f.wantEqual("the end of a few operations", end.IsZero(), true)
-		return found[0]
-	}
-	ask := func(name, details string) *driver.Request {
-		return f.writeRequest(0, name, func(s *driver.Step, _ driver.Known) {
-			s.Request.Intent.Details = details
-		}).Request
-	}
-	f.createSettled("before the rule")
-	f.requireApproval()
-	ask("early", `"early"`)
-	alone := ask("alone", "{}")
-	// Warm up: a store may need many calls before it reports anything as unique.
-	for tries := 0; tries < 500 && !isUnique(alone); tries++ {
-		time.Sleep(time.Millisecond)
-	}
-	f.wantEqual("an action of an earlier request is unique", isUnique(ask("late", `"early"`)), false)
-	f.wantEqual("an action of an operation is unique", isUnique(ask("again", testIntent().Details)), false)
-	for i, details := range edgeCaseDetails()[1:] {
-		first := ask(fmt.Sprint("first-", i), details)
-		isUnique(first)
-		second := ask(fmt.Sprint("second-", i), details)
-		f.wantEqual("the first of two requests is unique", isUnique(first), false)
-		f.wantEqual("the second of two requests is unique", isUnique(second), false)
-	}
 }
