@@ -2,6 +2,7 @@
 
 import { crypto } from "./builtins.js";
 import { Invalid } from "./errors.js";
+import { decodeResult } from "./result.js";
 
 export type Details = Record<string, unknown>;
 
@@ -151,16 +152,6 @@ export function encodeResult(value: unknown): string {
 
 function escapeCharacter(character: string): string {
   return character.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
-/** Parses a recorded result. Text that isn't JSON is returned as a string. */
-export function decodeResult(text: string): unknown {
-  if (text === "") return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
 }
 
 /** Replaces forbidden characters and truncates the reason, so that the server accepts it. */

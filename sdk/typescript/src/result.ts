@@ -1,7 +1,5 @@
 // The public Result type, and its construction from the server's operations and approval requests.
 
-import { decodeResult } from "./json.js";
-
 /**
  * The state of one action.
  *
@@ -128,4 +126,14 @@ export function waiting(reason: Reason, why: string, operationId?: string): Resu
 
 function unknown(reason: Reason, state: string, operationId: string): Result {
   return { status: "unknown", reason, text: `${state} Ask again with the same ID, never with a new one.`, operationId };
+}
+
+/** Parses a recorded result. Text that isn't JSON is returned as a string. */
+export function decodeResult(text: string): unknown {
+  if (text === "") return undefined;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
 }
