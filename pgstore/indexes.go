@@ -34,7 +34,8 @@ type index struct{ name, table, keys, condition string }
 
 // optionalIndexes returns the definitions of the optional indexes. Each is a partial index whose condition only
 // its intended statements include. Otherwise, a plan that was made for an empty table could choose it for
-// another statement, and later scan all of it. The tests against ” and '-infinity' serve only that purpose.
+// another statement, and later scan all of it. The comparisons with an empty string and with -infinity
+// serve only that purpose.
 //
 // The action indexes find duplicates by a hash of the tenant, kind, and details. The statements also compare the
 // values, so a collision can't cause a false match.
