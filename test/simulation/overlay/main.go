@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/test/simulation"
 )
 
@@ -25,9 +26,12 @@ func main() {
 		log.Fatal("usage: overlay [-bugs] DIRECTORY")
 	}
 	files := sources{}
-	if err := files.seedRuntime(); err != nil {
+	if err := files.seedRuntime(flag.Arg(0)); err != nil {
+		if needtest.All() {
+			log.Fatalf("Go's runtime can't be seeded, and PAWL_REQUIRE_ALL is 1: %v", err)
+		}
 		// The simulation checks the same invariants on any toolchain, so this must not stop it.
-		log.Printf("SKIP: seeds won't be reproducible: %v", err)
+		log.Printf("SKIP: this version of Go can't be seeded, so a seed won't reproduce its history: %v", err)
 		clear(files)
 	}
 	if *withBugs {
@@ -43,7 +47,8 @@ func main() {
 // sources maps the path of each patched file to its new content.
 type sources map[string]string
 
-func (s sources) seedRuntime() error {
+// seedRuntime patches the runtime, and checks that the result compiles, with an overlay in dir.
+func (s sources) seedRuntime(dir string) error {
 	output, err := exec.Command("go", "env", "GOROOT", "GOMODCACHE").Output()
 	if err != nil {
 		return fmt.Errorf("go env: %w", err)
@@ -56,6 +61,13 @@ func (s sources) seedRuntime() error {
 		if err := s.replace(filepath.Join(root, "src", patch.File), patch.Old, patch.New); err != nil {
 			return err
 		}
+	}
+	if err := s.write(dir); err != nil {
+		return err
+	}
+	build := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "math/rand/v2")
+	if output, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("the patched runtime doesn't compile; update the patches in test/simulation:\n%s", output)
 	}
 	return nil
 }
