@@ -25,7 +25,7 @@ type runCommand struct {
 	backendFlags
 	actionFlags
 	askFlags
-	Timeout time.Duration `default:"10m" help:"How long the command may run before it gets SIGTERM. SIGKILL follows five seconds later."`
+	Timeout time.Duration `default:"10m" help:"How long the command may run before it gets SIGTERM. SIGKILL follows five seconds later. Windows terminates it immediately."`
 	Command []string      `arg:"" passthrough:"partial" help:"The command and its arguments."`
 }
 

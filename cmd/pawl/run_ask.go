@@ -62,6 +62,9 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 		id = review.OperationID
 	}
 	display.Errorf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
+	if c.Wait < 0 {
+		return rules.KeepUncertain(driver.Errorf(driver.ErrInvalid, "--wait is %v; it must be positive", c.Wait))
+	}
 	body.Wait = cmp.Or(c.Wait, math.MaxInt64)
 	_, err = b.Ask(ctx, body)
 	return rules.KeepUncertain(err) // [C2] the request exists, and can still be approved

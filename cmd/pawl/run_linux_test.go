@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
@@ -31,6 +33,16 @@ func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
 	c.SysProcAttr.Setctty = true
 	startRun(t, c)
 	if code := exitCode(t, c); code != 9 {
+		t.Errorf("exit code %d: %s", code, c.Stderr)
+	}
+}
+
+func TestRun_CancellationStopsDescendantsInOtherGroups(t *testing.T) {
+	t.Parallel()
+	c := runOnce(t, newStore(t), `timeout 1000 sh -c "`+childThatIgnoresSignals+`"; echo ended`)
+	startRun(t, c)
+	must.Succeed(t, c.Process.Signal(unix.SIGTERM))
+	if code := exitCode(t, c); code == 0 {
 		t.Errorf("exit code %d: %s", code, c.Stderr)
 	}
 }

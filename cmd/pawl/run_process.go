@@ -86,23 +86,28 @@ func (x *execution) waitForExit(tree *program.Tree) error {
 	ended := make(chan error, 1)
 	go func() { ended <- x.command.Wait() }()
 	timeout := time.After(x.timeout)
-	var gracePeriod <-chan time.Time // nil unless SIGKILL is still to be sent
+	var gracePeriod <-chan time.Time // nil until the timeout
+	interrupted := false
 	for {
 		select {
 		case err := <-ended:
+			if interrupted && gracePeriod == nil {
+				gracePeriod = time.After(killGracePeriod)
+			}
 			if err != nil && gracePeriod != nil {
 				killSurvivors(tree, gracePeriod)
 			}
 			return err
 		case s := <-x.signals:
 			tree.Signal(s)
+			interrupted = true
 		case <-timeout:
 			display.Errorf("pawl: the command took longer than --timeout %v, so Pawl stops it\n", x.timeout)
 			tree.Signal(syscall.SIGTERM)
 			gracePeriod = time.After(killGracePeriod)
 		case <-gracePeriod:
 			tree.Signal(os.Kill)
-			gracePeriod = nil
+			return <-ended
 		}
 	}
 }

@@ -146,7 +146,7 @@ func checkArguments(m machine) {
 		m.wantText(m.run(2, "argument-0", launcher, unsafe), "didn't use the grant or key")
 	}
 	for i, arg := range []string{
-		"a&echo", "a|b", "<in>out", "^", "(a b)", "", `C:\my dir\`, "a=1,b;c", "!OS!", `{"a":["b"]}`, "é€",
+		"a&echo", "a|b", "<in>out", "^", "(a b)", "", `C:\my dir\`, "a=1,b;c", "!OS!", `{"a":["b c=d"]}`, "é€",
 	} {
 		m.run(0, fmt.Sprint("argument-", i), launcher, arg, "last")
 		m.wantArgs(arg, "last")

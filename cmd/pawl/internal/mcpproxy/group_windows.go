@@ -17,7 +17,8 @@ type group struct {
 
 func startGroup(cmd *exec.Cmd) (*group, error) {
 	cmd.SysProcAttr.CreationFlags |= windows.CREATE_NEW_PROCESS_GROUP // it doesn't get Ctrl-C
-	tree, err := program.StartInJob(cmd, windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE)
+	tree, err := program.StartInJob(cmd,
+		windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE|windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK)
 	if err != nil {
 		return nil, err
 	}

@@ -63,8 +63,8 @@ func quoteForBatch(arg string) (string, error) {
 		return "", errors.New("it has an unpaired quotation mark")
 	}
 	for i := 1; i < len(parts); i += 2 {
-		if parts[i] != "" && !plainArgument.MatchString(parts[i]) {
-			return "", errors.New("it has a space or a special character between quotation marks")
+		if strings.ContainsAny(parts[i], "&|<>^()") {
+			return "", errors.New("it has one of & | < > ^ ( ) between its own quotation marks")
 		}
 	}
 	arg = escapingBackslashes.ReplaceAllString(arg, "$1$1$2")

@@ -17,7 +17,7 @@ func TestBatchArgumentsAreQuotedOrRejected(t *testing.T) {
 		`%OS%`:            `"%%cd:~,%OS%%cd:~,%"`,
 		`{"a\":1}`:        `"{\"a\\\":1}"`,
 		`"secret&calc"`:   rejected,
-		`"secret word"`:   rejected,
+		`{"a":"b c"}`:     `"{\"a\":\"b c\"}"`,
 		`secret"`:         rejected,
 		"secret\ncalc":    rejected,
 		"secret\r":        rejected,

@@ -2,6 +2,7 @@ package program
 
 import (
 	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,9 @@ import (
 // receive exactly these arguments, the command's Err is set, and it never starts.
 func Command(args []string) (*exec.Cmd, error) {
 	cmd := exec.Command(args[0], args[1:]...)
+	if errors.Is(cmd.Err, exec.ErrDot) {
+		return nil, fmt.Errorf(`%w; put .\ before its name`, cmd.Err)
+	}
 	if cmd.Err != nil {
 		return nil, cmd.Err
 	}

@@ -16,10 +16,11 @@ import (
 // A Tree is a running command and its descendants.
 //
 // Without a terminal, they get their own process group. With a terminal, they must stay in this process's group to read
-// input, so a Tree looks them up instead. That works only on Linux, and not for a process whose parent has exited.
+// input. A Tree also looks them up, which finds those outside the group. That works only on Linux, and not for a
+// process whose parent has exited.
 type Tree struct {
 	group   int           // zero with a terminal
-	members []*os.Process // with a terminal, the processes that were found so far
+	members []*os.Process // the processes that were found so far
 }
 
 // Start starts cmd. Call Close when it has exited.
@@ -33,20 +34,23 @@ func Start(cmd *exec.Cmd) (*Tree, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	if hasTerminal {
-		return &Tree{members: []*os.Process{cmd.Process}}, nil
+	t := &Tree{members: []*os.Process{cmd.Process}}
+	if !hasTerminal {
+		t.group = cmd.Process.Pid
 	}
-	return &Tree{group: cmd.Process.Pid}, nil
+	return t, nil
 }
 
 // Signal sends s to all processes, unless they receive it directly from the terminal.
 func (t *Tree) Signal(s os.Signal) {
-	switch {
-	case t.group != 0:
+	t.findDescendants()
+	if t.group != 0 {
 		_ = syscall.Kill(-t.group, s.(syscall.Signal))
-	case s != os.Interrupt && s != syscall.SIGHUP && s != syscall.SIGQUIT:
-		t.findDescendants()
-		for _, p := range t.members {
+	} else if s == os.Interrupt || s == syscall.SIGHUP || s == syscall.SIGQUIT {
+		return
+	}
+	for _, p := range t.members {
+		if group, _ := syscall.Getpgid(p.Pid); t.group == 0 || group != t.group {
 			_ = p.Signal(s)
 		}
 	}

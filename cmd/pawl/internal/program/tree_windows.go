@@ -16,7 +16,7 @@ type Tree struct {
 	job windows.Handle
 }
 
-// Start starts cmd. Call Close when it has exited.
+// Start starts cmd. Call Close when it has exited. No process can leave the job, because those of Git Bash would.
 func Start(cmd *exec.Cmd) (*Tree, error) { return StartInJob(cmd, 0) }
 
 // StartInJob is like Start, with additional JOB_OBJECT_LIMIT flags.
@@ -47,7 +47,7 @@ func newJob(limitFlags uint32) (windows.Handle, error) {
 		return 0, err
 	}
 	var limits windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
-	limits.BasicLimitInformation.LimitFlags = limitFlags | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
+	limits.BasicLimitInformation.LimitFlags = limitFlags
 	_, err = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
 		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits)))
 	if err != nil {
