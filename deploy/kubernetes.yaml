@@ -1,4 +1,5 @@
-# Two servers. The secret pawl has pawl.yaml and the files that it names. docs/operating/install.md says how to create it.
+# Two servers. The pawl Secret contains pawl.yaml and the files that it references.
+# docs/operating/install.md explains how to create it.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: pawl}
@@ -20,7 +21,7 @@ spec:
           resources: {requests: {cpu: 100m, memory: 128Mi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: pawl, mountPath: /etc/pawl, readOnly: true}]
-      # Pawl refuses signing keys that all users can read. With fsGroup, it reads them as a member of their group.
+      # Pawl rejects world-readable signing keys. With fsGroup, it reads them as a member of their group.
       volumes: [{name: pawl, secret: {secretName: pawl, defaultMode: 0440}}]
 ---
 apiVersion: v1
@@ -38,7 +39,7 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow # otherwise, no node can be drained while the store is down
   selector: {matchLabels: {app: pawl}}
 ---
-# It never runs by itself, because a server must not create a store in place of a lost one.
+# Run this job manually. An automatic migration could replace a lost store with an empty store.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: pawl-migrate}

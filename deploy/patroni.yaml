@@ -1,6 +1,6 @@
 # Patroni for three hosts, so that a used grant stays used after a failover. All hosts get this file. Names, addresses,
 # and passwords come from the environment: see docs/operating/cluster.md. `make torture` runs this configuration.
-# With Patroni 3.0.2, don't add a section etcd3: a former primary could take over again with old data.
+# With Patroni 3.0.2, don't add an etcd3 section: a former primary could take over again with old data.
 scope: pawl
 
 # Patroni reads this part once, when it creates the cluster. Later, change it with `patronictl edit-config`.
@@ -8,10 +8,10 @@ bootstrap:
   dcs:
     # Each commit waits for a standby, and only that standby may take over.
     synchronous_mode: true
-    # Without a standby, commits wait. Otherwise, Patroni would let the primary confirm them alone.
+    # Without a standby, commits wait. Otherwise, Patroni would let the primary acknowledge unreplicated commits.
     synchronous_mode_strict: true
 
-    # A standby takes over if the primary's host is silent for ttl seconds.
+    # A standby takes over if the primary's host is unresponsive for ttl seconds.
     ttl: 20
     loop_wait: 2
     retry_timeout: 5
@@ -23,10 +23,10 @@ bootstrap:
       # A former primary that can't be rewound gets a new copy of the data.
       remove_data_directory_on_rewind_failure: true
       parameters:
-        # Both sides give up a silent replication connection after this time. The default is a minute.
+        # Both sides close an unresponsive replication connection after this time. The default is a minute.
         wal_sender_timeout: 10s
         wal_receiver_timeout: 10s
-        # A new primary confirms nothing until the other standby has connected to it.
+        # A new primary acknowledges no commits until the other standby has connected to it.
         wal_retrieve_retry_interval: 1s
   initdb:
     - encoding: UTF8
@@ -40,7 +40,7 @@ postgresql:
   authentication:
     superuser: {username: postgres}
     replication: {username: replicator}
-  # Without this, a new copy for a standby first waits several minutes for a checkpoint.
+  # Without this, a standby's base backup first waits several minutes for a checkpoint.
   basebackup: {checkpoint: fast}
   # Replace 10.0.0.0/8 with the network of your hosts.
   pg_hba:
@@ -49,6 +49,7 @@ postgresql:
     - host all all 10.0.0.0/8 scram-sha-256
     - host replication replicator 10.0.0.0/8 scram-sha-256
 
-# If Patroni hangs, a watchdog can reset the host. Pawl's guarantees don't need that: a lone primary confirms nothing.
+# If Patroni hangs, a watchdog can reset the host. Pawl's guarantees don't need a watchdog, because a primary
+# without a standby acknowledges no commits.
 watchdog:
   mode: "off"

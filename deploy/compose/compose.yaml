@@ -1,4 +1,4 @@
-# PostgreSQL, two servers, and a proxy that balances. docs/operating/install.md says how to start them.
+# PostgreSQL, two servers, and a load balancer. docs/operating/install.md explains how to start them.
 name: pawl
 
 services:
@@ -33,8 +33,8 @@ services:
     volumes: ["./Caddyfile:/etc/caddy/Caddyfile:ro", "caddy:/data"]
     restart: unless-stopped
 
-# The servers run as another user than you. So the files must be readable for everybody, in a folder that only you can open.
-# Pawl refuses such a file of signing keys. Give that file the mode 0640, and set KEYS_GROUP to the number of its group.
+# The servers run as a different user, so make these files world-readable, in a directory that only you can open.
+# Pawl rejects a world-readable signing key file. Give that file mode 0640, and set KEYS_GROUP to its group ID.
 secrets:
   store-password: {file: secrets/store-password}
   approvals-app.token: {file: secrets/approvals-app.token}

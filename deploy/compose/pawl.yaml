@@ -1,4 +1,4 @@
-# For servers behind a proxy that ends TLS. ../pawl.yaml explains all keys.
+# For servers behind a proxy that terminates TLS. ../pawl.yaml explains all keys.
 store: postgres://pawl@postgres/pawl
 store_password_file: store-password
 strict_names: true

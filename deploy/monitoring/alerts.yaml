@@ -1,6 +1,6 @@
 # Alert rules for Prometheus. Add this file to rule_files in prometheus.yml.
 #
-# All instances report the same numbers of a store's operations, so those rules use the greatest one.
+# All instances report the same operation counts for a store, so rules on those counts use the maximum.
 groups:
   - name: pawl
     rules:
@@ -9,28 +9,28 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Operations of the store {{ $labels.realm }} need a person ({{ $value }}): find out whether the action happened, and record it."
+          summary: "Operations in store {{ $labels.realm }} require manual reconciliation ({{ $value }}): check with the provider, and record the outcome."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/resolve-operations.md
 
       - alert: PawlOperationWaitsTooLong
         expr: max by (realm) (pawl_operations_waiting_oldest_seconds) > 86400
         labels: {severity: critical}
         annotations:
-          summary: "An operation of the store {{ $labels.realm }} still needs a person, {{ $value | humanizeDuration }} after it was started."
+          summary: "An operation in store {{ $labels.realm }} still requires manual reconciliation, {{ $value | humanizeDuration }} after it was started."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/resolve-operations.md
 
       - alert: PawlDuplicateSuspected
         expr: sum by (kind) (increase(pawl_suspected_duplicates_total[1h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "An action of the kind {{ $labels.kind }} may have happened twice: compare the provider's records with the operation's history."
+          summary: "An action of kind {{ $labels.kind }} may have happened twice: compare the provider's records with the operation's history."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#an-action-may-have-happened-twice
 
       - alert: PawlProviderRejectsCredentials
         expr: sum by (kind) (increase(pawl_provider_credentials_rejected_total[10m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The provider of the kind {{ $labels.kind }} rejects its credentials, so no action runs: replace the secret of its provider file."
+          summary: "The provider for kind {{ $labels.kind }} rejects Pawl's credentials, so no action runs: replace the secret for its provider file."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationStalled
@@ -38,7 +38,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "No program takes over operations of the store {{ $labels.realm }} ({{ $value }}): start one that performs their kind."
+          summary: "No instance is recovering operations in store {{ $labels.realm }} ({{ $value }}): start an instance or worker that handles their kind."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationOpenTooLong
@@ -47,7 +47,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "An operation of the store {{ $labels.realm }} has no outcome, {{ $value | humanizeDuration }} after it was started: check its provider."
+          summary: "An operation in store {{ $labels.realm }} has no outcome, {{ $value | humanizeDuration }} after it was started: check its provider."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationPendingTooLong
@@ -55,14 +55,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "An operation of the store {{ $labels.realm }} is still pending at its provider after {{ $value | humanizeDuration }}."
+          summary: "An operation in store {{ $labels.realm }} is still pending at its provider after {{ $value | humanizeDuration }}."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsWait
         expr: max by (realm) (pawl_approvals_waiting_oldest_seconds) > 4 * 3600
         labels: {severity: info}
         annotations:
-          summary: "A request of the store {{ $labels.realm }} has waited for an answer for {{ $value | humanizeDuration }}: remind its approvers."
+          summary: "A request in store {{ $labels.realm }} has awaited a decision for {{ $value | humanizeDuration }}: remind its approvers."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsExpireSoon
@@ -70,14 +70,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Requests of the store {{ $labels.realm }} expire within an hour ({{ $value }}): have them answered."
+          summary: "Requests in store {{ $labels.realm }} expire within an hour ({{ $value }}): remind their approvers."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsExpired
         expr: max by (realm) (pawl_approvals_expired_last_hour) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Requests of the store {{ $labels.realm }} expired in the last hour ({{ $value }}), and their actions didn't run: find out why."
+          summary: "Requests in store {{ $labels.realm }} expired in the last hour ({{ $value }}), and their actions didn't run: investigate the cause."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlNoticesUndelivered
@@ -85,7 +85,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The receiver doesn't accept notices of the store {{ $labels.realm }} ({{ $value }}): run pawl notices, which says why."
+          summary: "The receiver doesn't accept notifications from store {{ $labels.realm }} ({{ $value }}): run pawl notices to see the cause."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/notices.md#if-no-notice-arrives
 
       - alert: PawlStoreUnreachable
@@ -93,7 +93,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} can't use the store {{ $labels.realm }}, and starts no operations: its log says why."
+          summary: "{{ $labels.instance }} can't use the store {{ $labels.realm }}, and starts no operations: check its log for the cause."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlNoMetrics
@@ -109,7 +109,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A setting of the store {{ $labels.realm }} breaks a guarantee: run pawl check, which says what to change."
+          summary: "A setting in store {{ $labels.realm }} breaks a guarantee: run pawl check to see what to change."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsNotConfirmed
@@ -127,7 +127,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the provider calls of the kind {{ $labels.kind }} fail: check the provider, and the log."
+          summary: "{{ $value | humanizePercentage }} of the provider calls of kind {{ $labels.kind }} fail: check the provider, and the log."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlConnectionsExhausted
@@ -135,7 +135,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Calls of {{ $labels.instance }} wait for a connection to the store: allow more with pool_max_conns."
+          summary: "Queries from {{ $labels.instance }} are waiting for a store connection: increase pool_max_conns."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlPurgeLags
@@ -143,7 +143,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "Old operations of the store {{ $labels.realm }} aren't deleted: run pawl purge, which says why."
+          summary: "Old operations in store {{ $labels.realm }} aren't being purged: run pawl purge to see the cause."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlReloadFailed
@@ -159,7 +159,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The servers of the store {{ $labels.realm }} have {{ $value }} different sets of rules or approvers: give all the same configuration."
+          summary: "The servers for store {{ $labels.realm }} have {{ $value }} different sets of rules or approvers: deploy the same configuration."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#servers-have-different-rules
 
       - alert: PawlCertificateExpires

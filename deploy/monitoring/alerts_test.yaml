@@ -1,10 +1,10 @@
 # Run this with: promtool test rules alerts_test.yaml
 #
-# Each test makes one thing go wrong, and has all alerts that fire then. Before that, none fires.
+# Each test simulates one failure and lists all alerts that it triggers. No alert fires before the failure.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: an operation waits for a person for more than a day
+  - name: an operation requires manual reconciliation for more than a day
     interval: 1m
     input_series:
       - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x150'}
@@ -49,7 +49,7 @@ tests:
           - {labels: 'ALERTS{alertname="PawlProviderRejectsCredentials", alertstate="firing", kind="refund.create", severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
 
-  - name: no program has a handler for an operation
+  - name: no instance has a handler for an operation
     interval: 1m
     input_series:
       - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
@@ -228,7 +228,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlRulesDiffer", alertstate="firing", realm="shop", severity="warning"}', value: 1}
 
-  - name: a request gets no answer, and expires after five hours
+  - name: a request gets no decision, and expires after five hours
     interval: 1m
     input_series:
       - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x400'}
@@ -249,7 +249,7 @@ tests:
           - {labels: 'ALERTS{alertname="PawlRequestsExpired", alertstate="firing", realm="shop", severity="warning"}', value: 1}
       - {expr: 'ALERTS', eval_time: 360m}
 
-  - name: the chat asks for a pause, and later its channel is archived
+  - name: the chat service rate-limits notifications, and later its channel is archived
     interval: 1m
     input_series:
       - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}

@@ -1,29 +1,30 @@
 # Opens an issue on GitHub. Change OWNER and REPOSITORY in both paths, and LOGIN to the token's user. Write a token that can read and
 # write issues to github.token, next to this file.
 #
-# Read, not tried: this file follows the sources below, and was tested only against mocks. Try it in a repository for tests first.
+# This file is based on the sources below, and was tested only against mocks, not the live API.
+# Try it in a test repository first.
 #   [api]      https://github.com/octokit/go-sdk, GitHub's own client, on "Create an issue" and "List repository issues"
 #   [problems] https://docs.github.com/rest/using-the-rest-api/troubleshooting-the-rest-api
 #   [tokens]   https://docs.github.com/rest/authentication/authenticating-to-the-rest-api
 #
-# [api] names no idempotency key. So this file has no promises, and Pawl never repeats a call that can have opened an issue.
-# The operation's ID ends the issue's text. After a lost response, Pawl looks for it in the user's 100 newest issues. If it isn't
-# there, the operation waits for a person.
+# [api] documents no idempotency key, so this file declares no idempotency support, and Pawl never retries a call that might have
+# opened an issue. The issue body ends with the operation ID. After a lost response, Pawl searches the user's 100 newest issues for
+# that ID. If there is no match, the operation requires manual reconciliation.
 host: https://api.github.com
 secret_files: {token: github.token}
 headers:
   Authorization: "Bearer {{secrets.token}}"
   Accept: application/vnd.github+json
   X-GitHub-Api-Version: "2022-11-28"   # so that a new default version can't change the fields below
-call_timeout: 15s   # [problems]: GitHub ends a request after 10 seconds
+call_timeout: 15s   # [problems]: GitHub times out a request after 10 seconds
 
 example: {title: The export fails, body: It stops after 100 rows.}
 
-code_at: [errors.0.code]   # [problems]: of a 422, such as missing_field
+code_at: [errors.0.code]   # [problems]: the error code of a 422, such as missing_field
 error_at: documentation_url   # [api]: in GitHub's errors; unlike message, gateways don't send it
 
 # [tokens]: an invalid token gets 401, and one without the permission gets 403 or 404. The issue opens after you replace the token.
-# [problems]: a rate limit is 403 or 429. If the response names no time, wait for at least a minute, and back off exponentially.
+# [problems]: a rate limit is 403 or 429. If the response specifies no delay, wait for at least a minute, and back off exponentially.
 # [api]: a 422 is either an invalid request, which has one of the refused_codes, or the secondary rate limit.
 # A title or body that is too long has the code "custom".
 try_later:

@@ -1,7 +1,8 @@
 # Sends an email with Resend. Change "from", and write your API key to resend.key, next to this file.
 # A success means that Resend accepted the email, not that it was delivered.
 #
-# Read, not tried: this file follows the sources below, and was tested only against mocks. Send an email to yourself first.
+# This file is based on the sources below, and was tested only against mocks, not the live API.
+# Send an email to yourself first.
 #   [api]    https://github.com/resend/resend-openapi, resend.yaml
 #   [sdk]    https://github.com/resend/resend-node, src/interfaces.ts
 #   [keys]   https://resend.com/docs/dashboard/emails/idempotency-keys
@@ -12,7 +13,7 @@ secret_files: {key: resend.key}
 headers:
   Authorization: "Bearer {{secrets.key}}"
 
-# [keys]: a request with a key is processed only once. For 24 hours, a repeated one gets the same response, and sends no email.
+# [keys]: a request with a key is processed only once. For 24 hours, a retry gets the same response, and sends no email.
 provider:
   atomic_keys: true
   same_parameters: true
@@ -22,14 +23,14 @@ provider:
 example: {to: alice@example.com, subject: Your refund, text: We have refunded your order.}
 
 code_at: [name]   # [sdk]: each error has a name, such as validation_error
-error_at: name    # an error without a name comes from a gateway, and proves nothing
+error_at: name    # an error without a name comes from a gateway, so the outcome is unknown
 
-# [errors]: 401 and 403 reject the API key, or a domain that isn't verified. The email leaves after you have mended that.
+# [errors]: 401 and 403 reject the API key, or a domain that isn't verified. Pawl retries, so the email is sent after you fix the cause.
 # [limits]: 429 rejects a request over the rate limit or the quota, and Retry-After says how long to wait.
 try_later:
   statuses: [401, 403, 429]
   for: 1d
-  pause: 2s   # after a 429 without Retry-After, all emails wait, twice as long each time
+  pause: 2s   # after a 429 without Retry-After, all emails are delayed, with exponential backoff
 
 request:   # [api]: POST /emails
   path: /emails
@@ -42,9 +43,9 @@ request:   # [api]: POST /emails
     subject: "{{details.subject}}"
     text: "{{details.text}}"   # not html, in which a detail could be markup
   succeeded: [200]
-  # [errors], [sdk]: the request is invalid. 409 is about an earlier request with the same key, so it leaves the outcome open.
+  # [errors], [sdk]: the request is invalid. 409 is about an earlier request with the same key, so it leaves the outcome unknown.
   refused: [400, 422]
 
-# This file has no lookup, because an email is found only by Resend's ID. After a lost response, Pawl repeats the call with the same key.
+# This file has no lookup, because an email is found only by Resend's ID. After a lost response, Pawl retries the call with the same key.
 record:
   result: id

@@ -1,10 +1,12 @@
 # Refunds a payment at Stripe. Write your secret key to stripe.key, next to this file.
 #
-# A refund has the currency of its payment, whatever the asker writes. So Pawl reads the payment before each call, and the operation
-# fails if the approved currency is another one. Approvers see the currency, and a rule can have "up_to: 5000 usd", which is $50.00.
+# A refund has the currency of its payment, regardless of the requested currency. Pawl therefore reads the payment before each call,
+# and fails the operation if the payment's currency differs from the approved currency.
+# Approvers see the currency, and a rule can have "up_to: 5000 usd", which is $50.00.
 # The key must also be allowed to read PaymentIntents.
 #
-# Read, not tried: this file follows the sources below, and was tested only against mocks. Try it with a test key first.
+# This file is based on the sources below, and was tested only against mocks, not the live API.
+# Try it with a test key first.
 #   [api]    https://github.com/stripe/stripe-mock, embedded/openapi/spec3.json: Stripe's OpenAPI document, version 2026-08-26.dahlia
 #   [codes]  https://docs.stripe.com/api/errors
 #   [errors] https://docs.stripe.com/error-low-level
@@ -15,7 +17,7 @@ headers:
   Stripe-Version: 2026-08-26.dahlia   # so that upgrading the account can't change the fields below
 call_timeout: 20s
 
-# [errors]: for 24 hours, repeated requests with one key create no more than one object, and get the first response, even a 500.
+# [errors]: for 24 hours, requests with the same key create at most one object, and get the first response, even a 500.
 provider:
   atomic_keys: true
   same_parameters: true
@@ -25,14 +27,14 @@ provider:
 example: {payment_intent: pi_123, amount: 2500, currency: usd}   # [api]: cents or their equivalent, and a code in lowercase
 
 code_at: [error.code, error.type]   # [api]: each error has a type, and some have a code
-error_at: error.type                # an error without a type comes from a gateway, and proves nothing
+error_at: error.type                # an error without a type comes from a gateway, so the outcome is unknown
 
 # [errors]: Stripe checks the rate limit (429) and the API key (401) before it looks at the idempotency key, and so before it acts.
-# [codes]: 403 is a failed request too. The refund is tried again, so that you can give the key its permission.
+# [codes]: 403 is a failed request too. Pawl retries the refund, which gives you time to add the permission to the key.
 try_later:
   statuses: [401, 403, 429]
   for: 1d
-  pause: 2s   # after a 429 without Retry-After, all refunds wait, twice as long each time
+  pause: 2s   # after a 429 without Retry-After, all refunds are delayed, with exponential backoff
 
 check:   # [api]: GET /v1/payment_intents/{intent}
   path: /v1/payment_intents/{{details.payment_intent}}
@@ -49,7 +51,7 @@ request:   # [api]: POST /v1/refunds
     amount: "{{details.amount}}"
     metadata[operation]: "{{operation_id}}"   # [errors] recommends this, to recognize a refund that appears after a 500
   succeeded: [200]
-  # [codes]: a request with a 4xx has failed, for example for a missing parameter. [errors]: a 500 leaves the outcome open.
+  # [codes]: a request with a 4xx has failed, for example for a missing parameter. [errors]: a 500 leaves the outcome unknown.
   refused: [400, 402, 404]
 
 lookup:   # [api]: GET /v1/refunds lists the newest refunds first, at most 100

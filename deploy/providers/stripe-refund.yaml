@@ -1,10 +1,11 @@
 # Refunds a payment at Stripe. Write your secret key to stripe.key, next to this file.
 #
-# Use this file only if all your payments have one currency. A refund has the currency of its payment, and these details have none.
+# Use this file only if all your payments use the same currency. A refund has the currency of its payment, and these details have none.
 # So approvers see a bare number, and a rule's "up_to: 5000" allows 5000 of the smallest unit of any currency: $50.00, or €50.00.
 # Otherwise, use stripe-refund-currency.yaml.
 #
-# Read, not tried: this file follows the sources below, and was tested only against mocks. Try it with a test key first.
+# This file is based on the sources below, and was tested only against mocks, not the live API.
+# Try it with a test key first.
 #   [api]    https://github.com/stripe/stripe-mock, embedded/openapi/spec3.json: Stripe's OpenAPI document, version 2026-08-26.dahlia
 #   [codes]  https://docs.stripe.com/api/errors
 #   [errors] https://docs.stripe.com/error-low-level
@@ -15,7 +16,7 @@ headers:
   Stripe-Version: 2026-08-26.dahlia   # so that upgrading the account can't change the fields below
 call_timeout: 20s
 
-# [errors]: for 24 hours, repeated requests with one key create no more than one object, and get the first response, even a 500.
+# [errors]: for 24 hours, requests with the same key create at most one object, and get the first response, even a 500.
 provider:
   atomic_keys: true
   same_parameters: true
@@ -25,14 +26,14 @@ provider:
 example: {payment_intent: pi_123, amount: 2500}   # [api]: in cents, or the equivalent in the payment's currency
 
 code_at: [error.code, error.type]   # [api]: each error has a type, and some have a code
-error_at: error.type                # an error without a type comes from a gateway, and proves nothing
+error_at: error.type                # an error without a type comes from a gateway, so the outcome is unknown
 
 # [errors]: Stripe checks the rate limit (429) and the API key (401) before it looks at the idempotency key, and so before it acts.
-# [codes]: 403 is a failed request too. The refund is tried again, so that you can give the key its permission.
+# [codes]: 403 is a failed request too. Pawl retries the refund, which gives you time to add the permission to the key.
 try_later:
   statuses: [401, 403, 429]
   for: 1d
-  pause: 2s   # after a 429 without Retry-After, all refunds wait, twice as long each time
+  pause: 2s   # after a 429 without Retry-After, all refunds are delayed, with exponential backoff
 
 request:   # [api]: POST /v1/refunds
   path: /v1/refunds
@@ -44,7 +45,7 @@ request:   # [api]: POST /v1/refunds
     amount: "{{details.amount}}"
     metadata[operation]: "{{operation_id}}"   # [errors] recommends this, to recognize a refund that appears after a 500
   succeeded: [200]
-  # [codes]: a request with a 4xx has failed, for example for a missing parameter. [errors]: a 500 leaves the outcome open.
+  # [codes]: a request with a 4xx has failed, for example for a missing parameter. [errors]: a 500 leaves the outcome unknown.
   refused: [400, 402, 404]
 
 lookup:   # [api]: GET /v1/refunds lists the newest refunds first, at most 100
