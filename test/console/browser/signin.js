@@ -79,7 +79,7 @@ test("a trusted proxy", async t => {
   assert.equal((await page.reload()).status(), 401);
   d.headers.tenant = "acme";
   await page.reload();
-  await says(page, "count only what you may see");
+  await says(page, "include only what you have permission to see");
 });
 
 // withProvider deploys the guide's configuration for OpenID Connect, after change. The provider counts how often it asks who is there.
@@ -129,7 +129,7 @@ test("OpenID Connect without a secret for the cookie", async t => {
   await p.configure(p.yaml.replace("    audience:", "    tenant: org\n    audience:"));
   p.claims.org = "acme";
   await page.goto(p.url + "health");
-  await says(page, "count only what you may see");
+  await says(page, "include only what you have permission to see");
 
   // This cookie is too large for nginx, which shows that the next test meets the default buffers.
   p.claims.groups = manyGroups(100);
