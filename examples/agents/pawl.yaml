@@ -2,9 +2,9 @@ store: sqlite:pawl.db
 strict_names: true
 strict_kinds: true
 credentials:
-  # The agent serves many people, and names the one for whom it asks.
+  # The agent serves many users, and specifies the user in each approval request.
   agent: {token_file: agent.token, principal: agent, rights: [execute, on_behalf]}
-  # Alice's Claude Code can ask only in her name, and can't approve.
+  # Alice's Claude Code can request approval only as Alice, and can't approve.
   claude: {token_file: claude.token, principal: alice, rights: [execute]}
   alice: {token_file: alice.token, principal: alice, rights: [approve], scopes: [lead]}
   bob: {token_file: bob.token, principal: bob, rights: [approve], scopes: [lead]}

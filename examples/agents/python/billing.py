@@ -1,4 +1,4 @@
-"""Stands for a billing provider that ignores idempotency keys: each call is a credit."""
+"""A fake billing provider that ignores idempotency keys: each call creates a credit."""
 
 
 def create_credit(key: str, account: str, amount: str) -> str:

@@ -1,7 +1,7 @@
-"""A hook for Claude Code that lets a tool call wait for a person, and run once. claude_settings.json installs it.
+"""A Claude Code hook that runs a tool call at most once, after human approval. claude_settings.json installs it.
 
-Claude Code calls the tool itself, between two runs of the hook. So the first run leaves a process behind, the owner.
-Its action allows the call, and returns the outcome that the second run writes to a file.
+Claude Code calls the tool itself, between two runs of the hook. The first run therefore starts a background process
+that owns the operation. Its handler allows the call, and returns the outcome that the second run writes to a file.
 """
 
 import hashlib

@@ -1,4 +1,4 @@
-"""The action that the tools ask for. It needs PAWL_SERVER and PAWL_TOKEN."""
+"""The action that the tools request approval for. Requires PAWL_SERVER and PAWL_TOKEN."""
 
 import hashlib
 import json

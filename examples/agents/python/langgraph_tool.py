@@ -1,4 +1,4 @@
-"""A LangGraph tool that waits for a person, and runs once."""
+"""A LangGraph tool that waits for human approval and runs at most once."""
 
 from langchain_core.tools import tool
 from langgraph.graph import MessagesState

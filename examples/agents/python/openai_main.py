@@ -1,4 +1,4 @@
-"""Sends Alice's message to a scripted model: python openai_main.py ticket-42 alice. Without a name, it resumes."""
+"""Sends Alice's message to a scripted model: python openai_main.py ticket-42 alice. Omit the user to resume."""
 
 import asyncio
 import json

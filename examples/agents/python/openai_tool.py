@@ -1,4 +1,4 @@
-"""A tool for the OpenAI Agents SDK that waits for a person, and runs once."""
+"""A tool for the OpenAI Agents SDK that waits for human approval and runs at most once."""
 
 import asyncio
 from typing import TypedDict

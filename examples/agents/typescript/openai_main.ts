@@ -1,4 +1,4 @@
-// Sends Alice's message to a scripted model: node openai_main.ts ticket-42 alice. Without a name, it resumes.
+// Sends Alice's message to a scripted model: node openai_main.ts ticket-42 alice. Omit the user to resume.
 
 import { randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// A tool for the OpenAI Agents SDK that waits for a person, and runs once.
+// A tool for the OpenAI Agents SDK that waits for human approval and runs at most once.
 
 import { type Agent, type AgentOutputItem, type Model, type ModelRequest, type RunState, tool } from "@openai/agents";
 import { type Result, Unavailable } from "pawl-client";

@@ -1,4 +1,4 @@
-// What the scripted models say. SCRIPT can have other responses, each as a list of tool calls.
+// The scripted models' responses. Set SCRIPT to override them, with each response as a list of tool calls.
 
 type ToolCall = { id: string; args: Record<string, unknown> };
 

@@ -1,4 +1,4 @@
-// Sends Alice's message to a scripted model: node vercel_main.ts ticket-42 alice. Without a name, it resumes.
+// Sends Alice's message to a scripted model: node vercel_main.ts ticket-42 alice. Omit the user to resume.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { generateText, type ModelMessage } from "ai";

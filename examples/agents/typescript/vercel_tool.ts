@@ -1,4 +1,4 @@
-// A tool for the Vercel AI SDK that waits for a person, and runs once.
+// A tool for the Vercel AI SDK that waits for human approval and runs at most once.
 
 import { type ToolContent, tool } from "ai";
 import type { Result } from "pawl-client";
