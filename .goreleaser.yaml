@@ -6,7 +6,7 @@ dist: bin
 
 before:
   hooks:
-    - make packages FOR=all TAG={{ if not .IsSnapshot }}{{ .Tag }}{{ end }} # it fails if the packages have another version
+    - make packages FOR=all TAG={{ if not .IsSnapshot }}{{ .Tag }}{{ end }} # fails if the package versions don't match the tag
 
 builds:
   - main: ./cmd/pawl

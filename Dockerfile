@@ -7,7 +7,7 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /pawl ./cmd/pawl && mkdir /s
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /pawl /usr/local/bin/
-# A new named volume gets the owner of this folder.
+# A new named volume gets the owner of this directory.
 COPY --from=build --chown=65532:65532 /store /var/lib/pawl
 USER 65532:65532
 ENV PATH=/usr/local/bin PAWL_CONFIG=/etc/pawl/pawl.yaml

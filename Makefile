@@ -6,11 +6,11 @@ GOTESTSUM := $(TOOL) gotestsum --format pkgname
 TEST_FLAGS := -count=1 -timeout 25m -vet=off
 TEST := $(GOTESTSUM) -- $(TEST_FLAGS)
 
-# The supported platforms. docs/operating/install.md names the same.
+# The supported platforms. docs/operating/install.md lists the same platforms.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 darwin/arm64 windows/amd64
 
 # The race detector runs all tests of these packages. It makes SQLite tens of times slower, so the others get a selection.
-# internal/rules has no goroutines, and the test of storetest runs its wrong stores in a program of their own.
+# internal/rules has no goroutines, and storetest tests its deliberately broken stores in a separate process.
 NO_RACE := /cmd/pawl$$|/(approvals|sqlitestore|pgstore|mongostore|examples|test|testkit|rules|storetest)(/|$$)
 RACE = $(shell go list ./... | grep -vE '$(NO_RACE)')
 HAS_RACE = $(filter 1,$(shell go env CGO_ENABLED) $(PAWL_REQUIRE_ALL))
@@ -18,7 +18,7 @@ RACE_QUEUES := Group|Queue_|OneCommit|LockedRow|CallerLeaves|BusyProcess|Request
 RACE_PROXY := HeldCall|Simultaneous|ToolAsksTheUser|CanceledCall|TestListen|TestURL|SessionExpires|ServerDies|KeepsUsersApart
 RACE_TOO_SLOW := TestReleasedServer|TestEveryEntryPoint|TestWrongDesks
 
-# Where fetched test engines are kept.
+# Where downloaded test databases and tools are kept.
 export PAWL_CACHE ?= $(CURDIR)/.cache
 export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 
@@ -52,10 +52,10 @@ test-all: test ## everything that must pass before a change lands; downloads dat
 
 test-rest: setup check platforms demo race race-selection remaining simulation generated routers libraries ## after make test, the rest of make test-all
 
-setup: ## get the servers and tools that the tests need and this machine lacks
+setup: ## install any missing servers and tools that the tests need
 	test/setup
 
-check: ## format, vet (also bench/), staticcheck, the rules of internal/testkit/archtest, and the HTTP API's document
+check: ## format, vet (also bench/), staticcheck, the rules of internal/testkit/archtest, and OpenAPI validation
 	$(TOOL) gofumpt -d .
 	go vet ./...
 	go vet -C bench . ./testdata/rates ./testdata/shop
@@ -70,7 +70,7 @@ $(PLATFORMS):
 packages: ## build the wheels and npm tarballs of the clients and the command in dist; for other platforms, add FOR=linux/arm64 or FOR=all
 	go run ./sdk/pack -tag '$(TAG)' $(patsubst all,$(PLATFORMS) darwin/amd64,$(FOR))
 
-snapshot: ## build the files of a release in bin and dist
+snapshot: ## build the release artifacts in bin and dist
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*' CGO_ENABLED=0 \
 		go run github.com/goreleaser/goreleaser/v2@v2.17.0 release --snapshot --clean
 
@@ -96,7 +96,7 @@ conformance: ## pawl mcp with MCP's conformance suite, the filesystem server, an
 	cd '$(PAWL_MCP_PACKAGES)' && npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
 	go test -count=1 -v -timeout 20m -run 'TestConformance|TestReal' ./test/mcp
 
-hosts: ## install four hosts of agents, and run pawl mcp in each with a scripted model; also a day of 225 calls; needs micromamba
+hosts: ## install four MCP hosts, and run pawl mcp in each with a scripted model; also simulate a workday of 225 calls; needs micromamba
 	examples/agents/setup
 	test/hosts/setup servers database programs
 	PAWL_HOSTS=1 PAWL_REQUIRE_ALL=1 go test -count=1 -v -timeout 30m -parallel 18 ./test/hosts
@@ -133,7 +133,7 @@ full: ## the tests of all packages, without the race detector
 OVERLAYS = $(PAWL_CACHE)/simulation
 SIMULATE = go test ./test/simulation -count=1 -vet=off -v -overlay
 
-simulation: ## the simulation with fixed seeds, and with the planted bugs that it must detect
+simulation: ## the simulation with fixed seeds, and with the injected bugs that it must detect
 	go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
 	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestSeed
 	$(MAKE) --no-print-directory -j 2 simulation-seeds simulation-bugs
@@ -156,7 +156,7 @@ simulate: ## the simulation with fresh seeds for TIME (default 1m), and its cove
 generated: ## generated requests to the HTTP API, from 120 random seeds
 	go test -count=3 -vet=off ./service -run FuzzGenerated
 
-long: setup ## the long form of the checks that make test-all runs only as a sample
+long: setup ## the full versions of the checks that make test-all runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
@@ -171,16 +171,16 @@ libraries: ## ExecuteTx with database/sql, GORM, sqlx, bun, and sqlc
 	go test -C test/libraries -count=1 -vet=all .
 
 torture-sql torture-mongodb: export PAWL_TORTURE ?= 3m
-torture: torture-sql torture-mongodb ## harm instances and databases; each part takes PAWL_TORTURE (default 3m), with PAWL_SEED; needs root
+torture: torture-sql torture-mongodb ## inject faults into instances and databases; each part takes PAWL_TORTURE (default 3m), with PAWL_SEED; needs root
 
 torture-sql: setup ## only SQLite, PostgreSQL, and its cluster
 	go test -count=1 -v -timeout 0 -run Torture -skip Torture/MongoDB ./test/torture
 
-torture-mongodb: setup ## only MongoDB's sharded cluster, and the suite for stores on shards
+torture-mongodb: setup ## only MongoDB's sharded cluster, and the store conformance suite on shards
 	PAWL_LONG=1 go test -count=1 -timeout 0 -parallel 6 -run Torture ./mongostore
 	go test -count=1 -v -timeout 0 -run Torture/MongoDB ./test/torture
 
-bench: setup ## compare Pawl with other ways, and write docs/internals/measurements.md; with BENCH=Growth, measure large stores
+bench: setup ## compare Pawl with alternative approaches, and write docs/internals/measurements.md; with BENCH=Growth, measure large stores
 	cd bench && go test -timeout 0 -run '^$$' -bench '$(or $(BENCH),Comparison|Distance|Pooler|AskAnswerRun|Waiters|Released)' -benchtime 1x .
 
 fuzz: ## each fuzz target for FUZZTIME (default 1m)
@@ -191,11 +191,11 @@ fuzz: ## each fuzz target for FUZZTIME (default 1m)
 format: ## format the code
 	$(TOOL) gofumpt -w .
 
-pages: ## renew the generated tables of the manual, from the code and from the last make bench
+pages: ## regenerate the documentation's tables from the code and from the last make bench
 	PAWL_RENEW=1 go test -p 1 -count=1 -run '^TestPageOf' ./test/reference ./cmd/pawl/internal/config ./cmd/pawl
 
 site: ## build the manual as a searchable site in dist/site, and fail on a broken link; needs micromamba
 	tools/site/build
 
-clean: ## remove fetched test engines
+clean: ## remove downloaded test databases and tools
 	rm -rf .cache
